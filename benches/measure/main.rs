@@ -34,6 +34,7 @@ mod migrate;
 mod neighbours;
 mod peers;
 mod powerdns;
+mod requests;
 mod seasoned;
 mod seed;
 mod size;

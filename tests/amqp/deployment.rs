@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
-use actix_web::http::Method;
 use ordain::config::{BrokerUrl, Config, DatabaseUrl, PostgresUrl, TransportKind};
 use ordain::deployment::{Dependencies, Deployment, ServiceKind};
 use ordain::dns::client::{Arrived, ArrivedSet, TransferError, TransferLimits, Transfers};
@@ -19,9 +18,10 @@ use ordain::domain::dns::serial::Serial;
 use ordain::domain::dns::ttl::Ttl;
 use ordain::http::LocalApi;
 use ordain::transport::run_threaded;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::{Instant, timeout};
 
+use crate::support::client::{Client as _, Scope as _, Scoped};
 use crate::support::wait::LIMIT;
 
 fn config(folder: &Path, broker: &Rabbit) -> Config {
@@ -35,24 +35,20 @@ fn config(folder: &Path, broker: &Rabbit) -> Config {
     config
 }
 
-async fn send(api: &LocalApi, method: Method, path: &str, body: Option<Value>) -> (u16, Value) {
-    let headers =
-        [("X-Auth-Project-ID", "p1"), ("X-Roles", "member,reader"), ("Content-Type", "application/json")];
-    let body = body.map(|body| body.to_string()).unwrap_or_default();
-    let reply = api.send(method, path, &headers, body).await.unwrap();
-    (reply.status.as_u16(), serde_json::from_slice(&reply.body).unwrap_or(Value::Null))
+async fn member(deployment: &Deployment) -> Scoped<LocalApi> {
+    LocalApi::start(deployment.api().unwrap()).await.acting_as("p1", "member,reader")
 }
 
 /// Creates a zone, retrying on 503, and waits until it is ACTIVE.
-async fn zone(api: &LocalApi, name: &str) {
+async fn zone(api: &Scoped<LocalApi>, name: &str) {
     let body = json!({"name": name, "email": "admin@example.org"});
     let created = async {
         loop {
-            let (status, answer) = send(api, Method::POST, "/v2/zones", Some(body.clone())).await;
-            if status == 202 {
-                return answer;
+            let reply = api.post("/v2/zones", &body).await;
+            if reply.status == 202 {
+                return reply;
             }
-            assert_eq!(status, 503, "{answer}");
+            reply.is(503);
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
@@ -60,11 +56,11 @@ async fn zone(api: &LocalApi, name: &str) {
     let path = format!("/v2/zones/{}", created["id"].as_str().unwrap());
     let deadline = Instant::now() + LIMIT;
     loop {
-        let (status, answer) = send(api, Method::GET, &path, None).await;
-        if answer["status"] == "ACTIVE" {
+        let reply = api.get(&path).await;
+        if reply["status"] == "ACTIVE" {
             return;
         }
-        assert!(Instant::now() < deadline, "{name} stays {status} {answer}");
+        assert!(Instant::now() < deadline, "{name} is not ACTIVE: {reply:?}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
@@ -80,18 +76,18 @@ fn separate_api_survives_broker_restart() {
         let services = [ServiceKind::Central, ServiceKind::Mdns, ServiceKind::Worker, ServiceKind::Producer];
         let behind = Deployment::start(behind, &services, Dependencies::real()).await.unwrap();
         let before = Deployment::start(before, &[ServiceKind::Api], Dependencies::real()).await.unwrap();
-        let api = LocalApi::start(before.api().unwrap()).await;
+        let api = member(&before).await;
         zone(&api, "first.example.").await;
 
         broker.kill();
         let asked = Instant::now();
         let body = json!({"name": "lost.example.", "email": "admin@example.org"});
-        assert_eq!(send(&api, Method::POST, "/v2/zones", Some(body)).await.0, 503);
+        api.post("/v2/zones", body).await.is(503);
         assert!(asked.elapsed() < Duration::from_secs(30), "{:?}", asked.elapsed());
 
         broker.start_again();
         zone(&api, "second.example.").await;
-        let (_, list) = send(&api, Method::GET, "/v2/zones", None).await;
+        let list = api.get("/v2/zones").await.body;
         assert_eq!(list["zones"].as_array().unwrap().len(), 2, "{list}");
         before.drain().await;
         behind.drain().await;
@@ -143,21 +139,21 @@ fn worker_without_database_publishes_and_transfers_through_two_centrals() {
             Dependencies { transfers: std::sync::Arc::new(LargeMaster), ..Dependencies::real() };
         let worker = Deployment::start(config, &[ServiceKind::Worker], dependencies).await.unwrap();
         assert!(worker.health().report().parts.iter().all(|(name, _)| *name != "database"));
-        let api = LocalApi::start(first.api().unwrap()).await;
+        let api = member(&first).await;
         zone(&api, "primary.example.").await;
 
         let body = json!({"name": "secondary.example.", "type": "SECONDARY", "masters": ["192.0.2.1"]});
-        let (_, created) = send(&api, Method::POST, "/v2/zones", Some(body)).await;
+        let created = api.post("/v2/zones", body).await.body;
         let path = format!("/v2/zones/{}", created["id"].as_str().unwrap());
         let deadline = Instant::now() + LIMIT;
-        while send(&api, Method::GET, &path, None).await.1["status"] != "ACTIVE" {
+        while api.get(&path).await["status"] != "ACTIVE" {
             assert!(Instant::now() < deadline, "the secondary zone is not transferred");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
-        let (_, all) = send(&api, Method::GET, &format!("{path}/recordsets?type=TXT&limit=1"), None).await;
+        let all = api.get(&format!("{path}/recordsets?type=TXT&limit=1")).await.body;
         assert_eq!(all["metadata"]["total_count"], 1001);
         let query = format!("{path}/recordsets?name=large.secondary.example.");
-        let (_, large) = send(&api, Method::GET, &query, None).await;
+        let large = api.get(&query).await.body;
         assert_eq!(large["recordsets"][0]["records"].as_array().unwrap().len(), 3000);
         for deployment in [worker, second, first] {
             deployment.drain().await;
@@ -194,11 +190,10 @@ fn withdraw_and_readmit_affect_one_api_instance() {
         let both = [ServiceKind::Central, ServiceKind::Api];
         let first = Deployment::start(config.clone(), &both, Dependencies::real()).await.unwrap();
         let second = Deployment::start(config, &[ServiceKind::Api], Dependencies::real()).await.unwrap();
-        let (one, two) =
-            (LocalApi::start(first.api().unwrap()).await, LocalApi::start(second.api().unwrap()).await);
+        let (one, two) = (member(&first).await, member(&second).await);
         let health = async || {
-            let [one, two] = [&one, &two].map(|api| send(api, Method::GET, "/healthcheck", None));
-            let (one, two) = (one.await.0, two.await.0);
+            let [one, two] = [&one, &two].map(|api| api.get("/healthcheck"));
+            let (one, two) = (one.await.status, two.await.status);
             [one.min(two), one.max(two)]
         };
         let well = async {

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
-use actix_web::http::Method;
 use lapin::options::{BasicGetOptions, QueueDeclareOptions, QueueDeleteOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties};
@@ -20,6 +19,7 @@ use ordain::transport::run_threaded;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
+use crate::support::client::{Client as _, Scope as _, Scoped};
 use crate::support::wait::LIMIT;
 
 fn config(folder: &Path, broker: &Rabbit) -> Config {
@@ -37,28 +37,20 @@ fn config(folder: &Path, broker: &Rabbit) -> Config {
     config
 }
 
-async fn start(config: &Config) -> (Deployment, LocalApi) {
+async fn start(config: &Config) -> (Deployment, Scoped<LocalApi>) {
     let deployment =
         Deployment::start(config.clone(), &ServiceKind::ALL, Dependencies::real()).await.unwrap();
-    let api = LocalApi::start(deployment.api().unwrap()).await;
+    let api = member(&deployment).await;
     (deployment, api)
 }
 
-async fn send(api: &LocalApi, method: Method, path: &str, body: Option<Value>) -> Value {
-    let headers = [
-        ("X-Auth-Project-ID", "p1"),
-        ("X-Auth-User-ID", "u1"),
-        ("X-Roles", "member,reader"),
-        ("Content-Type", "application/json"),
-    ];
-    let body = body.map(|body| body.to_string()).unwrap_or_default();
-    let reply = api.send(method, path, &headers, body).await.unwrap();
-    assert_eq!(reply.status.as_u16(), 202, "{path}: {:?}", reply.body);
-    serde_json::from_slice(&reply.body).unwrap()
+async fn member(deployment: &Deployment) -> Scoped<LocalApi> {
+    let headers = [("X-Auth-Project-ID", "p1"), ("X-Auth-User-ID", "u1"), ("X-Roles", "member,reader")];
+    LocalApi::start(deployment.api().unwrap()).await.with_headers(&headers)
 }
 
-async fn create(api: &LocalApi, name: &str) -> Value {
-    send(api, Method::POST, "/v2/zones", Some(json!({"name": name, "email": "admin@example.org"}))).await
+async fn create(api: &Scoped<LocalApi>, name: &str) -> Value {
+    api.post("/v2/zones", json!({"name": name, "email": "admin@example.org"})).await.is(202).body
 }
 
 /// A consumer of a notification queue.
@@ -127,13 +119,13 @@ fn changes_are_published_in_order_with_all_fields() {
         let zone = create(&api, "example.org.").await;
         let path = format!("/v2/zones/{}", zone["id"].as_str().unwrap());
         let sets = format!("{path}/recordsets");
-        send(&api, Method::PATCH, &path, Some(json!({"ttl": 600}))).await;
+        api.patch(&path, json!({"ttl": 600})).await.is(202);
         let body = json!({"name": "www.example.org.", "type": "A", "records": ["192.0.2.1"]});
-        let set = send(&api, Method::POST, &sets, Some(body)).await;
+        let set = api.post(&sets, body).await.is(202).body;
         let set_path = format!("{sets}/{}", set["id"].as_str().unwrap());
-        send(&api, Method::PUT, &set_path, Some(json!({"records": ["192.0.2.2"], "ttl": 60}))).await;
-        send(&api, Method::DELETE, &set_path, None).await;
-        send(&api, Method::DELETE, &path, None).await;
+        api.put(&set_path, json!({"records": ["192.0.2.2"], "ttl": 60})).await.is(202);
+        api.delete(&set_path).await.is(202);
+        api.delete(&path).await.is(202);
 
         let listener = Listener::new(broker, &format!("{topic}.info")).await;
         let (envelope, properties) = listener.raw().await;
@@ -220,10 +212,9 @@ fn audit_payload_has_old_and_new_value_per_field() {
         let path = format!("/v2/zones/{}", zone["id"].as_str().unwrap());
         let sets = format!("{path}/recordsets");
         let body = json!({"name": "www.example.org.", "type": "A", "records": ["192.0.2.1", "192.0.2.0"]});
-        let set = send(&api, Method::POST, &sets, Some(body)).await;
-        let set_path = format!("{sets}/{}", set["id"].as_str().unwrap());
-        send(&api, Method::PUT, &set_path, Some(json!({"records": ["192.0.2.2"], "ttl": 60}))).await;
-        send(&api, Method::DELETE, &path, None).await;
+        let set_path = format!("{sets}/{}", api.post(&sets, body).await.is(202).id());
+        api.put(&set_path, json!({"records": ["192.0.2.2"], "ttl": 60})).await.is(202);
+        api.delete(&path).await.is(202);
 
         for topic in &config.notifications.topics {
             let listener = Listener::new(broker, &format!("{topic}.info")).await;
@@ -321,8 +312,7 @@ fn existing_queues_are_reused_and_full_queue_blocks_no_other() {
         let _faults = Listener::with(broker, &format!("{topic}.error"), &full).await;
         let (deployment, api) = start(&config).await;
         for n in 0..4 {
-            let missing = api.send(Method::GET, "/v2/zones/nothing", &[], String::new()).await.unwrap();
-            assert!(missing.status.is_client_error());
+            assert!((400..500).contains(&api.get("/v2/zones/nothing").await.status));
             let name = format!("z{n}.example.");
             create(&api, &name).await;
             for event in ["dns.zone.create", "dns.domain.create"] {
@@ -364,7 +354,7 @@ fn shared_queue_is_created_only_as_the_configured_kind() {
                     .await
                     .unwrap();
             deployment.ready().await.unwrap();
-            create(&LocalApi::start(deployment.api().unwrap()).await, "early.example.").await;
+            create(&member(&deployment).await, "early.example.").await;
             let sent = async {
                 while waiting(&store).await > 0 {
                     tokio::time::sleep(Duration::from_millis(20)).await;

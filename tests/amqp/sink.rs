@@ -10,6 +10,7 @@ use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties, ExchangeKind};
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::events::{enveloped, instance_created, instance_deleted};
 use crate::support::part::Part;
 use crate::support::ports::free_port;
@@ -39,12 +40,8 @@ impl Cloud {
         let name = unique_prefix();
         let server = Server::serve_natively(folder, &transport(&name));
         server.until("/v2/zones", |status, _| status == 200);
-        let zone = server.expect(
-            202,
-            "POST",
-            "/v2/zones",
-            Some(&json!({"name": "vm.example.", "email": "a@b.example"})),
-        );
+        let zone =
+            server.post("/v2/zones", json!({"name": "vm.example.", "email": "a@b.example"})).is(202).body;
         let connection =
             Connection::connect(&Rabbit::shared().url(), ConnectionProperties::default()).await.unwrap();
         let channel = connection.create_channel().await.unwrap();
@@ -117,7 +114,7 @@ impl Cloud {
         let path = format!("/v2/zones/{}/recordsets?type=A&sort_key=name&limit=max", self.zone);
         let expected: Vec<Value> = hosts.iter().map(|host| json!(format!("{host}.vm.example."))).collect();
         until_async(&format!("the hosts {hosts:?}"), async || {
-            let (_, page) = self.server.request("GET", &path, None);
+            let page = self.server.get(&path);
             page["recordsets"]
                 .as_array()
                 .is_some_and(|sets| sets.iter().map(|set| &set["name"]).eq(&expected))

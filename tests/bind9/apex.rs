@@ -5,6 +5,7 @@ use ordain::domain::dns::host_port::HostPort;
 use serde_json::json;
 
 use crate::support::bind::{Bind, KEY_NAME, pool_of};
+use crate::support::client::Client as _;
 use crate::support::dns::{answer, ask};
 use crate::support::dnssec::{output, transfer, verify};
 use crate::support::server::{Server, run};
@@ -65,7 +66,7 @@ async fn outside_secondary_transfers_with_a_zone_key_and_gets_notify() {
     let zone = create_zone(&server, "example.com.");
     let key = json!({"name": KEY_NAME, "algorithm": "hmac-sha256", "secret": outside.secret(), "scope": "ZONE",
                      "resource_id": zone.rsplit('/').next()});
-    server.expect(201, "POST", "/v2/tsigkeys", Some(&key));
+    server.post("/v2/tsigkeys", &key).is(201);
     let primary = format!("127.0.0.1 port {} key {KEY_NAME};", server.dns().port);
     let statement =
         format!("{{ type secondary; primaries {{ {primary} }}; allow-notify {{ 127.0.0.1; }}; }};");

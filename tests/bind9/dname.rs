@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use crate::nameservers::deployment::Deployment;
+use crate::support::client::Client as _;
 use crate::support::dnssec::{Changes, ORIGIN, output, transfer, verify};
 use crate::support::nameserver::{NameServer, Product};
 use crate::support::postgres::Postgres;
@@ -34,18 +35,13 @@ fn postgres() -> String {
 fn import(server: &Server, name: &str, records: &str, denial: &str) -> String {
     let file =
         format!("$ORIGIN {name}\n$TTL 300\n@ SOA ns.example.net. admin 1 3600 600 86400 60\n{records}\n");
-    let task = server.expect(202, "POST", "/v2/zones/tasks/imports", Some(&json!({ "zonefile": file })));
+    let task = server.post("/v2/zones/tasks/imports", json!({ "zonefile": file })).is(202).body;
     let task =
         server.until_status(&format!("/v2/zones/tasks/imports/{}", task["id"].as_str().unwrap()), "COMPLETE");
     assert!(task["message"].as_str().unwrap().contains("is not served"), "{task}");
     let zone = format!("/v2/zones/{}", task["zone_id"].as_str().unwrap());
     if !denial.is_empty() {
-        server.expect(
-            200,
-            "PUT",
-            &format!("{zone}/dnssec"),
-            Some(&json!({"enabled": true, "denial": denial})),
-        );
+        server.put(&format!("{zone}/dnssec"), json!({"enabled": true, "denial": denial})).is(200);
     }
     zone
 }
@@ -75,7 +71,7 @@ fn followed(deployment: &Deployment, zone: &str, name: &str) -> BTreeSet<String>
 fn conflicts_are_left_out(deployment: &Deployment, denial: &str) {
     let server = &deployment.ordain;
     let change = |zone: &str, item: Value| {
-        server.expect(202, "POST", &format!("{zone}/changesets"), Some(&json!({"changes": [item]})));
+        server.post(&format!("{zone}/changesets"), json!({"changes": [item]})).is(202);
     };
     let names = [0, 1, 2, 3].map(|n| format!("case{n}{denial}.example."));
     let zones: Vec<String> =
@@ -147,18 +143,13 @@ fn large_zone_gets_ixfr_unless_hidden_names_are_affected() {
         ("old", "DNAME", None, false, 2),
         ("h1.old", "A", None, true, 1),
     ] {
-        let serial = deployment.ordain.expect(200, "GET", &zone, None)["serial"].take();
+        let serial = deployment.ordain.read(&zone)["serial"].take();
         let name = format!("{labels}.{ORIGIN}");
         let item = match data {
             Some(data) => json!({"op": "upsert", "name": name, "type": kind, "records": [data]}),
             None => json!({"op": "delete", "name": name, "type": kind}),
         };
-        deployment.ordain.expect(
-            202,
-            "POST",
-            &format!("{zone}/changesets"),
-            Some(&json!({"changes": [item]})),
-        );
+        deployment.ordain.post(&format!("{zone}/changesets"), json!({"changes": [item]})).is(202);
         let sets = followed(&deployment, &zone, ORIGIN);
         assert_eq!(sets.iter().filter(|set| set.contains(".old.")).count(), revealed, "{name} {kind}");
         let ixfr = output("dig", &format!("@127.0.0.1 -p {port} +noall +answer {ORIGIN} IXFR={serial}"));
@@ -210,7 +201,7 @@ fn of_two_centrals_only_one_wins_a_conflict() {
             let threads = [0, 1].map(|at| {
                 let ((labels, kind, data), api, path) = (sets[at], servers[at].api(), &path);
                 let set = json!({"name": format!("{labels}.z{n}.{ORIGIN}"), "type": kind, "records": [data]});
-                scope.spawn(move || crate::support::http::send(api, "POST", path, &[], Some(&set)).status)
+                scope.spawn(move || api.post(path, &set).status)
             });
             threads.map(|thread| thread.join().unwrap())
         });

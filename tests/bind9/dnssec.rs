@@ -5,6 +5,7 @@ use std::process::Command;
 use serde_json::json;
 
 use crate::nameservers::deployment::Deployment;
+use crate::support::client::Client as _;
 use crate::support::dnssec::{ORIGIN, change_and_verify, output, transfer, verify};
 use crate::support::nameserver::{NameServer, Product};
 use crate::support::server::{Server, run};
@@ -51,13 +52,13 @@ fn unbound_validates_our_server_and_bind() {
         [("www", "A", "192.0.2.1"), ("*.w", "TXT", "any"), ("a.b.c", "CNAME", "www.example.org.")]
     {
         let set = json!({"name": format!("{name}.{ORIGIN}"), "type": kind, "records": [data]});
-        server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
+        server.post(&format!("{zone}/recordsets"), &set).is(202);
     }
     deployment.settle(&child, false);
     for denial in ["nsec", "nsec3"] {
         let options =
             json!({"enabled": true, "denial": denial, "algorithm": "ed25519", "key_scheme": "split"});
-        let status = server.expect(200, "PUT", &format!("{zone}/dnssec"), Some(&options));
+        let status = server.put(&format!("{zone}/dnssec"), &options).is(200).body;
         deployment.settle(&zone, false);
         let anchor = format!("{ORIGIN} DNSKEY {}", status["keys"][0]["dnskey"].as_str().unwrap());
         for port in [server.dns().port, deployment.servers[0].dns().port] {
@@ -82,9 +83,9 @@ fn unbound_validates_our_server_and_bind() {
 fn sign_on(start: impl FnOnce(u16) -> Vec<NameServer>) -> (Deployment, String) {
     let deployment = Deployment::start_with(None, "[dnssec]\nmargin = \"0s\"\n", start);
     let zone = create_zone(&deployment.ordain, ORIGIN);
-    deployment.ordain.expect(202, "PATCH", &zone, Some(&json!({"ttl": 1})));
+    deployment.ordain.patch(&zone, json!({"ttl": 1})).is(202);
     deployment.settle(&zone, false);
-    deployment.ordain.expect(200, "PUT", &format!("{zone}/dnssec"), Some(&json!({"enabled": true})));
+    deployment.ordain.put(&format!("{zone}/dnssec"), json!({"enabled": true})).is(200);
     (deployment, zone)
 }
 
@@ -118,8 +119,7 @@ fn signed_child_of_an_unsigned_parent_is_insecure() {
     let server = Server::serve_natively(folder.path(), "");
     let names = [ORIGIN, "plain.example.org.", "kid.plain.example.org."];
     let zones = names.map(|name| create_zone(&server, name));
-    let sign =
-        |zone: &str| server.expect(200, "PUT", &format!("{zone}/dnssec"), Some(&json!({"enabled": true})));
+    let sign = |zone: &str| server.put(&format!("{zone}/dnssec"), json!({"enabled": true})).is(200).body;
     let key = sign(&zones[0])["keys"][0]["dnskey"].as_str().unwrap().to_owned();
     sign(&zones[2]);
     for zone in &zones {
@@ -172,7 +172,7 @@ fn lost_sealing_key_keeps_the_previous_version() {
     run(&["db", "forget-key", "first", "--force", "--config", &config.to_string_lossy()]).unwrap();
     server.start_again();
     let set = json!({"name": "www.example.org.", "type": "A", "records": ["192.0.2.1"]});
-    server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
+    server.post(&format!("{zone}/recordsets"), &set).is(202);
     let status = server.until_status(&format!("{zone}/nameservers/status"), "ERROR");
     assert!(
         status["reason"].as_str().unwrap().contains("signing failed: the private key with tag"),
@@ -184,7 +184,7 @@ fn lost_sealing_key_keeps_the_previous_version() {
     server.start_again();
     command("dnssec enable example.org").unwrap();
     server.until_status(&zone, "ACTIVE");
-    assert_eq!(server.expect(200, "GET", &format!("{zone}/dnssec"), None)["error"], json!(null));
+    assert_eq!(server.read(&format!("{zone}/dnssec"))["error"], json!(null));
     let records = transfer(server.dns().port, ORIGIN);
     verify(folder.path(), ORIGIN, &records);
     assert!(records.iter().any(|line| line.starts_with("www.")));

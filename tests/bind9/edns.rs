@@ -10,6 +10,7 @@ use serde_json::json;
 
 use crate::secondary::{create, until_serial};
 use crate::support::bind::Bind;
+use crate::support::client::Client as _;
 use crate::support::dnssec::output;
 use crate::support::server::Server;
 use crate::support::unbound::Unbound;
@@ -40,7 +41,7 @@ fn key(fixture: &Fixture) -> String {
 
 fn add(fixture: &Fixture, label: &str, kind: &str, record: &str) {
     let set = json!({"name": format!("{label}.example.org."), "type": kind, "records": [record]});
-    fixture.server.expect(202, "POST", &format!("{}/recordsets", fixture.zone), Some(&set));
+    fixture.server.post(&format!("{}/recordsets", fixture.zone), &set).is(202);
     fixture.server.until_status(&fixture.zone, "ACTIVE");
 }
 
@@ -116,10 +117,10 @@ fn nsid_and_expire_come_with_answers_and_transfers() {
     let hosts: String = (0..2500).map(|n| format!("host{n} A 192.0.2.1\n")).collect();
     let file = format!("$ORIGIN large.example.\n$TTL 300\n@ SOA ns.a. host.a. 1 2 3 86400 5\n{hosts}");
     let imports = "/v2/zones/tasks/imports";
-    let import = server.expect(202, "POST", imports, Some(&json!({"zonefile": file})));
+    let import = server.post(imports, json!({"zonefile": file})).is(202).body;
     let import = server.until_status(&format!("{imports}/{}", import["id"].as_str().unwrap()), "COMPLETE");
     server.until_status(&format!("/v2/zones/{}", import["zone_id"].as_str().unwrap()), "ACTIVE");
-    let serial = &server.expect(200, "GET", &fixture.zone, None)["serial"];
+    let serial = &server.read(&fixture.zone)["serial"];
     for (query, has_nsid, has_expire) in [
         ("example.org SOA", true, true),
         ("+tcp example.org SOA", true, true),
@@ -158,7 +159,7 @@ fn expire_of_a_secondary_zone_counts_down_from_the_last_refresh() {
     until("the time to count down", || left() <= 4996);
     assert!((4900..=4996).contains(&expire(port, "example.org AXFR").unwrap()));
     let before = left();
-    server.expect(202, "POST", &format!("{zone}/tasks/xfr"), None);
+    server.post_empty(&format!("{zone}/tasks/xfr")).is(202);
     until("a refresh that changes nothing to restart the time", || left() > before);
     assert_eq!(option(&dig(port, "+nsid example.org SOA"), "NSID"), None, "it is off by default");
 }
@@ -182,12 +183,7 @@ fn unbound_follows_a_dname_twice_and_truncation_keeps_nxdomain() {
     let unbound = Unbound::start(port, &elsewhere, &["example.org."]);
     assert_eq!(unbound.verdict("www.old.old.example.org A"), "NOERROR");
 
-    server.expect(
-        200,
-        "PUT",
-        &format!("{}/dnssec", fixture.zone),
-        Some(&json!({"enabled": true, "denial": "nsec3"})),
-    );
+    server.put(&format!("{}/dnssec", fixture.zone), json!({"enabled": true, "denial": "nsec3"})).is(200);
     let long = vec!["n".repeat(50); 4].join(".");
     let truncated = until_some("a signed denial", || {
         Some(dig(port, &format!("+dnssec +bufsize=512 +ignore {long}.example.org A")))

@@ -9,6 +9,7 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::time::Instant;
 
+use crate::support::client::Client as _;
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::certificates;
 use crate::support::server::{Server, run};
@@ -66,8 +67,7 @@ fn encrypted_answers_equal_those_over_udp() {
     certificates(&tls_folder, ports[0]);
     let server = Server::serve_natively(folder.path(), &settings(&tls_folder, ports));
     let zone = json!({"name": "example.org.", "email": "admin@example.org"});
-    let zone =
-        format!("/v2/zones/{}", server.expect(202, "POST", "/v2/zones", Some(&zone))["id"].as_str().unwrap());
+    let zone = format!("/v2/zones/{}", server.post("/v2/zones", &zone).is(202)["id"].as_str().unwrap());
     let sets = [
         ("www", "A", "192.0.2.1"),
         ("alias", "CNAME", "www.example.org."),
@@ -79,7 +79,7 @@ fn encrypted_answers_equal_those_over_udp() {
     ];
     for (label, kind, data) in sets {
         let set = json!({"name": format!("{label}.example.org."), "type": kind, "records": [data]});
-        server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
+        server.post(&format!("{zone}/recordsets"), &set).is(202);
     }
     server.until_status(&zone, "ACTIVE");
 

@@ -9,6 +9,7 @@ use serde_json::json;
 use crate::nameservers::deployment::Deployment;
 use crate::secondary::{create, until_serial};
 use crate::support::bind::Bind;
+use crate::support::client::Client as _;
 use crate::support::nameserver::{NameServer, Product};
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::certificates;
@@ -60,7 +61,7 @@ impl Primary {
 
     /// Has the server refresh the zone, and checks that both then serve the same records.
     fn expect_followed(&self, server: &Server, zone: &str, serial: u32) {
-        server.expect(202, "POST", &format!("{zone}/tasks/xfr"), None);
+        server.post_empty(&format!("{zone}/tasks/xfr")).is(202);
         until_serial(server, zone, serial);
         assert_eq!(transfer(server.dns().port, &[]), transfer(self.0.dns().port(), &[]), "{}", server.log());
     }
@@ -92,8 +93,8 @@ fn create_signed(server: &Server, primary: &Primary, master: &str) -> String {
         "name": "ordain", "algorithm": "hmac-sha256", "secret": primary.0.secret(), "scope": "ZONE",
         "resource_id": zone.rsplit('/').next(),
     });
-    server.expect(201, "POST", "/v2/tsigkeys", Some(&key));
-    server.expect(202, "PATCH", &zone, Some(&json!({"masters": [master]})));
+    server.post("/v2/tsigkeys", &key).is(201);
+    server.patch(&zone, json!({"masters": [master]})).is(202);
     until_serial(server, &zone, 1);
     zone
 }
@@ -115,12 +116,12 @@ fn changes_arrive_by_ixfr_and_otherwise_by_axfr() {
     primary.publish(3, &third);
     primary.expect_followed(&server, &zone, 3);
     primary.expect_transfers(1, 1);
-    let sets = server.expect(200, "GET", &format!("{zone}/recordsets?limit=1"), None);
+    let sets = server.read(&format!("{zone}/recordsets?limit=1"));
     assert_eq!(sets["metadata"]["total_count"], 1505);
 
     // A local edit must not outlive the next version, though the differences do not mention it.
     let local = json!({"name": "local.example.org.", "type": "A", "records": ["192.0.2.9"]});
-    server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&local));
+    server.post(&format!("{zone}/recordsets"), &local).is(202);
     primary.publish(4, &third);
     primary.expect_followed(&server, &zone, 4);
     primary.expect_transfers(2, 2);
@@ -137,9 +138,9 @@ fn changes_arrive_by_ixfr_and_otherwise_by_axfr() {
     // Differences cannot take the zone past the limit of a full transfer.
     let more: String = (0..500).map(|n| format!("more{n} A 192.0.2.1\n")).collect();
     primary.publish(7, &format!("{third}{more}"));
-    server.expect(202, "POST", &format!("{zone}/tasks/xfr"), None);
+    server.post_empty(&format!("{zone}/tasks/xfr")).is(202);
     until("the transfer to fail", || server.log().contains("more than 2000 records"));
-    assert_eq!(server.expect(200, "GET", &zone, None)["serial"], 6);
+    assert_eq!(server.read(&zone)["serial"], 6);
 }
 
 #[test]
@@ -196,7 +197,7 @@ fn master_is_followed_over_tls_only_with_a_trusted_certificate() {
     let server = Server::serve_natively(folders[1].path(), &trusting(&unknown, port));
     let zone = create(&server, &[port.to_string()]);
     until("the handshake to fail", || server.log().contains("invalid peer certificate"));
-    assert!(server.expect(200, "GET", &zone, None)["transferred_at"].is_null());
+    assert!(server.read(&zone)["transferred_at"].is_null());
 
     let config = folders[1].path().join("missing.toml");
     std::fs::write(&config, trusting(&folders[1].path().join("missing"), port)).unwrap();
@@ -217,7 +218,7 @@ fn bind_follows_mdns_over_tls() {
     let zone = create_zone(&server, "example.org.");
     let add = |label: &str| {
         let set = json!({"name": format!("{label}.example.org."), "type": "A", "records": ["192.0.2.1"]});
-        server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
+        server.post(&format!("{zone}/recordsets"), &set).is(202);
     };
     ["a", "b", "c", "d"].into_iter().for_each(add);
     server.until_status(&zone, "ACTIVE");
@@ -225,7 +226,7 @@ fn bind_follows_mdns_over_tls() {
         "name": "ordain", "algorithm": "hmac-sha256", "secret": bind.secret(), "scope": "ZONE",
         "resource_id": zone.rsplit('/').next(),
     });
-    server.expect(201, "POST", "/v2/tsigkeys", Some(&key));
+    server.post("/v2/tsigkeys", &key).is(201);
     assert!(transfer(port.port(), &["+tls"]).concat().contains("Transfer failed"), "TLS alone opens nothing");
 
     reconfigure(
@@ -259,7 +260,7 @@ fn masters_outside_allow_masters_are_refused_and_not_contacted() {
     let port = primary.0.dns().port();
     let (named, outside) = (format!("localhost:{port}"), format!("127.0.0.2:{port}"));
     let expect_refused = |server: &Server, method: &str, path: &str, body| {
-        let error = server.expect(400, method, path, Some(&body));
+        let error = server.request(method, path, Some(&body)).is(400).body;
         assert_eq!(error["type"], "master_not_allowed", "{error}");
     };
     let secondary = |masters| json!({"name": "example.net.", "type": "SECONDARY", "masters": masters});
@@ -275,11 +276,11 @@ fn masters_outside_allow_masters_are_refused_and_not_contacted() {
     std::fs::write(&config, text.replace("[\"127.0.0.1\"]", "[\"127.0.0.2\"]")).unwrap();
     server.start_again();
     expect_refused(&server, "POST", "/v2/zones", secondary(json!([named])));
-    server.expect(202, "PATCH", &zone, Some(&json!({"masters": [named], "description": "same masters"})));
+    server.patch(&zone, json!({"masters": [named], "description": "same masters"})).is(202);
     primary.publish(2, "www A 192.0.2.2");
-    server.expect(202, "POST", &format!("{zone}/tasks/xfr"), None);
+    server.post_empty(&format!("{zone}/tasks/xfr")).is(202);
     until("the master to be skipped", || server.log().contains("none of its addresses is in"));
-    assert_eq!(server.expect(200, "GET", &zone, None)["serial"], 1);
+    assert_eq!(server.read(&zone)["serial"], 1);
     assert_eq!(primary.0.log().matches("XFR started").count(), 1);
 }
 
@@ -296,7 +297,7 @@ fn pool_follows_a_forced_transfer_with_a_lower_or_equal_serial() {
         primary.0.stop();
         primary.write(2_026_010_101, &format!("www A {address}"));
         primary.0.start_again();
-        cloud.ordain.expect(202, "POST", &format!("{zone}/tasks/xfr"), None);
+        cloud.ordain.post_empty(&format!("{zone}/tasks/xfr")).is(202);
         for server in &cloud.servers {
             let records = || crate::support::dnssec::transfer(server.dns().port, "example.org.").join("\n");
             until(&format!("{:?} to have {address}", server.product), || records().contains(address));

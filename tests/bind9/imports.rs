@@ -12,6 +12,7 @@ use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::json;
 
+use crate::support::client::Client as _;
 use crate::support::server::{Server, run};
 
 const IMPORTS: &str = "/v2/zones/tasks/imports";
@@ -233,20 +234,19 @@ fn import_transfer_and_export_equal_named_compilezone() {
         let zone = format!("seed{seed}.example.");
         let text = zone_file(seed, &zone);
         let (expected, context) = (compiled(folder, &zone, &text), format!("seed {seed}:\n{text}"));
-        let import =
-            server.expect(202, "POST", &format!("{IMPORTS}?name={zone}"), Some(&json!({"zonefile": text})));
+        let import = server.post(&format!("{IMPORTS}?name={zone}"), json!({"zonefile": text})).is(202).body;
         let path = format!("/v2/zones/{}", finished(IMPORTS, import)["zone_id"].as_str().unwrap());
         server.until_status(&path, "ACTIVE");
         assert_same(&transferred(&server, folder, &zone), &expected, &context);
 
         let exports = "/v2/zones/tasks/exports";
-        let export = finished(exports, server.expect(202, "POST", &format!("{path}/tasks/export"), None));
+        let export = finished(exports, server.post_empty(&format!("{path}/tasks/export")).is(202).body);
         let file = format!("{exports}/{}/export", export["id"].as_str().unwrap());
-        let file = crate::support::http::ask(server.api(), "GET", &file, &[], "").unwrap().body;
+        let file = server.get(&file).text;
         assert_same(&compiled(folder, &zone, &file), &expected, &context);
 
         // A client can send back whatever it has read.
-        let sets = server.expect(200, "GET", &format!("{path}/recordsets?limit=max"), None);
+        let sets = server.read(&format!("{path}/recordsets?limit=max"));
         let is_generated = |set: &&serde_json::Value| set["ttl"].is_null();
         let item = |set: &serde_json::Value| json!({"op": "replace", "name": set["name"], "type": set["type"], "records": set["records"]});
         let changes: Vec<_> = sets["recordsets"]
@@ -256,12 +256,7 @@ fn import_transfer_and_export_equal_named_compilezone() {
             .filter(|set| !is_generated(set))
             .map(item)
             .collect();
-        server.expect(
-            200,
-            "POST",
-            &format!("{path}/changesets"),
-            Some(&json!({"dry_run": true, "changes": changes})),
-        );
+        server.post(&format!("{path}/changesets"), json!({"dry_run": true, "changes": changes})).is(200);
     }
 }
 
@@ -297,11 +292,11 @@ fn applied_file_is_served_and_neither_it_nor_the_export_applies_again() {
         let mut second = compiled(folder, &zone, &zone_file(seed + 1_000_000, &zone));
         let join = |records: &BTreeSet<String>| Vec::from_iter(records.clone()).join("\n");
         let request = json!({"zonefile": join(&second)});
-        let mut plan = server.expect(200, "POST", "/v2/zones/tasks/plan", Some(&request));
+        let mut plan = server.post("/v2/zones/tasks/plan", &request).is(200).body;
         assert_eq!(plan["errors"], json!([]), "seed {seed}");
         plan["changeset"]["dry_run"] = true.into();
         let changesets = format!("/v2/zones/{}/changesets", plan["zone_id"].as_str().unwrap());
-        let (_, refusal) = server.request("POST", &changesets, Some(&plan["changeset"]));
+        let refusal = server.post(&changesets, &plan["changeset"]).body;
         let lines = Vec::from_iter(second.clone());
         for error in refusal["errors"]["errors"].as_array().into_iter().flatten() {
             let at = |number: &serde_json::Value| usize::try_from(number.as_u64().unwrap()).unwrap();

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::dnssec::{ORIGIN, output, transfer, verify};
 use crate::support::nameserver::{NameServer, Product};
 use crate::support::ports::free_port;
@@ -46,11 +47,10 @@ impl Scene {
         let [registry, home] =
             folders.each_ref().map(|folder| Server::serve_natively(folder.path(), SETTINGS));
         let parent = create_zone(&registry, ORIGIN);
-        registry.expect(202, "PATCH", &parent, Some(&json!({"ttl": 3})));
+        registry.patch(&parent, json!({"ttl": 3})).is(202);
         let servers = json!({"name": CHILD, "type": "NS", "records": ["ns1.example.net."]});
-        registry.expect(202, "POST", &format!("{parent}/recordsets"), Some(&servers));
-        let status =
-            registry.expect(200, "PUT", &format!("{parent}/dnssec"), Some(&json!({"enabled": true})));
+        registry.post(&format!("{parent}/recordsets"), &servers).is(202);
+        let status = registry.put(&format!("{parent}/dnssec"), json!({"enabled": true})).is(200).body;
         let anchor = format!("{ORIGIN} DNSKEY {}", status["keys"][0]["dnskey"].as_str().unwrap());
         let unbound = Unbound::start(registry.dns().port, &anchor, &[ORIGIN]);
         unbound.delegate(CHILD, old.dns().port);
@@ -63,7 +63,7 @@ impl Scene {
     fn register(&self, lines: &[&str]) {
         let records: Vec<_> = lines.iter().map(|line| line.split_once("DS").unwrap().1.trim()).collect();
         let changes = json!({"changes": [{"op": "upsert", "name": CHILD, "type": "DS", "records": records}]});
-        self.registry.expect(202, "POST", &format!("{}/changesets", self.parent), Some(&changes));
+        self.registry.post(&format!("{}/changesets", self.parent), &changes).is(202);
         self.registry.until_status(&self.parent, "ACTIVE");
     }
 
@@ -94,7 +94,7 @@ impl Scene {
     }
 
     fn zone(&self) -> String {
-        let zones = self.home.expect(200, "GET", "/v2/zones", None);
+        let zones = self.home.read("/v2/zones");
         format!("/v2/zones/{}", zones["zones"][0]["id"].as_str().unwrap())
     }
 

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use crate::secondary::{create, until_serial};
 use crate::support::bind::Bind;
+use crate::support::client::Client as _;
 use crate::support::server::Server;
 
 const ZONE: &str = r#"
@@ -152,7 +153,7 @@ fn follow(versions: [&str; 2]) {
     sign(&master, 2, versions[1], &format!("added A 192.0.2.1\n{more}"));
     master.control(&["reload", "example.org"]).unwrap();
     server.until(&zone, |_, shown| {
-        server.request("POST", &format!("{zone}/tasks/xfr"), None);
+        server.post_empty(&format!("{zone}/tasks/xfr"));
         shown["serial"] == 2
     });
     until_serial(&server, &zone, 2);

@@ -6,6 +6,7 @@ use std::fs;
 use serde_json::json;
 
 use crate::nameservers::deployment::Deployment;
+use crate::support::client::Client as _;
 use crate::support::dnssec::transfer;
 use crate::support::nameserver::{NameServer, Product};
 use crate::support::update::create_zone;
@@ -31,7 +32,7 @@ pub(crate) fn create_zones(cloud: &Deployment, counts: &[(usize, usize)]) -> Vec
                 create_zone(&cloud.ordain, &name)
             };
             if kind.ends_with("signed") {
-                cloud.ordain.expect(200, "PUT", &format!("{path}/dnssec"), Some(&json!({"enabled": true})));
+                cloud.ordain.put(&format!("{path}/dnssec"), json!({"enabled": true})).is(200);
             }
             cases.push(Case { name, path, lost, later });
         }
@@ -46,7 +47,7 @@ fn import(cloud: &Deployment, name: &str) -> String {
     // With enough records, a change travels by IXFR.
     file.extend((0..30).map(|n| format!("host{n} A 192.0.2.{n}\n")));
     file += "@ NS ns1.example.org.\n";
-    cloud.ordain.expect(202, "POST", "/v2/zones/tasks/imports", Some(&json!({"zonefile": file})));
+    cloud.ordain.post("/v2/zones/tasks/imports", json!({"zonefile": file})).is(202);
     let found = cloud.ordain.until(&format!("/v2/zones?name={name}"), |_, list| list["zones"][0].is_object());
     format!("/v2/zones/{}", found["zones"][0]["id"].as_str().unwrap())
 }
@@ -58,7 +59,7 @@ fn change(cloud: &Deployment, cases: &[Case], label: &str, count: impl Fn(&Case)
         for Case { name, path, .. } in &changed {
             let set =
                 json!({"name": format!("{label}{number}.{name}"), "type": "A", "records": ["192.0.2.99"]});
-            cloud.ordain.expect(202, "POST", &format!("{path}/recordsets"), Some(&set));
+            cloud.ordain.post(&format!("{path}/recordsets"), &set).is(202);
         }
         changed.iter().for_each(|case| cloud.settle(&case.path, false));
     }
@@ -83,11 +84,11 @@ pub(crate) fn assert_served(cloud: &Deployment, cases: &[Case]) {
             let wanted = records(cloud.ordain.dns().port, name);
             let served: Vec<_> =
                 cloud.servers.iter().map(|server| records(server.dns().port, name)).collect();
-            if cloud.ordain.expect(200, "GET", path, None) == before {
+            if cloud.ordain.read(path) == before {
                 break (wanted, served);
             }
         };
-        let list = cloud.ordain.expect(200, "GET", &format!("{path}/recordsets?type=A&limit=1000"), None);
+        let list = cloud.ordain.read(&format!("{path}/recordsets?type=A&limit=1000"));
         let listed = list["recordsets"].as_array().unwrap().iter().map(|set| set["name"].as_str().unwrap());
         let addresses = wanted.iter().filter(|line| line.split_whitespace().nth(3) == Some("a"));
         let addresses: BTreeSet<&str> =
@@ -136,14 +137,14 @@ fn verify_finds_and_repairs_other_records_and_unknown_zones() {
     let [zone, abandoned] =
         ["example.org.", "abandoned.example."].map(|name| create_zone(&cloud.ordain, name));
     let set = json!({"name": "WWW.example.org.", "type": "MX", "records": ["10 Mail.example.org."]});
-    cloud.ordain.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
+    cloud.ordain.post(&format!("{zone}/recordsets"), &set).is(202);
     [&zone, &abandoned].iter().for_each(|zone| cloud.settle(zone, false));
     assert_eq!(
         cloud.output(&["pool", "verify"]),
         (true, "2 zones show no difference, 0 differ, 0 not compared\n".into())
     );
 
-    cloud.ordain.expect(204, "POST", &format!("{abandoned}/tasks/abandon"), None);
+    cloud.ordain.post_empty(&format!("{abandoned}/tasks/abandon")).is(204);
     let edit = "UPDATE records SET content = 'evil.example' WHERE type = 'MX'";
     cloud.servers[0]
         .shell(&format!("sqlite3 -cmd '.timeout 9000' /var/lib/powerdns/pdns.sqlite3 \"{edit}\""));

@@ -1,6 +1,7 @@
 //! Secondary zones, with real BIND 9 servers as the masters and as the pool's name server.
 
 use crate::support::bind::Bind;
+use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::ports::free_port;
 use crate::support::server::Server;
@@ -33,8 +34,7 @@ fn serve(bind: &Bind, tells: Option<u16>) {
 
 pub(crate) fn create(server: &Server, masters: &[String]) -> String {
     let zone = json!({"name": "example.org.", "type": "SECONDARY", "masters": masters});
-    let zone = server.expect(202, "POST", "/v2/zones", Some(&zone));
-    format!("/v2/zones/{}", zone["id"].as_str().unwrap())
+    format!("/v2/zones/{}", server.post("/v2/zones", &zone).is(202).id())
 }
 
 pub(crate) fn until_serial(server: &Server, zone: &str, serial: u32) -> Value {
@@ -86,7 +86,7 @@ async fn change_on_master_reaches_pool() {
             assert_eq!(ours, theirs, "{name}");
         }
     }
-    let sets = server.expect(200, "GET", &format!("{zone}/recordsets?limit=1"), None);
+    let sets = server.read(&format!("{zone}/recordsets?limit=1"));
     assert_eq!(sets["metadata"]["total_count"], json!(3006));
 
     // The master's NOTIFY alone triggers the refresh.
@@ -96,7 +96,7 @@ async fn change_on_master_reaches_pool() {
     assert_eq!(address_at(&at(pooled), "www.example.org.").await, ["192.0.2.2"], "{}", pooled.log());
     assert!(address_at(&at(pooled), "host-1.example.org.").await.is_empty());
 
-    server.expect(202, "DELETE", &zone, None);
+    server.delete(&zone).is(202);
     server.until(&zone, |status, _| status == 404);
     assert!(address_at(&at(pooled), "www.example.org.").await.is_empty());
 }
@@ -114,7 +114,7 @@ async fn manual_transfer_skips_dead_master() {
     for serial in 2..5 {
         write(&master, serial, 3600, &format!("www A 192.0.2.{serial}\n"));
         master.control(&["reload", "example.org"]).unwrap();
-        server.expect(202, "POST", &format!("{zone}/tasks/xfr"), None);
+        server.post_empty(&format!("{zone}/tasks/xfr")).is(202);
         until_serial(&server, &zone, serial);
         assert_eq!(address_at(&server.dns(), "www.example.org.").await, [format!("192.0.2.{serial}")]);
     }
@@ -129,7 +129,7 @@ async fn refresh_resumes_after_master_outage_and_crash() {
     serve(&master, None);
     master.stop();
     let zone = create(&server, &[format!("127.0.0.1:{}", master.dns().port())]);
-    let shown = server.expect(200, "GET", &zone, None);
+    let shown = server.read(&zone);
     assert_eq!((&shown["serial"], &shown["status"]), (&json!(1), &json!("PENDING")));
     master.start_again();
     until_serial(&server, &zone, 1);

@@ -14,6 +14,8 @@ use ordain::domain::dns::host_port::HostPort;
 use serde_json::json;
 use tokio::time::Instant;
 
+use crate::support::client::Client as _;
+use crate::support::update::create_zone;
 use crate::support::wait::LIMIT;
 
 const ZONES: usize = 50;
@@ -33,16 +35,9 @@ fn serve(folder: &Path, binds: &[Bind], settings: &str) -> Server {
     Server::serve(folder, &settings, |mdns| pool(binds, mdns))
 }
 
-fn create(server: &Server, name: &str) -> String {
-    let zone = json!({"name": name, "email": "admin@example.org"});
-    let zone = server.expect(202, "POST", "/v2/zones", Some(&zone));
-    format!("/v2/zones/{}", zone["id"].as_str().unwrap())
-}
-
 fn create_address(server: &Server, zone: &str, name: &str, address: &str) -> String {
     let recordset = json!({"name": name, "type": "A", "records": [address]});
-    let recordset = server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&recordset));
-    format!("{zone}/recordsets/{}", recordset["id"].as_str().unwrap())
+    format!("{zone}/recordsets/{}", server.post(&format!("{zone}/recordsets"), &recordset).is(202).id())
 }
 
 #[tokio::test]
@@ -50,7 +45,7 @@ async fn every_change_reaches_both_servers() {
     let binds = Bind::start_many(2);
     let folder = tempfile::tempdir().unwrap();
     let server = serve(folder.path(), &binds, "");
-    let zone = create(&server, "example.org.");
+    let zone = create_zone(&server, "example.org.");
     let recordset = create_address(&server, &zone, "www.example.org.", "192.0.2.1");
     let expect = async |wanted: Result<Vec<String>, ResponseCode>| {
         for bind in &binds {
@@ -65,18 +60,18 @@ async fn every_change_reaches_both_servers() {
     server.until_status(&zone, "ACTIVE");
     expect(Ok(vec![String::from("192.0.2.1")])).await;
 
-    server.expect(202, "PUT", &recordset, Some(&json!({"records": ["192.0.2.2"]})));
+    server.put(&recordset, json!({"records": ["192.0.2.2"]})).is(202);
     server.until_status(&zone, "ACTIVE");
     expect(Ok(vec![String::from("192.0.2.2")])).await;
 
-    server.expect(202, "PATCH", &zone, Some(&json!({"ttl": 7200})));
+    server.patch(&zone, json!({"ttl": 7200})).is(202);
     server.until_status(&zone, "ACTIVE");
 
-    server.expect(202, "DELETE", &recordset, None);
+    server.delete(&recordset).is(202);
     server.until_status(&zone, "ACTIVE");
     expect(Err(ResponseCode::NXDomain)).await;
 
-    server.expect(202, "DELETE", &zone, None);
+    server.delete(&zone).is(202);
     server.until(&zone, |status, _| status == 404);
     expect(Err(ResponseCode::Refused)).await;
 }
@@ -93,7 +88,7 @@ mod latency {
         let mut times = Vec::new();
         for number in 0..ZONES {
             let posted = Instant::now();
-            let zone = create(&server, &format!("zone{number}.example."));
+            let zone = create_zone(&server, &format!("zone{number}.example."));
             server.until_status(&zone, "ACTIVE");
             times.push(posted.elapsed());
         }
@@ -113,7 +108,7 @@ async fn change_to_large_zone_uses_ixfr() {
     let hosts: String = (0..5000).map(|n| format!("host{n} A 10.0.{}.{}\n", n / 256, n % 256)).collect();
     let file = format!("$ORIGIN large.example.\n$TTL 300\n@ SOA ns.a. host.a. 1 2 3 4 5\n{hosts}");
     let imports = "/v2/zones/tasks/imports";
-    let import = server.expect(202, "POST", imports, Some(&json!({"zonefile": file})));
+    let import = server.post(imports, json!({"zonefile": file})).is(202).body;
     let import = server.until_status(&format!("{imports}/{}", import["id"].as_str().unwrap()), "COMPLETE");
     let zone = format!("/v2/zones/{}", import["zone_id"].as_str().unwrap());
     server.until_status(&zone, "ACTIVE");
@@ -141,12 +136,12 @@ async fn server_outage_sets_error_and_restart_clears_it() {
         &binds,
         "[worker]\npropagation_timeout = \"2s\"\n[producer.recovery]\ninterval = \"1s\"\n",
     );
-    let zone = create(&server, "lost.example.");
+    let zone = create_zone(&server, "lost.example.");
     server.until_status(&zone, "ACTIVE");
 
     binds[1].stop();
     create_address(&server, &zone, "www.lost.example.", "192.0.2.1");
-    let missed = create(&server, "missed.example.");
+    let missed = create_zone(&server, "missed.example.");
     server.until_status(&zone, "ERROR");
     server.until_status(&missed, "ERROR");
     let wanted = Ok(vec![String::from("192.0.2.1")]);
@@ -165,7 +160,7 @@ async fn half_of_servers_meet_50_percent_threshold() {
     let folder = tempfile::tempdir().unwrap();
     let server = serve(folder.path(), &binds, "[worker]\nthreshold_percentage = 50\n");
     binds[1].stop();
-    let zone = create(&server, "half.example.");
+    let zone = create_zone(&server, "half.example.");
     server.until_status(&zone, "ACTIVE");
 
     // A server that was down is brought up to date even though the zone is already ACTIVE.
@@ -186,7 +181,7 @@ async fn zone_fails_over_from_silent_master() {
     let settings = "[central.quotas]\nzones = -1\n";
     let server = Server::serve(folder.path(), settings, |mdns| pool_of(&binds, &[at.port(), mdns]));
     // The order of masters differs per zone, so some of the 16 zones try the silent one first.
-    let zones: Vec<String> = (0..16).map(|n| create(&server, &format!("zone{n}.example."))).collect();
+    let zones: Vec<String> = (0..16).map(|n| create_zone(&server, &format!("zone{n}.example."))).collect();
     for zone in &zones {
         server.until_status(zone, "ACTIVE");
     }

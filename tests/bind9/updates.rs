@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::support::client::Client as _;
 use crate::support::server::{Server, run};
 use crate::support::update::{create_key, create_zone, race};
 
@@ -65,7 +66,7 @@ impl Fixture {
 
     /// The zone's recordsets without SOA and NS, each as `NAME TTL TYPE RECORDS`.
     pub(crate) fn records(&self) -> Vec<String> {
-        let list = self.server.expect(200, "GET", &format!("{}/recordsets?limit=max", self.zone), None);
+        let list = self.server.read(&format!("{}/recordsets?limit=max", self.zone));
         let text = |value: &Value| value.as_str().unwrap().to_owned();
         let sets = list["recordsets"].as_array().unwrap().iter();
         let print = |set: &Value| {
@@ -80,7 +81,7 @@ impl Fixture {
 
     fn history(&self) -> Vec<Value> {
         let path = format!("{}/changes?sort_dir=asc&limit=max", self.zone);
-        let changes = self.server.expect(200, "GET", &path, None)["changes"].as_array().unwrap().clone();
+        let changes = self.server.read(&path)["changes"].as_array().unwrap().clone();
         changes.into_iter().filter(|change| change["user_id"].to_string().contains("update-key")).collect()
     }
 }
@@ -155,7 +156,7 @@ fn rejected_updates_change_nothing() {
     assert!(fixture.update("hmac-sha256:unknown:d3Jvbmc=", good).contains("BADKEY"));
     let id = zone.rsplit('/').next().unwrap();
     let transfer_key = json!({"name": "xfr", "algorithm": "hmac-sha256", "secret": "c2VjcmV0IG9mIHNpeHRlZW4=", "scope": "ZONE", "resource_id": id});
-    server.expect(201, "POST", "/v2/tsigkeys", Some(&transfer_key));
+    server.post("/v2/tsigkeys", &transfer_key).is(201);
     assert_eq!(fixture.update("hmac-sha256:xfr:c2VjcmV0IG9mIHNpeHRlZW4=", good), "REFUSED");
 
     assert_eq!((fixture.records(), fixture.history().len()), (before, 1));
@@ -190,9 +191,9 @@ fn key_opens_only_its_zone_and_only_while_it_exists() {
     }
     assert_eq!(fixture.update(&key, "add x.child.example.org. 60 A 192.0.2.3"), "REFUSED");
 
-    let keys = server.expect(200, "GET", &format!("{zone}/update_keys"), None);
+    let keys = server.read(&format!("{zone}/update_keys"));
     let id = keys["update_keys"][0]["id"].as_str().unwrap();
-    server.expect(204, "DELETE", &format!("{zone}/update_keys/{id}"), None);
+    server.delete(&format!("{zone}/update_keys/{id}")).is(204);
     assert!(fixture.update(&key, "del a.b.example.org.").contains("NOTAUTH"));
     assert_eq!(fixture.records().len(), 1);
     crate::support::wait::until("mdns to drop the key", || {

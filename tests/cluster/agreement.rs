@@ -6,11 +6,11 @@ use std::process::Command;
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RecordType;
 use ordain::domain::dns::host_port::HostPort;
-use serde_json::{Value, json};
+use serde_json::json;
 use tempfile::TempDir;
 
+use crate::support::client::Client as _;
 use crate::support::dns::answer;
-use crate::support::http::ask;
 use crate::support::metrics::Scrape;
 use crate::support::netns::other_time;
 use crate::support::part::{Part, Surroundings, program};
@@ -73,13 +73,9 @@ impl Plan {
         format!("pools.file = \"{}\"", file.display())
     }
 
-    fn get(&self, path: &str) -> Value {
-        ask(self.api, "GET", path, &[], "").unwrap().json()
-    }
-
     fn assert_lists_are_right(&self) {
         for _ in 0..12 {
-            let list = self.get("/v2/zones");
+            let list = self.api.get("/v2/zones").body;
             assert_eq!(list["metadata"]["total_count"], 1, "{list}");
         }
     }
@@ -87,7 +83,7 @@ impl Plan {
     /// Waits until a finding of `check` contains `text`.
     fn until_finding(&self, check: &str, text: &str) {
         until(&format!("a finding with {text}"), || {
-            let body = self.get("/v2/status/findings");
+            let body = self.api.get("/v2/status/findings").body;
             let mut findings = body["findings"].as_array().into_iter().flatten();
             findings.any(|one| one["check"] == check && one["problem"].as_str().unwrap().contains(text))
         });
@@ -95,7 +91,7 @@ impl Plan {
 
     async fn until_no_findings(&self) {
         eventually(async || {
-            let body = self.get("/v2/status/findings");
+            let body = self.api.get("/v2/status/findings").body;
             if body["findings"] == json!([]) { Ok(()) } else { Err(body.to_string()) }
         })
         .await;
@@ -115,9 +111,9 @@ impl Site {
         let mut front = plan.start("front", "api,worker,producer", &listen);
         mdns.until_ready();
         front.until_ready();
-        let zone = json!({"name": ZONE, "email": "admin@example.org"}).to_string();
-        assert_eq!(ask(plan.api, "POST", "/v2/zones", &[], &zone).unwrap().status, 202);
-        until("the zone to be ACTIVE", || plan.get("/v2/zones")["zones"][0]["status"] == "ACTIVE");
+        let zone = json!({"name": ZONE, "email": "admin@example.org"});
+        plan.api.post("/v2/zones", &zone).is(202);
+        until("the zone to be ACTIVE", || plan.api.get("/v2/zones")["zones"][0]["status"] == "ACTIVE");
         plan.until_no_findings().await;
         Self { front, central, mdns, plan }
     }
@@ -184,10 +180,10 @@ async fn processes_on_a_stray_database_or_a_copy_wait_even_while_the_right_centr
 
     stop(&mut central);
     mdns.until_wants(|health| health.contains("central"));
-    assert_eq!(ask(plan.api, "GET", "/v2/zones", &[], "").unwrap().status, 503);
+    plan.api.get("/v2/zones").is(503);
     central.start_again();
     central.until_ready();
-    until("the API to find central", || plan.get("/v2/zones")["zones"].is_array());
+    until("the API to find central", || plan.api.get("/v2/zones")["zones"].is_array());
     plan.assert_lists_are_right();
     drop(strays);
     plan.until_no_findings().await;
@@ -210,7 +206,7 @@ async fn stray_central_that_started_first_is_named_and_replaced_by_stopping_it()
     stop(&mut stray);
     central.until_ready();
     mdns.until_ready();
-    until("the API to find central", || plan.get("/v2/zones")["zones"].is_array());
+    until("the API to find central", || plan.api.get("/v2/zones")["zones"].is_array());
     plan.assert_lists_are_right();
 }
 
@@ -239,7 +235,7 @@ async fn strays_that_started_without_the_broker_stop_serving_once_they_reach_it(
     }
     assert_eq!(ns_set(dns).await, Err(ResponseCode::ServFail));
     until("the stray to be listed", || {
-        plan.get("/v2/service_statuses?hostname=a")["service_statuses"][0]["status"] == "WARNING"
+        plan.api.get("/v2/service_statuses?hostname=a")["service_statuses"][0]["status"] == "WARNING"
     });
     plan.assert_lists_are_right();
     assert_eq!(site.central.wants().as_deref(), Some("OK"));
@@ -302,7 +298,7 @@ async fn outdated_pool_file_does_not_undo_a_newer_one() {
     second.start_again();
     second.until_ready();
     assert!(second.log().contains("pool left unchanged"), "{}", second.log());
-    assert_eq!(plan.get("/v2/pools")["pools"][0]["ns_records"][0]["hostname"], "new.example.org.");
+    assert_eq!(plan.api.get("/v2/pools")["pools"][0]["ns_records"][0]["hostname"], "new.example.org.");
     assert_eq!(ns_set(plan.dns).await.unwrap(), ["new.example.org."]);
     plan.until_finding("pool file", "on central2");
     assert_doctor_names(&second, "central", "outdated definition");
@@ -325,7 +321,7 @@ async fn outdated_pool_file_does_not_undo_a_newer_one() {
     stop(&mut second);
     second.start_again();
     second.until_ready();
-    assert_eq!(plan.get("/v2/pools")["pools"][0]["ns_records"][0]["hostname"], "third.example.org.");
+    assert_eq!(plan.api.get("/v2/pools")["pools"][0]["ns_records"][0]["hostname"], "third.example.org.");
     until_ns_set(plan.dns, "third.example.org.").await;
 }
 
@@ -335,14 +331,14 @@ async fn central_with_another_secrets_key_waits_and_is_a_finding() {
     let site = Site::start(&key("A")).await;
     let plan = &site.plan;
     let tsig = json!({"name": "key", "algorithm": "hmac-sha256", "secret": "c2VjcmV0", "scope": "POOL",
-        "resource_id": plan.get("/v2/pools")["pools"][0]["id"]});
-    assert_eq!(ask(plan.api, "POST", "/v2/tsigkeys", &[], &tsig.to_string()).unwrap().status, 201);
+        "resource_id": plan.api.get("/v2/pools")["pools"][0]["id"]});
+    plan.api.post("/v2/tsigkeys", &tsig).is(201);
     let mut second = plan.start("central2", "central", &key("B"));
     second.until_wants(|health| health.contains("[secrets] keys"));
     plan.until_finding("health", "[secrets] keys");
     assert_doctor_names(&second, "central", "[secrets] keys");
     for _ in 0..12 {
-        assert_eq!(plan.get("/v2/tsigkeys")["tsigkeys"][0]["secret"], "c2VjcmV0");
+        assert_eq!(plan.api.get("/v2/tsigkeys")["tsigkeys"][0]["secret"], "c2VjcmV0");
     }
     assert!(!second.log().contains("mounted") && site.mdns.wants().as_deref() == Some("OK"));
 }

@@ -1,11 +1,9 @@
 //! Maintenance mode and the rate limit reach an mdns whose configuration has neither.
 
-use std::net::SocketAddr;
-
 use futures::future::join_all;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::support::http::ask;
+use crate::support::client::Client as _;
 use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
@@ -14,10 +12,6 @@ use crate::support::update::{IN, Updater, txt};
 use crate::support::wait::until_async;
 
 const SERVFAIL: u8 = 2;
-
-fn post(api: SocketAddr, path: &str, body: &Value) -> Value {
-    ask(api, "POST", path, &[], &body.to_string()).unwrap().json()
-}
 
 fn stop(part: &mut Part) {
     part.terminate();
@@ -42,9 +36,9 @@ async fn separate_mdns_follows_the_brakes_of_the_api() {
     };
     let mut back = start("back", "central,mdns,worker", "");
     let mut front = start("open", "api", "");
-    let zone = post(api, "/v2/zones", &json!({"name": "example.org.", "email": "a@example.org"}));
+    let zone = api.post("/v2/zones", json!({"name": "example.org.", "email": "a@example.org"}));
     let keys = format!("/v2/zones/{}/update_keys", zone["id"].as_str().unwrap());
-    let key = post(api, &keys, &json!({"name": "k"}));
+    let key = api.post(&keys, json!({"name": "k"}));
     let update = async || {
         let mut client =
             Updater::connect(dns.port(), "example.org.", "k", key["secret"].as_str().unwrap()).await;
@@ -60,7 +54,7 @@ async fn separate_mdns_follows_the_brakes_of_the_api() {
     back.until_ready();
     assert_eq!(update().await, SERVFAIL, "a restarted mdns is paused from its first update on");
     front.until_ready();
-    let findings = ask(api, "GET", "/v2/status/findings", &[], "").unwrap().json();
+    let findings = api.get("/v2/status/findings").body;
     assert!(
         findings["findings"].as_array().unwrap().iter().all(|one| one["check"] != "updates"),
         "{findings}"

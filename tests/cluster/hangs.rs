@@ -17,7 +17,8 @@ use crate::support::signals;
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::support::http::{Answer, ask};
+use crate::support::client::Client as _;
+use crate::support::reply::Reply;
 use crate::support::wait::LIMIT;
 
 /// The deadline of a request.
@@ -66,9 +67,9 @@ impl Region {
         region
     }
 
-    fn create(&self, name: &str) -> Answer {
-        let zone = json!({"name": name, "email": "admin@example.org"}).to_string();
-        ask(self.api, "POST", "/v2/zones", &[], &zone).unwrap()
+    fn create(&self, name: &str) -> Reply {
+        let zone = json!({"name": name, "email": "admin@example.org"});
+        self.api.post("/v2/zones", &zone)
     }
 
     fn until_it_serves(&mut self, name: &str) {
@@ -93,7 +94,7 @@ impl Region {
             for round in 0..rounds {
                 let before = probes.load(Ordering::Relaxed);
                 let answer = if client.is_multiple_of(4) {
-                    ask(self.api, "GET", "/v2/zones", &[], "").unwrap()
+                    self.api.get("/v2/zones")
                 } else {
                     self.create(&format!("{what}-{client}-{round}.example."))
                 };
@@ -107,7 +108,7 @@ impl Region {
             let clients: Vec<_> = (0..16).map(|client| scope.spawn(move || requests(client))).collect();
             while !clients.iter().all(ScopedJoinHandle::is_finished) {
                 thread::sleep(PROBE_INTERVAL);
-                assert_eq!(ask(self.api, "GET", "/healthcheck/live", &[], "").unwrap().status, 200);
+                self.api.get("/healthcheck/live").is(200);
                 probes.fetch_add(1, Ordering::Relaxed);
             }
         });

@@ -14,7 +14,7 @@ use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::support::http::ask;
+use crate::support::client::{Client as _, Scope as _};
 use crate::support::wait::LIMIT;
 
 /// Interval between polls of a log.
@@ -99,11 +99,10 @@ async fn rolling_api_restart_behind_haproxy_fails_no_request() {
     }
 
     // Links use the address that the client requested, and the log has the forwarded client address.
-    let zone = json!({"name": "example.org.", "email": "admin@example.org"}).to_string();
+    let zone = json!({"name": "example.org.", "email": "admin@example.org"});
     let created =
-        ask(proxy.address(), "POST", "/v2/zones", &[("X-Forwarded-For", "203.0.113.7")], &zone).unwrap();
-    assert_eq!(created.status, 202, "{created:?}");
-    let link = created.json()["links"]["self"].as_str().unwrap().to_owned();
+        proxy.address().with_headers(&[("X-Forwarded-For", "203.0.113.7")]).post("/v2/zones", &zone).is(202);
+    let link = created.body["links"]["self"].as_str().unwrap().to_owned();
     assert!(link.starts_with(&format!("http://{}/v2/zones/", proxy.address())), "{link}");
     let asked = Instant::now();
     // Log lines are written with a short delay.
@@ -111,7 +110,7 @@ async fn rolling_api_restart_behind_haproxy_fails_no_request() {
         assert!(asked.elapsed() < LIMIT, "no log contains the client address");
         thread::sleep(PAUSE);
     }
-    let zone = format!("/v2/zones/{}", created.json()["id"].as_str().unwrap());
+    let zone = format!("/v2/zones/{}", created.body["id"].as_str().unwrap());
 
     let (done, count) = (AtomicBool::new(false), AtomicUsize::new(0));
     thread::scope(|scope| {
@@ -162,8 +161,7 @@ async fn rolling_api_restart_behind_haproxy_fails_no_request() {
     // With central down, the API responds within the deadline and sets Retry-After.
     drop(behind);
     let asked = Instant::now();
-    let set = json!({"name": "late.example.org.", "type": "A", "records": ["192.0.2.1"]}).to_string();
-    let late = ask(proxy.address(), "POST", &format!("{zone}/recordsets"), &[], &set).unwrap();
-    assert_eq!(late.status, 503, "{late:?}");
+    let set = json!({"name": "late.example.org.", "type": "A", "records": ["192.0.2.1"]});
+    let late = proxy.address().post(&format!("{zone}/recordsets"), &set).is(503);
     assert!(late.header("Retry-After").is_some() && asked.elapsed() < Duration::from_secs(60), "{late:?}");
 }

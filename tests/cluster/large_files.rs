@@ -13,7 +13,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpSocket;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::support::http::{ask, plain};
+use crate::support::client::{Client as _, Scope as _};
+use crate::support::http::plain;
 use crate::support::wait::LIMIT;
 
 const IMPORTS: &str = "/v2/zones/tasks/imports";
@@ -41,8 +42,7 @@ async fn killed_import_resumes_without_duplicates() {
     let mut server = Server::serve_natively(folder.path(), &settings);
     let file =
         head() + &(0..SETS).map(|n| format!("host{n} A 10.0.{}.{}\n", n >> 8, n & 255)).collect::<String>();
-    let import = server.expect(202, "POST", IMPORTS, Some(&json!({"zonefile": file})));
-    let import = format!("{IMPORTS}/{}", import["id"].as_str().unwrap());
+    let import = format!("{IMPORTS}/{}", server.post(IMPORTS, json!({"zonefile": file})).is(202).id());
     let store = Store::open(&format!("sqlite:{}/ordain.db", folder.path().display())).await.unwrap();
     let begun = Instant::now();
     while numbers(&store, "SELECT progress AS n FROM tasks").await == [0] {
@@ -55,16 +55,12 @@ async fn killed_import_resumes_without_duplicates() {
     assert_eq!(numbers(&store, "SELECT count(*) AS n FROM recordsets").await, [written as u64]);
 
     server.start_again();
-    assert_eq!(
-        server.expect(200, "GET", "/v2/zones", None)["zones"],
-        json!([]),
-        "a partial import must not be visible"
-    );
+    assert_eq!(server.read("/v2/zones")["zones"], json!([]), "a partial import must not be visible");
     let import = server.until(&import, |_, shown| shown["status"] != "PENDING");
     assert_eq!(import["status"], "COMPLETE", "{import}");
     let zone = format!("/v2/zones/{}", import["zone_id"].as_str().unwrap());
     server.until_status(&zone, "ACTIVE");
-    let listed = server.expect(200, "GET", &format!("{zone}/recordsets?limit=1"), None);
+    let listed = server.read(&format!("{zone}/recordsets?limit=1"));
     assert_eq!(listed["metadata"]["total_count"], SETS + 2, "with SOA and NS");
     assert_eq!(numbers(&store, "SELECT count(*) AS n FROM recordsets").await, [SETS as u64 + 2]);
     assert_eq!(numbers(&store, "SELECT count(*) AS n FROM zones").await, [1]);
@@ -97,14 +93,14 @@ async fn export_download_survives_central_restart() {
     let long = "x".repeat(250);
     let file = head() + &(0..12_000).map(|n| format!("host{n} TXT {long}\n")).collect::<String>();
     let post = |path: &str, body: String| {
-        let made = ask(api, "POST", path, &[], &body).unwrap();
+        let made = api.request_raw("POST", path, &[], body);
         assert_eq!(made.status, 202, "{made:?}\n{}", central.log());
-        made.json()["id"].as_str().unwrap().to_owned()
+        made.body["id"].as_str().unwrap().to_owned()
     };
     let done = async |path: String| {
         let begun = Instant::now();
         loop {
-            let shown = ask(api, "GET", &path, &[], "").unwrap().json();
+            let shown = api.get(&path).body;
             match shown["status"].as_str() {
                 Some("COMPLETE") => return shown["zone_id"].as_str().unwrap().to_owned(),
                 status => assert!(status != Some("ERROR") && begun.elapsed() < LIMIT, "{shown}"),
@@ -117,7 +113,7 @@ async fn export_download_survives_central_restart() {
         format!("/v2/zones/tasks/exports/{}", post(&format!("/v2/zones/{zone}/tasks/export"), String::new()));
     done(export.clone()).await;
     let path = format!("{export}/export");
-    let whole = ask(api, "GET", &path, &[("Accept", "text/dns")], "").unwrap().body;
+    let whole = api.with_headers(&[("Accept", "text/dns")]).get(&path).text;
     assert_eq!(whole.matches(" TXT ").count(), 12_000);
 
     // A small receive buffer ensures that most of the file is still unsent when central is killed.

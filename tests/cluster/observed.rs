@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::support::client::Client as _;
 use crate::support::collector::Collector;
-use crate::support::http::ask;
 use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
@@ -60,9 +60,7 @@ impl Observed {
     }
 
     pub(crate) fn post(&self, path: &str, body: &Value) -> Value {
-        let created = ask(self.api, "POST", path, &[], &body.to_string()).unwrap();
-        assert_eq!(created.status, 202, "{created:?}");
-        created.json()
+        self.api.post(path, body).is(202).body
     }
 }
 

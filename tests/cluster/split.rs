@@ -15,8 +15,9 @@ use ordain::domain::dns::host_port::HostPort;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::support::http::ask;
-use crate::support::wait::until_some;
+use crate::support::client::{Client as _, Scope as _};
+use crate::support::http::try_request;
+use crate::support::wait::{until, until_some};
 
 /// Settings shared by all processes.
 fn common(database: &str, broker: &str) -> String {
@@ -38,21 +39,17 @@ fn pools(folder: &Path, dns: SocketAddr) -> String {
 }
 
 fn create(api: SocketAddr, name: &str) -> Option<String> {
-    let zone = json!({"name": name, "email": "admin@example.org"}).to_string();
-    let created = ask(api, "POST", "/v2/zones", &[], &zone).unwrap();
+    let zone = json!({"name": name, "email": "admin@example.org"});
+    let created = api.post("/v2/zones", &zone);
     if created.status == 503 {
         assert!(created.header("Retry-After").is_some(), "{created:?}");
         return None;
     }
-    assert_eq!(created.status, 202, "{created:?}");
-    Some(format!("/v2/zones/{}", created.json()["id"].as_str().unwrap()))
+    Some(format!("/v2/zones/{}", created.is(202).id()))
 }
 
 fn until_active(api: SocketAddr, zone: &str) {
-    until_some(&format!("{zone} to be ACTIVE"), || {
-        let shown = ask(api, "GET", zone, &[], "").unwrap();
-        (shown.json()["status"] == "ACTIVE").then_some(())
-    });
+    until(&format!("{zone} to be ACTIVE"), || api.get(zone)["status"] == "ACTIVE");
 }
 
 #[tokio::test]
@@ -88,10 +85,12 @@ async fn services_wait_for_dependencies_in_any_start_order() {
         });
     }
     let asked = Instant::now();
-    until_some("the API to listen", || ask(api, "GET", "/healthcheck/live", &[], "").map(|live| live.status))
-        .eq(&200)
-        .then_some(())
-        .unwrap();
+    until_some("the API to listen", || {
+        try_request(api, "GET", "/healthcheck/live", "").map(|live| live.status)
+    })
+    .eq(&200)
+    .then_some(())
+    .unwrap();
     assert_eq!(create(api, "early.example."), None);
     assert!(asked.elapsed() < Duration::from_secs(30));
 
@@ -218,10 +217,10 @@ fn health_details_appear_only_on_health_listener() {
     );
     let mut part = Part::start(folder, "api", "api", &settings);
     part.until_wants(|wants| wants.contains(&format!("broker: {broker}")));
-    until_some("the API to listen", || ask(api, "GET", "/healthcheck/live", &[], ""));
-    let get = |at, path, accept| {
-        let answer = ask(at, "GET", path, &[("Accept", accept)], "").unwrap();
-        (answer.status, if accept == "application/json" { answer.json() } else { Value::from(answer.body) })
+    until_some("the API to listen", || try_request(api, "GET", "/healthcheck/live", ""));
+    let get = |at: SocketAddr, path, accept| {
+        let answer = at.with_headers(&[("Accept", accept)]).get(path);
+        (answer.status, if accept == "application/json" { answer.body } else { Value::from(answer.text) })
     };
     let (json, text) = ("application/json", "text/plain");
     let (status, logged) = get(api, "/healthcheck", text);
@@ -242,8 +241,8 @@ fn health_details_appear_only_on_health_listener() {
     assert_eq!(get(api, "/healthcheck/traffic", text), (503, json!("DISABLED BY FILE")));
     let logged = json!({"detailed": false, "reasons": ["DISABLED BY FILE"]});
     assert_eq!(get(api, "/healthcheck/traffic", json), (503, logged));
-    assert_eq!(ask(api, "HEAD", "/healthcheck/traffic", &[], "").unwrap().status, 503);
+    api.request("HEAD", "/healthcheck/traffic", None).is(503);
     assert_eq!(get(api, "/healthcheck/live", text), (200, json!("OK")));
     std::fs::remove_file(&disable).unwrap();
-    assert_eq!(ask(api, "HEAD", "/healthcheck/traffic", &[], "").unwrap().status, 204);
+    api.request("HEAD", "/healthcheck/traffic", None).is(204);
 }

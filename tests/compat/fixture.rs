@@ -7,7 +7,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::support::http::ask;
+use crate::support::http::try_request;
 use crate::support::part::{Part, program};
 use crate::support::wait::eventually;
 
@@ -87,7 +87,8 @@ pub(crate) fn dig(server: SocketAddr, arguments: &[&str]) -> Vec<String> {
 /// Waits until a process is healthy and its API listens. The health listener can report OK before that.
 pub(crate) async fn until_serving(server: &mut Part, api: SocketAddr) {
     server.until_ready();
-    eventually(async || ask(api, "GET", "/healthcheck", &[], "").map(drop).ok_or_else(|| server.log())).await;
+    eventually(async || try_request(api, "GET", "/healthcheck", "").map(drop).ok_or_else(|| server.log()))
+        .await;
 }
 
 /// Where `current` departs from `recorded`. New object fields are allowed; everything else must be equal.

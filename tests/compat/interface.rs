@@ -7,7 +7,7 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use crate::fixture::{self, V0_3, ordain, output, released_lines};
-use crate::support::http::ask;
+use crate::support::client::Client as _;
 use crate::support::part::Part;
 use crate::support::ports::free_port;
 
@@ -77,7 +77,7 @@ async fn released_routes_exist() {
     let mut server = Part::start(folder.path(), "api", "api,central", &settings);
     fixture::until_serving(&mut server, api).await;
     // The router and this document are built from the same table.
-    let document: Value = ask(api, "GET", "/openapi.json", &[], "").unwrap().json();
+    let document: Value = api.get("/openapi.json").body;
     let mut current = BTreeSet::new();
     for (path, methods) in document["paths"].as_object().unwrap() {
         let segments: Vec<_> =

@@ -11,12 +11,13 @@ use serde_json::{Value, json};
 
 use crate::fixture::{self, Release, V0_1, V0_2, V0_3, differences, dig, ordain, output};
 use crate::raft_folder;
+use crate::support::client::Client as _;
 use crate::support::events::instance_deleted;
-use crate::support::http::ask;
 use crate::support::neutron::Neutron;
 use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
+use crate::support::reply::Reply;
 use crate::support::unbound::Unbound;
 use crate::support::wait::eventually;
 
@@ -77,23 +78,20 @@ impl Upgraded {
         }
     }
 
-    fn request(&self, caller: &str, method: &str, path: &str, body: &str) -> (u16, Value) {
+    fn request(&self, caller: &str, method: &str, path: &str, body: &str) -> Reply {
         let token = self.facts["tokens"][caller].as_str().unwrap();
         let all_projects = if caller == "admin" { "True" } else { "False" };
         let token_header = if path.starts_with("/api/") { "X-API-Key" } else { "X-Auth-Token" };
         let headers = [(token_header, token), ("X-Auth-All-Projects", all_projects)];
-        let answer = ask(self.api, method, path, &headers, body).unwrap();
-        (answer.status, serde_json::from_str(&answer.body).unwrap_or_else(|_| answer.body.into()))
+        self.api.request_raw(method, path, &headers, body)
     }
 
     fn write(&self, caller: &str, path: &str, body: &Value) {
-        let (status, answer) = self.request(caller, "POST", path, &body.to_string());
-        assert!((200..300).contains(&status), "POST {path}: {answer}");
+        self.request(caller, "POST", path, &body.to_string()).succeeds();
     }
 
     fn list(&self, path: &str, field: &str) -> Vec<Value> {
-        let (status, mut page) = self.request("admin", "GET", path, "");
-        assert_eq!(status, 200, "{page}");
+        let mut page = self.request("admin", "GET", path, "").is(200).body;
         serde_json::from_value(page[field].take()).unwrap()
     }
 
@@ -104,8 +102,13 @@ impl Upgraded {
         let mut found = Vec::new();
         for recorded in &self.answers {
             if let Some(path) = recorded["get"].as_str() {
-                let (status, body) = self.request(recorded["caller"].as_str().unwrap(), "GET", path, "");
-                found.extend(differences(&format!("status of {path}"), &recorded["status"], &status.into()));
+                let reply = self.request(recorded["caller"].as_str().unwrap(), "GET", path, "");
+                let body = serde_json::from_str(&reply.text).unwrap_or_else(|_| reply.text.as_str().into());
+                found.extend(differences(
+                    &format!("status of {path}"),
+                    &recorded["status"],
+                    &reply.status.into(),
+                ));
                 found.extend(differences(path, &recorded["body"], &body));
             } else {
                 let query = strings(&recorded["dig"]);
@@ -189,19 +192,18 @@ impl Upgraded {
 
     fn assert_tokens_keep_their_limits(&self) {
         let fact = |name: &str| self.facts[name].as_str().unwrap();
-        assert_eq!(self.request("limited", "GET", fact("alias"), "").0, 200);
-        assert_eq!(self.request("limited", "DELETE", fact("alias"), "").0, 403);
-        assert_eq!(self.request("limited", "GET", fact("main_zone"), "").0, 404);
-        assert_eq!(self.request("remote", "GET", fact("main_zone"), "").0, 403);
+        self.request("limited", "GET", fact("alias"), "").is(200);
+        self.request("limited", "DELETE", fact("alias"), "").is(403);
+        self.request("limited", "GET", fact("main_zone"), "").is(404);
+        self.request("remote", "GET", fact("main_zone"), "").is(403);
     }
 
     async fn assert_alias_follows_its_target(&self) {
         let target = self.facts["alias_target"].as_str().unwrap();
-        let (status, answer) = self.request("limited", "PUT", target, r#"{"records": ["192.0.2.21"]}"#);
-        assert_eq!(status, 202, "{answer}");
+        self.request("limited", "PUT", target, r#"{"records": ["192.0.2.21"]}"#).is(202);
         self.until_address_is("site.example.net.", Ipv4Addr::new(192, 0, 2, 21)).await;
         eventually(async || {
-            let recordset = self.request("red", "GET", self.facts["alias"].as_str().unwrap(), "").1;
+            let recordset = self.request("red", "GET", self.facts["alias"].as_str().unwrap(), "").body;
             if recordset["alias"]["state"] == "resolved" { Ok(()) } else { Err(recordset.to_string()) }
         })
         .await;
@@ -241,7 +243,7 @@ impl Upgraded {
         let zone = self.list("/v2/zones?name=signed.example.net.", "zones").remove(0);
         let path = format!("/v2/zones/{}/dnssec", zone["id"].as_str().unwrap());
         eventually(async || {
-            let status = self.request("admin", "GET", &path, "").1;
+            let status = self.request("admin", "GET", &path, "").body;
             if status["error"].is_null() { Ok(()) } else { Err(status.to_string()) }
         })
         .await;

@@ -20,15 +20,14 @@ mod in_real_time {
         use ordain::testing::Failure;
         use serde_json::json;
 
-        use crate::support::http::send;
+        use crate::support::client::Client as _;
 
         pub(super) async fn publish(url: &str, name: &str, address: &str) -> Result<(), Failure> {
             let api: SocketAddr = url.trim_start_matches("http://").parse()?;
-            let zones = send(api, "GET", "/v2/zones", &[], None).json();
+            let zones = api.read("/v2/zones");
             let id = zones["zones"][0]["id"].as_str().unwrap();
             let recordset = json!({"name": name, "type": "A", "records": [address]});
-            let answer = send(api, "POST", &format!("/v2/zones/{id}/recordsets"), &[], Some(&recordset));
-            assert_eq!(answer.status, 202, "{}", answer.body);
+            api.post(&format!("/v2/zones/{id}/recordsets"), recordset).is(202);
             Ok(())
         }
     }
@@ -57,7 +56,7 @@ mod configuration {
 
     use ordain::testing::{ApiError, Failure, Spec, World};
 
-    use crate::support::http::send;
+    use crate::support::client::Client as _;
 
     #[tokio::test]
     async fn toml_sets_the_quota_and_the_console() -> Result<(), Failure> {
@@ -67,7 +66,7 @@ mod configuration {
         let refusal = world.api().create_zone("example.net.").await.unwrap_err();
         assert_eq!(ApiError::of(&refusal).unwrap().kind, "over_quota");
         let api: SocketAddr = world.api_url().trim_start_matches("http://").parse()?;
-        assert_eq!(send(api, "GET", "/console/", &[], None).status, 200);
+        api.get("/console/").is(200);
         Ok(())
     }
 }

@@ -7,8 +7,8 @@ use ordain::domain::zone::status::Outcome;
 use ordain::testing::{ApiError, Failure, RecordType, Spec, Status, World, run};
 use serde_json::json;
 
+use crate::support::client::{Client as _, Scope as _};
 use crate::support::dns::answer;
-use crate::support::http::send;
 
 fn api_address(world: &World) -> SocketAddr {
     world.api_url().strip_prefix("http://").unwrap().parse().unwrap()
@@ -29,7 +29,7 @@ async fn real_time_world_serves_sockets_and_keeps_them_across_a_crash() -> Resul
     assert!(apart.abs() < 600, "the clock is off by {apart} s");
 
     let zone = json!({"name": "example.org.", "email": "admin@example.org"});
-    let id = send(api, "POST", "/v2/zones", &[], Some(&zone)).json()["id"].as_str().unwrap().to_owned();
+    let id = api.post("/v2/zones", zone).id();
     let set = world.api().create_recordset(&id, "www.example.org.", "A", &["192.0.2.1"]).await?;
     world.zone_reaches(&id, Status::Active).await?;
     assert_eq!(www(&world, false).await, ["192.0.2.1"]);
@@ -37,7 +37,7 @@ async fn real_time_world_serves_sockets_and_keeps_them_across_a_crash() -> Resul
     let world = world.crash().await?;
     assert_eq!((api_address(&world), world.dns_addr()), (api, dns));
     let path = format!("/v2/zones/{id}/recordsets/{}", set.id);
-    assert_eq!(send(api, "PUT", &path, &[], Some(&json!({"records": ["192.0.2.2"]}))).status, 202);
+    api.put(&path, json!({"records": ["192.0.2.2"]})).is(202);
     world.zone_reaches(&id, Status::Active).await?;
     assert_eq!(www(&world, true).await, ["192.0.2.2"]);
 
@@ -59,9 +59,9 @@ async fn real_time_worlds_take_tokens_and_can_be_held() -> Result<(), Failure> {
     world.report(&zone.id, Outcome::Propagated, Vec::new()).await?;
 
     let (api, token) = (api_address(&world), world.create_token("p1", "reader").await?);
-    let listed = send(api, "GET", "/v2/zones", &[("X-Auth-Token", &token)], None).json();
+    let listed = api.with_token(&token).read("/v2/zones");
     assert_eq!(listed["zones"][0]["status"], "ACTIVE");
-    assert_eq!(send(api, "GET", "/v2/zones", &[], None).status, 401);
+    api.get("/v2/zones").is(401);
     world.drain().await;
     Ok(())
 }

@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use crate::support::client::Client as _;
 use crate::support::dnssec::{ORIGIN, change_and_verify, transfer, verify};
 use crate::support::postgres::Postgres;
 use crate::support::server::{Server, run};
@@ -21,7 +22,7 @@ async fn every_version_verifies() {
             scope.spawn(move || {
                 for number in 0..25 {
                     let set = json!({"name": format!("n{number}.w{writer}.{ORIGIN}"), "type": "TXT", "records": ["x"]});
-                    server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
+                    server.post(&format!("{zone}/recordsets"), &set).is(202);
                 }
             })
         };
@@ -37,16 +38,15 @@ async fn every_version_verifies() {
     assert_eq!(records.iter().filter(|line| line.ends_with("IN TXT \"x\"")).count(), 100);
     assert!(records.iter().any(|line| line.starts_with("child.") && line.contains(" IN NS ")));
     // Warnings, export and rollback tell managed recordsets from the owner's.
-    let serial = server.expect(200, "GET", &zone, None)["serial"].take();
+    let serial = server.read(&zone)["serial"].take();
     let ds = json!({"name": "child.example.org.", "type": "DS", "records": [format!("1 13 2 {}", "ab".repeat(32))]});
-    server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&ds));
-    let warnings = server.expect(200, "GET", &format!("{child}/dnssec"), None)["warnings"].take();
+    server.post(&format!("{zone}/recordsets"), &ds).is(202);
+    let warnings = server.read(&format!("{child}/dnssec"))["warnings"].take();
     assert!(warnings.to_string().contains("match none of its keys"), "{warnings}");
     let url = format!("http://{}", server.api());
     let file = run(&["zone", "export", ORIGIN, "--url", &url]).unwrap();
     assert!(file.contains("\nchild.example.org.  IN DS "), "{file}");
-    let undone =
-        server.expect(202, "POST", &format!("{zone}/tasks/rollback"), Some(&json!({"serial": serial})));
+    let undone = server.post(&format!("{zone}/tasks/rollback"), json!({"serial": serial})).is(202).body;
     assert_eq!(undone["changes"][0]["result"], "deleted");
     // The producer's queries run too.
     server.until(&format!("{zone}/dnssec"), |_, status| status["next_step"]["waits_for"] == "time");

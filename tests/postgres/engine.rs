@@ -15,8 +15,8 @@ use tokio_postgres::Client;
 
 use crate::lists::derived::assert_derived;
 use crate::lists::sample::Sample;
+use crate::support::client::{Client as _, Scope as _};
 use crate::support::filled;
-use crate::support::http::ask;
 use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
@@ -149,7 +149,7 @@ async fn searches_are_limited_per_project_and_end_with_their_client() {
         );
     };
     let search = "/v2/recordsets?data=*77*";
-    let get = |path| ask(api, "GET", path, &[("X-Auth-Project-ID", "busy")], "").unwrap();
+    let get = |path| api.with_headers(&[("X-Auth-Project-ID", "busy")]).get(path);
 
     locker.batch_execute("BEGIN; LOCK TABLE recordsets").await.unwrap();
     let mut client = TcpStream::connect(api).unwrap();
@@ -157,10 +157,10 @@ async fn searches_are_limited_per_project_and_end_with_their_client() {
     until_running(1).await;
     let refused = get(search);
     assert_eq!((refused.status, refused.header("retry-after")), (429, Some("1")), "{refused:?}");
-    assert_eq!(get("/v2/zones?name=z77.example.").json()["metadata"]["total_count"], 1);
+    assert_eq!(get("/v2/zones?name=z77.example.")["metadata"]["total_count"], 1);
 
     drop(client);
     until_running(0).await;
     locker.batch_execute("ROLLBACK").await.unwrap();
-    assert_eq!(get(search).json()["metadata"]["total_count"], 14, "12 addresses and 2 serials");
+    assert_eq!(get(search)["metadata"]["total_count"], 14, "12 addresses and 2 serials");
 }

@@ -9,6 +9,7 @@ use ordain::store::{Store, StoreError};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
+use crate::support::client::Client as _;
 use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
@@ -25,13 +26,12 @@ async fn write_until_healed(server: &Server, label: &str) -> Vec<String> {
     let (deadline, mut created) = (Instant::now() + LIMIT, Vec::new());
     for n in 0.. {
         let zone = json!({"name": format!("{label}{n}.example."), "email": "admin@example.org"});
-        match server.request("POST", "/v2/zones", Some(&zone)) {
-            (202, zone) => created.push(format!("/v2/zones/{}", zone["id"].as_str().unwrap())),
-            (503, _) => {
-                created.clear();
-                sleep(Duration::from_millis(20)).await;
-            }
-            other => panic!("{other:?}\n{}", server.log()),
+        let reply = server.post("/v2/zones", zone);
+        if reply.status == 503 {
+            created.clear();
+            sleep(Duration::from_millis(20)).await;
+        } else {
+            created.push(format!("/v2/zones/{}", reply.is(202).id()));
         }
         if created.len() == 20 {
             break;
@@ -68,11 +68,10 @@ async fn switch_over_gives_503_and_heals() {
     let zone = json!({"name": "refused.example.", "email": "admin@example.org"});
     for (server, ..) in &servers[..2] {
         for _ in 0..10 {
-            server.expect(503, "POST", "/v2/zones", Some(&zone));
+            server.post("/v2/zones", &zone).is(503);
         }
     }
-    let health =
-        |server: &Server| crate::support::http::ask(server.api(), "GET", "/healthcheck", &[], "").unwrap();
+    let health = |server: &Server| server.get("/healthcheck");
     let deadline = Instant::now() + LIMIT;
     while health(&servers[0].0).status != 503 {
         assert!(Instant::now() < deadline, "the health check stays fine on a standby");

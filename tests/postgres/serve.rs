@@ -1,44 +1,40 @@
 //! `ordain serve` on a real PostgreSQL: the write path in real time, including database outages.
 
+use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::journal;
 use crate::support::postgres::Postgres;
 use crate::support::server::{Server, run};
+use crate::support::update::create_zone;
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RecordType;
 use serde_json::json;
-
-fn create(server: &Server, name: &str) -> String {
-    let zone = json!({"name": name, "email": "admin@example.org"});
-    let zone = server.expect(202, "POST", "/v2/zones", Some(&zone));
-    format!("/v2/zones/{}", zone["id"].as_str().unwrap())
-}
 
 #[tokio::test]
 async fn change_propagates_and_survives_restarts() {
     let postgres = Postgres::start(&["fsync=on"]);
     let folder = tempfile::tempdir().unwrap();
     let mut server = Server::on_database(folder.path(), &postgres.database().await);
-    let zone = create(&server, "Example.ORG.");
+    let zone = create_zone(&server, "Example.ORG.");
     server.until_status(&zone, "ACTIVE");
     let set = json!({"name": "www.example.org.", "type": "A", "records": ["192.0.2.1"]});
-    server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
+    server.post(&format!("{zone}/recordsets"), &set).is(202);
     server.until_status(&zone, "ACTIVE");
     let expected = Ok(vec![String::from("192.0.2.1")]);
     assert_eq!(answer(&server.dns(), "www.example.org.", RecordType::A, false).await, expected);
     let again = json!({"name": "example.org.", "email": "admin@example.org"});
-    server.expect(409, "POST", "/v2/zones", Some(&again));
-    assert_eq!(server.expect(200, "GET", "/v2/status/propagation", None)["error_count"], 0);
-    let activity = server.expect(200, "GET", "/v2/status/activity", None);
+    server.post("/v2/zones", &again).is(409);
+    assert_eq!(server.read("/v2/status/propagation")["error_count"], 0);
+    let activity = server.read("/v2/status/activity");
     assert!(activity["steps"].as_array().unwrap().iter().any(|step| step["latency_max_ms"].is_u64()));
 
     // Without its database the API returns 503 immediately, and it recovers when the database is back.
     postgres.stop();
-    server.expect(503, "GET", &zone, None);
+    server.get(&zone).is(503);
     assert_eq!(answer(&server.dns(), "www.example.org.", RecordType::A, false).await, expected);
     postgres.start_again();
     server.until(&zone, |status, _| status == 200);
-    let other = create(&server, "example.net.");
+    let other = create_zone(&server, "example.net.");
     server.until_status(&other, "ACTIVE");
 
     server.kill();
@@ -47,7 +43,7 @@ async fn change_propagates_and_survives_restarts() {
     server.start_again();
     server.until_status(&zone, "ACTIVE");
     assert_eq!(answer(&server.dns(), "www.example.org.", RecordType::A, false).await, expected);
-    server.expect(202, "DELETE", &zone, None);
+    server.delete(&zone).is(202);
     server.until(&zone, |status, _| status == 404);
     let gone = answer(&server.dns(), "www.example.org.", RecordType::A, false).await;
     assert_eq!(gone, Err(ResponseCode::Refused));

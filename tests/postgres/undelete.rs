@@ -5,6 +5,7 @@ use ordain::store::repo::zones;
 use ordain::store::{Mode, Store};
 use serde_json::json;
 
+use crate::support::client::Client as _;
 use crate::support::dnssec::{ORIGIN, transfer, verify};
 use crate::support::postgres::Postgres;
 use crate::support::server::Server;
@@ -17,9 +18,9 @@ async fn zone_returns_signed_unless_the_purge_has_locked_it() {
     let zone = create_zone(&server, ORIGIN);
     let undelete = format!("{zone}/tasks/undelete");
     let set = json!({"name": ORIGIN, "type": "A", "records": ["192.0.2.1"]});
-    server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
+    server.post(&format!("{zone}/recordsets"), &set).is(202);
     let delete = || {
-        server.expect(202, "DELETE", &zone, None);
+        server.delete(&zone).is(202);
         server.until(&zone, |status, _| status == 404);
     };
     let served = || {
@@ -33,12 +34,12 @@ async fn zone_returns_signed_unless_the_purge_has_locked_it() {
         records
     };
     for enabled in [false, true] {
-        server.expect(200, "PUT", &format!("{zone}/dnssec"), Some(&json!({"enabled": enabled})));
+        server.put(&format!("{zone}/dnssec"), json!({"enabled": enabled})).is(200);
         let before = served();
         delete();
-        let listed = server.expect(200, "GET", "/v2/deleted_zones?name=exam*", None);
+        let listed = server.read("/v2/deleted_zones?name=exam*");
         assert_eq!(listed["zones"][0]["name"], ORIGIN);
-        server.expect(202, "POST", &undelete, None);
+        server.post_empty(&undelete).is(202);
         assert_eq!(served(), before);
     }
 
@@ -47,7 +48,7 @@ async fn zone_returns_signed_unless_the_purge_has_locked_it() {
     let store = Store::open(&url).await.unwrap();
     let mut purge = store.begin(Mode::Write).await.unwrap();
     assert_eq!(zones::empty(&mut *purge, id, 1).await.unwrap(), 1);
-    let request = tokio::task::spawn_blocking(move || server.request("POST", &undelete, None).0);
+    let request = tokio::task::spawn_blocking(move || server.post_empty(&undelete).status);
     let waiting = "SELECT 1 AS n FROM pg_stat_activity \
                    WHERE datname = current_database() AND wait_event_type = 'Lock'";
     let is_waiting =

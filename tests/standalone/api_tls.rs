@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::support::http::ask;
+use crate::support::http::try_request;
 use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::certificates;
@@ -53,7 +53,7 @@ fn api_speaks_only_tls_and_reloads_its_certificate() {
     let zone = client("old", &["zone", "create", "example.org", "--wait", "--json"]).unwrap();
     assert!(zone.contains(&format!("\"{url}/v2/zones/")), "{zone}");
     assert!(client("new", &["zone", "list"]).unwrap_err().contains("certificate"));
-    assert!(ask(api, "GET", "/v2/zones", &[], "").is_none());
+    assert!(try_request(api, "GET", "/v2/zones", "").is_none());
 
     // Another implementation, which would prefer HTTP/2, on one connection.
     let mut curl = Command::new("curl");

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use hickory_proto::rr::RecordType;
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::server::{Server, run};
 
@@ -19,14 +20,10 @@ fn text(path: &Path) -> String {
 
 /// Creates a zone and an encrypted key, and returns the zone's path.
 fn fill(server: &Server) -> String {
-    let zone = server.expect(
-        202,
-        "POST",
-        "/v2/zones",
-        Some(&json!({"name": "example.org.", "email": "a@example.org"})),
-    );
+    let zone =
+        server.post("/v2/zones", json!({"name": "example.org.", "email": "a@example.org"})).is(202).body;
     let key = json!({"name": "key", "algorithm": "hmac-sha256", "secret": "c2VjcmV0", "scope": "ZONE", "resource_id": zone["id"]});
-    server.expect(201, "POST", "/v2/tsigkeys", Some(&key));
+    server.post("/v2/tsigkeys", &key).is(201);
     let zone = format!("/v2/zones/{}", zone["id"].as_str().unwrap());
     add(server, &zone, "www");
     server.until_status(&zone, "ACTIVE");
@@ -35,16 +32,14 @@ fn fill(server: &Server) -> String {
 
 fn add(server: &Server, zone: &str, label: &str) {
     let set = json!({"name": format!("{label}.example.org."), "type": "A", "records": ["192.0.2.1"]});
-    server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
+    server.post(&format!("{zone}/recordsets"), &set).is(202);
 }
 
 /// The lists of the API, without the links, which name the server's port.
 fn lists(server: &Server, zone: &str) -> Vec<String> {
     let paths =
         ["/v2/zones", "/v2/tsigkeys", &format!("{zone}/recordsets?limit=1000"), &format!("{zone}/changes")];
-    let list = |path: &&str| {
-        server.expect(200, "GET", path, None).to_string().replace(&server.api().to_string(), "")
-    };
+    let list = |path: &&str| server.read(path).to_string().replace(&server.api().to_string(), "");
     paths.iter().map(list).collect()
 }
 
@@ -97,9 +92,9 @@ async fn backup_under_load_is_consistent_and_restores() {
     assert!(missing.unwrap_err().contains("unable to open") && !folder.path().join("other.db").exists());
     std::fs::copy(&file, folder.path().join("ordain.db")).unwrap();
     server.start_again();
-    let restored: Value = server.expect(200, "GET", &format!("{zone}/recordsets"), None);
+    let restored: Value = server.read(&format!("{zone}/recordsets"));
     assert_eq!(restored["metadata"]["total_count"], stored);
-    assert_eq!(server.expect(200, "GET", "/v2/tsigkeys", None)["tsigkeys"][0]["secret"], "c2VjcmV0");
+    assert_eq!(server.read("/v2/tsigkeys")["tsigkeys"][0]["secret"], "c2VjcmV0");
     assert_works(&server, &zone).await;
 }
 

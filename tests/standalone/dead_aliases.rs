@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::net::UdpSocket;
 
-use crate::support::asking::ask;
+use crate::support::client::{Client as _, Scope as _};
 use crate::support::server::Server;
 
 /// Starts a resolver that ignores the names in `dead.example.`, and records them.
@@ -49,9 +49,7 @@ async fn dead_targets_neither_delay_nor_fail_another_projects_alias() {
     );
     let server = Server::serve_natively(folder.path(), &settings);
     let post = |project, path: &str, body: Value| {
-        let answer = ask(&server, "POST", path, (project, "admin"), Some(&body));
-        assert!(answer.status < 300, "{answer:?}");
-        answer.json()
+        server.api().acting_as(project, "admin").post(path, body).succeeds().body
     };
     let zone = |project: &'static str| {
         let zone =
@@ -67,7 +65,7 @@ async fn dead_targets_neither_delay_nor_fail_another_projects_alias() {
     };
     let state = |project, zone: &str, n: usize| {
         let path = format!("{zone}/recordsets?type=ALIAS&name=n{n}.{project}.test.");
-        ask(&server, "GET", &path, (project, "admin"), None).json()["recordsets"][0]["alias"]["state"].clone()
+        server.api().acting_as(project, "admin").get(&path)["recordsets"][0]["alias"]["state"].clone()
     };
     let until = |wanted: &dyn Fn() -> bool| drop(server.until("/healthcheck", |_, _| wanted()));
     let (dead, sound) = (zone("dead"), zone("sound"));
@@ -85,8 +83,8 @@ async fn dead_targets_neither_delay_nor_fail_another_projects_alias() {
     assert!(ignored.lock().len() < 900, "the sound aliases waited for the dead ones");
 
     let failing =
-        ask(&server, "GET", &format!("{dead}/recordsets?type=ALIAS&limit=max"), ("dead", "admin"), None);
-    let (failing, ignored) = (failing.json(), ignored.lock().clone());
+        server.api().acting_as("dead", "admin").get(&format!("{dead}/recordsets?type=ALIAS&limit=max"));
+    let (failing, ignored) = (failing.body, ignored.lock().clone());
     for set in
         failing["recordsets"].as_array().unwrap().iter().filter(|set| set["alias"]["state"] == "failing")
     {

@@ -14,7 +14,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use serde_json::json;
 
 use crate::support::events::{enveloped, instance_created};
-use crate::support::http::ask;
+use crate::support::http::try_request;
 use crate::support::part::{Part, Surroundings, program};
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::certificates;
@@ -98,8 +98,8 @@ fn a_deployment_runs_from_designate_conf_and_tries_an_event() {
     let body = json!({"name": "vm.example.", "email": "admin@example.org"}).to_string();
     let zone = loop {
         // The health check passes just before the API listens.
-        match ask(api, "POST", "/v2/zones", &[], &body) {
-            Some(created) => break created.json(),
+        match try_request(api, "POST", "/v2/zones", &body) {
+            Some(created) => break created.body,
             None => server.until_ready(),
         }
     };

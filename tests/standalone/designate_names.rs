@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::support::http::ask;
+use crate::support::client::Client as _;
+use crate::support::http::try_request;
 use crate::support::part::program;
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::certificates;
@@ -133,8 +134,8 @@ fn manage_imports_tlds_and_reports_the_other_lines() {
     let (_running, deadline) = (Running(serve.spawn().unwrap()), Instant::now() + LIMIT);
     let listed = loop {
         let log = std::fs::read_to_string(&log).unwrap();
-        match ask(api, "GET", "/v2/tlds", &[], "") {
-            Some(answer) if answer.status == 200 && log.contains("dns.tld.create") => break answer.body,
+        match try_request(api, "GET", "/v2/tlds", "") {
+            Some(answer) if answer.status == 200 && log.contains("dns.tld.create") => break answer.text,
             _ => assert!(Instant::now() < deadline, "{log}"),
         }
         std::thread::sleep(Duration::from_millis(20));
@@ -214,7 +215,7 @@ fn each_name_runs_only_its_service() {
             std::thread::sleep(Duration::from_millis(10));
         }
         assert!(TcpStream::connect(other).is_err());
-        assert!(own == mdns || ask(api, "GET", "/", &[], "").unwrap().body.contains("v2"));
+        assert!(own == mdns || api.get("/").text.contains("v2"));
         let own_log = installation.0.path().join(format!("{name}.log"));
         until("a line in the log file", || std::fs::read_to_string(&own_log).unwrap().contains("\"level\""));
         assert!(!std::fs::read_to_string(&log).unwrap().contains("\"level\""));
@@ -274,7 +275,7 @@ fn uwsgi_serves_the_api_as_its_file_says() {
     drop(serves(&format!("http-socket = {plain}"), &["--ini", "api.ini"], &format!("http://{plain}/")));
     let https = format!("https = {secure},cert.pem,key.pem");
     let running = serves(&https, &["api.ini"], &format!("https://{secure}/"));
-    assert!(ask(secure, "GET", "/", &[], "").is_none());
+    assert!(try_request(secure, "GET", "/", "").is_none());
     drop(running);
 
     let failure = |command: &mut Command| {

@@ -5,8 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::server::{Server, run};
+use crate::support::update::create_zone;
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RecordType;
 use serde_json::json;
@@ -18,20 +20,14 @@ fn new_zone(name: &str) -> serde_json::Value {
     json!({"name": name, "email": "admin@example.org"})
 }
 
-/// Creates a zone and returns its path.
-fn create(server: &Server, name: &str) -> String {
-    let zone = server.expect(202, "POST", "/v2/zones", Some(&new_zone(name)));
-    format!("/v2/zones/{}", zone["id"].as_str().unwrap())
-}
-
 #[tokio::test]
 async fn created_records_resolve_over_udp_and_tcp() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::dev(folder.path());
-    let zone = create(&server, "example.org.");
+    let zone = create_zone(&server, "example.org.");
     let records =
         json!({"name": "www.example.org.", "type": "A", "records": ["192.0.2.1", "192.0.2.2"], "ttl": 60});
-    let recordset = server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&records));
+    let recordset = server.post(&format!("{zone}/recordsets"), &records).is(202).body;
     server.until_status(&zone, "ACTIVE");
     let recordset = format!("{zone}/recordsets/{}", recordset["id"].as_str().unwrap());
     server.until_status(&recordset, "ACTIVE");
@@ -48,7 +44,7 @@ async fn created_records_resolve_over_udp_and_tcp() {
         );
     }
 
-    server.expect(202, "DELETE", &zone, None);
+    server.delete(&zone).is(202);
     server.until(&zone, |status, _| status == 404);
     assert_eq!(
         answer(&server.dns(), "www.example.org.", RecordType::A, false).await,
@@ -68,7 +64,7 @@ mod latency {
         for number in 0..ZONES {
             let name = format!("zone{number}.example.");
             let posted = Instant::now();
-            create(&server, &name);
+            create_zone(&server, &name);
             while answer(&server.dns(), &name, RecordType::SOA, false).await.is_err() {
                 assert!(
                     posted.elapsed() < crate::support::wait::LIMIT,
@@ -89,12 +85,12 @@ mod latency {
 async fn acknowledged_changes_survive_crash() {
     let folder = tempfile::tempdir().unwrap();
     let mut server = Server::dev(folder.path());
-    let zone = create(&server, "kept.example.");
+    let zone = create_zone(&server, "kept.example.");
     let paths: Vec<String> = (0..20)
         .map(|number| {
             let name = format!("host{number}.kept.example.");
             let records = json!({"name": name, "type": "A", "records": [format!("192.0.2.{number}")]});
-            server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&records));
+            server.post(&format!("{zone}/recordsets"), &records).is(202);
             name
         })
         .collect();
@@ -127,17 +123,13 @@ fn on_failing_disk(folder: &Path) -> (Server, PathBuf) {
 
 /// Asserts that writes and the health check fail with 503 until the server is restarted.
 fn expect_refusals(server: &mut Server, kept: &str) {
-    let is_refused = |server: &Server, method: &str, path: &str, body: Option<&serde_json::Value>| {
-        let (status, answer) = server.request(method, path, body);
-        assert_eq!(status, 503, "{method} {path}: {answer}\n{}", server.log());
-    };
     for number in 0..3 {
-        is_refused(server, "POST", "/v2/zones", Some(&new_zone(&format!("lost{number}.example."))));
-        is_refused(server, "PATCH", kept, Some(&json!({"ttl": 600 + number})));
+        server.post("/v2/zones", new_zone(&format!("lost{number}.example."))).is(503);
+        server.patch(kept, json!({"ttl": 600 + number})).is(503);
     }
-    is_refused(server, "DELETE", kept, None);
+    server.delete(kept).is(503);
     let asked = Instant::now();
-    while server.request("GET", "/healthcheck", None).0 != 503 {
+    while server.get("/healthcheck").status != 503 {
         assert!(
             asked.elapsed() < crate::support::wait::LIMIT,
             "the health check still passes\n{}",
@@ -146,19 +138,19 @@ fn expect_refusals(server: &mut Server, kept: &str) {
     }
     server.kill();
     server.start_again();
-    create(server, "later.example.");
+    create_zone(server, "later.example.");
 }
 
 #[test]
 fn writes_are_refused_after_disk_failure() {
     let folder = tempfile::tempdir().unwrap();
     let (mut server, disk) = on_failing_disk(folder.path());
-    let kept = create(&server, "kept.example.");
+    let kept = create_zone(&server, "kept.example.");
     server.until_status(&kept, "ACTIVE");
     let order = disk.with_file_name("fails-reader");
     std::fs::write(&order, "").unwrap();
-    let (status, answer) = server.request("POST", "/v2/zones", Some(&new_zone("lost.example.")));
-    assert_eq!((status, order.exists()), (503, false), "{answer}");
+    server.post("/v2/zones", new_zone("lost.example.")).is(503);
+    assert!(!order.exists());
     expect_refusals(&mut server, &kept);
 }
 
@@ -166,17 +158,17 @@ fn writes_are_refused_after_disk_failure() {
 fn writes_are_refused_after_checkpoint_sync_failure() {
     let folder = tempfile::tempdir().unwrap();
     let (mut server, disk) = on_failing_disk(folder.path());
-    let kept = create(&server, "kept.example.");
+    let kept = create_zone(&server, "kept.example.");
     let order = disk.with_file_name("fails-writer");
     std::fs::write(&order, "").unwrap();
     // SQLite syncs the WAL before a checkpoint. Zone updates fill the WAL without reaching a quota.
     for number in 0.. {
         assert!(number < 2000, "no WAL checkpoint happened");
-        let (status, answer) = server.request("PATCH", &kept, Some(&json!({"ttl": 1000 + number})));
+        let reply = server.patch(&kept, json!({"ttl": 1000 + number}));
         if !order.exists() {
             break;
         }
-        assert_eq!(status, 202, "{answer}");
+        reply.is(202);
     }
     expect_refusals(&mut server, &kept);
 }

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use serde_json::json;
 
+use crate::support::client::Client as _;
 use crate::support::doctor::Diagnosis;
 use crate::support::part::program;
 use crate::support::ports::free_port;
@@ -40,9 +41,8 @@ fn contents(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 }
 
 fn create_zone(server: &Server, name: &str) -> String {
-    let zone =
-        server.expect(202, "POST", "/v2/zones", Some(&json!({"name": name, "email": "a@example.org"})));
-    let path = format!("/v2/zones/{}", zone["id"].as_str().unwrap());
+    let zone = server.post("/v2/zones", json!({"name": name, "email": "a@example.org"})).is(202);
+    let path = format!("/v2/zones/{}", zone.id());
     server.until_status(&path, "ACTIVE");
     path
 }
@@ -101,12 +101,7 @@ fn ns_names_need_addresses_and_a_native_pool_the_port_of_mdns() {
         diagnosis.finds("NS names", &format!("{name} has no A or AAAA record"), "ordain record set");
     }
     for (name, kind, address) in [(names[0], "AAAA", "2001:db8::1"), ("*.example.org.", "A", "192.0.2.1")] {
-        server.expect(
-            202,
-            "POST",
-            &recordsets,
-            Some(&json!({"name": name, "type": kind, "records": [address]})),
-        );
+        server.post(&recordsets, json!({"name": name, "type": kind, "records": [address]})).is(202);
     }
     doctor(folder, "--config ordain.toml").expect_clean().passes("NS names", "in the zone example.org.");
 
@@ -147,7 +142,7 @@ fn master_of_another_deployment_is_recognised() {
 
     let twin = other.until_status(&create_zone(&other, "example.org."), "ACTIVE");
     if twin["serial"] == server.until_status(&zone, "ACTIVE")["serial"] {
-        server.expect(202, "PATCH", &zone, Some(&json!({"ttl": 60})));
+        server.patch(&zone, json!({"ttl": 60})).is(202);
         server.until_status(&zone, "ACTIVE");
     }
     doctor(own, "--config ordain.toml").finds("masters", "but this deployment has", "`masters`");

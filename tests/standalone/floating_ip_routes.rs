@@ -5,7 +5,7 @@ use std::path::Path;
 use hickory_proto::rr::RecordType;
 use serde_json::{Value, json};
 
-use crate::support::asking::ask;
+use crate::support::client::{Client as _, Scope as _};
 use crate::support::dns;
 use crate::support::neutron::Neutron;
 use crate::support::ports::free_port;
@@ -39,10 +39,13 @@ fn ptr_below_a_dname_is_refused() {
     let name = "113.0.203.in-addr.arpa.";
     let dname = json!({"name": name, "type": "DNAME", "records": ["reverse.example.net."]});
     let zone = crate::support::update::create_zone(&server, name);
-    server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&dname));
+    server.post(&format!("{zone}/recordsets"), &dname).is(202);
     let ptr = json!({"ptrdname": "www.example.org."});
-    let refused = ask(&server, "PATCH", &format!("{PATH}/R1:{A}"), ("p1", "member,reader"), Some(&ptr));
-    assert_eq!((refused.status, &refused.json()["type"]), (400, &json!("invalid_recordset_location")));
+    server
+        .api()
+        .acting_as("p1", "member,reader")
+        .patch(&format!("{PATH}/R1:{A}"), &ptr)
+        .refused(400, "invalid_recordset_location");
 }
 
 #[test]
@@ -55,18 +58,19 @@ fn api_lists_shows_sets_and_unsets_ptrs() {
         ("two", &[(D, "2001:db8::15", "p1"), (A, "203.0.113.99", "p2")]),
     ]);
     let server = serve(folder.path(), &neutron);
-    let (member, reader, other) = (("p1", "member,reader"), ("p1", "reader"), ("p2", "member"));
+    let [member, reader, other, nobody] =
+        [("p1", "member,reader"), ("p1", "reader"), ("p2", "member"), ("", "member")]
+            .map(|(project, roles)| server.api().acting_as(project, roles));
     let path = |id: &str| format!("{PATH}/{id}");
     let (a, d) = (format!("R1:{A}"), format!("R2:{D}"));
 
     // Floating IPs of all regions are listed, initially without records.
-    let listed = ask(&server, "GET", PATH, member, None);
-    assert_eq!(listed.status, 200, "{}", listed.body);
-    let items = listed.json()["floatingips"].as_array().unwrap().clone();
+    let listed = member.get(PATH).is(200);
+    let items = listed.body["floatingips"].as_array().unwrap().clone();
     let ids: Vec<_> = items.iter().map(|item| item["id"].as_str().unwrap().to_owned()).collect();
     assert_eq!(ids, [a.clone(), format!("R1:{B}"), format!("R1:{C}"), d.clone()]);
     let own = format!("http://{}{PATH}", server.api());
-    assert_eq!(listed.json()["links"], json!({"self": own}));
+    assert_eq!(listed.body["links"], json!({"self": own}));
     assert_eq!(
         items[0],
         json!({
@@ -74,22 +78,18 @@ fn api_lists_shows_sets_and_unsets_ptrs() {
             "action": "NONE", "status": "INACTIVE", "links": {"self": format!("{own}/{a}")}
         })
     );
-    assert_eq!(ask(&server, "GET", &path(&a), reader, None).json(), items[0]);
+    assert_eq!(reader.get(&path(&a)).body, items[0]);
     assert_eq!(neutron.asked().lines().filter(|line| !line.ends_with("without token")).count(), 0);
 
     // Set records for an IPv4 and an IPv6 address.
     let name = json!({"ptrdname": "www.example.org.", "description": "a web server", "ttl": 600});
-    let set = ask(&server, "PATCH", &path(&a), member, Some(&name));
-    assert_eq!(set.status, 202, "{}", set.body);
-    let shown = set.json();
+    let set = member.patch(&path(&a), &name).is(202);
+    let shown = set.body;
     assert_eq!((&shown["ptrdname"], &shown["ttl"]), (&json!("www.example.org."), &json!(600)));
     assert_eq!((&shown["status"], &shown["action"]), (&json!("PENDING"), &json!("CREATE")));
-    assert_eq!(
-        ask(&server, "PATCH", &path(&d), member, Some(&json!({"ptrdname": "six.example.org."}))).status,
-        202
-    );
+    member.patch(&path(&d), json!({"ptrdname": "six.example.org."})).is(202);
     until("both records are ACTIVE", || {
-        let listed = ask(&server, "GET", PATH, reader, None).json();
+        let listed = reader.get(PATH).body;
         [0, 3].iter().all(|at| listed["floatingips"][at]["status"] == "ACTIVE")
     });
     assert_eq!(ptr_in_dns(&server, "40.113.0.203.in-addr.arpa."), ["www.example.org."]);
@@ -97,57 +97,56 @@ fn api_lists_shows_sets_and_unsets_ptrs() {
     assert_eq!(ptr_in_dns(&server, &v6), ["six.example.org."]);
 
     // Omitted fields are reset.
-    let changed =
-        ask(&server, "PATCH", &path(&a), member, Some(&json!({"ptrdname": "new.example.org."}))).json();
+    let changed = member.patch(&path(&a), json!({"ptrdname": "new.example.org."})).body;
     assert_eq!((&changed["description"], &changed["ttl"]), (&Value::Null, &json!(3600)));
-    assert_eq!(ask(&server, "PATCH", &path(&a), member, Some(&json!({}))).body, "null");
-    assert_eq!(ask(&server, "GET", &path(&a), member, None).json()["ttl"], 3600);
+    assert_eq!(member.patch(&path(&a), json!({})).text, "null");
+    assert_eq!(member.get(&path(&a))["ttl"], 3600);
     for id in [&a, &format!("R1:{B}")] {
-        assert_eq!(ask(&server, "PATCH", &path(id), member, Some(&json!({"ttl": 60}))).body, "null");
+        assert_eq!(member.patch(&path(id), json!({"ttl": 60})).text, "null");
     }
-    assert_eq!(ask(&server, "GET", &path(&a), member, None).json()["ttl"], 3600);
+    assert_eq!(member.get(&path(&a))["ttl"], 3600);
 
     // Invalid and unauthorized requests.
     for (id, body, caller, status, kind) in [
-        (a.as_str(), json!({"ptrdname": "no dot"}), member, 400, "invalid_object"),
-        (&a, json!({"ptrdname": "x.", "address": "203.0.113.1"}), member, 400, "invalid_object"),
-        (&a, json!({"ptrdname": "x.", "colour": "red"}), member, 400, "invalid_object"),
-        (&a, json!([]), member, 400, "invalid_object"),
-        ("R1", json!({"ptrdname": "x.example.org."}), member, 400, "bad_request"),
-        ("R1:5f1e9c548f0a4e658a6f0b9d8d7c6b5a", json!({"ptrdname": null}), member, 400, "bad_request"),
-        ("R%201:5f1e9c54-8f0a-4e65-8a6f-0b9d8d7c6b5a", json!({"ptrdname": null}), member, 400, "bad_request"),
-        (&a, json!({"ptrdname": "x.example.org."}), other, 404, "not_found"),
-        (&a, json!({"ptrdname": null}), other, 404, "not_found"),
-        (&a, json!({"ptrdname": "x.example.org."}), reader, 403, "forbidden"),
-        (&a, json!({"ptrdname": "x.example.org."}), ("", "member"), 401, "missing_project_id"),
-        ("R9:5f1e9c54-8f0a-4e65-8a6f-0b9d8d7c6b5a", json!({"ptrdname": null}), member, 404, "not_found"),
-        (&format!("R1:{B}"), json!({"ptrdname": null}), member, 404, "not_found"),
+        (a.as_str(), json!({"ptrdname": "no dot"}), &member, 400, "invalid_object"),
+        (&a, json!({"ptrdname": "x.", "address": "203.0.113.1"}), &member, 400, "invalid_object"),
+        (&a, json!({"ptrdname": "x.", "colour": "red"}), &member, 400, "invalid_object"),
+        (&a, json!([]), &member, 400, "invalid_object"),
+        ("R1", json!({"ptrdname": "x.example.org."}), &member, 400, "bad_request"),
+        ("R1:5f1e9c548f0a4e658a6f0b9d8d7c6b5a", json!({"ptrdname": null}), &member, 400, "bad_request"),
+        (
+            "R%201:5f1e9c54-8f0a-4e65-8a6f-0b9d8d7c6b5a",
+            json!({"ptrdname": null}),
+            &member,
+            400,
+            "bad_request",
+        ),
+        (&a, json!({"ptrdname": "x.example.org."}), &other, 404, "not_found"),
+        (&a, json!({"ptrdname": null}), &other, 404, "not_found"),
+        (&a, json!({"ptrdname": "x.example.org."}), &reader, 403, "forbidden"),
+        (&a, json!({"ptrdname": "x.example.org."}), &nobody, 401, "missing_project_id"),
+        ("R9:5f1e9c54-8f0a-4e65-8a6f-0b9d8d7c6b5a", json!({"ptrdname": null}), &member, 404, "not_found"),
+        (&format!("R1:{B}"), json!({"ptrdname": null}), &member, 404, "not_found"),
     ] {
-        let refused = ask(&server, "PATCH", &path(id), caller, Some(&body));
-        assert_eq!(
-            (refused.status, &refused.json()["type"]),
-            (status, &json!(kind)),
-            "{id} {body}: {}",
-            refused.body
-        );
+        caller.patch(&path(id), &body).refused(status, kind);
     }
-    assert_eq!(ask(&server, "GET", &path(&a), other, None).status, 404);
+    other.get(&path(&a)).is(404);
     for (method, target, status) in [("POST", PATH, 405), ("DELETE", PATH, 405), ("GET", "/v2/reverse", 405)]
     {
-        assert_eq!(ask(&server, method, target, member, None).status, status, "{method} {target}");
+        member.request(method, target, None).is(status);
     }
 
     // One IP moves to another project in Neutron. The other's record is unset through the API.
     neutron.has(&[("one", &[(A, "203.0.113.40", "p2")]), ("two", &[(D, "2001:db8::15", "p1")])]);
-    let theirs = ask(&server, "GET", PATH, other, None).json();
+    let theirs = other.get(PATH).body;
     assert_eq!(
         (&theirs["floatingips"][0]["id"], &theirs["floatingips"][0]["status"]),
         (&json!(a), &json!("INACTIVE"))
     );
-    assert_eq!(ask(&server, "GET", &path(&a), member, None).status, 404);
-    let unset = ask(&server, "PATCH", &path(&d), member, Some(&json!({"ptrdname": null})));
-    assert_eq!((unset.status, unset.body.as_str()), (202, "null"));
-    assert_eq!(ask(&server, "PATCH", &path(&d), member, Some(&json!({"ptrdname": null}))).status, 404);
+    member.get(&path(&a)).is(404);
+    let unset = member.patch(&path(&d), json!({"ptrdname": null}));
+    assert_eq!((unset.status, unset.text.as_str()), (202, "null"));
+    member.patch(&path(&d), json!({"ptrdname": null})).is(404);
     until("both records are gone", || {
         ptr_in_dns(&server, "40.113.0.203.in-addr.arpa.").is_empty() && ptr_in_dns(&server, &v6).is_empty()
     });
@@ -159,14 +158,11 @@ fn neutron_outage_returns_504_and_keeps_ptrs() {
     let mut neutron = Neutron::start(folder.path());
     neutron.has(&[("one", &[(A, "203.0.113.40", "p1")]), ("two", &[])]);
     let server = serve(folder.path(), &neutron);
-    let member = ("p1", "member");
+    let member = server.api().acting_as("p1", "member");
     let path = format!("{PATH}/R1:{A}");
-    assert_eq!(
-        ask(&server, "PATCH", &path, member, Some(&json!({"ptrdname": "www.example.org."}))).status,
-        202
-    );
-    let shown = || ask(&server, "GET", &path, member, None);
-    until("the record is ACTIVE", || shown().json()["status"] == "ACTIVE");
+    member.patch(&path, json!({"ptrdname": "www.example.org."})).is(202);
+    let shown = || member.get(&path);
+    until("the record is ACTIVE", || shown()["status"] == "ACTIVE");
     let refused = |what: &str| {
         for (method, target, body) in [
             ("GET", PATH, None),
@@ -174,9 +170,9 @@ fn neutron_outage_returns_504_and_keeps_ptrs() {
             ("PATCH", path.as_str(), Some(json!({"ptrdname": null}))),
             ("PATCH", path.as_str(), Some(json!({"ptrdname": "new.example.org."}))),
         ] {
-            let answer = ask(&server, method, target, member, body.as_ref());
-            assert_eq!(answer.status, 504, "{what}: {method} {target} {}", answer.body);
-            assert_eq!(answer.json()["type"], "neutron_communication_failure");
+            let answer = member.request(method, target, body.as_ref());
+            assert_eq!(answer.status, 504, "{what}: {method} {target} {}", answer.text);
+            assert_eq!(answer.body["type"], "neutron_communication_failure");
         }
     };
     for mode in ["broken", "busy", "nonsense", "hang"] {
@@ -184,12 +180,12 @@ fn neutron_outage_returns_504_and_keeps_ptrs() {
         refused(mode);
     }
     neutron.behaves("fine");
-    assert_eq!(shown().json()["ptrdname"], "www.example.org.");
+    assert_eq!(shown()["ptrdname"], "www.example.org.");
     neutron.kill();
     refused("gone");
     assert_eq!(ptr_in_dns(&server, "40.113.0.203.in-addr.arpa."), ["www.example.org."]);
     neutron.start_again();
-    assert_eq!(shown().json()["status"], "ACTIVE");
+    assert_eq!(shown()["status"], "ACTIVE");
 }
 
 #[test]
@@ -197,8 +193,7 @@ fn missing_neutron_returns_no_endpoint() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::serve_natively(folder.path(), "");
     for path in [PATH.to_owned(), format!("{PATH}/R1:{A}")] {
-        let refused = ask(&server, "GET", &path, ("p1", "member"), None);
-        assert_eq!((refused.status, &refused.json()["type"]), (403, &json!("no_endpoint")));
+        server.api().acting_as("p1", "member").get(&path).refused(403, "no_endpoint");
     }
 }
 
@@ -211,7 +206,6 @@ fn neutron_certificate_is_verified_against_ca() {
     }
     let mut neutron = Neutron::start_encrypted(folder.path(), &own);
     neutron.has(&[("one", &[(A, "203.0.113.40", "p1")])]);
-    let member = ("p1", "member");
     let serving = |name: &str, authority: Option<&Path>| {
         let folder = folder.path().join(name);
         std::fs::create_dir_all(&folder).unwrap();
@@ -225,15 +219,13 @@ fn neutron_certificate_is_verified_against_ca() {
         Server::serve_natively(&folder, &settings)
     };
     let good = serving("good", Some(&own));
-    let listed = ask(&good, "GET", PATH, member, None);
-    assert_eq!((listed.status, &listed.json()["floatingips"][0]["id"]), (200, &json!(format!("R1:{A}"))));
+    let listed = good.api().acting_as("p1", "member").get(PATH);
+    assert_eq!((listed.status, &listed.body["floatingips"][0]["id"]), (200, &json!(format!("R1:{A}"))));
     let asked = neutron.asked();
     // The certificate is rejected with both the system CAs and an unrelated CA.
     for (name, authority) in [("system", None), ("other", Some(other.as_path()))] {
         let server = serving(name, authority);
-        let refused = ask(&server, "GET", PATH, member, None);
-        assert_eq!(refused.status, 504, "{name}: {}", refused.body);
-        assert_eq!(refused.json()["type"], "neutron_communication_failure");
+        server.api().acting_as("p1", "member").get(PATH).refused(504, "neutron_communication_failure");
     }
     assert_eq!(neutron.asked(), asked, "a request was sent to an untrusted server");
 }

@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 
 use hickory_proto::rr::RecordType;
 
+use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::part::program;
 use crate::support::ports::free_port;
@@ -115,7 +116,7 @@ async fn first_server_requires_its_token_and_serves_a_team() {
     assert_eq!(host.run(0, "config check", ""), "the configuration is valid\n");
 
     let server = host.start();
-    let get = |path| crate::support::http::send(host.api, "GET", path, &[], None).status;
+    let get = |path| host.api.get(path).status;
     assert_eq!((get("/v2/zones"), get("/console/")), (401, 200));
     let hosts: String = (0..1100).map(|number| format!("host{number} A 192.0.2.1\n")).collect();
     let head = "$ORIGIN example.org.\n$TTL 300\n@ SOA ns1 admin 1 3600 600 86400 300\n";

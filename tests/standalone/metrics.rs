@@ -7,9 +7,9 @@ use std::process::Command;
 use hickory_proto::rr::RecordType;
 use serde_json::json;
 
+use crate::support::client::Client as _;
 use crate::support::collector::Collector;
 use crate::support::dns;
-use crate::support::http::ask;
 use crate::support::metrics::{Scrape, shipped_names};
 use crate::support::part::Part;
 use crate::support::ports::free_port;
@@ -17,18 +17,14 @@ use crate::support::postgres::Postgres;
 use crate::support::server::Server;
 use crate::support::update::create_zone;
 
-fn status(at: SocketAddr, method: &str, path: &str) -> u16 {
-    ask(at, method, path, &[], "").unwrap().status
-}
-
 #[tokio::test]
 async fn dev_counts_requests_propagations_and_queries() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::dev(folder.path());
     let zone = create_zone(&server, "secret-name.example.");
     server.until_status(&zone, "ACTIVE");
-    server.expect(404, "GET", "/v2/zones/11111111-2222-4333-8444-555555555555", None);
-    server.expect(404, "GET", "/v2/secret-path", None);
+    server.get("/v2/zones/11111111-2222-4333-8444-555555555555").is(404);
+    server.get("/v2/secret-path").is(404);
     server.request("SECRETMETHOD", "/v2/zones", None);
     let before = Scrape::of(server.api());
     for (name, kind, tcp) in [
@@ -79,8 +75,8 @@ async fn dev_counts_requests_propagations_and_queries() {
     Scrape::until(server.api(), |scrape| {
         scrape.sum("ordain_messages_queued", &[]) + scrape.sum("ordain_messages_running", &[]) == 0.0
     });
-    assert_eq!(status(server.api(), "POST", "/metrics"), 405);
-    assert!(server.expect(200, "GET", "/openapi.json", None)["paths"]["/metrics"].is_object());
+    server.post_empty("/metrics").is(405);
+    assert!(server.read("/openapi.json")["paths"]["/metrics"].is_object());
 }
 
 #[test]
@@ -90,7 +86,7 @@ fn earliest_signature_expiry_is_two_weeks_after_signing() {
     let mut server = Server::dev(folder.path());
     Scrape::until(server.api(), |scrape| scrape.sum(NAME, &[]).is_infinite());
     let zone = create_zone(&server, "example.org.");
-    server.expect(200, "PUT", &format!("{zone}/dnssec"), Some(&json!({"enabled": true})));
+    server.put(&format!("{zone}/dnssec"), json!({"enabled": true})).is(200);
     server.until_status(&zone, "ACTIVE");
     // The gauges are read at start.
     server.kill();
@@ -106,10 +102,7 @@ fn serve_keeps_metrics_off_the_api_port_and_can_disable_them() {
         let (folder, health) = (tempfile::tempdir().unwrap(), free_port());
         let settings = format!("health.listen = [\"{health}\"]\nmetrics.enabled = {enabled}\n");
         let server = Server::serve_natively(folder.path(), &settings);
-        assert_eq!(
-            (status(health, "GET", "/metrics"), status(server.api(), "GET", "/metrics")),
-            (on_health, 404)
-        );
+        assert_eq!((health.get("/metrics").status, server.get("/metrics").status), (on_health, 404));
     }
 }
 
@@ -140,8 +133,8 @@ fn gauges_follow_the_zones(folder: &Path, database: &str) {
         part
     };
     let create = |name: &str| {
-        let zone = json!({"name": name, "email": "admin@example.org"}).to_string();
-        assert_eq!(ask(api, "POST", "/v2/zones", &[], &zone).unwrap().status, 202);
+        let zone = json!({"name": name, "email": "admin@example.org"});
+        api.post("/v2/zones", &zone).is(202);
     };
     let until_zones = |part: &Part, wanted: [f64; 3]| {
         let statuses = ["status=ACTIVE", "status=PENDING", "status=ERROR"];
@@ -203,7 +196,7 @@ mod postgres {
         client.batch_execute(slow).await.unwrap();
 
         let set = json!({"name": "www.example.org.", "type": "A", "records": ["192.0.2.1"]});
-        let created = server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
+        let created = server.post(&format!("{zone}/recordsets"), &set).is(202).body;
         let count = Scrape::of(server.api())
             .sum("ordain_slow_write_transactions_total", &["operation=change_recordsets"]);
         assert!(count >= 1.0);
@@ -231,12 +224,11 @@ fn rules_and_dashboard_name_existing_metrics_and_the_manual_names_all() {
         json!({"name": "example.org.", "email": "admin@example.org"}),
         json!({"name": "example.net.", "type": "SECONDARY", "masters": [dns.to_string()]}),
     ] {
-        let created = ask(api, "POST", "/v2/zones", &[], &zone.to_string()).unwrap();
-        assert_eq!(created.status, 202, "{created:?}");
+        let created = api.post("/v2/zones", &zone).is(202);
         if zone["type"].is_null() {
-            let path = format!("/v2/zones/{}/recordsets", created.json()["id"].as_str().unwrap());
+            let path = format!("/v2/zones/{}/recordsets", created.body["id"].as_str().unwrap());
             let alias = json!({"name": "example.org.", "type": "ALIAS", "records": ["app.example.com."]});
-            assert_eq!(ask(api, "POST", &path, &[], &alias.to_string()).unwrap().status, 202);
+            api.post(&path, &alias).is(202);
         }
     }
     // The cluster's test covers the broker.

@@ -7,10 +7,10 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::thread;
 
+use crate::support::client::{Client as _, Scope as _};
+use crate::support::reply::Reply;
 use crate::support::server::Server;
 use serde_json::{Value, json};
-
-use crate::support::http::send;
 
 /// A policy server that allows paths containing `/yes`, denies `/no`, sends a web page for `/page` and fails
 /// otherwise. It runs until the test process exits.
@@ -73,19 +73,18 @@ fn serve(folder: &Path, rules: &str, settings: &str) -> Server {
     Server::serve_natively(folder, &format!("policy.file = \"{}\"\n{settings}", policy.display()))
 }
 
-fn create(server: &Server, name: &str, project: &str, more: &[(&str, &str)]) -> (u16, Value) {
+fn create(server: &Server, name: &str, project: &str, more: &[(&str, &str)]) -> Reply {
     let new = json!({"name": name, "email": "a@example.org", "ttl": 300});
     let headers = [&[("X-Roles", "member,reader"), ("X-Auth-Project-ID", project)], more].concat();
-    let answer = send(server.api(), "POST", "/v2/zones", &headers, Some(&new));
-    (answer.status, answer.json())
+    server.api().with_headers(&headers).post("/v2/zones", new)
 }
 
 #[test]
 fn unknown_response_grants_nothing_even_after_not() {
     let (folder, at) = (tempfile::tempdir().unwrap(), Judge::start().at);
     let server = serve(folder.path(), &format!("create_zone: 'not http://{at}/%(project_id)s'\n"), "");
-    assert_eq!(create(&server, "a.example.", "no", &[]).0, 202);
-    assert_eq!(create(&server, "b.example.", "page", &[]).0, 403);
+    create(&server, "a.example.", "no", &[]).is(202);
+    create(&server, "b.example.", "page", &[]).is(403);
 }
 
 #[test]
@@ -101,8 +100,7 @@ fn policy_server_decides_access() {
     );
     let server = serve(folder.path(), &rules, "");
 
-    let (status, zone) = create(&server, "a.example.", "yes-1", &[]);
-    assert_eq!((status, &zone["project_id"]), (202, &json!("yes-1")), "{zone}");
+    let zone = create(&server, "a.example.", "yes-1", &[]).is(202).has("project_id", "yes-1");
     let asked = judge.asked();
     let [path, kind, body] = &asked[0];
     assert_eq!(
@@ -113,26 +111,23 @@ fn policy_server_decides_access() {
     assert_eq!(fields, ["rule", "target", "credentials"]);
     assert!(body.starts_with("rule=%22create_zone%22&") && body.contains("%22member%22"), "{body}");
 
-    let (status, refusal) = create(&server, "b.example.", "no-2", &[]);
-    assert_eq!((status, &refusal["type"]), (403, &json!("forbidden")), "{refusal}");
+    create(&server, "b.example.", "no-2", &[]).refused(403, "forbidden");
     // A failing server gives no decision, so the result is 503 instead of 403.
-    let (status, trouble) = create(&server, "c.example.", "other", &[]);
-    assert_eq!((status, &trouble["type"]), (503, &json!("policy_unavailable")), "{trouble}");
+    create(&server, "c.example.", "other", &[]).refused(503, "policy_unavailable");
 
     // A rule with two remote checks, one of them negated, evaluated inside a transaction.
     judge.asked();
     let path = format!("/v2/zones/{}", zone["id"].as_str().unwrap());
     let member = [("X-Roles", "member,reader"), ("X-Auth-Project-ID", "yes-1")];
-    let patched = send(server.api(), "PATCH", &path, &member, Some(&json!({"ttl": 600})));
-    assert_eq!((patched.status, &patched.json()["ttl"]), (202, &json!(600)), "{}", patched.body);
+    server.api().with_headers(&member).patch(&path, json!({"ttl": 600})).is(202).has("ttl", 600);
     let paths: Vec<_> = judge.asked().into_iter().map(|[path, ..]| path).collect();
     assert_eq!(paths, ["/no/a.example.", "/yes"]);
     // The server is not called when local checks decide the rule.
-    assert_eq!(send(server.api(), "DELETE", &path, &member, None).status, 202);
+    server.api().with_headers(&member).delete(&path).is(202);
     assert!(judge.asked().is_empty());
     // Rules that the API enforces also call the server.
     let all = [&member[..], &[("X-Auth-All-Projects", "true")]].concat();
-    assert_eq!(send(server.api(), "GET", "/v2/zones", &all, None).status, 200);
+    server.api().with_headers(&all).get("/v2/zones").is(200);
     assert_eq!(judge.asked().len(), 1);
 
     let config = folder.path().join("ordain.toml").display().to_string();
@@ -152,7 +147,7 @@ fn policy_requests_can_use_json() {
     let judge = Judge::start();
     let rules = format!("create_zone: 'http://{}/yes'\n", judge.at);
     let server = serve(folder.path(), &rules, "policy.remote_content_type = \"application/json\"\n");
-    assert_eq!(create(&server, "a.example.", "p1", &[]).0, 202);
+    create(&server, "a.example.", "p1", &[]).is(202);
     let [_, kind, body] = &judge.asked()[0];
     let body: Value = serde_json::from_str(body).unwrap();
     assert_eq!((kind.as_str(), &body["rule"]), ("application/json", &json!("create_zone")));
@@ -173,7 +168,7 @@ fn each_change_in_changeset_is_checked() {
         judge.at
     );
     let server = serve(folder.path(), &rules, "");
-    let (_, zone) = create(&server, "a.example.", "p1", &[]);
+    let zone = create(&server, "a.example.", "p1", &[]);
     let path = format!("/v2/zones/{}/changesets", zone["id"].as_str().unwrap());
     let apply = |op: &str, what: &Value| {
         let change = |host: usize| {
@@ -185,15 +180,14 @@ fn each_change_in_changeset_is_checked() {
         };
         let changes: Vec<_> = (1..=20).map(change).collect();
         let member = [("X-Roles", "member,reader"), ("X-Auth-Project-ID", "p1")];
-        send(server.api(), "POST", &path, &member, Some(&json!({ "changes": changes })))
+        server.api().with_headers(&member).post(&path, json!({ "changes": changes }))
     };
-    let made = apply("create", &json!({"records": ["192.0.2.1"]}));
-    assert_eq!(made.status, 202, "{}", made.body);
+    apply("create", &json!({"records": ["192.0.2.1"]})).is(202);
     judge.asked();
     let changed = apply("replace", &json!({"records": ["192.0.2.2"]}));
-    assert_eq!((changed.status, judge.asked().len()), (202, 20), "{}", changed.body);
+    assert_eq!((changed.status, judge.asked().len()), (202, 20), "{}", changed.text);
     let refused = apply("delete", &json!({}));
-    assert_eq!((refused.status, judge.asked().len()), (403, 20), "{}", refused.body);
+    assert_eq!((refused.status, judge.asked().len()), (403, 20), "{}", refused.text);
 }
 
 #[test]
@@ -202,23 +196,23 @@ fn recordset_policy_target_describes_zone_for_owner_and_guest() {
     let judge = Judge::start();
     let fields = "%(project_id)s/%(zone_id)s/%(zone_name)s/%(zone_type)s/%(recordset_name)s/%(zone_shared)s";
     let server = serve(folder.path(), &format!("get_recordset: 'http://{}/yes/{fields}'\n", judge.at), "");
-    let (_, zone) = create(&server, "a.example.", "owner", &[]);
+    let zone = create(&server, "a.example.", "owner", &[]);
     let id = zone["id"].as_str().unwrap();
     let ask = |project: &str, method: &str, path: &str, body: Option<&Value>| {
         let member = [("X-Roles", "member,reader"), ("X-Auth-Project-ID", project)];
-        send(server.api(), method, &format!("/v2/zones/{id}/{path}"), &member, body)
+        server.api().with_headers(&member).request(method, &format!("/v2/zones/{id}/{path}"), body)
     };
-    assert_eq!(ask("owner", "POST", "shares", Some(&json!({"target_project_id": "guest"}))).status, 201);
+    ask("owner", "POST", "shares", Some(&json!({"target_project_id": "guest"}))).is(201);
     let new = json!({"name": "www.a.example.", "type": "A", "records": ["192.0.2.1"]});
-    let set = ask("guest", "POST", "recordsets", Some(&new)).json();
+    let set = ask("guest", "POST", "recordsets", Some(&new)).body;
     let path = format!("recordsets/{}", set["id"].as_str().unwrap());
     for (project, shared) in [("owner", "False"), ("guest", "True")] {
-        assert_eq!(ask(project, "GET", &path, None).status, 200);
+        ask(project, "GET", &path, None).is(200);
         assert_eq!(
             judge.asked()[0][0],
             format!("/yes/owner/{id}/a.example./PRIMARY/www.a.example./{shared}")
         );
     }
-    assert_eq!(ask("unrelated", "GET", &path, None).json()["type"], "zone_not_found");
+    assert_eq!(ask("unrelated", "GET", &path, None)["type"], "zone_not_found");
     assert!(judge.asked().is_empty());
 }

@@ -4,6 +4,7 @@ use std::process::Command;
 
 use serde_json::json;
 
+use crate::support::client::Client as _;
 use crate::support::metrics::Scrape;
 use crate::support::powerdns::replace;
 use crate::support::server::Server;
@@ -39,10 +40,10 @@ fn unsigned_requests_see_the_configured_pools() {
         Server::serve(folder.path(), &settings, |_| pool("public", PUBLIC) + &pool("inner", CORP));
     until_logged(&server, &["WARN", "no TSIG key", "inner", "[mdns] pools"]);
     let key = json!({"name": "k", "algorithm": "hmac-sha256", "secret": SECRET, "scope": "POOL", "resource_id": CORP});
-    server.expect(201, "POST", "/v2/tsigkeys", Some(&key));
+    server.post("/v2/tsigkeys", &key).is(201);
     for (name, pool) in [("one.example.", CORP), ("one.example.", PUBLIC), ("corp.example.", CORP)] {
         let zone = json!({"name": name, "email": "a@example.org", "attributes": {"pool_id": pool}});
-        server.expect(202, "POST", "/v2/zones", Some(&zone));
+        server.post("/v2/zones", &zone).is(202);
     }
 
     let signed = format!("hmac-sha256:k:{SECRET}");
@@ -83,14 +84,14 @@ fn powerdns_write_to_a_name_in_two_pools_is_logged() {
     };
     let server = Server::serve(folder.path(), &settings, |_| pool("public", PUBLIC) + &pool("inner", CORP));
     let key = json!({"name": "k", "algorithm": "hmac-sha256", "secret": SECRET, "scope": "POOL", "resource_id": CORP});
-    server.expect(201, "POST", "/v2/tsigkeys", Some(&key));
+    server.post("/v2/tsigkeys", &key).is(201);
     let path = "/api/v1/servers/localhost/zones/one.example.";
     let patch = json!({"rrsets": [replace("www.one.example.", "A", &["10.0.0.5"])]});
     let [_, public] = [CORP, PUBLIC].map(|pool| {
         let zone = json!({"name": "one.example.", "email": "a@example.org", "attributes": {"pool_id": pool}});
-        let zone = server.expect(202, "POST", "/v2/zones", Some(&zone));
-        server.expect(200, "GET", path, None);
-        server.expect(204, "PATCH", path, Some(&patch));
+        let zone = server.post("/v2/zones", &zone).is(202).body;
+        server.get(path).is(200);
+        server.patch(path, &patch).is(204);
         zone["id"].as_str().unwrap().to_owned()
     });
     until_logged(&server, &["WARN", WARNING, "one.example.", &public]);

@@ -5,13 +5,13 @@ use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
+use crate::support::client::{Client as _, Scope as _};
+use crate::support::reply::Reply;
 use crate::support::server::{Server, run};
 use serde_json::json;
 
-use crate::support::http::{Answer, send};
-
-fn list(server: &Server, headers: &[(&str, &str)]) -> Answer {
-    send(server.api(), "GET", "/v2/zones", headers, None)
+fn list(server: &Server, headers: &[(&str, &str)]) -> Reply {
+    server.api().with_headers(headers).get("/v2/zones")
 }
 
 fn config(folder: &Path) -> String {
@@ -29,19 +29,18 @@ fn tokens_are_created_and_revoked_without_restart() {
     let admin = make(&["root", "--project", "p0", "--roles", "admin", "--user", "ada"]).unwrap();
     let [member, reader, admin] = [&member, &reader, &admin].map(|token| token.trim().to_owned());
 
-    let refused = list(&server, &[("X-Roles", "admin"), ("X-Auth-Project-ID", "p1")]);
-    assert_eq!(refused.status, 401);
+    let refused = list(&server, &[("X-Roles", "admin"), ("X-Auth-Project-ID", "p1")]).is(401);
     assert!(refused.header("WWW-Authenticate").is_some());
-    assert_eq!(list(&server, &[("X-Auth-Token", "ordain_nonsense")]).status, 401);
+    list(&server, &[("X-Auth-Token", "ordain_nonsense")]).is(401);
 
     let new = json!({"name": "example.org.", "email": "a@example.org"});
-    let post = |token: &str| send(server.api(), "POST", "/v2/zones", &[("X-Auth-Token", token)], Some(&new));
-    assert_eq!(post(&reader).status, 403);
+    let post = |token: &str| server.api().with_token(token).post("/v2/zones", &new);
+    post(&reader).is(403);
     let made = post(&member);
-    assert_eq!((made.status, &made.json()["project_id"]), (202, &json!("p1")), "{}", made.body);
-    assert_eq!(list(&server, &[("X-Auth-Token", &reader)]).json()["zones"].as_array().unwrap().len(), 1);
+    assert_eq!((made.status, &made.body["project_id"]), (202, &json!("p1")), "{}", made.text);
+    assert_eq!(list(&server, &[("X-Auth-Token", &reader)])["zones"].as_array().unwrap().len(), 1);
     let everything = [("X-Auth-Token", admin.as_str()), ("X-Auth-All-Projects", "true")];
-    assert_eq!(list(&server, &everything).json()["zones"].as_array().unwrap().len(), 1);
+    assert_eq!(list(&server, &everything)["zones"].as_array().unwrap().len(), 1);
 
     // Names must be unique, and the list does not reveal tokens.
     assert!(make(&["ci", "--project", "p2"]).unwrap_err().contains("already"));
@@ -61,7 +60,7 @@ fn tokens_are_created_and_revoked_without_restart() {
         assert!(looks < 600, "the revoked token is still accepted");
         thread::sleep(Duration::from_millis(100));
     }
-    assert_eq!(list(&server, &[("X-Auth-Token", &reader)]).status, 200);
+    list(&server, &[("X-Auth-Token", &reader)]).is(200);
 
     let log = server.log();
     assert!(log.contains("\"ada\"") && log.contains("request answered"), "{log}");
@@ -106,7 +105,7 @@ fn policy_is_listed_checked_and_reloaded() {
     let create = |name: &str| {
         let new = json!({"name": name, "email": "a@example.org"});
         let reader = [("X-Roles", "reader"), ("X-Auth-Project-ID", "p")];
-        send(server.api(), "POST", "/v2/zones", &reader, Some(&new)).status
+        server.api().with_headers(&reader).post("/v2/zones", &new).status
     };
     let reload = |text: &str| {
         std::fs::write(&policy, text).unwrap();

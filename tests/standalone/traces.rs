@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
+use crate::support::client::{Client as _, Scope as _};
 use crate::support::collector::Collector;
-use crate::support::http::ask;
 use crate::support::metrics::Scrape;
 use crate::support::ports::free_port;
 use crate::support::server::{Server, configure, run};
@@ -13,10 +13,8 @@ const TO_WORKER: [&str; 4] =
     ["POST /v2/zones", "central/create_zone", "worker/publish_zone", "propagate zone"];
 
 fn create_zone(server: &Server, name: &str, headers: &[(&str, &str)]) -> String {
-    let zone = json!({"name": name, "email": "admin@example.org"}).to_string();
-    let created = ask(server.api(), "POST", "/v2/zones", headers, &zone).unwrap();
-    assert_eq!(created.status, 202, "{created:?}");
-    format!("/v2/zones/{}", created.json()["id"].as_str().unwrap())
+    let zone = json!({"name": name, "email": "admin@example.org"});
+    format!("/v2/zones/{}", server.api().with_headers(headers).post("/v2/zones", &zone).is(202).id())
 }
 
 #[test]
@@ -39,11 +37,11 @@ fn one_trace_runs_from_the_request_to_the_last_poll() {
     assert!(collector.spans().iter().all(|span| span.trace == request.trace), "{:#?}", collector.spans());
 
     let recordset = json!({"name": "www.example.org.", "type": "A", "records": ["192.0.2.1"]});
-    server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&recordset));
+    server.post(&format!("{zone}/recordsets"), &recordset).is(202);
     let change = ["POST /v2/zones/{zone_id}/recordsets", "central/create_recordset"];
     collector.until_path(&[&change[..], &TO_WORKER[2..], &["poll SOA"]].concat());
     server.until_status(&zone, "ACTIVE");
-    server.expect(202, "DELETE", &zone, None);
+    server.delete(&zone).is(202);
     let deletion = ["DELETE /v2/zones/{zone_id}", "central/delete_zone"];
     collector.until_path(&[&deletion[..], &TO_WORKER[2..], &["poll SOA"]].concat());
 }
@@ -77,7 +75,7 @@ fn a_collector_that_hangs_costs_only_spans() {
     let server = Server::serve_natively(folder.path(), &settings);
     server.until_status(&create_zone(&server, "example.org.", &[]), "ACTIVE");
     Scrape::until(server.api(), |scrape| scrape.sum("ordain_trace_spans_total", &["outcome=failed"]) > 0.0);
-    server.expect(200, "GET", "/healthcheck", None);
+    server.get("/healthcheck").is(200);
     assert!(server.log().contains("trace collector"), "{}", server.log());
 }
 

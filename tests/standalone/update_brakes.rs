@@ -4,7 +4,7 @@ use futures::future::join_all;
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::support::asking::ask;
+use crate::support::client::{Client as _, Scope as _};
 use crate::support::journal;
 use crate::support::server::Server;
 use crate::support::update::{IN, Updater, txt};
@@ -21,7 +21,9 @@ struct Zone {
 
 impl Zone {
     fn create(server: &Server, project: &'static str, name: &'static str) -> Self {
-        let post = |path: &str, body| ask(server, "POST", path, (project, "admin"), Some(&body)).json();
+        let post = |path: &str, body: serde_json::Value| {
+            server.api().acting_as(project, "admin").post(path, body).body
+        };
         let zone = post("/v2/zones", json!({"name": name, "email": "a@example.org"}));
         let path = format!("/v2/zones/{}", zone["id"].as_str().unwrap());
         let key = post(&format!("{path}/update_keys"), json!({"name": "k"}));
@@ -35,10 +37,7 @@ impl Zone {
 
     fn added(&self, server: &Server) -> usize {
         let path = format!("{}/recordsets?type=TXT&limit=max", self.path);
-        ask(server, "GET", &path, (self.project, "admin"), None).json()["recordsets"]
-            .as_array()
-            .unwrap()
-            .len()
+        server.api().acting_as(self.project, "admin").get(&path)["recordsets"].as_array().unwrap().len()
     }
 }
 

@@ -1,10 +1,11 @@
 //! One update key in several zones: each request reaches the zone that it names.
 
+use std::net::SocketAddr;
 use std::process::Command;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::support::asking::ask;
+use crate::support::client::{Client as _, Scope as _, Scoped};
 use crate::support::server::Server;
 use crate::support::update::{IN, Updater, txt};
 use crate::support::wait::until;
@@ -14,17 +15,14 @@ const INNER: &str = "0a0a0a0a-0000-4000-8000-000000000002";
 const REFUSED: u8 = 5;
 const NOTAUTH: u8 = 9;
 
-fn send(server: &Server, status: u16, method: &str, path: &str, body: Option<&Value>) -> Value {
-    let answer = ask(server, method, path, ("p1", "admin,member,reader"), body);
-    assert_eq!(answer.status, status, "{method} {path}: {}", answer.json());
-    answer.json()
+fn admin(server: &Server) -> Scoped<SocketAddr> {
+    server.api().acting_as("p1", "admin,member,reader")
 }
 
 /// Creates a zone, and returns the path of its keys.
 fn zone(server: &Server, name: &str, pool: &str) -> String {
     let zone = json!({"name": name, "email": "a@example.org", "attributes": {"pool_id": pool}});
-    let zone = send(server, 202, "POST", "/v2/zones", Some(&zone));
-    format!("/v2/zones/{}/update_keys", zone["id"].as_str().unwrap())
+    format!("/v2/zones/{}/update_keys", admin(server).post("/v2/zones", &zone).is(202).id())
 }
 
 #[tokio::test]
@@ -45,14 +43,14 @@ async fn one_key_serves_nested_zones_in_two_pools() {
         "name": "pool", "algorithm": "hmac-sha256", "secret": "c2VjcmV0IG9mIDE2IG9jdA==", "scope": "POOL",
         "resource_id": INNER,
     });
-    send(&server, 201, "POST", "/v2/tsigkeys", Some(&pool_key));
+    admin(&server).post("/v2/tsigkeys", &pool_key).is(201);
     let names = ["m.example.org.", "example.org.", "z.m.example.org.", "a.m.example.org."];
     let keys: Vec<_> = names
         .iter()
         .zip([PUBLIC, PUBLIC, PUBLIC, INNER])
         .map(|(name, pool)| zone(&server, name, pool))
         .collect();
-    let first = send(&server, 201, "POST", &keys[0], Some(&json!({"name": "k"})));
+    let first = admin(&server).post(&keys[0], json!({"name": "k"})).is(201);
     let secret = first["secret"].as_str().unwrap();
     let add = async |zone: &str, label: &str| {
         let mut client = Updater::connect(server.dns().port, zone, "k", secret).await;
@@ -68,7 +66,7 @@ async fn one_key_serves_nested_zones_in_two_pools() {
     assert_eq!(add(names[2], "www").await, NOTAUTH);
     let copy = json!({"name": "k", "same_as": first["id"], "names": ["www.*"]});
     for path in &keys[1..] {
-        send(&server, 201, "POST", path, Some(&copy));
+        admin(&server).post(path, &copy).is(201);
     }
     for name in names {
         assert_eq!(add(name, "www").await, 0, "{name}");
@@ -85,8 +83,8 @@ async fn one_key_serves_nested_zones_in_two_pools() {
 
     // Nothing in a request could choose between two zones of one name.
     let namesake = zone(&server, names[2], INNER);
-    assert_eq!(send(&server, 409, "POST", &namesake, Some(&copy))["type"], "duplicate_update_key");
-    let own = send(&server, 201, "POST", &namesake, Some(&json!({"name": "k"})));
+    assert_eq!(admin(&server).post(&namesake, &copy).is(409)["type"], "duplicate_update_key");
+    let own = admin(&server).post(&namesake, json!({"name": "k"})).is(201);
     let mut client =
         Updater::connect(server.dns().port, names[2], "k", own["secret"].as_str().unwrap()).await;
     assert_eq!(client.send(&[], &[txt("inner.z.m.example.org.", IN, 60, "inner")]).await, 0);
@@ -95,6 +93,6 @@ async fn one_key_serves_nested_zones_in_two_pools() {
     assert!(!dig(names[2], "AXFR").contains("inner"));
 
     let original = format!("{}/{}", keys[0], first["id"].as_str().unwrap());
-    assert_eq!(ask(&server, "DELETE", &original, ("p1", "admin,member,reader"), None).status, 204);
+    admin(&server).delete(&original).is(204);
     assert_eq!((add(names[0], "www").await, add(names[2], "www").await), (NOTAUTH, 0));
 }

@@ -9,6 +9,7 @@ use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
 
+use super::client::Client as _;
 use super::server::Server;
 
 pub(crate) const ORIGIN: &str = "example.org.";
@@ -53,19 +54,18 @@ impl Changes {
     /// Makes one accepted change: mostly a change set of one to three items, sometimes another default TTL.
     pub(crate) fn make(&mut self, server: &Server, zone: &str) {
         if self.0.random_ratio(1, 25) {
-            server.expect(202, "PATCH", zone, Some(&json!({"ttl": self.0.random_range(60..7200)})));
+            server.patch(zone, json!({"ttl": self.0.random_range(60..7200)})).is(202);
             return;
         }
-        let list = server.expect(200, "GET", &format!("{zone}/recordsets?limit=max"), None);
+        let list = server.read(&format!("{zone}/recordsets?limit=max"));
         let sets = list["recordsets"].as_array().unwrap().iter();
         let is_own = |set: &&Value| set["type"] != "SOA" && (set["type"] != "NS" || set["name"] != ORIGIN);
         let sets: Vec<&Value> = sets.filter(is_own).collect();
         for _ in 0..200 {
             let items: Vec<Value> = (0..self.0.random_range(1..=3)).map(|_| self.item(&sets)).collect();
-            let (status, answer) =
-                server.request("POST", &format!("{zone}/changesets"), Some(&json!({"changes": items})));
-            assert!(status < 500, "{answer}");
-            if status < 300 {
+            let reply = server.post(&format!("{zone}/changesets"), json!({"changes": items}));
+            assert!(reply.status < 500, "{reply:?}");
+            if reply.status < 300 {
                 return;
             }
         }
@@ -123,12 +123,7 @@ pub(crate) fn change_and_verify(
 ) {
     let folder = tempfile::tempdir().unwrap();
     let configure = |denial: &str| {
-        server.expect(
-            200,
-            "PUT",
-            &format!("{zone}/dnssec"),
-            Some(&json!({"enabled": true, "denial": denial})),
-        );
+        server.put(&format!("{zone}/dnssec"), json!({"enabled": true, "denial": denial})).is(200);
         server.until_status(zone, "ACTIVE");
         transfer(server.dns().port, ORIGIN)
     };

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::http::ask;
+use super::http::try_request;
 use super::ports::free_port;
 use super::wait::LIMIT;
 
@@ -65,7 +65,7 @@ impl Haproxy {
         let wanted = format!("api,{server},");
         loop {
             let shown =
-                ask(self.stats, "GET", "/;csv", &[], "").map(|answer| answer.body).unwrap_or_default();
+                try_request(self.stats, "GET", "/;csv", "").map(|answer| answer.text).unwrap_or_default();
             let line = shown.lines().find(|line| line.starts_with(&wanted));
             if line.is_some_and(|line| line.contains(",UP,")) {
                 return;

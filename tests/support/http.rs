@@ -1,66 +1,45 @@
-//! A blocking HTTP/1.1 client that sends each request on a new connection.
+//! Blocking HTTP/1.1, with a new connection for each request. A socket address is a [`Client`].
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 
-use serde_json::Value;
-
+use super::client::{Client, Request};
+use super::reply::Reply;
 use super::wait::LIMIT;
 
-/// An HTTP response.
-#[derive(Debug)]
-pub(crate) struct Answer {
-    pub(crate) status: u16,
-    pub(crate) head: String,
-    pub(crate) body: String,
-}
+impl Client for SocketAddr {
+    type Sent<T> = T;
 
-impl Answer {
-    pub(crate) fn json(&self) -> Value {
-        serde_json::from_str(&self.body).unwrap_or(Value::Null)
-    }
-
-    pub(crate) fn header(&self, name: &str) -> Option<&str> {
-        let lines = self.head.lines().filter_map(|line| line.split_once(':'));
-        lines.filter(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim()).next()
+    fn exchange<T>(&self, request: Request, then: impl FnOnce(Reply) -> T + 'static) -> T {
+        then(try_exchange(*self, &request).unwrap_or_else(|| panic!("no response to {}", request.summary())))
     }
 }
 
-/// Sends one request on a new connection. Returns `None` unless a complete response arrives.
-pub(crate) fn ask(
-    at: SocketAddr,
-    method: &str,
-    path: &str,
-    headers: &[(&str, &str)],
-    body: &str,
-) -> Option<Answer> {
+/// Sends a request to a server that may be down. Returns `None` unless a complete response arrives.
+pub(crate) fn try_request(at: SocketAddr, method: &str, path: &str, body: &str) -> Option<Reply> {
+    try_exchange(at, &Request::new(method, path, body.into()))
+}
+
+/// The content type is JSON unless the request has another.
+pub(crate) fn try_exchange(at: SocketAddr, request: &Request) -> Option<Reply> {
+    let Request { method, path, headers, body } = request;
     let mut connection = TcpStream::connect_timeout(&at, LIMIT).ok()?;
     connection.set_read_timeout(Some(LIMIT)).ok()?;
     connection.set_nodelay(true).ok()?;
-    let headers: String = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
-    let request = format!(
-        "{method} {path} HTTP/1.1\r\nHost: {at}\r\nConnection: close\r\nContent-Type: application/json\r\n{headers}Content-Length: {}\r\n\r\n{body}",
-        body.len()
-    );
-    connection.write_all(request.as_bytes()).ok()?;
-    let mut answer = String::new();
-    connection.read_to_string(&mut answer).ok()?;
-    let (head, body) = answer.split_once("\r\n\r\n")?;
+    let mut head = format!("{method} {path} HTTP/1.1\r\nHost: {at}\r\nConnection: close\r\n");
+    if !headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("Content-Type")) {
+        head.push_str("Content-Type: application/json\r\n");
+    }
+    head.extend(headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")));
+    let head = format!("{head}Content-Length: {}\r\n\r\n", body.len());
+    connection.write_all(&[head.as_bytes(), body].concat()).ok()?;
+    let mut response = String::new();
+    connection.read_to_string(&mut response).ok()?;
+    let (head, body) = response.split_once("\r\n\r\n")?;
     let status = head.split(' ').nth(1)?.parse().ok()?;
-    Some(Answer { status, head: head.to_owned(), body: plain(head, body)? })
-}
-
-/// Like [`ask`], with a JSON body, for a server that must respond.
-#[track_caller]
-pub(crate) fn send(
-    at: SocketAddr,
-    method: &str,
-    path: &str,
-    headers: &[(&str, &str)],
-    body: Option<&Value>,
-) -> Answer {
-    let body = body.map(Value::to_string).unwrap_or_default();
-    ask(at, method, path, headers, &body).unwrap_or_else(|| panic!("no response to {method} {path}"))
+    let headers = head.lines().filter_map(|line| line.split_once(':'));
+    let headers = headers.map(|(name, value)| (name.to_owned(), value.trim().to_owned())).collect();
+    Some(Reply::new(request, status, headers, plain(head, body)?))
 }
 
 /// Decodes a body that may use chunked transfer encoding. Returns `None` if the final chunk is missing.

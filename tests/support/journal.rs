@@ -1,10 +1,11 @@
 //! A check of the journal's shares that runs on each database.
 
+use std::net::SocketAddr;
 use std::process::Command;
 
 use serde_json::{Value, json};
 
-use super::asking::ask;
+use super::client::{Client as _, Scope as _, Scoped};
 use super::server::Server;
 use super::wait::until;
 
@@ -14,28 +15,22 @@ pub(crate) const SETTINGS: &str =
 
 struct Zone<'a> {
     server: &'a Server,
-    project: &'static str,
     name: &'static str,
-    path: String,
+    /// A member of the zone's project, with paths below the zone.
+    owner: Scoped<Scoped<SocketAddr>>,
 }
 
 impl<'a> Zone<'a> {
     fn create(server: &'a Server, project: &'static str, name: &'static str) -> Self {
-        let mut zone = Self { server, project, name, path: String::from("/v2/zones") };
-        let made = zone.send("POST", "", Some(&json!({"name": name, "email": "a@example.org"})));
-        zone.path = format!("/v2/zones/{}", made["id"].as_str().unwrap());
-        zone
-    }
-
-    fn send(&self, method: &str, below: &str, body: Option<&Value>) -> Value {
-        ask(self.server, method, &format!("{}{below}", self.path), (self.project, "member,reader"), body)
-            .json()
+        let member = server.api().acting_as(project, "member,reader");
+        let id = member.post("/v2/zones", json!({"name": name, "email": "a@example.org"})).id();
+        Self { server, name, owner: member.in_zone(&id) }
     }
 
     /// The serial, once all changes are published.
     fn serial(&self) -> Value {
-        until("the zone to be ACTIVE", || self.send("GET", "", None)["status"] == "ACTIVE");
-        self.send("GET", "", None)["serial"].clone()
+        until("the zone to be ACTIVE", || self.owner.get("")["status"] == "ACTIVE");
+        self.owner.get("")["serial"].clone()
     }
 
     /// Makes a change of ten entries.
@@ -44,14 +39,13 @@ impl<'a> Zone<'a> {
             let name = format!("n{number}-{at}.{}", self.name);
             json!({"op": "create", "name": name, "type": "A", "records": ["192.0.2.1"]})
         };
-        let done =
-            self.send("POST", "/changesets", Some(&json!({"changes": Vec::from_iter((0..10).map(item))})));
+        let done = self.owner.post("/changesets", json!({"changes": Vec::from_iter((0..10).map(item))})).body;
         assert_eq!(done["changes"].as_array().map(Vec::len), Some(10), "{done}");
     }
 
     /// The number of entries of each change in the history.
     fn history(&self) -> Vec<usize> {
-        let all = self.send("GET", "/changes?type=A&limit=max", None);
+        let all = self.owner.get("/changes?type=A&limit=max").body;
         all["changes"]
             .as_array()
             .unwrap()
@@ -61,7 +55,7 @@ impl<'a> Zone<'a> {
     }
 
     fn try_rollback(&self, serial: &Value) -> Value {
-        self.send("POST", "/tasks/rollback", Some(&json!({"serial": serial, "dry_run": true})))
+        self.owner.post("/tasks/rollback", json!({"serial": serial, "dry_run": true})).body
     }
 
     /// The number of addresses in an IXFR from `serial`.

@@ -15,7 +15,7 @@ use ordain::clock::Clock;
 use ring::hmac;
 use serde_json::{Value, json};
 
-use super::http::{Answer, send};
+use super::client::{Client as _, Scope as _};
 use super::ports::free_port;
 use super::signals;
 
@@ -26,7 +26,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 #[derive(Debug)]
 pub(crate) struct Keystone {
     folder: PathBuf,
-    at: SocketAddr,
+    pub(crate) at: SocketAddr,
     lifetime: u32,
     process: Option<Child>,
 }
@@ -46,7 +46,7 @@ impl Keystone {
     pub(crate) fn start_again(&mut self) {
         self.process = Some(self.script("run").spawn().unwrap());
         for _ in 0..LOOKS {
-            if TcpStream::connect(self.at).is_ok() && self.send("GET", "/v3", &[], None).status == 200 {
+            if TcpStream::connect(self.at).is_ok() && self.at.get("/v3").status == 200 {
                 return;
             }
             let ended = self.process.as_mut().unwrap().try_wait().unwrap();
@@ -87,9 +87,8 @@ impl Keystone {
         let user = json!({"name": user, "domain": {"id": "default"}, "password": "secret"});
         let mut auth = json!({"identity": {"methods": ["password"], "password": {"user": user}}});
         auth["scope"] = if scope.is_null() { json!("unscoped") } else { scope.clone() };
-        let answer = self.send("POST", "/v3/auth/tokens", &[], Some(&json!({ "auth": auth })));
-        assert_eq!(answer.status, 201, "{}", answer.body);
-        answer.header("X-Subject-Token").unwrap().to_owned()
+        let reply = self.at.post("/v3/auth/tokens", json!({ "auth": auth })).is(201);
+        reply.header("X-Subject-Token").unwrap().to_owned()
     }
 
     /// Issues a project-scoped token.
@@ -100,9 +99,8 @@ impl Keystone {
     /// Has the holder of `token` create an EC2 credential, and exchanges that for a token.
     pub(crate) fn ec2_token(&self, token: &str, user: &str, project: &str) -> String {
         let (path, scope) = (format!("/v3/users/{user}/credentials/OS-EC2"), json!({"tenant_id": project}));
-        let made = self.send("POST", &path, &[("X-Auth-Token", token)], Some(&scope));
-        assert_eq!(made.status, 201, "{}", made.body);
-        let made = made.json()["credential"].clone();
+        let made = self.at.with_token(token).post(&path, &scope).is(201);
+        let made = made.body["credential"].clone();
         // Signature version 0 covers only the action and the time stamp.
         let now = Clock::system().now().seconds();
         let now = jiff::Timestamp::from_second(now).unwrap().to_string();
@@ -115,17 +113,14 @@ impl Keystone {
             "host": "localhost", "verb": "GET", "path": "/",
         }});
         let admin = self.project_token("admin", "admin");
-        let answer = self.send("POST", "/v3/ec2tokens", &[("X-Auth-Token", &admin)], Some(&signed));
-        assert_eq!(answer.status, 200, "{}", answer.body);
-        answer.header("X-Subject-Token").unwrap().to_owned()
+        let reply = self.at.with_token(&admin).post("/v3/ec2tokens", &signed).is(200);
+        reply.header("X-Subject-Token").unwrap().to_owned()
     }
 
     /// Sends a request as the administrator and returns the response body.
     pub(crate) fn admin(&self, method: &str, path: &str, body: Option<&Value>) -> Value {
         let token = self.token("admin", &in_project("admin"));
-        let answer = self.send(method, &format!("/v3{path}"), &[("X-Auth-Token", &token)], body);
-        assert!((200..300).contains(&answer.status), "{method} {path}: {} {}", answer.status, answer.body);
-        answer.json()
+        self.at.with_token(&token).request(method, &format!("/v3{path}"), body).succeeds().body
     }
 
     /// Creates a project and returns its id.
@@ -155,16 +150,6 @@ impl Keystone {
                 made["role"]["id"].as_str().unwrap().to_owned()
             }
         }
-    }
-
-    pub(crate) fn send(
-        &self,
-        method: &str,
-        path: &str,
-        headers: &[(&str, &str)],
-        body: Option<&Value>,
-    ) -> Answer {
-        send(self.at, method, path, headers, body)
     }
 
     fn script(&self, what: &str) -> Command {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::http::ask;
+use super::client::Client as _;
 use super::wait::LIMIT;
 
 #[derive(Debug)]
@@ -20,11 +20,10 @@ pub(crate) struct Scrape {
 
 impl Scrape {
     pub(crate) fn of(at: SocketAddr) -> Self {
-        let answer = ask(at, "GET", "/metrics", &[], "").unwrap();
-        assert_eq!(answer.status, 200, "{answer:?}");
+        let answer = at.get("/metrics").is(200);
         assert!(answer.header("Content-Type").unwrap().starts_with("text/plain; version=0.0.4"));
         let mut samples = BTreeMap::new();
-        for line in answer.body.lines().filter(|line| !line.starts_with('#')) {
+        for line in answer.text.lines().filter(|line| !line.starts_with('#')) {
             let (series, value) = line.rsplit_once(' ').unwrap();
             assert_eq!(
                 samples.insert(series.to_owned(), value.parse().unwrap()),
@@ -32,7 +31,7 @@ impl Scrape {
                 "{series} is repeated"
             );
         }
-        Self { text: answer.body, samples }
+        Self { text: answer.text, samples }
     }
 
     /// Scrapes until `wanted` holds.

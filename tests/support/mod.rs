@@ -7,9 +7,9 @@
     reason = "tests may panic, and each test binary uses only some helpers"
 )]
 
-pub(crate) mod asking;
 pub(crate) mod bind;
 pub(crate) mod central;
+pub(crate) mod client;
 pub(crate) mod collector;
 pub(crate) mod designate;
 pub(crate) mod dns;
@@ -36,6 +36,7 @@ pub(crate) mod proxy;
 pub(crate) mod rabbitmq;
 pub(crate) mod region;
 pub(crate) mod releases;
+pub(crate) mod reply;
 pub(crate) mod server;
 pub(crate) mod signals;
 pub(crate) mod tokens;

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::http::{Answer, ask};
+use super::http::try_request;
 use super::ports::free_port;
 use super::signals;
 use super::wait::LIMIT;
@@ -124,9 +124,9 @@ impl Part {
 
     /// The health check body: `OK`, or one line per failing condition. `None` if the process does not respond.
     pub(crate) fn wants(&self) -> Option<String> {
-        let answer = try_get(self.health, "/healthcheck")?;
-        assert_eq!(answer.status == 200, answer.body == "OK", "{answer:?}");
-        Some(answer.body)
+        let answer = try_request(self.health, "GET", "/healthcheck", "")?;
+        assert_eq!(answer.status == 200, answer.text == "OK", "{answer:?}");
+        Some(answer.text)
     }
 
     /// Waits until the health check body satisfies `wanted`.
@@ -218,8 +218,4 @@ impl Drop for Part {
     fn drop(&mut self) {
         self.kill();
     }
-}
-
-fn try_get(at: SocketAddr, path: &str) -> Option<Answer> {
-    ask(at, "GET", path, &[], "")
 }

@@ -5,7 +5,8 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::http::{Answer, send};
+use super::client::{Client, Request};
+use super::reply::Reply;
 use super::server::{Server, run};
 use super::wait::until;
 
@@ -14,14 +15,14 @@ pub(crate) const ZONES: &str = "/api/v1/servers/localhost/zones";
 pub(crate) const NAME_SERVERS: [&str; 2] = ["ns1.example.net.", "ns2.example.net."];
 
 #[derive(Debug, Clone)]
-pub(crate) struct Client {
+pub(crate) struct KeyHolder {
     pub(crate) at: SocketAddr,
     pub(crate) key: String,
 }
 
 /// Starts Ordain with tokens and the PowerDNS API, on SQLite unless `database` is given. The client is a member of a
 /// project.
-pub(crate) fn serve(folder: &Path, database: Option<&str>, settings: &str) -> (Server, Client) {
+pub(crate) fn serve(folder: &Path, database: Option<&str>, settings: &str) -> (Server, KeyHolder) {
     let settings = format!("auth.strategy = \"token\"\napi.powerdns = true\n{settings}");
     let server = Server::serve_on(folder, database, &settings, |port| {
         let ns_records = [0, 1].map(|at| json!({"hostname": NAME_SERVERS[at], "priority": at + 1}));
@@ -31,55 +32,40 @@ pub(crate) fn serve(folder: &Path, database: Option<&str>, settings: &str) -> (S
     });
     let config = folder.join("ordain.toml").display().to_string();
     let key = run(&["token", "create", "owner", "--project", "p1", "--config", &config]).unwrap();
-    let client = Client { at: server.api(), key: key.trim().to_owned() };
+    let client = KeyHolder { at: server.api(), key: key.trim().to_owned() };
     (server, client)
 }
 
-impl Client {
-    /// Sends the key in the header that the path's API expects.
-    pub(crate) fn send(&self, method: &str, path: &str, body: Option<&Value>) -> Answer {
-        let header = if path.starts_with("/v2") { "X-Auth-Token" } else { "X-API-Key" };
-        send(self.at, method, path, &[(header, &self.key), ("Accept", "application/json")], body)
-    }
+/// Sends the key in the header that the path's API expects.
+impl Client for KeyHolder {
+    type Sent<T> = T;
 
-    /// Asserts the status and returns the body.
-    #[track_caller]
-    pub(crate) fn expect(&self, status: u16, method: &str, path: &str, body: Option<&Value>) -> Value {
-        let answer = self.send(method, path, body);
-        assert_eq!(answer.status, status, "{method} {path} {body:?}: {}", answer.body);
-        answer.json()
+    fn exchange<T>(&self, request: Request, then: impl FnOnce(Reply) -> T + 'static) -> T {
+        let header = if request.path.starts_with("/v2") { "X-Auth-Token" } else { "X-API-Key" };
+        self.at.exchange(request.with(&[(header, &self.key), ("Accept", "application/json")]), then)
     }
+}
 
-    #[track_caller]
-    pub(crate) fn get(&self, path: &str) -> Value {
-        self.expect(200, "GET", path, None)
+impl KeyHolder {
+    pub(crate) fn patch_rrsets(&self, zone: &str, rrsets: &[Value]) -> Reply {
+        self.patch(&format!("{ZONES}/{zone}"), json!({"rrsets": rrsets}))
     }
 
     #[track_caller]
     pub(crate) fn create(&self, zone: &str) {
-        self.expect(
-            201,
-            "POST",
-            ZONES,
-            Some(&json!({"name": zone, "kind": "Native", "nameservers": NAME_SERVERS})),
-        );
-    }
-
-    #[track_caller]
-    pub(crate) fn patch(&self, status: u16, zone: &str, rrsets: &[Value]) -> Value {
-        self.expect(status, "PATCH", &format!("{ZONES}/{zone}"), Some(&json!({"rrsets": rrsets})))
+        self.post(ZONES, json!({"name": zone, "kind": "Native", "nameservers": NAME_SERVERS})).is(201);
     }
 
     /// The zone's recordset of this name and type, or null.
     #[track_caller]
     pub(crate) fn rrset(&self, zone: &str, name: &str, kind: &str) -> Value {
-        rrset(&self.get(&format!("{ZONES}/{zone}")), name, kind)
+        rrset(&self.read(&format!("{ZONES}/{zone}")), name, kind)
     }
 
     /// Waits until Ordain has published all changes of the project's zones.
     pub(crate) fn until_active(&self) {
         until("all zones to be ACTIVE", || {
-            self.get("/v2/zones")["zones"].as_array().unwrap().iter().all(|zone| zone["status"] == "ACTIVE")
+            self.read("/v2/zones")["zones"].as_array().unwrap().iter().all(|zone| zone["status"] == "ACTIVE")
         });
     }
 }

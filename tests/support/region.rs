@@ -27,7 +27,7 @@ use serde_json::json;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::http::ask;
+use super::http::try_request;
 use super::netns::{Namespaces, SmallDisk, Way, at};
 use super::part::{Part, Surroundings, program};
 use super::ports::free_port;
@@ -200,7 +200,7 @@ impl Region {
                             json!({"name": format!("z{number}.example.org."), "email": "a@example.org"});
                         let begun = Instant::now();
                         loop {
-                            let made = ask(api, "POST", "/v2/zones", &[], &zone.to_string());
+                            let made = try_request(api, "POST", "/v2/zones", &zone.to_string());
                             if made.as_ref().is_some_and(|made| [202, 409].contains(&made.status)) {
                                 break;
                             }

@@ -13,9 +13,10 @@ use ordain::domain::dns::host_port::HostPort;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::http::send;
+use super::client::{Client, Request};
 use super::part::program;
 use super::ports::free_port;
+use super::reply::Reply;
 use super::wait::LIMIT;
 
 /// Poll interval.
@@ -140,7 +141,7 @@ impl Server {
     }
 
     fn is_ready(&self) -> bool {
-        TcpStream::connect(self.api).is_ok() && self.request("GET", "/healthcheck", None).0 == 200
+        TcpStream::connect(self.api).is_ok() && self.get("/healthcheck").status == 200
     }
 
     /// Kills the process with SIGKILL.
@@ -171,28 +172,15 @@ impl Server {
         std::fs::read_to_string(&self.log).unwrap_or_default()
     }
 
-    /// Sends one request. Returns the status and the JSON body, or null if there is no body.
-    pub(crate) fn request(&self, method: &str, path: &str, body: Option<&Value>) -> (u16, Value) {
-        let answer = send(self.api, method, path, &[], body);
-        (answer.status, answer.json())
-    }
-
-    /// Sends a request, asserts its status and returns the body.
-    pub(crate) fn expect(&self, status: u16, method: &str, path: &str, body: Option<&Value>) -> Value {
-        let (got, answer) = self.request(method, path, body);
-        assert_eq!(got, status, "{method} {path}: {answer}\n{}", self.log());
-        answer
-    }
-
     /// Polls a resource until the response satisfies `wanted`.
     pub(crate) fn until(&self, path: &str, wanted: impl Fn(u16, &Value) -> bool) -> Value {
         let deadline = Instant::now() + LIMIT;
         loop {
-            let (status, answer) = self.request("GET", path, None);
-            if wanted(status, &answer) {
-                return answer;
+            let reply = self.get(path);
+            if wanted(reply.status, &reply.body) {
+                return reply.body;
             }
-            assert!(Instant::now() < deadline, "{path} stays {status} {answer}\n{}", self.log());
+            assert!(Instant::now() < deadline, "timed out: {reply:?}");
             thread::sleep(PAUSE);
         }
     }
@@ -200,6 +188,16 @@ impl Server {
     /// Polls a resource until its `status` field equals `status`.
     pub(crate) fn until_status(&self, path: &str, status: &str) -> Value {
         self.until(path, |_, answer| answer["status"] == status)
+    }
+}
+
+impl Client for Server {
+    type Sent<T> = T;
+
+    fn exchange<T>(&self, request: Request, then: impl FnOnce(Reply) -> T + 'static) -> T {
+        let mut reply = self.api.exchange(request, |reply| reply);
+        reply.log = Some(self.log.clone());
+        then(reply)
     }
 }
 

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
 
+use super::client::Client as _;
 use super::server::Server;
 use super::wait::LIMIT;
 
@@ -64,14 +65,13 @@ impl Updater {
 
 /// Creates a zone and returns its path.
 pub(crate) fn create_zone(server: &Server, name: &str) -> String {
-    let zone =
-        server.expect(202, "POST", "/v2/zones", Some(&json!({"name": name, "email": "admin@example.org"})));
-    format!("/v2/zones/{}", zone["id"].as_str().unwrap())
+    let zone = server.post("/v2/zones", json!({"name": name, "email": "admin@example.org"})).is(202);
+    format!("/v2/zones/{}", zone.id())
 }
 
 /// Creates an update key and returns its secret.
 pub(crate) fn create_key(server: &Server, zone: &str, body: &Value) -> String {
-    let key = server.expect(201, "POST", &format!("{zone}/update_keys"), Some(body));
+    let key = server.post(&format!("{zone}/update_keys"), body).is(201).body;
     key["secret"].as_str().unwrap().to_owned()
 }
 
@@ -104,18 +104,18 @@ pub(crate) async fn race(server: &Server) {
     }
     for (label, count) in [("counter", 1), ("winners", STEPS), ("step0", 8), ("step9", 8)] {
         let name = format!("{label}.example.org.");
-        let stored = server.expect(200, "GET", &format!("{zone}/recordsets?name={name}"), None);
+        let stored = server.read(&format!("{zone}/recordsets?name={name}"));
         assert_eq!(stored["recordsets"][0]["records"].as_array().unwrap().len(), count, "{stored}");
         let served = super::dns::answer(&server.dns(), &name, hickory_proto::rr::RecordType::TXT, true).await;
         assert_eq!(served.unwrap().len(), count, "{name}");
     }
     server.until_status(&zone, "ACTIVE");
-    let history = server.expect(200, "GET", &format!("{zone}/changes?type=TXT"), None);
+    let history = server.read(&format!("{zone}/changes?type=TXT"));
     assert_eq!(history["metadata"]["total_count"], 1 + STEPS * (16 + 1 + 8), "one change per update");
 
-    let keys = server.expect(200, "GET", &format!("{zone}/update_keys"), None);
+    let keys = server.read(&format!("{zone}/update_keys"));
     let id = keys["update_keys"][0]["id"].as_str().unwrap();
-    server.expect(204, "DELETE", &format!("{zone}/update_keys/{id}"), None);
-    let rest = server.expect(200, "GET", &format!("{zone}/update_keys?sort_key=name&marker={id}"), None);
+    server.delete(&format!("{zone}/update_keys/{id}")).is(204);
+    let rest = server.read(&format!("{zone}/update_keys?sort_key=name&marker={id}"));
     assert_eq!(rest["update_keys"], json!([]));
 }

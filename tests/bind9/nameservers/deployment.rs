@@ -6,6 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use crate::support::client::Client as _;
 use crate::support::nameserver::{NameServer, pool_of};
 use crate::support::part::program;
 use crate::support::server::Server;
@@ -68,14 +69,14 @@ impl Deployment {
 
     /// Asserts that an AXFR from each server equals the API's recordsets, or fails if the zone is deleted.
     pub(crate) fn assert_equal_to_api(&self, zone: &str, name: &str) {
-        let (status, list) = self.ordain.request("GET", &format!("{zone}/recordsets?limit=1000"), None);
+        let list = self.ordain.get(&format!("{zone}/recordsets?limit=1000"));
         let text = |value: &Value| value.as_str().unwrap().to_owned();
         let records = |set: &Value| {
             let records = set["records"].as_array().unwrap().iter();
             records.map(|data| (text(&set["name"]), text(&set["type"]), text(data))).collect::<Vec<_>>()
         };
         let wanted: Records = list["recordsets"].as_array().into_iter().flatten().flat_map(records).collect();
-        assert_eq!(wanted.is_empty(), status == 404, "{list}");
+        assert_eq!(wanted.is_empty(), list.status == 404, "{list:?}");
         for server in &self.servers {
             assert_eq!(
                 transferred(server, name),

@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::deployment::Deployment;
+use crate::support::client::Client as _;
 use crate::support::nameserver::{NameServer, Product};
 use crate::support::update::create_zone;
 
@@ -15,9 +16,9 @@ fn zone_follows_the_api(product: Product, follows_catalog: bool) {
     };
     check(false);
     let set = json!({"name": "www.example.org.", "type": "A", "records": ["192.0.2.7", "192.0.2.8"]});
-    cloud.ordain.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
+    cloud.ordain.post(&format!("{zone}/recordsets"), &set).is(202);
     check(false);
-    cloud.ordain.expect(202, "DELETE", &zone, None);
+    cloud.ordain.delete(&zone).is(202);
     check(true);
 }
 

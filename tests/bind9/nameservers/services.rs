@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::driver_for;
+use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::nameserver::snippet;
 use crate::support::ports::free_port;
@@ -196,7 +197,7 @@ async fn infoblox_gives_each_project_a_view() {
     let view = format!("default.default.{}", project.as_str().unwrap());
     assert_eq!(fake.request("GET", "state").await["zones"]["example.org."]["view"], view);
 
-    server.expect(202, "DELETE", &zone, None);
+    server.delete(&zone).is(202);
     server.until(&zone, |status, _| status == 404);
     assert_eq!(fake.request("GET", "state").await["zones"], json!({}));
 }
@@ -216,19 +217,19 @@ async fn designate_driver_feeds_another_ordain() {
     let zone = create_zone(&local, "example.org.");
     local.until_status(&zone, "ACTIVE");
     let set = json!({"name": "www.example.org.", "type": "A", "records": ["192.0.2.7"]});
-    local.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
-    local.expect(202, "PUT", &format!("{zone}/ns"), Some(&json!({"extra": ["outside.example.com."]})));
-    local.expect(202, "PATCH", &format!("{zone}/soa"), Some(&json!({"minimum": 77})));
+    local.post(&format!("{zone}/recordsets"), &set).is(202);
+    local.put(&format!("{zone}/ns"), json!({"extra": ["outside.example.com."]})).is(202);
+    local.patch(&format!("{zone}/soa"), json!({"minimum": 77})).is(202);
     local.until_status(&zone, "ACTIVE");
     let apex = async |kind| answer(&remote.dns(), "example.org.", kind, false).await.unwrap();
     assert!(apex(RecordType::NS).await.contains(&String::from("outside.example.com.")));
     assert!(apex(RecordType::SOA).await[0].ends_with(" 77"));
     let found = answer(&remote.dns(), "www.example.org.", RecordType::A, false).await;
     assert_eq!(found, Ok(vec![String::from("192.0.2.7")]));
-    let refusal = local.expect(409, "PUT", &format!("{zone}/dnssec"), Some(&json!({"enabled": true})));
+    let refusal = local.put(&format!("{zone}/dnssec"), json!({"enabled": true})).is(409).body;
     assert!(refusal["message"].as_str().unwrap().contains("dnssec: true"), "{refusal}");
 
-    local.expect(202, "DELETE", &zone, None);
+    local.delete(&zone).is(202);
     local.until(&zone, |status, _| status == 404);
     assert!(answer(&remote.dns(), "example.org.", RecordType::SOA, false).await.is_err());
 }

@@ -8,13 +8,14 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::generator::{Generator, Request};
+use crate::support::client::Client as _;
 use crate::support::nameserver::{NameServer, Product};
-use crate::support::powerdns::{self, Client, ZONES, contents};
+use crate::support::powerdns::{self, KeyHolder, ZONES, contents};
 use crate::support::server::Server;
 
 pub(super) struct Pair {
-    pub(super) ordain: Client,
-    pub(super) powerdns: Client,
+    pub(super) ordain: KeyHolder,
+    pub(super) powerdns: KeyHolder,
     _running: (Server, NameServer, TempDir),
 }
 
@@ -24,7 +25,7 @@ impl Pair {
         let (server, ordain) = powerdns::serve(folder.path(), None, "");
         let real = NameServer::start(Product::PowerDns, server.dns().port);
         let key = real.target()["options"]["api_token"].as_str().unwrap().to_owned();
-        Self { ordain, powerdns: Client { at: real.control, key }, _running: (server, real, folder) }
+        Self { ordain, powerdns: KeyHolder { at: real.control, key }, _running: (server, real, folder) }
     }
 }
 
@@ -58,19 +59,19 @@ fn three_hundred_requests_have_the_same_results() {
     for number in 0..300 {
         let zone = generator.zone();
         let path = format!("{ZONES}/{}", zone.replace('/', "=2F"));
-        let current = pair.powerdns.send("GET", &path, None).json();
+        let current = pair.powerdns.get(&path).body;
         most_rrsets = most_rrsets.max(current["rrsets"].as_array().map_or(0, Vec::len));
         let Request { method, target, body } = generator.request(zone, &path, &current);
         let place = format!("seed {seed}, request {number}: {method} {target} {}", json!(body));
 
         let [ours, theirs] =
-            [&pair.ordain, &pair.powerdns].map(|api| api.send(method, &target, body.as_ref()));
-        assert_eq!(ours.status, theirs.status, "{place}\nOrdain: {}\nPowerDNS: {}", ours.body, theirs.body);
-        assert_eq!(ours.json()["error"].is_string(), ours.status >= 400, "{place}: {}", ours.body);
-        assert_eq!(comparable(&ours.json()), comparable(&theirs.json()), "{place}");
+            [&pair.ordain, &pair.powerdns].map(|api| api.request(method, &target, body.as_ref()));
+        assert_eq!(ours.status, theirs.status, "{place}\nOrdain: {}\nPowerDNS: {}", ours.text, theirs.text);
+        assert_eq!(ours.body["error"].is_string(), ours.status >= 400, "{place}: {}", ours.text);
+        assert_eq!(comparable(&ours.body), comparable(&theirs.body), "{place}");
         statuses.insert(ours.status);
 
-        let [ours, theirs] = [&pair.ordain, &pair.powerdns].map(|api| api.send("GET", &path, None).json());
+        let [ours, theirs] = [&pair.ordain, &pair.powerdns].map(|api| api.get(&path).body);
         assert_eq!(comparable(&ours), comparable(&theirs), "after {place}");
     }
     assert_eq!(Vec::from_iter(statuses), [200, 201, 204, 404, 409, 422]);

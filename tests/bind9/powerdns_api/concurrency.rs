@@ -4,6 +4,7 @@ use std::thread;
 
 use serde_json::json;
 
+use crate::support::client::Client as _;
 use crate::support::dnssec::ORIGIN;
 use crate::support::powerdns::{ZONES, contents, delete, replace, rrset, serve, with};
 
@@ -17,29 +18,29 @@ fn race(database: Option<&str>) {
     let fillers: Vec<_> =
         (0..600).map(|number| replace(&format!("m{number}.{ORIGIN}"), "A", &["192.0.2.1"])).collect();
     let zone = json!({"name": ORIGIN, "kind": "Master", "account": "team", "rrsets": fillers});
-    let created = api.expect(201, "POST", ZONES, Some(&zone));
+    let created = api.post(ZONES, &zone).is(201).body;
     assert_eq!((created["rrsets"].as_array().unwrap().len(), &created["kind"]), (602, &json!("Master")));
     thread::scope(|scope| {
         let write = |writer: usize| {
             for round in 0..5 {
                 let address = format!("192.0.{writer}.{round}");
                 let extend = with(replace(shared, "A", &[&address]), "changetype", "EXTEND");
-                api.patch(
-                    204,
+                api.patch_rrsets(
                     ORIGIN,
                     &[replace(first, "A", &[&address]), extend, replace(last, "A", &[&address])],
-                );
-                api.patch(204, ORIGIN, &[delete(first, "A"), delete(last, "A")]);
+                )
+                .is(204);
+                api.patch_rrsets(ORIGIN, &[delete(first, "A"), delete(last, "A")]).is(204);
             }
         };
         let writers = [0, 1, 2, 3].map(|writer| scope.spawn(move || write(writer)));
         while !writers.iter().all(thread::ScopedJoinHandle::is_finished) {
-            let zone = api.get(&format!("{ZONES}/{ORIGIN}"));
+            let zone = api.read(&format!("{ZONES}/{ORIGIN}"));
             assert_eq!(rrset(&zone, first, "A")["records"], rrset(&zone, last, "A")["records"]);
         }
     });
     assert_eq!(contents(&api.rrset(ORIGIN, shared, "A")["records"]).len(), 20);
-    assert_eq!(api.get(ZONES)[0]["account"], "team");
+    assert_eq!(api.read(ZONES)[0]["account"], "team");
 }
 
 #[test]

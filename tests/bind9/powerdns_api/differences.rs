@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::comparison::Pair;
+use crate::support::client::Client as _;
 use crate::support::dnssec::ORIGIN;
 use crate::support::powerdns::{ZONES, contents, delete, replace, with};
 
@@ -54,14 +55,14 @@ fn statuses_differ_as_the_manual_says() {
     for api in [&pair.ordain, &pair.powerdns] {
         api.create(ORIGIN);
         api.create("child.example.org.");
-        api.patch(204, ORIGIN, &[replace(WWW, "A", &["192.0.2.1"])]);
+        api.patch_rrsets(ORIGIN, &[replace(WWW, "A", &["192.0.2.1"])]).is(204);
     }
     let rows = manual();
     assert_eq!(rows.len(), cases.len(), "{rows:?}");
     for ((row, statuses), (word, (method, path, body))) in rows.iter().zip(cases) {
         assert!(row.contains(word), "{row} is not about {word}");
         let body = Some(&body).filter(|body| !body.is_null());
-        let answers = [&pair.powerdns, &pair.ordain].map(|api| api.send(method, &path, body));
+        let answers = [&pair.powerdns, &pair.ordain].map(|api| api.request(method, &path, body));
         assert_eq!(answers.each_ref().map(|answer| answer.status), *statuses, "{row}: {answers:?}");
     }
 }
@@ -72,12 +73,12 @@ fn data_differs_as_the_manual_says() {
     let comments = json!([{"content": "first", "account": "ada"}, {"content": "second", "account": "ada"}]);
     let [ours, theirs] = [&pair.ordain, &pair.powerdns].map(|api| {
         let zone = json!({"name": ORIGIN, "kind": "Native", "nameservers": ["ns.example.com."]});
-        api.expect(201, "POST", ZONES, Some(&zone));
-        api.patch(
-            204,
+        api.post(ZONES, &zone).is(201);
+        api.patch_rrsets(
             ORIGIN,
             &[with(replace(WWW, "AAAA", &["2001:DB8:0::1"]), "comments", comments.clone())],
-        );
+        )
+        .is(204);
         let www = api.rrset(ORIGIN, WWW, "AAAA");
         let lists =
             [&api.rrset(ORIGIN, ORIGIN, "NS")["records"], &www["records"], &www["comments"]].map(contents);

@@ -2,21 +2,22 @@
 
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::dnssec::ORIGIN;
-use crate::support::powerdns::{Client, SERVER, ZONES, contents, delete, replace, serve, with};
+use crate::support::powerdns::{KeyHolder, SERVER, ZONES, contents, delete, replace, serve, with};
 
 const OTHER: &str = "example.com.";
 const GONE: &str = "gone.example.";
 const CHALLENGE: &str = "_acme-challenge.example.org.";
 const WWW: &str = "www.example.org.";
 
-fn token(owner: &Client, body: &Value) -> Client {
-    let key = owner.expect(201, "POST", "/v2/tokens", Some(body))["token"].as_str().unwrap().to_owned();
-    Client { key, ..owner.clone() }
+fn token(owner: &KeyHolder, body: &Value) -> KeyHolder {
+    let key = owner.post("/v2/tokens", body).is(201)["token"].as_str().unwrap().to_owned();
+    KeyHolder { key, ..owner.clone() }
 }
 
-fn limited_to(owner: &Client, zone: &str) -> Client {
-    let id = &owner.get(&format!("/v2/zones?name={zone}"))["zones"][0]["id"];
+fn limited_to(owner: &KeyHolder, zone: &str) -> KeyHolder {
+    let id = &owner.read(&format!("/v2/zones?name={zone}"))["zones"][0]["id"];
     let rule = json!({"zone_id": id, "names": ["_acme-challenge.*"], "types": ["TXT"]});
     token(owner, &json!({"name": zone.replace('.', "-"), "rules": [rule]}))
 }
@@ -28,11 +29,11 @@ fn each_route_allows_only_what_the_token_does() {
     for zone in [ORIGIN, OTHER, GONE] {
         owner.create(zone);
     }
-    owner.patch(204, ORIGIN, &[replace(WWW, "A", &["192.0.2.1"])]);
+    owner.patch_rrsets(ORIGIN, &[replace(WWW, "A", &["192.0.2.1"])]).is(204);
     let (limited, orphan) = (limited_to(&owner, ORIGIN), limited_to(&owner, GONE));
     let reader = token(&owner, &json!({"name": "reader", "roles": ["reader"]}));
     // A later zone of the same name is not the rule's.
-    owner.expect(204, "DELETE", &format!("{ZONES}/{GONE}"), None);
+    owner.delete(&format!("{ZONES}/{GONE}")).is(204);
     owner.create(GONE);
 
     let [zone, other, gone] = [ORIGIN, OTHER, GONE].map(|name| format!("{ZONES}/{name}"));
@@ -81,12 +82,12 @@ fn each_route_allows_only_what_the_token_does() {
     ];
     for (method, path, body, statuses) in cases {
         for (api, status) in [&limited, &reader, &orphan].into_iter().zip(statuses) {
-            api.expect(status, method, &path, body.as_ref());
+            api.request(method, &path, body.as_ref()).is(status);
         }
     }
 
-    let listed = |api: &Client, query: &str| -> Vec<Value> {
-        api.get(&format!("{ZONES}{query}"))
+    let listed = |api: &KeyHolder, query: &str| -> Vec<Value> {
+        api.read(&format!("{ZONES}{query}"))
             .as_array()
             .unwrap()
             .iter()
@@ -99,6 +100,6 @@ fn each_route_allows_only_what_the_token_does() {
     assert_eq!(contents(&owner.rrset(ORIGIN, CHALLENGE, "TXT")["records"]), ["\"allowed\""]);
     let www = owner.rrset(ORIGIN, WWW, "A");
     assert_eq!((contents(&www["records"]), &www["comments"]), (vec!["192.0.2.1".to_owned()], &json!([])));
-    let stored = owner.get(&zone);
+    let stored = owner.read(&zone);
     assert_eq!((stored["rrsets"].as_array().unwrap().len(), &stored["account"]), (4, &json!("")));
 }

@@ -8,6 +8,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use crate::nameservers::deployment::Deployment;
+use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::nameserver::{NameServer, Product};
 use crate::support::update::create_zone;
@@ -21,9 +22,7 @@ fn start() -> Deployment {
 
 /// Waits until there are `count` zones and all are ACTIVE.
 fn settle(cloud: &Deployment, count: usize) {
-    let list = |query: &str| {
-        cloud.ordain.expect(200, "GET", &format!("/v2/zones?type=PRIMARY&limit=1{query}"), None)
-    };
+    let list = |query: &str| cloud.ordain.read(&format!("/v2/zones?type=PRIMARY&limit=1{query}"));
     let deadline = Instant::now() + SETTLE_LIMIT;
     while ["&status=ACTIVE", ""].iter().any(|query| list(query)["metadata"]["total_count"] != count) {
         if Instant::now() > deadline {
@@ -31,7 +30,7 @@ fn settle(cloud: &Deployment, count: usize) {
                 ["&status=ERROR", "&status=PENDING"].map(|query| list(query)["zones"][0]["id"].clone());
             let path =
                 format!("/v2/zones/{}/nameservers/status", stuck.iter().find_map(|id| id.as_str()).unwrap());
-            panic!("a zone is stuck: {}", cloud.ordain.request("GET", &path, None).1);
+            panic!("a zone is stuck: {}", cloud.ordain.get(&path).body);
         }
         sleep(Duration::from_millis(500));
     }
@@ -75,18 +74,18 @@ fn all_servers_equal_the_api_after_each_phase_despite_kills() {
             2 => ("A", address),
             3 => {
                 let body = json!({"records": [address, "192.0.2.1"]});
-                return drop(cloud.ordain.expect(202, "PUT", sets.last().unwrap(), Some(&body)));
+                return drop(cloud.ordain.put(sets.last().unwrap(), &body).is(202));
             }
-            _ => return drop(cloud.ordain.expect(202, "DELETE", &sets.remove(0), None)),
+            _ => return drop(cloud.ordain.delete(&sets.remove(0)).is(202)),
         };
         let body = json!({"name": format!("r{number}.{name}"), "type": kind, "records": [data]});
-        let set = cloud.ordain.expect(202, "POST", &format!("{zone}/recordsets"), Some(&body));
+        let set = cloud.ordain.post(&format!("{zone}/recordsets"), &body).is(202).body;
         sets.push(format!("{zone}/recordsets/{}", set["id"].as_str().unwrap()));
     });
     compare(&cloud, ZONES);
 
     with_faults(&mut cloud, ZONES, |cloud, number| {
-        drop(cloud.ordain.expect(202, "DELETE", &zones[number].0, None));
+        cloud.ordain.delete(&zones[number].0).is(202);
     });
     compare(&cloud, 0);
 }

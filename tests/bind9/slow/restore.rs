@@ -6,6 +6,7 @@ use tokio::time::Instant;
 
 use crate::nameservers::deployment::Deployment;
 use crate::restore::{assert_served, create_zones, make_later_changes, make_lost_changes, restore_sqlite};
+use crate::support::client::Client as _;
 use crate::support::nameserver::{NameServer, Product};
 use crate::support::update::create_zone;
 
@@ -24,7 +25,7 @@ fn sqlite_backup() {
     let deleted = create_zone(&cloud.ordain, "deleted.example.");
     let cases = create_zones(&cloud, &COUNTS);
     restore_sqlite(&mut cloud, &cases, |cloud| {
-        cloud.ordain.expect(202, "DELETE", &deleted, None);
+        cloud.ordain.delete(&deleted).is(202);
         cloud.settle(&deleted, true);
         cloud.settle(&create_zone(&cloud.ordain, "created.example."), false);
     });

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::generator::long_name;
 use super::{NOERROR, Pair, assert_same, content, lines, serve};
+use crate::support::client::Client as _;
 use crate::support::server::Server;
 
 fn finished(server: &Server, tasks: &str, task: &Value) -> (String, Value) {
@@ -21,17 +22,16 @@ pub(super) fn check(pair: &Pair) {
         (content(server.dns().port), server.until_status(zone, "ACTIVE")["serial"].clone());
 
     let (export, _) =
-        finished(server, "exports", &server.expect(202, "POST", &format!("{zone}/tasks/export"), None));
-    let file =
-        crate::support::http::ask(server.api(), "GET", &format!("{export}/export"), &[], "").unwrap().body;
+        finished(server, "exports", &server.post_empty(&format!("{zone}/tasks/export")).is(202).body);
+    let file = server.get(&format!("{export}/export")).text;
     let folder = tempfile::tempdir().unwrap();
     let other = serve(folder.path());
-    let import = other.expect(202, "POST", "/v2/zones/tasks/imports", Some(&json!({"zonefile": file})));
+    let import = other.post("/v2/zones/tasks/imports", json!({"zonefile": file})).is(202).body;
     let (_, import) = finished(&other, "imports", &import);
     other.until_status(&format!("/v2/zones/{}", import["zone_id"].as_str().unwrap()), "ACTIVE");
     assert_same(&content(other.dns().port), &expected, "export and import");
 
-    let list = server.expect(200, "GET", &format!("{zone}/recordsets?limit=max"), None);
+    let list = server.read(&format!("{zone}/recordsets?limit=max"));
     let is_own =
         |set: &&Value| set["type"] != "SOA" && (set["type"] != "NS" || set["name"] != set["zone_name"]);
     let sets: Vec<&Value> = list["recordsets"].as_array().unwrap().iter().filter(is_own).collect();
@@ -43,11 +43,11 @@ pub(super) fn check(pair: &Pair) {
             "TLSA" => Some(json!("3 1 0 abcd")),
             _ => None,
         });
-        server.expect(202, "PUT", &path(set), Some(&json!({"ttl": 7})));
-        server.expect(202, "PUT", &path(set), Some(&json!({"name": set["name"], "records": records})));
+        server.put(&path(set), json!({"ttl": 7})).is(202);
+        server.put(&path(set), json!({"name": set["name"], "records": records})).is(202);
     }
     let change = |status: u16, items: Vec<Value>| {
-        server.expect(status, "POST", &format!("{zone}/changesets"), Some(&json!({"changes": items})))
+        server.post(&format!("{zone}/changesets"), json!({"changes": items})).is(status).body
     };
     for (op, ttl) in [("replace", 8), ("upsert", 9)] {
         let item = |set: &&Value| json!({"op": op, "name": set["name"], "type": set["type"], "ttl": ttl, "records": set["records"]});
@@ -57,7 +57,7 @@ pub(super) fn check(pair: &Pair) {
     }
     let (singly, together) = sets.split_at(sets.len() / 2);
     for set in singly {
-        server.expect(202, "DELETE", &path(set), None);
+        server.delete(&path(set)).is(202);
     }
     change(
         202,
@@ -81,7 +81,7 @@ pub(super) fn check(pair: &Pair) {
         assert!(error.contains(rule), "{error}");
     }
 
-    server.expect(202, "POST", &format!("{zone}/tasks/rollback"), Some(&json!({"serial": serial})));
+    server.post(&format!("{zone}/tasks/rollback"), json!({"serial": serial})).is(202);
     server.until_status(zone, "ACTIVE");
     assert_same(&content(server.dns().port), &expected, "rollback");
 }

@@ -15,6 +15,7 @@ use tempfile::TempDir;
 
 use self::generator::Generator;
 use crate::support::bind::{Bind, KEY_NAME};
+use crate::support::client::Client as _;
 use crate::support::dnssec::{ORIGIN, output, transfer};
 use crate::support::server::Server;
 use crate::support::update::{create_key, create_zone};
@@ -61,7 +62,7 @@ impl Pair {
         );
         bind.control(&["addzone", ORIGIN, &options]).unwrap();
         if is_signed {
-            server.expect(200, "PUT", &format!("{zone}/dnssec"), Some(&json!({"enabled": true})));
+            server.put(&format!("{zone}/dnssec"), json!({"enabled": true})).is(200);
             server.until_status(&zone, "ACTIVE");
             wait::until("BIND to sign", || {
                 transfer(bind.dns().port(), ORIGIN).iter().any(|line| line.contains(" RRSIG NSEC "))

@@ -37,10 +37,8 @@ fn exported(api: SocketAddr, path: &str) -> String {
     let made = send(api, "POST", &format!("{path}/tasks/export"), &Value::Null);
     let Heard::Done(made) = made else { panic!("{path} is not exported: {made:?}") };
     let path = format!("/v2/zones/tasks/exports/{}", made["id"].as_str().unwrap());
-    until_some(&path, || (get(api, &path).json()["status"] == "COMPLETE").then_some(()));
-    let file = get(api, &format!("{path}/export"));
-    assert_eq!(file.status, 200, "{file:?}");
-    file.body
+    until_some(&path, || (get(api, &path)["status"] == "COMPLETE").then_some(()));
+    get(api, &format!("{path}/export")).is(200).text
 }
 
 fn transferred(server: &HostPort, zone: &str) -> String {

@@ -6,7 +6,9 @@ use std::net::{SocketAddr, TcpStream};
 
 use serde_json::Value;
 
-use crate::support::http::{Answer, ask};
+use crate::support::client::Request;
+use crate::support::http::{try_exchange, try_request};
+use crate::support::reply::Reply;
 use crate::support::wait::until_some;
 
 /// The outcome of a write.
@@ -24,14 +26,15 @@ pub(crate) enum Heard {
 pub(crate) fn send(api: SocketAddr, method: &str, path: &str, body: &Value) -> Heard {
     until_some("the API to listen", || TcpStream::connect(api).ok());
     let text = if body.is_null() { String::new() } else { body.to_string() };
-    match ask(api, method, path, &[], &text) {
-        Some(answer) if answer.status < 300 => Heard::Done(answer.json()),
-        Some(answer) if answer.status < 500 => Heard::Refused(answer.status, answer.body),
+    match try_request(api, method, path, &text) {
+        Some(answer) if answer.status < 300 => Heard::Done(answer.body),
+        Some(answer) if answer.status < 500 => Heard::Refused(answer.status, answer.text),
         _ => Heard::Unclear,
     }
 }
 
 /// Retries a GET until it gets a response other than 5xx.
-pub(crate) fn get(api: SocketAddr, path: &str) -> Answer {
-    until_some(path, || ask(api, "GET", path, &[("Accept", "*/*")], "").filter(|answer| answer.status < 500))
+pub(crate) fn get(api: SocketAddr, path: &str) -> Reply {
+    let request = Request::new("GET", path, Vec::new()).with(&[("Accept", "*/*")]);
+    until_some(path, || try_exchange(api, &request).filter(|reply| reply.status < 500))
 }

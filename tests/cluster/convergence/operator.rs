@@ -144,7 +144,7 @@ impl Operator {
     /// Adopts the zones of finished imports. Every import must succeed.
     fn see_to_imports(&mut self, wait: bool) {
         for (path, mut zone) in std::mem::take(&mut self.imports) {
-            let ended = || Some(get(self.api, &path).json()).filter(|shown| shown["status"] != "PENDING");
+            let ended = || Some(get(self.api, &path).body).filter(|shown| shown["status"] != "PENDING");
             let Some(shown) = (if wait { Some(until_some(&path, ended)) } else { ended() }) else {
                 self.imports.push((path, zone));
                 continue;
@@ -233,7 +233,7 @@ impl Operator {
             return "recordsets made";
         }
         let query = format!("{recordsets}?name={}&type={}", draw::name(slot, &zone.name), draw::kind(slot));
-        let found = get(api, &query).json();
+        let found = get(api, &query).body;
         let id = found["recordsets"][0]["id"].as_str();
         let path = format!("{recordsets}/{}", id.unwrap_or_else(|| panic!("{query} is missing: {found}")));
         if self.random.random_bool(0.35) {
@@ -252,7 +252,7 @@ impl Operator {
     fn remember(&mut self, at: usize) {
         let zone = &mut self.zones[at];
         let Some(sets) = zone.sets().cloned().filter(|_| self.random.random_bool(0.5)) else { return };
-        let shown = get(self.api, &zone.path).json();
+        let shown = get(self.api, &zone.path).body;
         if shown["status"] == "ACTIVE" {
             zone.past.push((shown["serial"].as_u64().unwrap(), sets));
         }
@@ -266,7 +266,7 @@ impl Operator {
             if zone.path.is_empty() {
                 // Whether the zone exists is only certain once no creation or import can be in flight.
                 nothing_is_stuck(api);
-                let found = get(api, &format!("/v2/zones?name={}", zone.name)).json();
+                let found = get(api, &format!("/v2/zones?name={}", zone.name)).body;
                 match found["zones"][0]["id"].as_str() {
                     Some(id) => zone.path = format!("/v2/zones/{id}"),
                     None => {
@@ -278,7 +278,7 @@ impl Operator {
             }
             let is_there = until_some(&format!("{} to settle", zone.path), || {
                 let shown = get(api, &zone.path);
-                match shown.json()["status"].as_str() {
+                match shown.body["status"].as_str() {
                     _ if shown.status == 404 => Some(false),
                     Some("ACTIVE") => Some(true),
                     _ => None,
@@ -311,7 +311,7 @@ pub(crate) fn nothing_is_stuck(api: SocketAddr) {
     {
         for status in ["PENDING", "ERROR"] {
             let path = format!("{path}?status={status}&limit=1");
-            until_some(&path, || (get(api, &path).json()[collection] == json!([])).then_some(()));
+            until_some(&path, || (get(api, &path).body[collection] == json!([])).then_some(()));
         }
     }
 }

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use crate::support::bind::{Bind, pool_of};
+use crate::support::client::Client as _;
 use crate::support::dnssec::{ORIGIN, output, transfer, verify};
-use crate::support::http::send;
 use crate::support::metrics::Scrape;
 use crate::support::part::Part;
 use crate::support::ports::free_port;
@@ -30,11 +30,10 @@ async fn apex_alias_validates_and_follows_its_target_through_outages() {
     let put = |label: &str, kind: &str, records: Value| {
         let name = format!("{label}.{TARGET_ZONE}");
         let item = json!({"op": "upsert", "name": name, "type": kind, "ttl": 1, "records": records});
-        provider.expect(202, "POST", &format!("{target_zone}/changesets"), Some(&json!({"changes": [item]})));
+        provider.post(&format!("{target_zone}/changesets"), json!({"changes": [item]})).is(202);
         provider.until_status(&target_zone, "ACTIVE");
     };
-    let signed =
-        provider.expect(200, "PUT", &format!("{target_zone}/dnssec"), Some(&json!({"enabled": true})));
+    let signed = provider.put(&format!("{target_zone}/dnssec"), json!({"enabled": true})).is(200).body;
     put("app", "CNAME", json!(["lb.example.net."]));
     put("lb", "A", json!(["192.0.2.1"]));
     put("lb", "AAAA", (1..=60).map(|last| format!("2001:db8::{last:x}")).collect());
@@ -62,20 +61,15 @@ async fn apex_alias_validates_and_follows_its_target_through_outages() {
         ["worker-1", "worker-2"].map(|name| Part::start(folder.path(), name, "worker", &common));
     main.until_ready();
     workers.iter_mut().for_each(Part::until_ready);
-    let call = |method: &str, path: &str, body: Value| {
-        let reply = send(api, method, path, &[], Some(&body).filter(|body| !body.is_null()));
-        assert!(reply.status < 300, "{method} {path}: {reply:?}");
-        reply.json()
-    };
-    let zone = call("POST", "/v2/zones", json!({"name": ORIGIN, "email": "admin@example.org", "ttl": 1}));
-    let zone = format!("/v2/zones/{}", zone["id"].as_str().unwrap());
-    let until_active =
-        || until("the zone to be ACTIVE", || call("GET", &zone, Value::Null)["status"] == "ACTIVE");
-    let signed = call("PUT", &format!("{zone}/dnssec"), json!({"enabled": true}));
+    let zone =
+        api.post("/v2/zones", json!({"name": ORIGIN, "email": "admin@example.org", "ttl": 1})).succeeds();
+    let zone = format!("/v2/zones/{}", zone.id());
+    let until_active = || until("the zone to be ACTIVE", || api.read(&zone)["status"] == "ACTIVE");
+    let signed = api.put(&format!("{zone}/dnssec"), json!({"enabled": true})).succeeds().body;
     until_active();
     let alias = json!({"name": ORIGIN, "type": "ALIAS", "records": ["app.example.net."]});
-    let alias = call("POST", &format!("{zone}/recordsets"), alias);
-    let alias = format!("{zone}/recordsets/{}", alias["id"].as_str().unwrap());
+    let alias = api.post(&format!("{zone}/recordsets"), &alias).succeeds();
+    let alias = format!("{zone}/recordsets/{}", alias.id());
 
     let validator = Unbound::start(at_bind, &anchor(ORIGIN, &signed), &[ORIGIN]);
     let validates = |address: &str| {
@@ -98,11 +92,12 @@ async fn apex_alias_validates_and_follows_its_target_through_outages() {
     resolver.signal("-STOP");
     put("lb", "A", json!(["192.0.2.3"]));
     let failing = until_some("the alias to fail", || {
-        Some(call("GET", &alias, Value::Null)["alias"].take()).filter(|state| state["state"] == "failing")
+        Some(api.read(&alias)["alias"].take()).filter(|state| state["state"] == "failing")
     });
     assert!(failing["error"].as_str().unwrap().contains("no resolver answered"), "{failing}");
     Scrape::until(main.health(), |scrape| scrape.sum("ordain_aliases", &["state=failing"]) > 0.0);
-    call("POST", &format!("{zone}/recordsets"), json!({"name": ORIGIN, "type": "TXT", "records": ["edit"]}));
+    api.post(&format!("{zone}/recordsets"), json!({"name": ORIGIN, "type": "TXT", "records": ["edit"]}))
+        .succeeds();
     until_active();
     validates("192.0.2.2");
     workers[0].kill();

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::observed::Observed;
-use crate::support::http::ask;
+use crate::support::http::try_request;
 use crate::support::metrics::{Scrape, shipped, shipped_names, shipped_queries};
 use crate::support::ports::free_port;
 use crate::support::wait::LIMIT;
@@ -43,7 +43,7 @@ impl Prometheus {
     /// The number of series in the result, or `None` if the query fails.
     fn count(&self, query: &str) -> Option<usize> {
         let answer: Value =
-            ask(self.address, "GET", &format!("/api/v1/query?query={}", encoded(query)), &[], "")?.json();
+            try_request(self.address, "GET", &format!("/api/v1/query?query={}", encoded(query)), "")?.body;
         answer["data"]["result"].as_array().map(Vec::len)
     }
 

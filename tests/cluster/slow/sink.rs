@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::support::bind::{Bind, pool_of};
+use crate::support::client::Client as _;
 use crate::support::events::{floating_ip_deleted, floating_ip_updated, instance_created, instance_deleted};
-use crate::support::http::ask;
 use crate::support::oslo::oslo;
 use crate::support::part::Part;
 use crate::support::ports::free_port;
@@ -96,11 +96,7 @@ async fn bind_has_exactly_the_right_records_after_sinks_are_killed() {
     );
     let mut services = Part::start(folder, "services", "api,central,mdns,worker,producer", &settings);
     services.until_ready();
-    let post = |path: &str, body: Value| {
-        let created = ask(api, "POST", path, &[], &body.to_string()).unwrap();
-        assert_eq!(created.status, 202, "{created:?}");
-        created.json()["id"].as_str().unwrap().to_owned()
-    };
+    let post = |path: &str, body: Value| api.post(path, body).is(202).id();
     let zone = post("/v2/zones", json!({"name": "vm.example.", "email": "admin@example.org"}));
     let www = json!({"name": "www.vm.example.", "type": "A", "records": ["192.0.2.80"]});
     post(&format!("/v2/zones/{zone}/recordsets"), www);

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use crate::fixture::{Release, V0_1, V0_2};
+use crate::support::client::Client as _;
 use crate::support::dnssec::{ORIGIN, output, transfer};
-use crate::support::http::send;
 use crate::support::part::{Part, Surroundings};
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
@@ -53,20 +53,15 @@ async fn serves_only_the_addresses(release: Release) {
     // No producer runs, so nothing is looked up.
     let _new = start("new", "api,central", &format!("alias.resolvers = [\"{dns}\"]"));
 
-    let call = |method: &str, path: &str, body: Option<Value>| {
-        let reply = send(api, method, path, &[], body.as_ref());
-        assert!(reply.status < 300, "{method} {path}: {reply:?}");
-        reply.json()
-    };
-    let zone = call("POST", "/v2/zones", Some(json!({"name": ORIGIN, "email": "admin@example.org"})));
-    let zone = format!("/v2/zones/{}", zone["id"].as_str().unwrap());
+    let zone = api.post("/v2/zones", json!({"name": ORIGIN, "email": "admin@example.org"})).succeeds();
+    let zone = format!("/v2/zones/{}", zone.id());
     let change = |changes: Value| {
-        call("POST", &format!("{zone}/changesets"), Some(json!({ "changes": changes })));
-        until("the zone to be ACTIVE", || call("GET", &zone, None)["status"] == "ACTIVE");
+        api.post(&format!("{zone}/changesets"), json!({ "changes": changes })).succeeds();
+        until("the zone to be ACTIVE", || api.read(&zone)["status"] == "ACTIVE");
     };
     let create = |name: &str, kind: &str, data: &str| json!({"op": "create", "name": name, "type": kind, "records": [data]});
     change(json!([create(ORIGIN, "A", "192.0.2.1")]));
-    let serial = call("GET", &zone, None)["serial"].take();
+    let serial = api.read(&zone)["serial"].take();
     change(json!([
         {"op": "delete", "name": ORIGIN, "type": "A"},
         create(ORIGIN, "ALIAS", "app.example.net."),

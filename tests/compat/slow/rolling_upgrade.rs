@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::writer::{Acknowledged, WRITES_PER_ZONE, Writer};
 use crate::fixture::{Release, V0_1, V0_2, V0_3, dig};
-use crate::support::http::ask;
+use crate::support::client::Client as _;
 use crate::support::part::{Part, Surroundings, program};
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
@@ -146,10 +146,6 @@ impl Fleet {
             }
         }
     }
-
-    fn get(&self, path: &str) -> Value {
-        ask(self.apis[0], "GET", path, &[], "").unwrap().json()
-    }
 }
 
 #[tokio::test]
@@ -190,15 +186,15 @@ async fn upgrade_under_writes(release: Release) {
         let alarms = ["deployment is misconfigured", "pool left unchanged", "the running central"];
         assert!(!alarms.iter().any(|alarm| log.contains(alarm)), "{log}");
     }
-    assert_eq!(fleet.get("/v2/status/findings")["findings"], json!([]));
+    assert_eq!(fleet.apis[0].get("/v2/status/findings")["findings"], json!([]));
     eventually(async || {
-        let page = fleet.get("/v2/zones?limit=max");
+        let page = fleet.apis[0].get("/v2/zones?limit=max").body;
         let lagging = page["zones"].as_array().unwrap().iter().find(|zone| zone["status"] != "ACTIVE");
         lagging.map_or(Ok(()), |zone| Err(zone.to_string()))
     })
     .await;
     for (id, (_, names)) in &acknowledged {
-        let page = fleet.get(&format!("/v2/zones/{id}/recordsets?type=TXT&limit=max"));
+        let page = fleet.apis[0].get(&format!("/v2/zones/{id}/recordsets?type=TXT&limit=max")).body;
         let stored = page["recordsets"].as_array().unwrap();
         for name in names {
             assert!(

@@ -4,12 +4,12 @@
 use serde_json::json;
 
 use crate::fixture::{Release, V0_1, V0_2};
-use crate::support::http::send;
+use crate::support::client::Client as _;
 use crate::support::oidc::Provider;
 use crate::support::part::{Part, Surroundings};
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
-use crate::support::powerdns::{Client, ZONES, replace};
+use crate::support::powerdns::{KeyHolder, ZONES, replace};
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use crate::support::releases;
 use crate::support::tokens::{BY_TOKEN, Holder};
@@ -66,57 +66,56 @@ async fn refuses_new_tokens(release: Release) {
     let make = |name: &str| {
         let (body, mut secret) = (json!({"name": name, "rules": [{"zone_id": zone}]}), None);
         until("the new central to make a token", || {
-            secret =
-                owner.send("POST", "/v2/tokens", Some(&body)).json()["token"].as_str().map(str::to_owned);
+            secret = owner.post("/v2/tokens", &body)["token"].as_str().map(str::to_owned);
             secret.is_some()
         });
         Holder { api: new_api, secret: secret.unwrap() }
     };
     let (cached, unused) = (make("cached"), make("unused"));
     until("the new central to apply the rules", || {
-        let status = cached.send("GET", &other, None).status;
+        let status = cached.get(&other).status;
         assert!([404, 503].contains(&status), "{status}");
         status == 404
     });
-    Holder { api: old_api, ..cached.clone() }.expect(401, "GET", "/v2/zones", None);
+    Holder { api: old_api, ..cached.clone() }.get("/v2/zones").is(401);
 
     new_central.terminate();
     assert!(new_central.until_ended().success(), "{}", new_central.log());
     // The api still has the first token, so the old central gets the request itself.
-    let refused = cached.expect(503, "DELETE", &format!("{other}/recordsets/{zone}"), None);
-    assert_eq!(refused["message"], "A central of an earlier release refused this token");
-    cached.expect(503, "GET", &other, None);
-    unused.expect(503, "GET", &other, None);
+    let refused = cached.delete(&format!("{other}/recordsets/{zone}")).is(503);
+    refused.has("message", "A central of an earlier release refused this token");
+    cached.get(&other).is(503);
+    unused.get(&other).is(503);
     for api in [old_api, new_api] {
-        Holder { api, ..spare.clone() }.get(&other);
+        Holder { api, ..spare.clone() }.read(&other);
     }
     new_routes_ask_for_the_upgrade(&owner, &zone, &provider);
 }
 
 /// `zone` is the id of `example.org.`.
 fn new_routes_ask_for_the_upgrade(owner: &Holder, zone: &str, provider: &Provider) {
-    let client = Client { at: owner.api, key: owner.secret.clone() };
+    let client = KeyHolder { at: owner.api, key: owner.secret.clone() };
     let (path, by_name) = (format!("/v2/zones/{zone}"), format!("{ZONES}/example.org."));
     let rrsets = json!({"rrsets": [replace("www.example.org.", "A", &["192.0.2.1"])]});
     let mut answers = vec![
-        client.send("GET", &format!("{path}/soa"), None),
-        client.send("PATCH", &format!("{path}/soa"), Some(&json!({"refresh": 7200}))),
-        client.send("GET", &format!("{path}/ns"), None),
-        client.send("PUT", &format!("{path}/ns"), Some(&json!({"extra": ["ns.example.com."]}))),
-        client.send("GET", ZONES, None),
-        client.send("POST", ZONES, Some(&json!({"name": "example.com.", "kind": "Native"}))),
-        client.send("GET", &by_name, None),
-        client.send("PATCH", &by_name, Some(&rrsets)),
-        client.send("PUT", &by_name, Some(&json!({"account": "x"}))),
-        client.send("PUT", &format!("{by_name}/notify"), None),
-        client.send("DELETE", &by_name, None),
+        client.get(&format!("{path}/soa")),
+        client.patch(&format!("{path}/soa"), json!({"refresh": 7200})),
+        client.get(&format!("{path}/ns")),
+        client.put(&format!("{path}/ns"), json!({"extra": ["ns.example.com."]})),
+        client.get(ZONES),
+        client.post(ZONES, json!({"name": "example.com.", "kind": "Native"})),
+        client.get(&by_name),
+        client.patch(&by_name, &rrsets),
+        client.put(&by_name, json!({"account": "x"})),
+        client.request("PUT", &format!("{by_name}/notify"), None),
+        client.delete(&by_name),
     ];
-    let started = send(owner.api, "POST", "/console/login/oidc/start", &[], None).json();
+    let started = owner.api.post_empty("/console/login/oidc/start").body;
     let code = json!({"code": provider.authorize(started["url"].as_str().unwrap()), "verifier": started["verifier"]});
-    answers.push(send(owner.api, "POST", "/console/login/oidc/finish", &[], Some(&code)));
+    answers.push(owner.api.post("/console/login/oidc/finish", &code));
     for (at, answer) in answers.iter().enumerate() {
-        assert!(answer.status == 503 && answer.body.contains("earlier release"), "request {at}: {answer:?}");
+        assert!(answer.status == 503 && answer.text.contains("earlier release"), "request {at}: {answer:?}");
     }
-    assert_eq!(owner.get("/v2/zones")["metadata"]["total_count"], 2);
-    assert_eq!(owner.get(&format!("{path}/recordsets"))["metadata"]["total_count"], 2);
+    assert_eq!(owner.read("/v2/zones")["metadata"]["total_count"], 2);
+    assert_eq!(owner.read(&format!("{path}/recordsets"))["metadata"]["total_count"], 2);
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use crate::support::http::ask;
+use crate::support::http::try_request;
 
 const PAUSE: Duration = Duration::from_millis(40);
 /// Requests per zone: its creation, then its recordsets.
@@ -86,11 +86,11 @@ impl Shared {
 
     /// The id of what was created. `None` if that API is restarting or the request failed.
     fn create(&self, api: SocketAddr, path: &str, body: &Value) -> Option<String> {
-        let answer = ask(api, "POST", path, &[], &body.to_string())?;
+        let answer = try_request(api, "POST", path, &body.to_string())?;
         match answer.status {
-            201 | 202 => return Some(answer.json()["id"].as_str().unwrap().to_owned()),
+            201 | 202 => return Some(answer.body["id"].as_str().unwrap().to_owned()),
             503 | 504 => {}
-            _ => self.errors.lock().push(format!("POST {path} {body}: {}", answer.body)),
+            _ => self.errors.lock().push(format!("POST {path} {body}: {}", answer.text)),
         }
         None
     }

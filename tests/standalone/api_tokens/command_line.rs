@@ -4,6 +4,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::part::program;
 use crate::support::server::Server;
 use crate::support::tokens::{BY_TOKEN, Holder};
@@ -53,7 +54,7 @@ fn tokens_are_managed_over_the_api_and_in_the_database() {
     run(0, &format!("create colleague --project p2 --url http://{}", server.api()));
     assert!(run(0, "list").lines().count() == 3 && run(0, "list --all-projects").contains("colleague"));
     run(0, "revoke certbot");
-    certbot.expect(401, "GET", "/v2/zones", None);
+    certbot.get("/v2/zones").is(401);
     run(1, "revoke --created-by p1-*");
     assert_eq!(run(0, "revoke --created-by p1-admin --all-projects").lines().count(), 3);
     let [own, _] = ["own", "later"].map(|name| admin.token(&json!({ "name": name })));

@@ -8,7 +8,7 @@ use std::net::TcpListener;
 
 use serde_json::json;
 
-use crate::support::http::send;
+use crate::support::client::{Client as _, Scope as _};
 use crate::support::server::Server;
 use crate::support::tokens::{BY_TOKEN, Holder};
 
@@ -20,13 +20,11 @@ fn networks_are_checked_against_the_client_behind_trusted_proxies() {
     let local = owner.token(&json!({"name": "local", "networks": ["2001:db8::/32", "127.0.0.0/8"]}));
     let office = owner.token(&json!({"name": "office", "networks": ["192.0.2.0/24"]}));
     let from = |holder: &Holder, client: &str| {
-        let headers = [("X-Auth-Token", holder.secret.as_str()), ("X-Forwarded-For", client)];
-        send(holder.api, "GET", "/v2/zones", &headers, None).status
+        holder.with_headers(&[("X-Forwarded-For", client)]).get("/v2/zones").status
     };
     let keys = format!("/v2/zones/{}/update_keys", local.zone("example.org."));
-    local.expect(403, "POST", &keys, Some(&json!({"name": "k"})));
-    let refused = office.expect(403, "GET", "/v2/zones", None);
-    assert_eq!(refused["message"], "This token may not be used from 127.0.0.1");
+    local.post(&keys, json!({"name": "k"})).is(403);
+    office.get("/v2/zones").is(403).has("message", "This token may not be used from 127.0.0.1");
 
     server.set("ORDAIN__API__ENABLE_PROXY_HEADERS_PARSING", "true".into());
     for (proxies, expected) in [("198.51.100.1", [403, 403, 200]), ("127.0.0.1", [200, 403, 403])] {
@@ -49,8 +47,7 @@ fn client_cannot_pass_for_its_proxy_or_choose_the_header() {
     let internal = owner.token(&json!({"name": "internal", "networks": ["127.0.0.0/8", "192.0.2.0/24"]}));
     // The proxy appends the second header to whatever the client has sent.
     let through_proxy = |sent: (&str, &str), client: &str| {
-        let headers = [("X-Auth-Token", internal.secret.as_str()), sent, ("X-Forwarded-For", client)];
-        send(internal.api, "GET", "/v2/zones", &headers, None).status
+        internal.with_headers(&[sent, ("X-Forwarded-For", client)]).get("/v2/zones").status
     };
     let forged = [("X-Forwarded-For", "\u{e9}"), ("Forwarded", "x"), ("Forwarded", "for=192.0.2.7")];
     assert_eq!(forged.map(|sent| through_proxy(sent, "198.51.100.1")), [403; 3]);
@@ -83,14 +80,14 @@ fn beside_keystone_they_work_only_if_allowed_and_never_reach_it() {
         server.kill();
         server.set("ORDAIN__AUTH__TOKENS__ACCEPT_WITH_KEYSTONE", accepted.into());
         server.start_again();
-        token.expect(status, "GET", "/v2/zones", None);
+        token.get("/v2/zones").is(status);
     }
     token.recordset(&zone, "a.example.org.", "TXT", "x");
-    token.expect(403, "DELETE", &format!("/v2/zones/{zone}"), None);
-    assert_eq!(token.send("DELETE", "/console/login", None).status, 204);
-    token.expect(200, "GET", "/v2/zones", None);
+    token.delete(&format!("/v2/zones/{zone}")).is(403);
+    token.delete("/console/login").is(204);
+    token.get("/v2/zones").is(200);
     assert!(keystone.accept().is_err(), "keystone was asked");
     // A static token is Keystone's to judge, and that does not answer.
-    owner.expect(503, "GET", "/v2/zones", None);
+    owner.get("/v2/zones").is(503);
     assert!(!server.log().contains(&token.secret));
 }

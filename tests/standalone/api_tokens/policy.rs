@@ -4,8 +4,8 @@ use std::process::Command;
 
 use serde_json::json;
 
+use crate::support::client::{Client as _, Scope as _};
 use crate::support::doctor::Diagnosis;
-use crate::support::http::send;
 use crate::support::part::program;
 use crate::support::server::Server;
 use crate::support::tokens::{BY_TOKEN, Holder};
@@ -21,15 +21,14 @@ fn rules_trust_a_token_by_its_id_and_never_by_its_name() {
     let [operator, tenant] =
         ["ops", "p2"].map(|project| Holder::of_static(server.api(), &config, project, "member"));
     let [backup, same_name] = [&operator, &tenant].map(|owner| owner.token(&json!({"name": "backup"})));
-    let id = operator.get("/v2/tokens")["tokens"][0]["id"].clone();
+    let id = operator.read("/v2/tokens")["tokens"][0]["id"].clone();
     let named_like_the_id = tenant.token(&json!({"name": id}));
     let list_all = |holder: &Holder| {
-        let headers = [("X-Auth-Token", holder.secret.as_str()), ("X-Auth-All-Projects", "true")];
-        send(holder.api, "GET", "/v2/recordsets", &headers, None).status
+        holder.with_headers(&[("X-Auth-All-Projects", "true")]).get("/v2/recordsets").status
     };
     assert_eq!([&backup, &same_name].map(list_all), [403, 403]);
     // The rule that excludes the token still does so, and excludes no other caller.
-    backup.expect(403, "POST", "/v2/zones", Some(&json!({"name": "a.example.", "email": "a@example.org"})));
+    backup.post("/v2/zones", json!({"name": "a.example.", "email": "a@example.org"})).is(403);
     named_like_the_id.zone("b.example.");
 
     let command = |arguments: &[&str]| {

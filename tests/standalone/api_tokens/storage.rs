@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::server::Server;
 use crate::support::tokens::{BY_TOKEN, Holder};
 use crate::support::wait::until;
@@ -16,7 +17,7 @@ fn owner(server: &Server, folder: &Path) -> Holder {
 fn pages(holder: &Holder, list: &str, query: &str) -> Vec<Value> {
     let (mut items, mut marker, mut totals) = (Vec::<Value>::new(), String::new(), Vec::new());
     loop {
-        let page = holder.get(&format!("/v2/{list}?limit=2&{query}{marker}"));
+        let page = holder.read(&format!("/v2/{list}?limit=2&{query}{marker}"));
         totals.push(page["metadata"]["total_count"].clone());
         let Some(last) = page[list].as_array().unwrap().last() else { break };
         marker = format!("&marker={}", last["id"].as_str().unwrap());
@@ -36,7 +37,7 @@ fn lists_are_filtered(owner: &Holder) {
         zone
     });
     until("the zones to be ACTIVE", || {
-        owner.get("/v2/zones?status=ACTIVE")["metadata"]["total_count"] == zones.len()
+        owner.read("/v2/zones?status=ACTIVE")["metadata"]["total_count"] == zones.len()
     });
     let (named, hidden) = ([&zones[0], &zones[2], &zones[3], &zones[0]], &zones[1]);
     let token = owner.token(&json!({"name": "lists", "rules": named.map(|id| json!({"zone_id": id}))}));
@@ -57,12 +58,7 @@ fn lists_are_filtered(owner: &Holder) {
             assert_eq!(pages(&token, list, query), seen, "{list}?{query}");
             // Nor does a marker reveal that something exists.
             if let Some(other) = others.first().filter(|_| query.starts_with("sort_key")) {
-                token.expect(
-                    400,
-                    "GET",
-                    &format!("/v2/{list}?{query}&marker={}", other["id"].as_str().unwrap()),
-                    None,
-                );
+                token.get(&format!("/v2/{list}?{query}&marker={}", other["id"].as_str().unwrap())).is(400);
             }
         }
     }
@@ -71,11 +67,11 @@ fn lists_are_filtered(owner: &Holder) {
 /// Concurrent creations keep the limit of 5, names are unique, and a deleted token stays a marker.
 fn tokens_are_stored(owner: &Holder) {
     let first = owner.token(&json!({"name": "a"}));
-    owner.expect(409, "POST", "/v2/tokens", Some(&json!({"name": "A"})));
+    owner.post("/v2/tokens", json!({"name": "A"})).is(409);
     std::thread::scope(|threads| {
         for n in 0..12 {
             threads.spawn(move || {
-                let status = owner.send("POST", "/v2/tokens", Some(&json!({"name": format!("t{n}")}))).status;
+                let status = owner.post("/v2/tokens", json!({"name": format!("t{n}")})).status;
                 assert!([201, 413].contains(&status), "{status}");
             });
         }
@@ -87,8 +83,8 @@ fn tokens_are_stored(owner: &Holder) {
     );
     assert_eq!(pages(owner, "tokens", "name=t*&created_by=p1-member").len(), 3);
     let id = tokens[0]["id"].as_str().unwrap();
-    owner.expect(204, "DELETE", &format!("/v2/tokens/{id}"), None);
-    assert_eq!(owner.get(&format!("/v2/tokens?sort_key=name&marker={id}"))["tokens"], json!(tokens[1..]));
+    owner.delete(&format!("/v2/tokens/{id}")).is(204);
+    assert_eq!(owner.read(&format!("/v2/tokens?sort_key=name&marker={id}"))["tokens"], json!(tokens[1..]));
 }
 
 fn settings() -> String {
@@ -130,8 +126,8 @@ mod postgres {
         let token = owner.token(&body);
         owner.token(&json!({"name": "b"}));
         let by_token = owner.token(&json!({"name": "c"}));
-        by_token.expect(201, "POST", &format!("/v2/zones/{zone}/update_keys"), Some(&json!({"name": "k"})));
-        let (before, keys) = (owner.get("/v2/tokens"), owner.get("/v2/update_keys"));
+        by_token.post(&format!("/v2/zones/{zone}/update_keys"), json!({"name": "k"})).is(201);
+        let (before, keys) = (owner.read("/v2/tokens"), owner.read("/v2/update_keys"));
         assert_eq!(keys["update_keys"][0]["token_created_by"], "p1-member");
         server.kill();
         let sqlite = rusqlite::Connection::open(folder.path().join("ordain.db")).unwrap();
@@ -141,10 +137,10 @@ mod postgres {
         server.set("ORDAIN__DATABASE__URL", url);
         server.start_again();
 
-        assert_eq!((owner.get("/v2/tokens"), owner.get("/v2/update_keys")), (before, keys));
+        assert_eq!((owner.read("/v2/tokens"), owner.read("/v2/update_keys")), (before, keys));
         token.recordset(&zone, "a.example.org.", "TXT", "x");
         let set = json!({"name": "b.example.org.", "type": "TXT", "records": ["x"]});
-        token.expect(403, "POST", &format!("/v2/zones/{zone}/recordsets"), Some(&set));
-        token.expect(404, "GET", &format!("/v2/zones/{other}"), None);
+        token.post(&format!("/v2/zones/{zone}/recordsets"), &set).is(403);
+        token.get(&format!("/v2/zones/{other}")).is(404);
     }
 }

@@ -1,17 +1,14 @@
 //! What the API and DNS show after a migration.
 
-use std::time::Duration;
-
 use hickory_proto::rr::RecordType;
 use ordain::store::Store;
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
 
-use super::{Move, SERIAL, assert_lines, call, get, id};
+use super::{Move, SERIAL, alpha, assert_lines, id};
+use crate::support::client::{Client as _, Scope as _};
 use crate::support::dns::answer;
-use crate::support::http::ask;
 use crate::support::server::{Server, run};
-use crate::support::wait::LIMIT;
+use crate::support::wait::eventually;
 
 /// More than two batches, so that the zone's row is written before its recordsets are read.
 const LARGE_ZONE: &str = "INSERT INTO recordsets (id, zone_id, name, type) \
@@ -27,15 +24,19 @@ fn assert_fields(found: &Value, expected: &Value) {
 
 /// Polls a path as the project alpha until the response satisfies `wanted`.
 async fn until(server: &Server, path: &str, wanted: impl Fn(u16, &str) -> bool) {
-    let deadline = Instant::now() + LIMIT;
-    loop {
-        let answer = ask(server.api(), "GET", path, &[("X-Auth-Project-Id", "alpha")], "").unwrap();
-        if wanted(answer.status, &answer.body) {
-            return;
+    eventually(async || {
+        let reply = alpha(server).get(path);
+        if wanted(reply.status, &reply.text) {
+            Ok(())
+        } else {
+            Err(format!(
+                "{reply:?}
+{}",
+                server.log()
+            ))
         }
-        assert!(Instant::now() < deadline, "{path} stays {}\n{}", answer.body, server.log());
-        sleep(Duration::from_millis(20)).await;
-    }
+    })
+    .await;
 }
 
 async fn migrates_everything(moved: &Move) {
@@ -67,10 +68,10 @@ async fn migrates_everything(moved: &Move) {
 
     let zone = format!("/v2/zones/{}", id("a1"));
     let www = format!("{zone}/recordsets/{}", id("b1"));
-    call(&server, "alpha", ("PUT", &www), r#"{"records": ["192.0.2.7"]}"#, 202);
+    alpha(&server).put(&www, json!({"records": ["192.0.2.7"]})).is(202);
     until(&server, &www, |_, body| body.contains("\"ACTIVE\"")).await;
     assert_eq!(answer(&server.dns(), "www.example.org.", RecordType::A, false).await.unwrap(), ["192.0.2.7"]);
-    assert!(get(&server, &zone)["serial"].as_u64().unwrap() > SERIAL);
+    assert!(alpha(&server).read(&zone)["serial"].as_u64().unwrap() > SERIAL);
     assert_lines(&moved.migrate(1, &[]), &["Ordain has changed zones in it, such as Example.org."]);
 }
 
@@ -81,26 +82,32 @@ async fn check_zones(server: &Server) {
         "status": "ACTIVE", "action": "NONE", "masters": [], "attributes": {"tier": "gold"}, "shared": true,
         "created_at": "2024-02-29T12:00:00.000000", "updated_at": "2025-01-02T03:04:05.000000",
     });
-    assert_fields(&get(server, &zone("a1")), &plain);
+    assert_fields(&alpha(server).read(&zone("a1")), &plain);
     for (prefix, expected) in [
         ("b1", json!({"records": ["192.0.2.2", "192.0.2.1"], "version": 3, "ttl": null, "status": "ACTIVE"})),
         ("b2", json!({"records": ["\"a;b\" \"c\""], "project_id": "beta", "ttl": 0})),
         ("b3", json!({"records": [], "project_id": null})),
     ] {
-        assert_fields(&get(server, &format!("{}/recordsets/{}", zone("a1"), id(prefix))), &expected);
+        assert_fields(&alpha(server).read(&format!("{}/recordsets/{}", zone("a1"), id(prefix))), &expected);
     }
-    call(server, "alpha", ("DELETE", &format!("{}/recordsets/{}", zone("a1"), id("b4"))), "", 400);
-    call(server, "alpha", ("GET", &zone("a3")), "", 404);
-    assert_fields(&get(server, &zone("a5")), &json!({"type": "SECONDARY", "serial": 42, "status": "ACTIVE"}));
-    let ptr = get(server, &format!("{}/recordsets/{}", zone("a7"), id("b8")));
+    alpha(server).delete(&format!("{}/recordsets/{}", zone("a1"), id("b4"))).is(400);
+    alpha(server).get(&zone("a3")).is(404);
+    assert_fields(
+        &alpha(server).read(&zone("a5")),
+        &json!({"type": "SECONDARY", "serial": 42, "status": "ACTIVE"}),
+    );
+    let ptr = alpha(server).read(&format!("{}/recordsets/{}", zone("a7"), id("b8")));
     assert_eq!(ptr["description"], "mail");
     for changed in ["a2", "a4"] {
         until(server, &zone(changed), |_, body| body.contains("\"ACTIVE\"")).await;
-        assert!(get(server, &zone(changed))["serial"].as_u64().unwrap() > SERIAL);
+        assert!(alpha(server).read(&zone(changed))["serial"].as_u64().unwrap() > SERIAL);
     }
     // Its deletion goes on.
     until(server, &zone("a6"), |status, _| status == 404).await;
-    assert_eq!(get(server, &format!("{}/recordsets?limit=1", zone("a2")))["metadata"]["total_count"], 9002);
+    assert_eq!(
+        alpha(server).read(&format!("{}/recordsets?limit=1", zone("a2")))["metadata"]["total_count"],
+        9002
+    );
     for (name, kind, expected) in [
         ("www.example.org.", RecordType::A, &["192.0.2.1", "192.0.2.2"][..]),
         ("h9000.a.gone.example.org.", RecordType::A, &["192.0.2.1"]),
@@ -131,16 +138,16 @@ fn check_other_resources(server: &Server) {
         ("/v2/zones/tasks/imports", "imports", json!({"id": id("f1"), "status": "ERROR"})),
         ("/v2/zones/tasks/exports", "exports", json!({"id": id("f2"), "status": "COMPLETE"})),
     ] {
-        let found = get(server, path);
+        let found = alpha(server).read(path);
         assert_eq!(found[list].as_array().map(Vec::len), Some(1), "{found}");
         assert_fields(&found[list][0], &expected);
     }
-    assert_eq!(get(server, "/v2/quotas/alpha")["zones"], 77);
-    let headers = [("X-Auth-Project-Id", "alpha"), ("Accept", "text/dns")];
+    assert_eq!(alpha(server).read("/v2/quotas/alpha")["zones"], 77);
     let export = format!("/v2/zones/tasks/exports/{}/export", id("f2"));
-    assert_lines(&ask(server.api(), "GET", &export, &headers, "").unwrap().body, &["192.0.2.2"]);
-    let accept = json!({"key": "NEWKEY00", "zone_transfer_request_id": id("72")}).to_string();
-    call(server, "beta", ("POST", "/v2/zones/tasks/transfer_accepts"), &accept, 201);
+    assert_lines(&alpha(server).with_headers(&[("Accept", "text/dns")]).get(&export).text, &["192.0.2.2"]);
+    let accept = json!({"key": "NEWKEY00", "zone_transfer_request_id": id("72")});
+    let beta = server.api().with_headers(&[("X-Auth-Project-Id", "beta")]);
+    beta.post("/v2/zones/tasks/transfer_accepts", accept).is(201);
 }
 
 #[tokio::test]

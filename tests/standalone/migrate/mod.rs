@@ -10,9 +10,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::Command;
 
-use serde_json::Value;
-
-use crate::support::http::ask;
+use crate::support::client::{Scope as _, Scoped};
 use crate::support::mariadb::{DESIGNATE_SCHEMA, MariaDb};
 use crate::support::part::program;
 use crate::support::ports::free_port;
@@ -87,17 +85,9 @@ impl Move {
     }
 }
 
-/// Sends a request as an administrator of `project`, and asserts its status.
-#[track_caller]
-fn call(server: &Server, project: &str, (method, path): (&str, &str), body: &str, status: u16) -> Value {
-    let answer = ask(server.api(), method, path, &[("X-Auth-Project-Id", project)], body).unwrap();
-    assert_eq!(answer.status, status, "{method} {path}: {}\n{}", answer.body, server.log());
-    serde_json::from_str(&answer.body).unwrap_or(Value::Null)
-}
-
-#[track_caller]
-fn get(server: &Server, path: &str) -> Value {
-    call(server, "alpha", ("GET", path), "", 200)
+/// An administrator of the project alpha.
+fn alpha(server: &Server) -> Scoped<SocketAddr> {
+    server.api().with_headers(&[("X-Auth-Project-Id", "alpha")])
 }
 
 #[track_caller]

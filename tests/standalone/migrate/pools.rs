@@ -2,7 +2,8 @@
 
 use hickory_proto::rr::RecordType;
 
-use super::{Move, assert_lines, get, id};
+use super::{Move, alpha, assert_lines, id};
+use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::ports::free_port;
 use crate::support::server::run;
@@ -49,7 +50,7 @@ async fn catalog_keeps_its_key_and_labels_and_gets_a_newer_serial() {
     assert!(member("a3").await.is_err() && member("a6").await.is_err());
     let soa = answer(&server.dns(), "catalog.example.", RecordType::SOA, false).await.unwrap();
     assert!(soa[0].contains(&format!(" {} 45 ", CATALOG_SERIAL + 1)), "{soa:?}");
-    assert_eq!(get(&server, "/v2/tsigkeys")["tsigkeys"].as_array().unwrap().len(), 2);
+    assert_eq!(alpha(&server).read("/v2/tsigkeys")["tsigkeys"].as_array().unwrap().len(), 2);
 }
 
 #[tokio::test]

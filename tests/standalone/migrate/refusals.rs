@@ -9,6 +9,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::{Move, assert_lines};
+use crate::support::client::Client as _;
 use crate::support::server::Server;
 use crate::support::wait::LIMIT;
 
@@ -114,8 +115,8 @@ async fn cname_conflicts_are_errors_that_name_the_recordset() {
     assert_lines(&moved.migrate(1, &[]), &expected);
     moved.migrate(0, &["--force"]);
     let server = moved.serve();
-    let listed =
-        super::get(&server, &format!("/v2/zones/{}/recordsets?type=CNAME&sort_key=name", super::id("a1")));
+    let listed = super::alpha(&server)
+        .read(&format!("/v2/zones/{}/recordsets?type=CNAME&sort_key=name", super::id("a1")));
     let names: Vec<_> =
         listed["recordsets"].as_array().unwrap().iter().map(|set| set["name"].clone()).collect();
     assert_eq!(names, ["c.example.org.", "fine.example.org."]);
@@ -147,7 +148,7 @@ async fn target_in_use_or_with_other_zones_is_refused() {
     let server = Server::configured(moved.folder.path(), moved.api, moved.dns);
     server.until("/v2/service_statuses", |_, list| list["service_statuses"][0]["status"] == "UP");
     assert_lines(&moved.migrate(1, &[]), &["stop them first"]);
-    server.expect(202, "POST", "/v2/zones", Some(&json!({"name": "own.example.", "email": "a@example.org"})));
+    server.post("/v2/zones", json!({"name": "own.example.", "email": "a@example.org"})).is(202);
     drop(server);
     for options in [&["--dry-run"], &["--force"]] {
         assert_lines(

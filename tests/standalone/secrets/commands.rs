@@ -3,13 +3,14 @@
 use serde_json::json;
 
 use super::{MAIN, NEW, SECRET, STRAY, Site, assert_has, signed_zone, tsig_key};
+use crate::support::client::Client as _;
 use crate::support::dnssec::{transfer, verify};
 use crate::support::server::Server;
 use crate::support::update::{create_key, create_zone};
 
 fn add_record(server: &Server, zone: &str, name: &str) {
     let set = json!({"name": name, "type": "A", "records": ["192.0.2.1"]});
-    server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
+    server.post(&format!("{zone}/recordsets"), &set).is(202);
 }
 
 async fn stranded_keys_are_recovered(site: Site) {
@@ -17,8 +18,8 @@ async fn stranded_keys_are_recovered(site: Site) {
     let [good, stranded, deleted] =
         ["example.org.", "example.net.", "example.com."].map(|name| signed_zone(&server, name));
     create_key(&server, &good, &json!({"name": "update"}));
-    let keys = server.expect(200, "GET", &format!("{stranded}/dnssec"), None)["keys"][0]["dnskey"].clone();
-    server.expect(202, "DELETE", &deleted, None);
+    let keys = server.read(&format!("{stranded}/dnssec"))["keys"][0]["dnskey"].clone();
+    server.delete(&deleted).is(202);
     server.until(&deleted, |status, _| status == 404);
     drop(server);
     for zone in ["example.net.", "example.com."] {
@@ -49,7 +50,7 @@ async fn stranded_keys_are_recovered(site: Site) {
     let records = transfer(server.dns().port, "example.net.");
     verify(site.folder.path(), "example.net.", &records);
     assert!(records.iter().any(|line| line.starts_with("www.") && line.contains("RRSIG A")), "{records:?}");
-    assert_eq!(server.expect(200, "GET", &format!("{stranded}/dnssec"), None)["keys"][0]["dnskey"], keys);
+    assert_eq!(server.read(&format!("{stranded}/dnssec"))["keys"][0]["dnskey"], keys);
 }
 
 #[tokio::test]
@@ -93,11 +94,11 @@ async fn text_that_resembles_a_placeholder_is_encrypted() {
     let site = Site::new(None);
     let (server, text) = (site.serve(&[MAIN]), "lost:1:sealed:1:zz:text");
     let key = tsig_key(&server, &create_zone(&server, "example.org."), text);
-    assert_eq!(server.expect(200, "GET", &key, None)["secret"], text);
+    assert_eq!(server.read(&key)["secret"], text);
     assert!(site.texts("SELECT secret AS t FROM tsig_keys").await[0].starts_with("sealed:1:main:"));
     assert_eq!(site.run(&[MAIN], "db seal").unwrap(), "0 secrets encrypted\n");
     let foreign = format!("lost:1:{}", super::vault(&[NEW]).seal("elsewhere", SECRET).unwrap());
-    server.expect(400, "PATCH", &key, Some(&json!({"secret": foreign})));
+    server.patch(&key, json!({"secret": foreign})).is(400);
 }
 
 #[test]
@@ -116,11 +117,11 @@ fn lost_key_can_be_forgotten_and_found_again() {
     drop(waiting);
 
     let server = site.serve(&[NEW]);
-    let renamed = server.expect(200, "PATCH", &key, Some(&json!({"name": "renamed"})));
+    let renamed = server.patch(&key, json!({"name": "renamed"})).is(200).body;
     assert!(renamed["secret"].as_str().unwrap().starts_with("lost:1:"));
     drop(server);
     assert_has(&site.run(&[NEW], "db seal").unwrap_err(), &["TSIG key renamed", "a key named main"]);
-    assert_eq!(site.serve(&[NEW, MAIN]).expect(200, "GET", &key, None)["secret"], SECRET);
+    assert_eq!(site.serve(&[NEW, MAIN]).read(&key)["secret"], SECRET);
 }
 
 #[tokio::test]
@@ -130,7 +131,7 @@ async fn pending_import_survives_a_rotation() {
     site.sql("CREATE TRIGGER no_lease BEFORE UPDATE ON tasks BEGIN SELECT RAISE(IGNORE); END").await;
     let file = "$ORIGIN example.org.\n$TTL 300\n@ SOA ns1 admin 7 3600 600 86400 300\nwww A 192.0.2.1\n";
     let body = json!({"zonefile": file, "dnssec": {"denial": "nsec3"}});
-    let task = server.expect(202, "POST", "/v2/zones/tasks/imports", Some(&body));
+    let task = server.post("/v2/zones/tasks/imports", &body).is(202).body;
     drop(server);
     site.sql("DROP TRIGGER no_lease").await;
     assert_eq!(site.run(&[NEW, MAIN], "db seal").unwrap(), "1 secrets encrypted\n");
@@ -140,7 +141,7 @@ async fn pending_import_survives_a_rotation() {
     let done = server.until(&path, |_, task| task["status"] != "PENDING");
     assert_eq!(done["status"], "COMPLETE", "{done}");
     let dnssec = format!("/v2/zones/{}/dnssec", done["zone_id"].as_str().unwrap());
-    assert_eq!(server.expect(200, "GET", &dnssec, None)["denial"], "nsec3");
+    assert_eq!(server.read(&dnssec)["denial"], "nsec3");
 }
 
 mod postgres {

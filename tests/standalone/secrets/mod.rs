@@ -11,6 +11,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use ordain::store::{Row, Store, Vault};
 use serde_json::json;
 
+use crate::support::client::Client as _;
 use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::server::{Server, configure_on, run};
@@ -115,7 +116,7 @@ impl Site {
 /// Creates a signed zone and returns its path.
 fn signed_zone(server: &Server, name: &str) -> String {
     let zone = create_zone(server, name);
-    server.expect(200, "PUT", &format!("{zone}/dnssec"), Some(&json!({"enabled": true})));
+    server.put(&format!("{zone}/dnssec"), json!({"enabled": true})).is(200);
     server.until_status(&zone, "ACTIVE");
     zone
 }
@@ -124,7 +125,7 @@ fn signed_zone(server: &Server, name: &str) -> String {
 fn tsig_key(server: &Server, zone: &str, secret: &str) -> String {
     let id = zone.rsplit('/').next();
     let key = json!({"name": "key", "algorithm": "hmac-sha256", "secret": secret, "scope": "ZONE", "resource_id": id});
-    format!("/v2/tsigkeys/{}", server.expect(201, "POST", "/v2/tsigkeys", Some(&key))["id"].as_str().unwrap())
+    format!("/v2/tsigkeys/{}", server.post("/v2/tsigkeys", &key).is(201)["id"].as_str().unwrap())
 }
 
 #[track_caller]

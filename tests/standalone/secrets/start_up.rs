@@ -3,6 +3,7 @@
 use hickory_proto::rr::RecordType;
 
 use super::{MAIN, NEW, SECRET, STRAY, Site, assert_has, signed_zone, tsig_key};
+use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::update::create_zone;
 
@@ -75,7 +76,7 @@ fn keys_rotate_process_by_process() {
         signed_zone(&server, &format!("step{step}.example."));
         drop(server);
         server = site.serve(keys);
-        assert_eq!(server.expect(200, "GET", &key, None)["secret"], SECRET);
+        assert_eq!(server.read(&key)["secret"], SECRET);
     }
     assert_has(&site.held_back("central", &[MAIN]), &["lacks the key new"]);
     assert_has(&site.run(&[NEW], "db forget-key main").unwrap(), &["0 secrets"]);
@@ -91,8 +92,8 @@ fn running_central_that_is_left_behind_reports_it_and_stores_no_secret() {
     let key = tsig_key(&server, &zone, SECRET);
     assert_eq!(site.run(&[MAIN], "db seal").unwrap(), "1 secrets encrypted\n");
 
-    server.expect(503, "PATCH", &key, Some(&serde_json::json!({"secret": "b3RoZXI="})));
-    server.expect(503, "PUT", &format!("{zone}/dnssec"), Some(&serde_json::json!({"enabled": true})));
+    server.patch(&key, serde_json::json!({"secret": "b3RoZXI="})).is(503);
+    server.put(&format!("{zone}/dnssec"), serde_json::json!({"enabled": true})).is(503);
     assert_has(&central.until_wants(|report| report != "OK"), &["[secrets] keys", "(main)"]);
     site.run(&[], "db forget-key main --force").unwrap();
     central.until_ready();

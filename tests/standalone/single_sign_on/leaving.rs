@@ -5,6 +5,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use super::{Site, token};
+use crate::support::client::Client as _;
 use crate::support::oidc::Provider;
 use crate::support::part::program;
 use crate::support::ports::free_port;
@@ -29,7 +30,7 @@ fn run(holder: &Holder, code: i32, arguments: &str) -> String {
 }
 
 fn key(holder: &Holder, zone: &str, body: &Value) -> Value {
-    holder.expect(201, "POST", &format!("/v2/zones/{zone}/update_keys"), Some(body))
+    holder.post(&format!("/v2/zones/{zone}/update_keys"), body).is(201).body
 }
 
 #[test]
@@ -41,7 +42,7 @@ fn tokens_and_keys_are_revoked_by_their_creators_name() {
     let id = format!("{}#u-1", provider.issuer);
     let (org, net) = (ada.zone("example.org."), ada.zone("example.net."));
     let (ci, kept) = (ada.token(&json!({"name": "ci"})), bob.token(&json!({"name": "kept"})));
-    assert_eq!(ada.get("/v2/tokens?name=ci")["tokens"][0]["created_by_name"], "ada");
+    assert_eq!(ada.read("/v2/tokens?name=ci")["tokens"][0]["created_by_name"], "ada");
 
     let creator = |key: &Value| json!([key["created_by"], key["created_by_name"], key["token_created_by"]]);
     let direct = key(&ada, &org, &json!({"name": "direct"}));
@@ -56,8 +57,7 @@ fn tokens_and_keys_are_revoked_by_their_creators_name() {
         let revoked = run(&admin, 0, &format!("{command} --created-by ada --all-projects"));
         assert!(revoked.lines().count() == 3 && revoked.contains(&id), "{revoked}");
     }
-    let statuses =
-        [&ada, &renamed, &ci, &later, &bob, &kept].map(|one| one.send("GET", "/v2/zones", None).status);
+    let statuses = [&ada, &renamed, &ci, &later, &bob, &kept].map(|one| one.get("/v2/zones").status);
     assert_eq!(statuses, [401, 401, 401, 401, 200, 200]);
 
     let keys = "zone update-key delete --created-by";
@@ -69,7 +69,7 @@ fn tokens_and_keys_are_revoked_by_their_creators_name() {
         deleted.contains("by-token") && deleted.contains("key direct of example.net. stays"),
         "{deleted}"
     );
-    let left = bob.get("/v2/update_keys")["update_keys"].take();
+    let left = bob.read("/v2/update_keys")["update_keys"].take();
     assert_eq!((left.as_array().unwrap().len(), &left[0]["created_by_name"]), (1, &json!("bob")));
 }
 
@@ -83,8 +83,5 @@ fn name_of_two_users_revokes_nothing_and_own_sign_in_goes_last() {
     assert!(refusal.contains("#u-1") && refusal.contains("#u-2"), "{refusal}");
 
     run(&own, 0, &format!("token revoke --sign-ins --created-by {}#u-1", provider.issuer));
-    assert_eq!(
-        [first, own, last, other].map(|one| one.send("GET", "/v2/zones", None).status),
-        [401, 401, 401, 200]
-    );
+    assert_eq!([first, own, last, other].map(|one| one.get("/v2/zones").status), [401, 401, 401, 200]);
 }

@@ -3,6 +3,7 @@
 mod leaving;
 
 use std::cell::Cell;
+use std::net::SocketAddr;
 use std::process::Command;
 
 use base64::Engine as _;
@@ -10,12 +11,13 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::support::client::{Client as _, Scope as _, Scoped};
 use crate::support::doctor::Diagnosis;
-use crate::support::http::{Answer, send};
 use crate::support::oidc::{ACCESS_TOKEN, Provider, fields};
 use crate::support::part::program;
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::certificates;
+use crate::support::reply::Reply;
 use crate::support::server::{Server, run};
 use crate::support::wait::until;
 
@@ -48,27 +50,26 @@ impl Site {
         Self { server: Server::serve_natively(folder.path(), &settings), folder, clients: Cell::new(0) }
     }
 
-    fn post(&self, path: &str, body: Option<&Value>) -> Answer {
+    /// A client with an address of its own.
+    fn browser(&self) -> Scoped<SocketAddr> {
         let client = format!("192.0.2.{}", self.clients.replace(self.clients.get() + 1));
-        send(self.server.api(), "POST", path, &[("X-Forwarded-For", &client)], body)
+        self.server.api().with_headers(&[("X-Forwarded-For", &client)])
+    }
+
+    fn user(&self, token: &str) -> Scoped<SocketAddr> {
+        self.server.api().with_token(token)
     }
 
     /// Returns the body that the console would send once it is back from the provider.
     fn authorize(&self, provider: &Provider) -> Value {
-        let started = self.post(START, None);
-        assert_eq!(started.status, 200, "{}", started.body);
-        let started = started.json();
+        let started = self.browser().post_empty(START).is(200);
         json!({"code": provider.authorize(started["url"].as_str().unwrap()), "verifier": started["verifier"]})
     }
 
-    fn sign_in(&self, provider: &Provider, project: Option<&str>) -> Answer {
+    fn sign_in(&self, provider: &Provider, project: Option<&str>) -> Reply {
         let mut body = self.authorize(provider);
         body["project_id"] = json!(project);
-        self.post(FINISH, Some(&body))
-    }
-
-    fn call(&self, token: &str, method: &str, path: &str, body: Option<&Value>) -> Answer {
-        send(self.server.api(), method, path, &[("X-Auth-Token", token)], body)
+        self.browser().post(FINISH, &body)
     }
 
     fn config(&self) -> String {
@@ -94,25 +95,17 @@ impl Site {
 }
 
 #[track_caller]
-fn token(answer: &Answer) -> String {
-    assert_eq!((answer.status, answer.header("Cache-Control")), (201, Some("no-store")), "{}", answer.body);
-    answer.json()["token"].as_str().unwrap().to_owned()
-}
-
-#[track_caller]
-fn assert_refused(answer: &Answer, status: u16, text: &str) {
-    assert!(answer.status == status && answer.body.contains(text), "not {status} {text}: {answer:?}");
+fn token(answer: &Reply) -> String {
+    assert_eq!((answer.status, answer.header("Cache-Control")), (201, Some("no-store")), "{}", answer.text);
+    answer.body["token"].as_str().unwrap().to_owned()
 }
 
 #[test]
 fn sign_in_gives_a_token_that_sign_out_revokes() {
     let provider = Provider::start(free_port(), None);
     let site = Site::start(&provider.issuer, "auth.oidc.client_secret = \"hunter:2 %\"");
-    assert_eq!(
-        site.server.expect(200, "GET", "/console/login", None),
-        json!({"strategy": "token", "oidc": true})
-    );
-    let started = site.post(START, None).json();
+    assert_eq!(site.server.read("/console/login"), json!({"strategy": "token", "oidc": true}));
+    let started = site.browser().post_empty(START).body;
     let url = started["url"].as_str().unwrap();
     let request = fields(url.split_once('?').unwrap().1);
     assert_eq!(request["redirect_uri"], "https://dns.example/prefix/console/");
@@ -123,35 +116,34 @@ fn sign_in_gives_a_token_that_sign_out_revokes() {
     let (body, mut site) = (site.authorize(&provider), site);
     site.server.kill();
     site.server.start_again();
-    let answer = site.post(FINISH, Some(&body));
+    let answer = site.browser().post(FINISH, &body);
     let first = token(&answer);
-    assert_eq!((&answer.json()["name"], &answer.json()["project_id"]), (&json!("ada"), &json!("web")));
+    assert_eq!((&answer.body["name"], &answer.body["project_id"]), (&json!("ada"), &json!("web")));
     let basic = STANDARD.encode("ordain:hunter%3A2%20%25");
     assert_eq!(provider.token_request()["authorization"], format!("Basic {basic}"));
-    assert_refused(&site.post(FINISH, Some(&body)), 401, "refused the authorization code");
+    site.browser().post(FINISH, &body).is(401).mentions("refused the authorization code");
 
-    let session = site.call(&first, "GET", "/v2/session", None).json();
+    let session = site.user(&first).get("/v2/session").body;
     assert_eq!(
         (&session["user_id"], &session["is_admin"]),
         (&json!(provider.issuer.clone() + "#u-17"), &json!(false))
     );
     let zone = json!({"name": "example.org.", "email": "a@example.org"});
-    assert_eq!(site.call(&first, "POST", "/v2/zones", Some(&zone)).json()["project_id"], "web");
-    assert_eq!(site.call(&first, "GET", "/v2/zones", None).json()["zones"][0]["name"], "example.org.");
-    let made = site.call(&first, "POST", "/v2/tokens", Some(&json!({"name": "certbot"}))).json();
+    assert_eq!(site.user(&first).post("/v2/zones", &zone)["project_id"], "web");
+    assert_eq!(site.user(&first).get("/v2/zones")["zones"][0]["name"], "example.org.");
+    let made = site.user(&first).post("/v2/tokens", json!({"name": "certbot"})).body;
 
-    let by_user = site.call(&first, "GET", "/v2/tokens", None).json();
+    let by_user = site.user(&first).get("/v2/tokens").body;
     assert_eq!(by_user["tokens"][0]["created_by"], session["user_id"], "{by_user}");
 
     // Signing out ends neither the user's other sign-ins nor any API token.
     let (second, operator) = (token(&site.sign_in(&provider, None)), site.operator_token());
     let made = made["token"].as_str().unwrap();
     for token in [first.as_str(), &first, &operator, made] {
-        assert_eq!(site.call(token, "DELETE", "/console/login", None).status, 204);
+        site.user(token).delete("/console/login").is(204);
     }
     let statuses = |site: &Site| {
-        [first.as_str(), &second, &operator, made]
-            .map(|token| site.call(token, "GET", "/v2/zones", None).status)
+        [first.as_str(), &second, &operator, made].map(|token| site.user(token).get("/v2/zones").status)
     };
     assert_eq!(statuses(&site), [401, 200, 200, 200]);
     site.server.kill();
@@ -186,7 +178,7 @@ fn wrong_answers_are_refused_with_their_cause() {
         (json!({"token_error": "invalid_client"}), 503, "client_secret"),
     ] {
         provider.script(script);
-        assert_refused(&site.sign_in(&provider, None), status, text);
+        site.sign_in(&provider, None).is(status).mentions(text);
     }
     for (discovery, text) in [
         (json!({"issuer": provider.issuer.trim_end_matches('/')}), "but [auth.oidc] issuer is"),
@@ -194,16 +186,16 @@ fn wrong_answers_are_refused_with_their_cause() {
         (json!({"token_endpoint": null}), "not an OpenID Connect discovery document"),
     ] {
         provider.script(json!({"discovery": discovery}));
-        assert_refused(&site.post(START, None), 503, text);
+        site.browser().post_empty(START).is(503).mentions(text);
     }
     site.doctor().finds(CHECK, "discovery document", "issuer");
 
     provider.script(Value::Null);
     let (mut mixed, other) = (site.authorize(&provider), site.authorize(&provider));
     mixed["verifier"] = other["verifier"].clone();
-    assert_refused(&site.post(FINISH, Some(&mixed)), 401, "authorization code");
-    assert_refused(&site.post(FINISH, Some(&json!({"id_token": "e30.e30."}))), 400, "code and verifier");
-    token(&site.post(FINISH, Some(&other)));
+    site.browser().post(FINISH, &mixed).is(401).mentions("authorization code");
+    site.browser().post(FINISH, json!({"id_token": "e30.e30."})).is(400).mentions("code and verifier");
+    token(&site.browser().post(FINISH, &other));
 }
 
 #[test]
@@ -224,9 +216,7 @@ fn client_secret_is_sent_by_the_configured_method_and_never_quoted() {
         ("bad form: client_secret=s%26t", "quotes a secret"),
     ] {
         provider.script(json!({"token_error": "invalid_client", "token_error_description": description}));
-        let refused = site.sign_in(&provider, None);
-        assert_refused(&refused, 503, shown);
-        assert_refused(&refused, 503, "token_endpoint_auth_method");
+        site.sign_in(&provider, None).is(503).mentions(shown).mentions("token_endpoint_auth_method");
     }
     assert!(!site.server.log().contains("s&t"));
 }
@@ -240,17 +230,17 @@ fn groups_decide_the_projects_and_roles() {
     provider.script(json!({"id_token": id_token, "userinfo": userinfo}));
     for project in [None, Some("web")] {
         let choice = site.sign_in(&provider, project);
-        assert_eq!((choice.status, choice.json()), (200, json!({"projects": ["ops", "web-shop"]})));
+        assert_eq!((choice.status, choice.body), (200, json!({"projects": ["ops", "web-shop"]})));
     }
     let [admin, reader] = ["ops", "web-shop"].map(|project| token(&site.sign_in(&provider, Some(project))));
-    let session = |token: &str| site.call(token, "GET", "/v2/session", None).json();
+    let session = |token: &str| site.user(token).get("/v2/session").body;
     assert_eq!(session(&admin)["is_admin"], true);
     assert_eq!(
         (&session(&reader)["project_id"], &session(&reader)["roles"]),
         (&json!("web-shop"), &json!(["reader"]))
     );
     let zone = json!({"name": "example.org.", "email": "a@example.org"});
-    assert_eq!(site.call(&reader, "POST", "/v2/zones", Some(&zone)).status, 403);
+    site.user(&reader).post("/v2/zones", &zone).is(403);
 
     // The groups in the ID token suffice.
     provider.script(json!({"id_token": id_token, "userinfo_status": 401}));
@@ -268,8 +258,8 @@ fn token_expires_after_its_lifetime() {
     let provider = Provider::start(free_port(), None);
     let site = Site::start(&provider.issuer, "auth.oidc.token_lifetime = \"5s\"");
     let token = token(&site.sign_in(&provider, None));
-    assert_eq!(site.call(&token, "GET", "/v2/zones", None).status, 200);
-    until("the token expires", || site.call(&token, "GET", "/v2/zones", None).status == 401);
+    site.user(&token).get("/v2/zones").is(200);
+    until("the token expires", || site.user(&token).get("/v2/zones").status == 401);
 }
 
 #[test]
@@ -277,7 +267,7 @@ fn maintenance_mode_admits_only_its_role() {
     let provider = Provider::start(free_port(), None);
     let site = Site::start(&provider.issuer, "api.maintenance_mode = true");
     provider.script(json!({"userinfo": {"groups": ["operators"]}}));
-    assert_eq!(site.sign_in(&provider, Some("web")).status, 503);
+    site.sign_in(&provider, Some("web")).is(503);
     token(&site.sign_in(&provider, Some("ops")));
 }
 
@@ -287,7 +277,7 @@ fn https_provider_is_verified_against_the_ca_file() {
     certificates(folder.path(), at);
     let provider = Provider::start(at, Some(folder.path()));
     let distrusting = Site::start(&provider.issuer, "");
-    assert_refused(&distrusting.post(START, None), 503, "identity_unavailable");
+    distrusting.browser().post_empty(START).is(503).mentions("identity_unavailable");
     distrusting.doctor().finds(CHECK, "certificate", "ca_file");
 
     let ca_file = folder.path().join("ca.pem");
@@ -302,22 +292,22 @@ fn https_provider_is_verified_against_the_ca_file() {
     site.doctor().passes(CHECK, &provider.issuer).passes("certificates", "auth.oidc.ca_file");
 
     provider.script(json!({"discovery": {"token_endpoint": format!("http://{at}/staff/token")}}));
-    assert_refused(&site.post(START, None), 503, "is not an https:// URL");
+    site.browser().post_empty(START).is(503).mentions("is not an https:// URL");
 }
 
 #[test]
 fn api_starts_and_tokens_work_while_the_provider_is_down() {
     let at = free_port();
     let site = Site::start(&format!("http://{at}/staff/"), "");
-    assert_eq!(site.call(&site.operator_token(), "GET", "/v2/zones", None).status, 200);
-    site.server.expect(200, "GET", "/console/login", None);
-    assert_refused(&site.post(START, None), 503, "identity_unavailable");
+    site.user(&site.operator_token()).get("/v2/zones").is(200);
+    site.server.get("/console/login").is(200);
+    site.browser().post_empty(START).is(503).mentions("identity_unavailable");
     site.doctor().finds(CHECK, "openid-configuration failed", "start the identity provider");
 
     // One client gets a burst of ten requests, then one a second.
     let body = json!({"code": "c", "verifier": "v"});
     for path in [FINISH, START] {
-        assert!((0..200).any(|_| site.server.request("POST", path, Some(&body)).0 == 429), "{path}");
+        assert!((0..200).any(|_| site.server.post(path, &body).status == 429), "{path}");
     }
     token(&site.sign_in(&Provider::start(at, None), None));
 }

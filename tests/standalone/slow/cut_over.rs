@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use crate::support::bind::{Bind, pool_of};
+use crate::support::client::{Client as _, Scope as _};
 use crate::support::designate::Designate;
 use crate::support::dns::answer;
-use crate::support::http::ask;
 use crate::support::mariadb::MariaDb;
 use crate::support::rabbitmq::Rabbit;
 use crate::support::server::{Server, configure, run};
@@ -47,12 +47,13 @@ struct Api(SocketAddr);
 
 impl Api {
     fn send(&self, project: &str, method: &str, path: &str, body: &Value) -> Value {
-        let body = if body.is_null() { String::new() } else { body.to_string() };
         let all = if method == "GET" { "true" } else { "false" };
         let headers = [("X-Auth-Project-Id", project), ("X-Auth-All-Projects", all)];
-        let answer = ask(self.0, method, path, &headers, &body).unwrap();
-        assert!(answer.status < 300, "{method} {path} {body}: {}", answer.body);
-        serde_json::from_str(&answer.body).unwrap_or(Value::Null)
+        self.0
+            .with_headers(&headers)
+            .request(method, path, Some(body).filter(|body| !body.is_null()))
+            .succeeds()
+            .body
     }
 
     fn get(&self, path: &str) -> Value {

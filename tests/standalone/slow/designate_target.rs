@@ -6,6 +6,7 @@ use hickory_proto::rr::RecordType;
 use ordain::domain::dns::host_port::HostPort;
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::designate::Designate;
 use crate::support::dns::answer;
 use crate::support::mariadb::MariaDb;
@@ -56,15 +57,14 @@ async fn changes_arrive_or_the_zone_says_why_not() {
     let zone = create_zone(&ordain, "example.org.");
     let add = |name: &str, kind: &str, data: &str| {
         let set = json!({"name": name, "type": kind, "records": [data]});
-        let set = ordain.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
-        format!("{zone}/recordsets/{}", set["id"].as_str().unwrap())
+        format!("{zone}/recordsets/{}", ordain.post(&format!("{zone}/recordsets"), &set).is(202).id())
     };
     ordain.until_status(&zone, "ACTIVE");
     add("www.example.org.", "A", "192.0.2.1");
     ordain.until_status(&zone, "ACTIVE");
     assert_eq!(served("www.example.org.").await.unwrap(), ["192.0.2.1"], "{}", designate.log());
 
-    let refusal = ordain.expect(409, "PUT", &format!("{zone}/dnssec"), Some(&json!({"enabled": true})));
+    let refusal = ordain.put(&format!("{zone}/dnssec"), json!({"enabled": true})).is(409).body;
     assert!(refusal["message"].as_str().unwrap().contains("cannot serve signed zones"), "{refusal}");
 
     let unknown = add("host.example.org.", "HINFO", "\"x86\" \"Linux\"");
@@ -72,11 +72,11 @@ async fn changes_arrive_or_the_zone_says_why_not() {
     let reason = ordain.until_status(&zone, "ERROR")["status_reason"].to_string();
     assert!(reason.contains("Designate cannot store the HINFO recordset host.example.org."), "{reason}");
     assert!(served("late.example.org.").await.is_err());
-    ordain.expect(202, "DELETE", &unknown, None);
+    ordain.delete(&unknown).is(202);
     ordain.until_status(&zone, "ACTIVE");
     assert_eq!(served("late.example.org.").await.unwrap(), ["192.0.2.2"]);
 
-    ordain.expect(202, "DELETE", &zone, None);
+    ordain.delete(&zone).is(202);
     ordain.until(&zone, |status, _| status == 404);
     assert!(served("www.example.org.").await.is_err());
 }

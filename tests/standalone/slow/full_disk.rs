@@ -4,7 +4,7 @@ use std::process::Command;
 
 use serde_json::json;
 
-use crate::support::http::ask;
+use crate::support::client::{Client as _, Scope as _};
 use crate::support::netns::SmallDisk;
 use crate::support::server::Server;
 
@@ -17,16 +17,16 @@ fn assert_health_follows_disk(server: &Server, disk: &SmallDisk, cause: &str) {
     let mut zones = (0..10_000).map(|n| json!({"name": format!("z{n}.example."), "email": "a@example.org"}));
     for _ in 0..2 {
         disk.fill();
-        let mut statuses = zones.by_ref().map(|zone| server.request("POST", "/v2/zones", Some(&zone)).0);
+        let mut statuses = zones.by_ref().map(|zone| server.post("/v2/zones", &zone).status);
         assert_eq!(statuses.find(|status| *status != 202), Some(503), "{}", server.log());
         server.until("/healthcheck", |status, _| status == 503);
-        let health = ask(server.api(), "GET", "/healthcheck", &[("Accept", "application/json")], "").unwrap();
-        assert!(health.status == 503 && health.body.contains(cause), "{health:?}");
-        server.expect(200, "GET", "/v2/zones", None);
+        let health = server.api().with_headers(&[("Accept", "application/json")]).get("/healthcheck");
+        assert!(health.status == 503 && health.text.contains(cause), "{health:?}");
+        server.get("/v2/zones").is(200);
 
         disk.empty();
         server.until("/healthcheck", |status, _| status == 200);
-        let zone = server.expect(202, "POST", "/v2/zones", zones.next().as_ref());
+        let zone = server.request("POST", "/v2/zones", zones.next().as_ref()).is(202).body;
         server.until_status(&format!("/v2/zones/{}", zone["id"].as_str().unwrap()), "ACTIVE");
     }
 }

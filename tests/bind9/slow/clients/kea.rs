@@ -7,6 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use super::setup::{Daemon, Setup};
+use crate::support::client::Client as _;
 use crate::support::dnssec::ORIGIN;
 use crate::support::ports::free_port;
 use crate::support::wait::until_some;
@@ -121,7 +122,7 @@ fn a_name_belongs_to_its_client_until_it_is_released() {
 
     let (server, zone) = (&kea.setup.server, &kea.setup.zones[0]);
     let fixed = json!({"name": "pc3.example.org.", "type": "A", "ttl": 60, "records": ["198.51.100.1"]});
-    server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&fixed));
+    server.post(&format!("{zone}/recordsets"), &fixed).is(202);
     assert_eq!(kea.send(ADD, &[Lease::of(3)]), 0);
     server.until_status(zone, "ACTIVE");
     assert_eq!(kea.setup.dig("pc3.example.org A"), ["pc3.example.org. 60 A 198.51.100.1"]);
@@ -139,7 +140,7 @@ fn stops_at_249_hosts_until_the_quotas_are_raised() {
     assert_eq!(kea.send(ADD, last), 0);
     kea.assert_serves(fitting);
 
-    let zone = kea.setup.server.expect(200, "GET", &kea.setup.zones[0], None);
+    let zone = kea.setup.server.read(&kea.setup.zones[0]);
     kea.setup.run(&format!("PROJECT={}\n{}", zone["project_id"], kea.setup.recipe("quotas")));
     assert_eq!(kea.send(ADD, last), 1, "{}", kea.daemon.log());
     kea.assert_serves(&leases);

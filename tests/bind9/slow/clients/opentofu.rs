@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::setup::{Setup, installed};
+use crate::support::client::Client as _;
 use crate::support::dnssec::{ORIGIN, transfer, verify};
 
 /// Eight types with six resources each, and a wildcard. Returns their configuration and their records.
@@ -46,7 +47,7 @@ fn apply_change_and_destroy(signed: bool) {
     let setup = Setup::start("terraform", &[ORIGIN], "");
     if signed {
         let (server, zone) = (&setup.server, &setup.zones[0]);
-        server.expect(200, "PUT", &format!("{zone}/dnssec"), Some(&json!({"enabled": true})));
+        server.put(&format!("{zone}/dnssec"), json!({"enabled": true})).is(200);
         server.until_status(zone, "ACTIVE");
     }
     let verify_signatures = || {

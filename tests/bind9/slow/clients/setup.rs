@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use crate::support::dnssec::output;
 use crate::support::nameserver::snippet;
 use crate::support::part::program;
-use crate::support::powerdns::{self, Client};
+use crate::support::powerdns::{self, KeyHolder};
 use crate::support::server::Server;
 use crate::support::update::create_zone;
 use crate::support::wait::until;
@@ -26,7 +26,7 @@ pub(super) struct Setup {
     pub(super) secret: String,
     pub(super) key_name: String,
     /// The project's owner, if the client uses the PowerDNS API.
-    owner: Option<Client>,
+    owner: Option<KeyHolder>,
     folder: TempDir,
 }
 
@@ -48,7 +48,7 @@ impl Setup {
     }
 
     /// Like `start`, for a client of the PowerDNS API. Also returns a client with its token, which is `$SECRET`.
-    pub(super) fn with_token(client: &str, zones: &[&str], settings: &str) -> (Self, Client) {
+    pub(super) fn with_token(client: &str, zones: &[&str], settings: &str) -> (Self, KeyHolder) {
         let folder = tempfile::tempdir().unwrap();
         let (server, owner) = powerdns::serve(folder.path(), None, settings);
         for zone in zones {
@@ -59,7 +59,7 @@ impl Setup {
         let mut setup = Self { server, zones: Vec::new(), secret, key_name: String::new(), owner, folder };
         let key = setup.run_ordain(&format!("{client}-token"))["token"].as_str().unwrap().to_owned();
         setup.secret.clone_from(&key);
-        (setup, Client { at, key })
+        (setup, KeyHolder { at, key })
     }
 
     /// Runs a recipe of `ordain` commands, and returns the output of the first.

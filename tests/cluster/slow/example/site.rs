@@ -8,11 +8,11 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::support::bind::Bind;
+use crate::support::client::{Client as _, Scope as _, Scoped};
 use crate::support::doctor::Diagnosis;
-use crate::support::http::send;
 use crate::support::part::{Part, Surroundings, program};
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
@@ -247,28 +247,25 @@ impl Site {
         let zone = self.create_zone("example.net.");
         for (name, address) in [("ns1.example.net.", "198.51.100.1"), ("ns2.example.net.", "198.51.100.2")] {
             let set = json!({"name": name, "type": "A", "records": [address]});
-            self.request("POST", &format!("{zone}/recordsets"), Some(&set));
+            self.admin().post(&format!("{zone}/recordsets"), &set).succeeds();
         }
         self.until_active(&zone);
     }
 
     /// Returns the zone's path, once it is ACTIVE.
     pub(super) fn create_zone(&self, name: &str) -> String {
-        let zone = self.request("POST", "/v2/zones", Some(&json!({"name": name, "email": "a@example.net"})));
-        let path = format!("/v2/zones/{}", zone["id"].as_str().unwrap());
+        let zone = self.admin().post("/v2/zones", json!({"name": name, "email": "a@example.net"})).succeeds();
+        let path = format!("/v2/zones/{}", zone.id());
         self.until_active(&path);
         path
     }
 
-    fn until_active(&self, zone: &str) {
-        until("the zone to be ACTIVE", || self.request("GET", zone, None)["status"] == "ACTIVE");
+    fn admin(&self) -> Scoped<SocketAddr> {
+        self.api.with_token(&self.token)
     }
 
-    #[track_caller]
-    fn request(&self, method: &str, path: &str, body: Option<&Value>) -> Value {
-        let answer = send(self.api, method, path, &[("X-Auth-Token", &self.token)], body);
-        assert!(answer.status < 300, "{answer:?}");
-        answer.json()
+    fn until_active(&self, zone: &str) {
+        until("the zone to be ACTIVE", || self.admin().read(zone)["status"] == "ACTIVE");
     }
 
     /// The names of the broker's queues and exchanges in Ordain's virtual host.

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::super::setup::Setup;
+use crate::support::client::Client as _;
 use crate::support::dnssec::ORIGIN;
 use crate::support::powerdns::{NAME_SERVERS, ZONES, contents, delete, replace, rrset, with};
 
@@ -13,19 +14,17 @@ fn creates_a_zone_and_pushes_deletions_before_changes() {
     let push = |status: u16, rrsets: &[Value]| {
         let rrsets: Vec<_> = rrsets.iter().map(|set| with(set.clone(), "comments", Value::Null)).collect();
         let body = json!({"name": "", "type": "Zone", "nameservers": [], "rrsets": rrsets});
-        let answer = api.send("PATCH", &path, Some(&body));
-        assert_eq!(answer.status, status, "{answer:?}");
-        answer
+        api.patch(&path, &body).is(status)
     };
-    api.expect(404, "GET", &path, None);
+    api.get(&path).is(404);
     let new = json!({"name": ORIGIN, "type": "Zone", "kind": "Native", "nameservers": NAME_SERVERS});
-    api.expect(201, "POST", ZONES, Some(&new));
+    api.post(ZONES, &new).is(201);
 
     // The library refuses other values of these members.
-    let zone = api.get(&path);
+    let zone = api.read(&path);
     assert_eq!((&zone["kind"], zone.get("type"), zone.get("soa_edit_api")), (&json!("Native"), None, None));
-    assert_eq!(api.get(ZONES)[0]["name"], ORIGIN);
-    api.expect(404, "GET", &format!("{path}/cryptokeys"), None);
+    assert_eq!(api.read(ZONES)[0]["name"], ORIGIN);
+    api.get(&format!("{path}/cryptokeys")).is(404);
 
     // A declared SOA record that differs is an error, whose text the library reads only with this media type.
     let soa = contents(&rrset(&zone, ORIGIN, "SOA")["records"]).remove(0);
@@ -34,7 +33,7 @@ fn creates_a_zone_and_pushes_deletions_before_changes() {
         &[replace(ORIGIN, "SOA", &["ns1.example.net. hostmaster.example.org. 1 3600 600 604800 1440"])],
     );
     assert_eq!(refused.header("Content-Type"), Some("application/json"));
-    assert!(refused.json()["error"].as_str().unwrap().contains(&soa));
+    refused.says(&soa);
 
     let (www, key) = ("www.example.org.", "key._domainkey.example.org.");
     let text = format!("\"{}\" \"rest\"", "k".repeat(255));
@@ -46,7 +45,7 @@ fn creates_a_zone_and_pushes_deletions_before_changes() {
         replace(www, "A", &["192.0.2.1"]),
     ];
     push(204, &wanted);
-    let zone = api.get(&path);
+    let zone = api.read(&path);
     for set in &wanted[1..] {
         let read = rrset(&zone, set["name"].as_str().unwrap(), set["type"].as_str().unwrap());
         assert_eq!((&read["records"], &read["ttl"]), (&set["records"], &set["ttl"]));

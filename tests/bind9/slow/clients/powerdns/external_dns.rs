@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::super::setup::Setup;
 use super::resolver;
+use crate::support::client::Client as _;
 use crate::support::dnssec::ORIGIN;
 use crate::support::powerdns::{ZONES, contents, delete, replace, rrset, with};
 
@@ -14,18 +15,13 @@ const OWNER: &str =
 fn creates_updates_and_deletes_endpoints_with_their_owners() {
     let (setup, api) = Setup::with_token("external-dns", &[ORIGIN], "");
     let send = |changetype: &str, endpoints: &[(&str, &str, &str)]| {
-        let zone = api.get(ZONES)[0].clone();
+        let zone = api.read(ZONES)[0].clone();
         let path = format!("{ZONES}/{}", zone["id"].as_str().unwrap());
         let ttl = if changetype == "REPLACE" { 300 } else { 0 };
         let set = |(name, kind, target): &(&str, &str, &str)| json!({"name": name, "type": kind, "ttl": ttl, "changetype": changetype, "records": [{"content": target}]});
-        api.expect(
-            204,
-            "PATCH",
-            &path,
-            Some(&with(zone, "rrsets", endpoints.iter().map(set).collect::<Value>())),
-        );
+        api.patch(&path, with(zone, "rrsets", endpoints.iter().map(set).collect::<Value>())).is(204);
         // The next round must find what this one wrote, or it would write it again.
-        let read = api.get(&path);
+        let read = api.read(&path);
         for (name, kind, target) in endpoints {
             let wanted = if changetype == "REPLACE" { vec![*target] } else { Vec::new() };
             assert_eq!(contents(&rrset(&read, name, kind)["records"]), wanted);
@@ -60,10 +56,10 @@ fn apex_is_switched_to_an_alias_and_back_as_the_manual_says() {
     let alias = [replace(ORIGIN, "ALIAS", &["balancer.example.net."])];
     let serves = |address: &str| setup.assert_publishes(ORIGIN, &[format!("{ORIGIN} 300 A {address}")]);
     let is_refused = |creation: &[Value]| {
-        let error = api.patch(422, ORIGIN, creation)["error"].to_string();
+        let error = api.patch_rrsets(ORIGIN, creation).is(422)["error"].to_string();
         assert!(error.contains(ORIGIN) && error.contains("provides the A and AAAA"), "{error}");
     };
-    api.patch(204, ORIGIN, &address);
+    api.patch_rrsets(ORIGIN, &address).is(204);
     is_refused(&alias);
     serves("192.0.2.1");
 
@@ -72,10 +68,10 @@ fn apex_is_switched_to_an_alias_and_back_as_the_manual_says() {
     // The next round finds what it wants, and no address to delete.
     assert_eq!(contents(&api.rrset(ORIGIN, ORIGIN, "ALIAS")["records"]), ["balancer.example.net."]);
     assert!(api.rrset(ORIGIN, ORIGIN, "A").is_null());
-    api.patch(204, ORIGIN, &[replace(ORIGIN, "ALIAS", &["other.example.net."])]);
+    api.patch_rrsets(ORIGIN, &[replace(ORIGIN, "ALIAS", &["other.example.net."])]).is(204);
     is_refused(&address);
     serves(&resolver::ADDRESS.to_string());
 
-    api.patch(204, ORIGIN, &[delete(ORIGIN, "ALIAS"), address[0].clone()]);
+    api.patch_rrsets(ORIGIN, &[delete(ORIGIN, "ALIAS"), address[0].clone()]).is(204);
     serves("192.0.2.1");
 }

@@ -8,7 +8,7 @@ use crate::support::powerdns::replace;
 #[test]
 fn gets_a_wildcard_certificate_with_a_limited_token_and_cleans_up() {
     let (setup, api) = Setup::with_token("acme", &[ORIGIN], "");
-    api.patch(403, ORIGIN, &[replace("www.example.org.", "TXT", &["\"x\""])]);
+    api.patch_rrsets(ORIGIN, &[replace("www.example.org.", "TXT", &["\"x\""])]).is(403);
     get_certificate(&setup);
     setup.assert_publishes(ORIGIN, &[""; 0]);
 }

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::super::setup::Setup;
+use crate::support::client::Client as _;
 use crate::support::dnssec::ORIGIN;
 use crate::support::powerdns::{SERVER, ZONES, delete, with};
 
@@ -14,17 +15,17 @@ const GUEST: &str = "vm100.example.org.";
 #[test]
 fn registers_and_removes_the_addresses_of_a_guest() {
     let (setup, api) = Setup::with_token("proxmox", &[ORIGIN, REVERSE], "");
-    api.get(SERVER);
+    api.read(SERVER);
     for zone in [FORWARD, REVERSE] {
-        assert!(api.get(&format!("{ZONES}/{zone}?rrsets=false")).get("rrsets").is_none());
+        assert!(api.read(&format!("{ZONES}/{zone}?rrsets=false")).get("rrsets").is_none());
     }
     let record = |name: &str, kind: &str, content: &str| json!({"content": content, "disabled": false, "name": name, "type": kind});
     let replace = |zone: &str, name: &str, kind: &str, ttl: Value, records: Vec<Value>| {
-        api.patch(
-            204,
+        api.patch_rrsets(
             zone,
             &[json!({"name": name, "type": kind, "ttl": ttl, "changetype": "REPLACE", "records": records})],
-        );
+        )
+        .is(204);
     };
     let stored =
         |kind: &str| api.rrset(FORWARD, GUEST, kind)["records"].as_array().cloned().unwrap_or_default();
@@ -46,7 +47,7 @@ fn registers_and_removes_the_addresses_of_a_guest() {
     let others = stored("A").into_iter().filter(|record| record["content"] != "192.168.0.10").collect();
     replace(FORWARD, GUEST, "A", api.rrset(FORWARD, GUEST, "A")["ttl"].clone(), others);
     for (zone, name, kind) in [(FORWARD, GUEST, "AAAA"), (REVERSE, pointer.as_str(), "PTR")] {
-        api.patch(204, zone, &[with(delete(name, kind), "records", json!([]))]);
+        api.patch_rrsets(zone, &[with(delete(name, kind), "records", json!([]))]).is(204);
     }
     setup.assert_publishes(ORIGIN, &served[1..2]);
     setup.assert_publishes(REVERSE, &[""; 0]);

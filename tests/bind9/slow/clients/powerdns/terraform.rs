@@ -5,21 +5,22 @@ use std::thread;
 use serde_json::{Value, json};
 
 use super::super::setup::Setup;
+use crate::support::client::Client as _;
 use crate::support::dnssec::ORIGIN;
 use crate::support::powerdns::{SERVER, ZONES, contents, delete, rrset, with};
 
 #[test]
 fn applies_plans_nothing_and_replaces_the_zone() {
     let (setup, api) = Setup::with_token("project", &[], "");
-    assert_eq!(api.get("/api/v1/servers")[0], api.get(SERVER));
+    assert_eq!(api.read("/api/v1/servers")[0], api.read(SERVER));
     let compared = |zone: &Value| {
         ["name", "kind", "account", "catalog", "soa_edit_api"]
             .map(|field| zone[field].as_str().unwrap_or_default().to_owned())
     };
     let new = json!({"id": "", "name": ORIGIN, "url": "", "kind": "Native", "dnssec": false, "serial": 0,
         "account": "admin", "soa_edit_api": ""});
-    let path = format!("{ZONES}/{}", api.expect(201, "POST", ZONES, Some(&new))["id"].as_str().unwrap());
-    assert_eq!(compared(&api.get(&path)), compared(&new));
+    let path = format!("{ZONES}/{}", api.post(ZONES, &new).is(201)["id"].as_str().unwrap());
+    assert_eq!(compared(&api.read(&path)), compared(&new));
 
     // Terraform creates resources concurrently, and reads each back from the whole zone.
     let (long, split) =
@@ -36,8 +37,8 @@ fn applies_plans_nothing_and_replaces_the_zone() {
         let record = json!({"name": name, "type": kind, "content": content, "ttl": 300, "disabled": false, "set-ptr": false});
         let set = json!({"name": name, "type": kind, "changetype": "REPLACE", "ttl": 300, "records": [record],
             "comments": [{"content": "by Terraform", "account": ""}]});
-        api.patch(204, ORIGIN, &[set]);
-        let read = rrset(&api.get(&format!("{path}?rrsets=true")), name, kind);
+        api.patch_rrsets(ORIGIN, &[set]).is(204);
+        let read = rrset(&api.read(&format!("{path}?rrsets=true")), name, kind);
         let read = json!([contents(&read["records"]), contents(&read["comments"]), read["ttl"]]);
         assert_eq!(read, json!([[content], ["by Terraform"], 300]));
     };
@@ -53,15 +54,15 @@ fn applies_plans_nothing_and_replaces_the_zone() {
 
     let update = json!({"name": ORIGIN, "kind": "Master", "catalog": "catalog.example.", "soa_edit_api": "INCREASE",
         "account": "team"});
-    api.expect(204, "PUT", &path, Some(&update));
-    assert_eq!(compared(&api.get(&path)), compared(&update));
+    api.put(&path, &update).is(204);
+    assert_eq!(compared(&api.read(&path)), compared(&update));
 
     for (name, kind, ..) in resources {
-        api.patch(204, ORIGIN, &[with(delete(name, kind), "ttl", 0)]);
+        api.patch_rrsets(ORIGIN, &[with(delete(name, kind), "ttl", 0)]).is(204);
     }
     setup.assert_publishes(ORIGIN, &[""; 0]);
-    api.expect(204, "DELETE", &path, None);
-    assert_eq!(compared(&api.expect(201, "POST", ZONES, Some(&new))), compared(&new));
+    api.delete(&path).is(204);
+    assert_eq!(compared(&api.post(ZONES, &new).is(201).body), compared(&new));
     apply(ORIGIN, "A", "192.0.2.9");
     setup.assert_publishes(ORIGIN, &["example.org. 300 A 192.0.2.9"]);
 }
