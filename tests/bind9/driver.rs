@@ -2,18 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use crate::support::bind::{Bind, KEY_NAME};
 use ordain::actors::worker::backends::{Backend, BackendError, Backends, Effect, ZoneSpec};
 use ordain::clock::Clock;
-use ordain::dns::client::{Notify, NotifyPolicy, PollAnswer, SocketExchange, notify, poll_serial};
+use ordain::dns::client::{Notify, NotifyPolicy, PollAnswer, SocketExchange, notify};
 use ordain::domain::dns::host_port::HostPort;
 use ordain::domain::ids::{TargetId, ZoneId};
 use ordain::domain::pool::Target;
-use tokio::time::{Instant, timeout};
-
-use crate::support::wait::LIMIT;
+use tokio::time::Instant;
 
 fn at(server: &Bind) -> HostPort {
     HostPort::new("127.0.0.1", server.dns().port())
@@ -53,28 +50,10 @@ fn publish(primary: &Bind, zone: &ZoneSpec, serial: u32) {
     }
 }
 
-/// Polls the SOA without delay until the answer satisfies `wanted`.
-async fn until(server: &Bind, zone: &ZoneSpec, wanted: impl Fn(&PollAnswer) -> bool) {
-    let exchange = SocketExchange::default();
-    let polls = async {
-        loop {
-            let answer = poll_serial(&exchange, &at(server), &zone.name, false, Duration::from_secs(1)).await;
-            if wanted(&answer) {
-                return;
-            }
-        }
-    };
-    assert!(timeout(LIMIT, polls).await.is_ok(), "{}", server.log());
-}
-
 /// Sends NOTIFY, retrying until the server acknowledges it.
 async fn tell(server: &Bind, zone: &ZoneSpec) {
     let word = Notify { zone: zone.name.clone(), soa: None };
     notify(&SocketExchange::default(), &at(server), &word, NotifyPolicy::default()).await.unwrap();
-}
-
-fn shows(serial: u32) -> impl Fn(&PollAnswer) -> bool {
-    move |answer| matches!(answer, PollAnswer::Serial(shown) if shown.number() == serial)
 }
 
 #[tokio::test]
@@ -88,16 +67,16 @@ async fn zone_is_created_updated_and_deleted_on_every_target() {
         let driver = driver(target, primary, &[]);
         assert_eq!(driver.ensure_zone(&zone).await.unwrap(), Effect::Changed);
         assert_eq!(driver.ensure_zone(&zone).await.unwrap(), Effect::Unchanged);
-        until(target, &zone, shows(1)).await;
+        target.until_serial(zone.name.as_str(), 1).await;
     }
 
     // A NOTIFY is enough for the new serial to arrive; the refresh interval is an hour.
     publish(primary, &zone, 2);
-    until(primary, &zone, shows(2)).await;
+    primary.until_serial(zone.name.as_str(), 2).await;
     for target in targets {
         let notified = Instant::now();
         tell(target, &zone).await;
-        until(target, &zone, shows(2)).await;
+        target.until_serial(zone.name.as_str(), 2).await;
         println!("new serial after {:?}", notified.elapsed());
     }
 
@@ -105,7 +84,7 @@ async fn zone_is_created_updated_and_deleted_on_every_target() {
         let driver = driver(target, primary, &[]);
         assert_eq!(driver.ensure_absent(&zone, true).await.unwrap(), Effect::Changed);
         assert_eq!(driver.ensure_absent(&zone, true).await.unwrap(), Effect::Unchanged);
-        until(target, &zone, |answer| matches!(answer, PollAnswer::NoZone(_))).await;
+        target.until_answer(&zone.name, |answer| matches!(answer, PollAnswer::NoZone(_))).await;
     }
 }
 
@@ -117,7 +96,7 @@ async fn restarted_server_keeps_its_zones() {
     publish(&primary, &zone, 1);
     let driver = driver(&target, &primary, &[]);
     driver.ensure_zone(&zone).await.unwrap();
-    until(&target, &zone, shows(1)).await;
+    target.until_serial(zone.name.as_str(), 1).await;
 
     target.stop();
     assert!(matches!(driver.ensure_zone(&zone).await, Err(BackendError::Unreachable { .. })));
@@ -125,7 +104,7 @@ async fn restarted_server_keeps_its_zones() {
     publish(&primary, &zone, 2);
     target.start_again();
     assert_eq!(driver.ensure_zone(&zone).await.unwrap(), Effect::Unchanged);
-    until(&target, &zone, shows(2)).await;
+    target.until_serial(zone.name.as_str(), 2).await;
 }
 
 #[tokio::test]
@@ -136,10 +115,10 @@ async fn target_follows_changed_primary() {
     publish(old, &zone, 1);
     publish(new, &zone, 5);
     driver(target, old, &[]).ensure_zone(&zone).await.unwrap();
-    until(target, &zone, shows(1)).await;
+    target.until_serial(zone.name.as_str(), 1).await;
     assert_eq!(driver(target, new, &[]).ensure_zone(&zone).await.unwrap(), Effect::Changed);
     tell(target, &zone).await;
-    until(target, &zone, shows(5)).await;
+    target.until_serial(zone.name.as_str(), 5).await;
 }
 
 #[tokio::test]

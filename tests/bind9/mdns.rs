@@ -9,9 +9,7 @@ use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::{Name as HickoryName, RData as HickoryData, Record, RecordType as HickoryType};
 use ordain::dns::authority::zone_table::Catalog;
 use ordain::dns::authority::{Authority, Peer};
-use ordain::dns::client::{
-    Ask, Exchange as _, Notify, NotifyPolicy, PollAnswer, SocketExchange, notify, poll_serial,
-};
+use ordain::dns::client::{Ask, Exchange as _, Notify, NotifyPolicy, SocketExchange, notify};
 use ordain::dns::server::{InMemory, Limits, Responder, Server};
 use ordain::dns::zone::{RrSet, ZoneData, ZoneEdit, ZoneVersion};
 use ordain::domain::dns::host_port::HostPort;
@@ -21,9 +19,6 @@ use ordain::domain::dns::ttl::Ttl;
 use ordain::domain::dns::zonefile;
 use ordain::domain::ids::{PoolId, ZoneId};
 use ordain::domain::zone::generation::Generation;
-use tokio::time::timeout;
-
-use crate::support::wait::LIMIT;
 
 const ORIGIN: &str = "Example.org.";
 
@@ -134,20 +129,6 @@ fn at(address: SocketAddr) -> HostPort {
     HostPort::new("127.0.0.1", address.port())
 }
 
-async fn until_serial(bind: &Bind, serial: u32) {
-    let (exchange, origin) = (SocketExchange::default(), Name::parse(ORIGIN).unwrap());
-    let polls = async {
-        loop {
-            let answer =
-                poll_serial(&exchange, &at(bind.dns()), &origin, false, Duration::from_secs(1)).await;
-            if matches!(answer, PollAnswer::Serial(shown) if shown.number() == serial) {
-                return;
-            }
-        }
-    };
-    assert!(timeout(LIMIT, polls).await.is_ok(), "{}", bind.log());
-}
-
 async fn ask(server: SocketAddr, qname: &str, qtype: HickoryType, tcp: bool) -> Message {
     let mut message = Message::query();
     message.metadata.id = rand::random();
@@ -183,7 +164,7 @@ async fn bind_gives_same_answers_after_transfer() {
     let bind = Bind::start();
     let ours = Ours::start(zone(1, "")).await;
     ours.adopt(&bind);
-    until_serial(&bind, 1).await;
+    bind.until_serial(ORIGIN, 1).await;
 
     let names = [
         "",
@@ -255,18 +236,18 @@ async fn notify_makes_bind_transfer_new_version() {
     let bind = Bind::start();
     let ours = Ours::start(zone(1, "")).await;
     ours.adopt(&bind);
-    until_serial(&bind, 1).await;
+    bind.until_serial(ORIGIN, 1).await;
     // Large enough for a multi-message transfer, so that a lost message would be noticed.
     let more: String = (0..5000).map(|n| format!("host-{n} 60 A 192.0.2.{}\n", n % 256)).collect();
     ours.catalog.put(Arc::new(zone(2, &more)));
     let word = Notify { zone: Name::parse(ORIGIN).unwrap(), soa: None };
     notify(&SocketExchange::default(), &at(bind.dns()), &word, NotifyPolicy::default()).await.unwrap();
-    until_serial(&bind, 2).await;
+    bind.until_serial(ORIGIN, 2).await;
     let last = ask(bind.dns(), "host-4999.example.org.", HickoryType::A, false).await;
     assert_eq!(last.answers.len(), 1);
     // An IXFR for the current serial returns a single SOA record, which BIND accepts.
     bind.control(&["refresh", ORIGIN]).unwrap();
-    until_serial(&bind, 2).await;
+    bind.until_serial(ORIGIN, 2).await;
 }
 
 #[tokio::test]

@@ -4,13 +4,12 @@
 //! --nocapture`.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use crate::support::bind::Bind;
 use ordain::actors::mdns::MdnsService;
 use ordain::clock::Clock;
 use ordain::config::{Config, MdnsConfig};
-use ordain::dns::client::{Notify, NotifyPolicy, PollAnswer, SocketExchange, notify, poll_serial};
+use ordain::dns::client::{Notify, NotifyPolicy, SocketExchange, notify};
 use ordain::dns::server::Server;
 use ordain::domain::dns::host_port::HostPort;
 use ordain::domain::dns::name::Name;
@@ -27,9 +26,6 @@ use ordain::domain::zone::{SoaTimers, Zone, ZoneKind};
 use ordain::store::repo::admin::tsig_keys;
 use ordain::store::repo::{journal, recordsets, versions, zones};
 use ordain::store::{Store, StoreError};
-use tokio::time::timeout;
-
-use crate::support::wait::LIMIT;
 
 const ORIGIN: &str = "example.org.";
 const SECRET: &str = "YSBzaGFyZWQgc2VjcmV0IG9mIDMyIG9jdGV0cy4uLi4=";
@@ -192,20 +188,6 @@ async fn write_key(store: &Store, name: &str, algorithm: TsigAlgorithm) {
     done.unwrap();
 }
 
-async fn until_serial(bind: &Bind, serial: u32) {
-    let (exchange, origin) = (SocketExchange::default(), Name::parse(ORIGIN).unwrap());
-    let at = HostPort::new("127.0.0.1", bind.dns().port());
-    let polls = async {
-        loop {
-            let answer = poll_serial(&exchange, &at, &origin, false, Duration::from_secs(1)).await;
-            if matches!(answer, PollAnswer::Serial(shown) if shown.number() == serial) {
-                return;
-            }
-        }
-    };
-    assert!(timeout(LIMIT, polls).await.is_ok(), "{}", bind.log());
-}
-
 /// The records in dig's output, normalized and sorted.
 fn content(transfer: &str) -> Vec<String> {
     let lines = transfer.lines().filter(|line| !line.is_empty() && !line.starts_with(';'));
@@ -231,7 +213,7 @@ async fn bind_receives_change_as_signed_ixfr() {
         ours.port()
     );
     bind.control(&["addzone", ORIGIN, &body]).unwrap();
-    until_serial(&bind, 1).await;
+    bind.until_serial(ORIGIN, 1).await;
     bind.until_logged("got nonincremental response", 1).await;
     assert!(!bind.log().contains("got incremental response"));
 
@@ -240,7 +222,7 @@ async fn bind_receives_change_as_signed_ixfr() {
     let at = HostPort::new("127.0.0.1", bind.dns().port());
     let word = Notify { zone: Name::parse(ORIGIN).unwrap(), soa: None };
     notify(&SocketExchange::default(), &at, &word, NotifyPolicy::default()).await.unwrap();
-    until_serial(&bind, serial).await;
+    bind.until_serial(ORIGIN, serial).await;
     println!("a change of a zone of {} names is at BIND in {:?}", names(), begun.elapsed());
     bind.until_logged("got incremental response", 1).await;
 

@@ -12,6 +12,10 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
+use ordain::dns::client::{PollAnswer, SocketExchange, poll_serial};
+use ordain::domain::dns::host_port::HostPort;
+use ordain::domain::dns::name::Name;
+
 use super::ports::free_port;
 use super::wait::LIMIT;
 
@@ -73,6 +77,20 @@ impl Bind {
     /// The log since the first start.
     pub(crate) fn log(&self) -> String {
         std::fs::read_to_string(self.log_file()).unwrap()
+    }
+
+    /// Polls a zone's SOA without delay until the answer satisfies `wanted`.
+    pub(crate) async fn until_answer(&self, zone: &Name, wanted: impl Fn(&PollAnswer) -> bool) {
+        let (exchange, at) = (SocketExchange::default(), HostPort::new("127.0.0.1", self.dns.port()));
+        let poll = || poll_serial(&exchange, &at, zone, false, Duration::from_secs(1));
+        let polls = async { while !wanted(&poll().await) {} };
+        assert!(tokio::time::timeout(LIMIT, polls).await.is_ok(), "{}", self.log());
+    }
+
+    pub(crate) async fn until_serial(&self, zone: &str, serial: u32) {
+        let has_serial =
+            |answer: &PollAnswer| matches!(answer, PollAnswer::Serial(shown) if shown.number() == serial);
+        self.until_answer(&Name::parse(zone).unwrap(), has_serial).await;
     }
 
     /// Waits until `text` appears `times` times in the log, which is written with a short delay.
