@@ -3,7 +3,9 @@
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 
-use crate::support::{Caller, Got, Rig, on_every_wire};
+use crate::support::client::Client as _;
+use crate::support::reply::Reply;
+use crate::support::{Caller, Rig, on_every_wire};
 
 on_every_wire!(
     changeset_is_atomic,
@@ -20,7 +22,7 @@ on_every_wire!(
     changeset_size_is_limited,
 );
 
-async fn apply(caller: &Caller<'_>, zone: &str, body: Value) -> Got {
+async fn apply(caller: &Caller<'_>, zone: &str, body: Value) -> Reply {
     caller.post(&format!("/v2/zones/{zone}/changesets"), body).await
 }
 
@@ -42,7 +44,7 @@ async fn sets(caller: &Caller<'_>, zone: &str) -> Vec<(String, String, String)> 
 }
 
 /// Path and validator of each error.
-fn errors(got: &Got) -> Vec<(Value, String)> {
+fn errors(got: &Reply) -> Vec<(Value, String)> {
     let found = got.body["errors"]["errors"].as_array().unwrap_or_else(|| panic!("{}", got.text));
     found.iter().map(|one| (one["path"].clone(), one["validator"].as_str().unwrap().to_owned())).collect()
 }
@@ -63,8 +65,7 @@ fn changeset_is_atomic(wire: &Wire) {
             {"op": "upsert", "name": "up.example.org.", "type": "TXT", "records": ["\"y\""]},
             {"op": "upsert", "name": "same.example.org.", "type": "TXT", "records": ["\"x\""]},
         ]}))
-        .await;
-        assert_eq!(got.status, 202, "{}", got.text);
+        .await.is(202);
         let results: Vec<_> =
             got.body["changes"].as_array().unwrap().iter().map(|c| c["result"].as_str().unwrap()).collect();
         assert_eq!(results, ["created", "updated", "deleted", "created", "unchanged"]);
@@ -97,7 +98,7 @@ fn changeset_is_atomic(wire: &Wire) {
         // Replacing a recordset with identical data is a no-op.
         let same = json!({"changes": [
             {"op": "replace", "name": "up.example.org.", "type": "TXT", "records": ["\"y\""]}]});
-        assert_eq!(apply(&member, &zone, same).await.status, 200);
+        apply(&member, &zone, same).await.is(200);
         rig.report(&zone, ordain::domain::zone::status::Outcome::Propagated).await;
         assert_eq!(member.get(&format!("/v2/zones/{zone}")).await.body["status"], "ACTIVE");
     });
@@ -111,14 +112,13 @@ fn rules_apply_to_resulting_zone(wire: &Wire) {
         member.recordset(&zone, "www.example.org.", "CNAME", &["a.example.net."]).await;
         let cname = json!({"op": "delete", "name": "www.example.org.", "type": "CNAME"});
         let a = json!({"op": "create", "name": "www.example.org.", "type": "A", "records": ["192.0.2.1"]});
-        let alone = apply(&member, &zone, json!({"changes": [a]})).await;
-        alone.refused(400, "invalid_changeset");
+        let alone = apply(&member, &zone, json!({"changes": [a]})).await.refused(400, "invalid_changeset");
         assert_eq!(errors(&alone), [(json!(["changes", 0]), "invalid_recordset_location".to_owned())]);
         for order in [json!([a, cname]), json!([cname, a])] {
             let body = json!({"changes": order, "dry_run": true});
             assert_eq!(apply(&member, &zone, body).await.status, 200, "{order}");
         }
-        assert_eq!(apply(&member, &zone, json!({"changes": [a, cname]})).await.status, 202);
+        apply(&member, &zone, json!({"changes": [a, cname]})).await.is(202);
         assert_eq!(sets(&member, &zone).await.len(), 1);
         // Two changes in the same set conflict.
         let two = apply(
@@ -155,7 +155,7 @@ fn all_errors_are_reported_in_one_response(wire: &Wire) {
             ]}),
         )
         .await;
-        got.refused(400, "invalid_changeset");
+        let got = got.refused(400, "invalid_changeset");
         let expected = [
             (json!(["changes", 1, "records", 1]), "format"),
             (json!(["changes", 1, "records", 2]), "format"),
@@ -185,7 +185,7 @@ fn failed_precondition_rejects_changeset(wire: &Wire) {
         let wrong = json!({"if_serial": 1, "changes": [create("a.example.org.")]});
         apply(&member, &zone, wrong).await.refused(412, "serial_mismatch");
         let right = json!({"if_serial": serial, "changes": [create("a.example.org.")]});
-        assert_eq!(apply(&member, &zone, right).await.status, 202);
+        apply(&member, &zone, right).await.is(202);
         // The serial still matches, but the zone has an unpublished change.
         let late = json!({"if_serial": serial, "changes": [create("b.example.org.")]});
         apply(&member, &zone, late).await.refused(412, "serial_mismatch");
@@ -194,10 +194,9 @@ fn failed_precondition_rejects_changeset(wire: &Wire) {
             json!({"changes": [{"op": "replace", "name": "a.example.org.", "type": "A",
                 "records": ["192.0.2.9"], "if_match": version}]})
         };
-        let got = apply(&member, &zone, one(json!(2))).await;
-        got.refused(412, "invalid_changeset");
+        let got = apply(&member, &zone, one(json!(2))).await.refused(412, "invalid_changeset");
         assert_eq!(errors(&got), [(json!(["changes", 0]), "version_mismatch".to_owned())]);
-        assert_eq!(apply(&member, &zone, one(json!("W/\"1\""))).await.status, 202);
+        apply(&member, &zone, one(json!("W/\"1\""))).await.is(202);
         apply(&member, &zone, one(json!(1))).await.refused(412, "invalid_changeset");
         apply(&member, &zone, one(json!("x"))).await.refused(400, "invalid_changeset");
     });
@@ -228,7 +227,7 @@ fn dry_run_changes_nothing(wire: &Wire) {
         assert_eq!(rig.told().await.len(), told);
         // The dry run predicts the real result.
         let done = apply(&member, &zone, json!({"changes": changes})).await;
-        let results = |got: &Got| {
+        let results = |got: &Reply| {
             got.body["changes"].as_array().unwrap().iter().map(|c| c["result"].clone()).collect::<Vec<_>>()
         };
         assert_eq!(results(&done), results(&got));
@@ -248,7 +247,7 @@ fn managed_recordsets_are_protected(wire: &Wire) {
             (json!({"op": "create", "name": "example.org.", "type": "NS", "records": ["ns9.example.net."]}), 409, "duplicate_recordset"),
         ] {
             let got = apply(&member, &zone, json!({"changes": [change]})).await;
-            got.refused(status, "invalid_changeset");
+            let got = got.refused(status, "invalid_changeset");
             assert_eq!(errors(&got), [(json!(["changes", 0]), kind.to_owned())], "{change}");
         }
         apply(&rig.of("p9", "member,reader"), &zone, json!({"changes": [
@@ -284,11 +283,11 @@ fn protected_updates_fail_as_single_calls_do(wire: &Wire) {
             let set = &found.body["recordsets"][0];
             let url = format!("{path}/{}", set["id"].as_str().unwrap());
             let single = caller.put(&url, json!({"records": set["records"]})).await;
-            single.refused(400, "bad_request");
+            let single = single.refused(400, "bad_request");
             assert_eq!(single.body["message"], message);
             let change = json!({"op": "replace", "id": set["id"], "records": set["records"]});
             let got = apply(caller, &zone, json!({"changes": [change]})).await;
-            got.refused(400, "invalid_changeset");
+            let got = got.refused(400, "invalid_changeset");
             assert_eq!(got.body["errors"]["errors"][0]["message"], message);
         }
     });
@@ -302,8 +301,7 @@ fn deleting_an_empty_recordset_is_not_pending(wire: &Wire) {
         let create = json!({"op": "create", "name": "a.example.org.", "type": "A", "records": []});
         let created = apply(&member, &zone, json!({"changes": [create]})).await;
         let delete = json!({"op": "delete", "name": "a.example.org.", "type": "A"});
-        let got = apply(&member, &zone, json!({"changes": [delete]})).await;
-        assert_eq!(got.status, 200, "{}", got.text);
+        let got = apply(&member, &zone, json!({"changes": [delete]})).await.is(200);
         assert_eq!(got.body["generation"], created.body["generation"]);
         let change = &got.body["changes"][0];
         assert_eq!(change["result"], "deleted");
@@ -331,10 +329,10 @@ fn quotas_apply_to_net_result(wire: &Wire) {
         let got = apply(&member, &zone, json!({"changes": [wide]})).await;
         assert_eq!((got.status, errors(&got)[0].1.as_str()), (413, "over_quota"), "{}", got.text);
         let full = json!([create("a.example.org.", &["192.0.2.1", "192.0.2.2"]), create("b.example.org.", &["192.0.2.1", "192.0.2.2"])]);
-        assert_eq!(apply(&member, &zone, json!({"changes": full})).await.status, 202);
+        apply(&member, &zone, json!({"changes": full})).await.is(202);
         // Deleting one recordset and creating another stays within the quota.
         let exchange = json!([{"op": "delete", "name": "a.example.org.", "type": "A"}, create("c.example.org.", &["192.0.2.1", "192.0.2.2"])]);
-        assert_eq!(apply(&member, &zone, json!({"changes": exchange})).await.status, 202);
+        apply(&member, &zone, json!({"changes": exchange})).await.is(202);
         member
             .post(&format!("/v2/zones/{zone}/recordsets"), json!({"name": "d.example.org.", "type": "A"}))
             .await
@@ -365,14 +363,14 @@ fn share_target_changes_only_own_recordsets(wire: &Wire) {
             {"op": "delete", "name": "owner.example.org.", "type": "A"}]}),
         )
         .await;
-        got.refused(403, "invalid_changeset");
+        let got = got.refused(403, "invalid_changeset");
         assert_eq!(errors(&got), [(json!(["changes", 1]), "forbidden".to_owned())]);
         let serial = member.get(&format!("/v2/zones/{zone}")).await.body["serial"].clone();
         let back = json!({"serial": serial});
         guest.post(&format!("/v2/zones/{zone}/tasks/rollback"), back).await.refused(403, "forbidden");
         let both = json!({"changes": [{"op": "delete", "name": "guest.example.org.", "type": "A"},
             {"op": "delete", "name": "owner.example.org.", "type": "A"}]});
-        assert_eq!(apply(&member, &zone, both).await.status, 202);
+        apply(&member, &zone, both).await.is(202);
     });
 }
 
@@ -421,13 +419,12 @@ fn changeset_size_is_limited(wire: &Wire) {
             json!({"changes": (0..count).map(change).collect::<Vec<_>>()})
         };
         for body in [json!({"changes": []}), json!({}), json!({"changes": {}}), many(401)] {
-            let got = apply(&member, &zone, body).await;
-            got.refused(400, "invalid_object");
+            let got = apply(&member, &zone, body).await.refused(400, "invalid_object");
             assert_eq!(errors(&got)[0].0, json!(["changes"]));
         }
         let unknown = json!({"changes": [{"op": "delete", "name": "a.example.org.", "type": "A"}], "force": true});
         apply(&member, &zone, unknown).await.refused(400, "invalid_object");
-        assert_eq!(apply(&member, &zone, many(400)).await.status, 202);
+        apply(&member, &zone, many(400)).await.is(202);
         let first = many(400).to_string();
         assert!(first.len() > 1000, "the body must exceed max_request_body_size");
         assert_eq!(member.get(&format!("/v2/zones/{zone}/changes")).await.body["changes"].as_array().unwrap().len(), 1);

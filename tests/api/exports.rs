@@ -8,6 +8,7 @@ use ordain::testing::Wire;
 use ordain::transport::Cx;
 use serde_json::json;
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 use crate::zone_tasks::{EXPORTS, imported, over};
 
@@ -28,7 +29,7 @@ fn export_is_consistent_while_zone_changes(wire: &Wire) {
         let lines: String = (0..3000).map(|n| format!("h{n:04} IN TXT \"{long}\"\n")).collect();
         let file = format!("$ORIGIN example.org.\n$TTL 300\n@ IN SOA ns.a. host.a. 1 2 3 4 5\n{lines}");
         let zone = imported(&rig, &member, &file).await["zone_id"].as_str().unwrap().to_owned();
-        let export = member.send("POST", &format!("/v2/zones/{zone}/tasks/export"), None).await.id();
+        let export = member.post_empty(&format!("/v2/zones/{zone}/tasks/export")).await.id();
         over(&rig, &member, &format!("{EXPORTS}/{export}")).await;
         let whole = member.get(&format!("{EXPORTS}/{export}/export")).await.text;
         assert_eq!(whole.lines().filter(|line| line.contains(" TXT ")).count(), 3000);
@@ -50,7 +51,7 @@ fn export_is_consistent_while_zone_changes(wire: &Wire) {
                 let name = format!("h{n:04}.example.org.");
                 let found = member.get(&format!("/v2/zones/{zone}/recordsets?name={name}")).await;
                 let id = found.column("recordsets", "id")[0].to_owned();
-                assert_eq!(member.delete(&format!("/v2/zones/{zone}/recordsets/{id}")).await.status, 202);
+                member.delete(&format!("/v2/zones/{zone}/recordsets/{id}")).await.is(202);
                 member.recordset(&zone, &format!("h{n:04}-new.example.org."), "A", &["192.0.2.1"]).await;
             }
         }

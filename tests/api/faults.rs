@@ -6,6 +6,7 @@ use ordain::config::NotificationDriver;
 use ordain::testing::Wire;
 use serde_json::json;
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(fault_notifications_are_emitted_only_if_enabled);

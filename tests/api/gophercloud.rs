@@ -4,7 +4,9 @@
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 
-use crate::support::{Caller, Got, Rig, on_every_wire};
+use crate::support::client::Client as _;
+use crate::support::reply::Reply;
+use crate::support::{Caller, Rig, on_every_wire};
 
 on_every_wire!(
     zone_lifecycle,
@@ -130,14 +132,14 @@ fn read(value: &Value, members: &[(&str, Go)]) {
 }
 
 #[track_caller]
-fn taken(got: &Got, statuses: &[u16], members: &[(&str, Go)]) {
+fn taken(got: &Reply, statuses: &[u16], members: &[(&str, Go)]) {
     assert!(statuses.contains(&got.status), "{}: {}", got.status, got.text);
     read(&got.body, members);
 }
 
 /// GET and DELETE carry `Accept` and no body; gophercloud sends no `Content-Type` with them.
-async fn send(caller: &Caller<'_>, method: &str, path: &str) -> Got {
-    caller.with("Accept", "application/json").send(method, path, None).await
+async fn send(caller: &Caller<'_>, method: &str, path: &str) -> Reply {
+    caller.with("Accept", "application/json").request(method, path, None).await
 }
 
 fn zone_lifecycle(wire: &Wire) {
@@ -206,7 +208,7 @@ fn zones_are_shared_and_transferred(wire: &Wire) {
         taken(&share, &[201], SHARE);
         let list = send(&go, "GET", &shares).await;
         list.body["shared_zones"].as_array().unwrap().iter().for_each(|share| read(share, SHARE));
-        assert_eq!(send(&go, "DELETE", &format!("{shares}/{}", share.id())).await.status, 204);
+        send(&go, "DELETE", &format!("{shares}/{}", share.id())).await.is(204);
         let body = json!({"description": "This is a zone transfer request.", "target_project_id": "p2"});
         let offer = go.post(&format!("/v2/zones/{zone}/tasks/transfer_requests"), body).await;
         taken(&offer, &[201, 202], REQUEST);

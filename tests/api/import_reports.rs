@@ -4,6 +4,7 @@ use ordain::store::Mode;
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 use crate::zone_tasks::over;
 
@@ -14,8 +15,7 @@ const APEX: &str =
     "@ 300 SOA ns1.example.net. dns 5 7000 800 90000 120\n NS ns1.example.net.\n NS ns2.example.net.\n";
 
 async fn import(rig: &Rig, name: &str, file: &[u8]) -> Value {
-    let got = rig.member().raw("POST", &format!("{IMPORTS}?name={name}"), "text/dns", file).await;
-    assert_eq!(got.status, 202, "{}", got.text);
+    let got = rig.member().upload("POST", &format!("{IMPORTS}?name={name}"), "text/dns", file).await.is(202);
     over(rig, &rig.member(), &format!("{IMPORTS}/{}", got.id())).await
 }
 
@@ -47,7 +47,7 @@ fn task_lists_errors_and_warnings(wire: &Wire) {
         let again = import(&rig, "a.example", format!("{APEX}bad A x\n").as_bytes()).await;
         assert_eq!(again["errors"][1], json!({"line": null, "message": "Duplicate zone."}));
         rig.member()
-            .raw("POST", &format!("{IMPORTS}?name=a..b"), "text/dns", b"")
+            .upload("POST", &format!("{IMPORTS}?name=a..b"), "text/dns", b"")
             .await
             .refused(400, "bad_request");
     });
@@ -73,7 +73,7 @@ fn encodings_and_large_files_are_imported(wire: &Wire) {
             assert_eq!(sets.body["recordsets"][0]["records"], json!([format!("\"{expected}\"")]));
         }
         let binary = [vec![b';'; 2 << 20], vec![0]].concat();
-        rig.member().raw("POST", IMPORTS, "text/dns", &binary).await.refused(400, "bad_request");
+        rig.member().upload("POST", IMPORTS, "text/dns", &binary).await.refused(400, "bad_request");
         let mut tx = rig.store.begin(Mode::Read).await.unwrap();
         assert!(tx.query("SELECT part FROM import_parts".into(), Vec::new()).await.unwrap().is_empty());
     });

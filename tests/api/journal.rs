@@ -11,6 +11,7 @@ use ordain::testing::Wire;
 use ordain::transport::Cx;
 use serde_json::json;
 
+use crate::support::client::Client as _;
 use crate::support::{Caller, Rig, on_every_wire};
 
 on_every_wire!(unpublished_entries_stay_and_cost_no_other_project, entries_count_for_the_present_owner);
@@ -82,7 +83,7 @@ fn entries_count_for_the_present_owner(wire: &Wire) {
         let own = zone_with_changes(two, "own.example.", 20).await;
         let offer = one.post(&format!("/v2/zones/{given}/tasks/transfer_requests"), json!({})).await.body;
         let accept = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
-        assert_eq!(two.post("/v2/zones/tasks/transfer_accepts", accept).await.status, 201);
+        two.post("/v2/zones/tasks/transfer_accepts", accept).await.is(201);
         for zone in [&kept, &given, &own] {
             publish(&rig, zone).await;
         }

@@ -3,6 +3,7 @@
 use ordain::testing::Wire;
 use serde_json::{Map, Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 use crate::zone_tasks::imported;
 
@@ -43,7 +44,7 @@ fn zone_has_at_most_hundred_attributes(wire: &Wire) {
         };
         let got = rig.member().post("/v2/zones", zone(101)).await;
         assert!(got.status == 400 && got.text.contains("at most 100 attributes"), "{}", got.text);
-        assert_eq!(rig.member().post("/v2/zones", zone(100)).await.status, 202);
+        rig.member().post("/v2/zones", zone(100)).await.is(202);
     });
 }
 
@@ -61,7 +62,7 @@ fn quota_of_records_limits_their_bytes(wire: &Wire) {
         };
         for numbers in [0..15, 15..30, 30..31] {
             let changes: Vec<Value> = numbers.map(create).collect();
-            assert_eq!(member.post(&changesets, json!({"changes": changes})).await.status, 202);
+            member.post(&changesets, json!({"changes": changes})).await.is(202);
         }
         let small = member.recordset(&id, "small.example.org.", "TXT", &["a"]).await;
         for got in [
@@ -70,20 +71,20 @@ fn quota_of_records_limits_their_bytes(wire: &Wire) {
             member.post(&changesets, json!({"changes": [create(31)]})).await,
             member.post(&changesets, json!({"changes": [create(31)], "dry_run": true})).await,
         ] {
-            got.refused(413, "over_quota");
+            let got = got.refused(413, "over_quota");
             assert!(got.text.contains("at most 2048000 bytes"), "{}", got.text);
         }
         let delete = json!({"op": "delete", "name": "0.example.org.", "type": "TXT"});
-        assert_eq!(member.post(&changesets, json!({"changes": [create(31), delete]})).await.status, 202);
+        member.post(&changesets, json!({"changes": [create(31), delete]})).await.is(202);
 
         let quotas = format!(
             "/v2/quotas/{}",
             member.get(&format!("/v2/zones/{id}")).await.body["project_id"].as_str().unwrap()
         );
-        assert_eq!(rig.admin().patch(&quotas, json!({"zone_records": 520})).await.status, 200);
-        assert_eq!(member.post(&sets, set(32)).await.status, 202);
+        rig.admin().patch(&quotas, json!({"zone_records": 520})).await.is(200);
+        member.post(&sets, set(32)).await.is(202);
         // The zone is now over the limit, which stops only more large records.
-        assert_eq!(rig.admin().delete(&quotas).await.status, 204);
+        rig.admin().delete(&quotas).await.is(204);
         member.recordset(&id, "other.example.org.", "TXT", &["a"]).await;
     });
 }

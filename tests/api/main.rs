@@ -30,9 +30,3 @@ mod update_keys;
 mod validation;
 mod zone_tasks;
 mod zones;
-
-#[path = "../support/ports.rs"]
-mod ports;
-#[path = "../support/rabbitmq.rs"]
-#[expect(dead_code, reason = "shared with tests that stop and start it")]
-mod rabbitmq;

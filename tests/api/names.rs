@@ -3,6 +3,7 @@
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
@@ -25,7 +26,7 @@ fn admin_manages_tlds(wire: &Wire) {
         let made = admin.post("/v2/tlds", json!({"name": "co.uk", "description": "islands"})).await;
         let id = made.id();
         let url = format!("http://dns.example/v2/tlds/{id}");
-        assert_eq!((made.status, made.location.as_deref()), (201, Some(url.as_str())));
+        assert_eq!((made.status, made.header("Location")), (201, Some(url.as_str())));
         let mut expected = json!({
             "id": id, "name": "co.uk", "description": "islands", "created_at": "2026-11-23T00:43:10.000000",
             "updated_at": null, "links": {"self": url},
@@ -34,8 +35,7 @@ fn admin_manages_tlds(wire: &Wire) {
         let path = format!("/v2/tlds/{id}");
         assert_eq!(admin.get(&path).await.body, expected);
         rig.wait(5).await;
-        let changed = admin.patch(&path, json!({"name": "org", "description": null, "id": id})).await;
-        assert_eq!(changed.status, 200, "{}", changed.text);
+        let changed = admin.patch(&path, json!({"name": "org", "description": null, "id": id})).await.is(200);
         expected["name"] = json!("org");
         expected["description"] = Value::Null;
         expected["updated_at"] = json!("2026-11-23T00:43:15.000000");
@@ -60,7 +60,7 @@ fn admin_manages_blacklist(wire: &Wire) {
         let made = admin.post("/v2/blacklists", json!({"pattern": "^evil\\."})).await;
         let id = made.id();
         let url = format!("http://dns.example/v2/blacklists/{id}");
-        assert_eq!((made.status, made.location.as_deref()), (201, Some(url.as_str())));
+        assert_eq!((made.status, made.header("Location")), (201, Some(url.as_str())));
         let expected = json!({
             "id": id, "pattern": "^evil\\.", "description": null, "created_at": "2026-11-23T00:43:10.000000",
             "updated_at": null, "links": {"self": url},
@@ -80,13 +80,10 @@ fn admin_manages_blacklist(wire: &Wire) {
             json!("no money ("),
             "the description must not be parsed as a regex"
         );
-        assert_eq!(rig.member().post("/v2/zones", evil()).await.status, 202);
+        rig.member().post("/v2/zones", evil()).await.is(202);
         // The policy allows admins to use blacklisted names.
-        assert_eq!(
-            admin.post("/v2/zones", json!({"name": "bank.org.", "email": "a@b.org"})).await.status,
-            202
-        );
-        assert_eq!(admin.delete(&path).await.status, 204);
+        admin.post("/v2/zones", json!({"name": "bank.org.", "email": "a@b.org"})).await.is(202);
+        admin.delete(&path).await.is(204);
         admin.get(&path).await.refused_saying(404, "blacklist_not_found", "Could not find Blacklist");
     });
 }
@@ -115,8 +112,7 @@ fn invalid_tlds_are_rejected(wire: &Wire) {
         ] {
             admin.post("/v2/tlds", body).await.refused(400, "invalid_object");
         }
-        let missing = admin.post("/v2/tlds", json!({})).await;
-        missing.refused(400, "invalid_object");
+        let missing = admin.post("/v2/tlds", json!({})).await.refused(400, "invalid_object");
         assert_eq!(
             missing.body["errors"],
             json!({"errors": [{"path": ["records", 0, "name"], "message": "'name' is a required property",
@@ -127,7 +123,7 @@ fn invalid_tlds_are_rejected(wire: &Wire) {
             let again = admin.post("/v2/tlds", json!({"name": name})).await;
             again.refused_saying(409, "duplicate_tld", "Duplicate Tld");
         }
-        assert_eq!(admin.post("/v2/tlds", json!({"name": "com"})).await.status, 201);
+        admin.post("/v2/tlds", json!({"name": "com"})).await.is(201);
         let path = format!("/v2/tlds/{id}");
         admin.patch(&path, json!({"name": "Com"})).await.refused(409, "duplicate_tld");
         assert_eq!(
@@ -136,8 +132,8 @@ fn invalid_tlds_are_rejected(wire: &Wire) {
             "a TLD does not conflict with itself"
         );
         admin.patch(&path, json!({"created_at": "now"})).await.refused(400, "invalid_object");
-        admin.send("PATCH", &path, Some(Value::Null)).await.refused(400, "empty_request_body");
-        admin.send("POST", "/v2/tlds", None).await.refused(415, "unsupported_content_type");
+        admin.patch(&path, &Value::Null).await.refused(400, "empty_request_body");
+        admin.post_empty("/v2/tlds").await.refused(415, "unsupported_content_type");
     });
 }
 
@@ -161,11 +157,11 @@ fn invalid_patterns_are_rejected(wire: &Wire) {
         ] {
             admin.post("/v2/blacklists", body).await.refused(400, "invalid_object");
         }
-        assert_eq!(admin.post("/v2/blacklists", json!({"pattern": "a"})).await.status, 201);
+        admin.post("/v2/blacklists", json!({"pattern": "a"})).await.is(201);
         let again = admin.post("/v2/blacklists", json!({"pattern": "a"})).await;
         again.refused_saying(409, "duplicate_blacklist", "Duplicate Blacklist");
         // This pattern backtracks catastrophically in Python's regex engine, but not here.
-        assert_eq!(admin.post("/v2/blacklists", json!({"pattern": "^(a+)+$"})).await.status, 201);
+        admin.post("/v2/blacklists", json!({"pattern": "^(a+)+$"})).await.is(201);
         rig.member().zone(&format!("{}b.org.", "b".repeat(40))).await;
     });
 }

@@ -3,11 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use actix_web::http::Method;
 use ordain::config::{AdminExtension, Config};
-use ordain::testing::{Reply, Wire, conforms};
+use ordain::testing::{Wire, conforms};
 use serde_json::Value;
 
+use crate::support::client::Client as _;
+use crate::support::reply::Reply;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
@@ -26,11 +27,11 @@ fn with_admin(config: &mut Config) {
 }
 
 async fn fetch(rig: &Rig, headers: &[(&str, &str)]) -> Reply {
-    rig.world.api().raw(Method::GET, "/openapi.json", headers, "").await.unwrap()
+    rig.world.api().request_raw("GET", "/openapi.json", headers, "").await
 }
 
 async fn document(rig: &Rig) -> Value {
-    serde_json::from_slice(&fetch(rig, &[]).await.body).unwrap()
+    fetch(rig, &[]).await.body
 }
 
 /// Maps each operation's path and method to its ID.
@@ -81,15 +82,8 @@ fn documented_methods_match_served_methods(wire: &Wire) {
                 path.split('/').map(|word| if word.starts_with('{') { ID } else { word }).collect();
             let target = target.join("/");
             for method in METHODS {
-                let reply = rig
-                    .world
-                    .api()
-                    .raw(Method::from_bytes(method.as_bytes()).unwrap(), &target, &[], "")
-                    .await
-                    .unwrap_or_else(|error| panic!("{method} {target}: {error}"));
-                let body: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
-                let unknown = reply.status.as_u16() == 405
-                    || (reply.status.as_u16() == 404 && body["type"] == "not_found");
+                let reply = rig.world.api().request(method, &target, None).await;
+                let unknown = reply.status == 405 || (reply.status == 404 && reply["type"] == "not_found");
                 let told = found.contains_key(&(path.clone(), method.to_owned()));
                 assert_eq!(told, !unknown, "{method} {target}: {}", reply.status);
             }
@@ -100,24 +94,20 @@ fn documented_methods_match_served_methods(wire: &Wire) {
 fn document_is_public_and_cacheable(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
-        let header =
-            |reply: &Reply, name: &str| reply.headers.get(name).unwrap().to_str().unwrap().to_owned();
         let anonymous = rig.world.api().clone().caller("", "");
-        let reply =
-            anonymous.raw(Method::GET, "/openapi.json", &[("Host", "dns.example:9001")], "").await.unwrap();
-        assert_eq!((reply.status.as_u16(), header(&reply, "content-type")), (200, "application/json".into()));
-        assert!(header(&reply, "cache-control").contains("max-age="));
-        assert!(header(&reply, "vary").contains("Host"));
-        let told: Value = serde_json::from_slice(&reply.body).unwrap();
+        let reply = anonymous.request_raw("GET", "/openapi.json", &[("Host", "dns.example:9001")], "").await;
+        assert_eq!((reply.status, reply.header("content-type")), (200, Some("application/json")));
+        assert!(reply.header("cache-control").unwrap().contains("max-age="));
+        assert!(reply.header("vary").unwrap().contains("Host"));
         assert_eq!(
-            (&told["openapi"], &told["servers"][0]["url"]),
+            (&reply["openapi"], &reply["servers"][0]["url"]),
             (&"3.1.0".into(), &"http://dns.example:9001".into())
         );
-        let tag = header(&reply, "etag");
-        let again = fetch(&rig, &[("Host", "dns.example:9001"), ("If-None-Match", &tag)]).await;
-        assert_eq!((again.status.as_u16(), again.body.len()), (304, 0));
-        let elsewhere = fetch(&rig, &[("Host", "other.example"), ("If-None-Match", &tag)]).await;
-        assert_eq!(elsewhere.status.as_u16(), 200, "the ETag must depend on Host");
+        let tag = reply.header("etag").unwrap();
+        let again = fetch(&rig, &[("Host", "dns.example:9001"), ("If-None-Match", tag)]).await;
+        assert_eq!((again.status, again.text.len()), (304, 0));
+        let elsewhere = fetch(&rig, &[("Host", "other.example"), ("If-None-Match", tag)]).await;
+        assert_eq!(elsewhere.status, 200, "the ETag must depend on Host");
     });
 }
 

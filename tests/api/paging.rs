@@ -3,6 +3,7 @@
 use ordain::testing::Wire;
 use serde_json::json;
 
+use crate::support::client::Client as _;
 use crate::support::{Caller, Rig, on_every_wire};
 use crate::zone_tasks::imported;
 
@@ -35,7 +36,7 @@ fn every_list_continues_after_a_deleted_marker(wire: &Wire) {
         for n in 0..3 {
             admin.recordset(&zone, &format!("a{n}.example.org."), "A", &["192.0.2.1"]).await;
             admin.post(&format!("/v2/zones/{zone}/shares"), json!({"target_project_id": format!("q{n}")})).await;
-            admin.send("POST", &format!("/v2/zones/{zone}/tasks/export"), None).await;
+            admin.post_empty(&format!("/v2/zones/{zone}/tasks/export")).await;
             let other = imported(&rig, &admin, &format!("z{n}.example. 60 SOA a. b. 1 2 3 4 5\n")).await;
             let requests = format!("/v2/zones/{}/tasks/transfer_requests", other["zone_id"].as_str().unwrap());
             admin.post(&requests, json!({})).await;
@@ -63,7 +64,7 @@ fn every_list_continues_after_a_deleted_marker(wire: &Wire) {
             assert_eq!(all.len(), 3, "{path}");
         }
         let abandon = async |id: &str| {
-            assert_eq!(admin.send("POST", &format!("/v2/zones/{id}/tasks/abandon"), None).await.status, 204);
+            admin.post_empty(&format!("/v2/zones/{id}/tasks/abandon")).await.is(204);
         };
         assert_eq!(page_through(&admin, "/v2/zones?", "zones", abandon).await.len(), 4);
         rig.of("p2", "reader").get(&format!("/v2/zones?marker={zone}")).await.refused(400, "marker_not_found");

@@ -3,7 +3,9 @@
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 
-use crate::support::{Caller, Got, Rig, on_every_wire};
+use crate::support::client::Client as _;
+use crate::support::reply::Reply;
+use crate::support::{Caller, Rig, on_every_wire};
 
 on_every_wire!(
     change_set_of_a_plan_fails_only_on_real_conflicts,
@@ -14,9 +16,9 @@ on_every_wire!(
 
 const SOA: &str = "$TTL 3600\n@ SOA ns.example. a.example.org. 1 3600 600 86400 3600\n";
 
-async fn plan(caller: Caller<'_>, query: &str, records: &str) -> Got {
+async fn plan(caller: Caller<'_>, query: &str, records: &str) -> Reply {
     let file = format!("{SOA}{records}");
-    caller.raw("POST", &format!("/v2/zones/tasks/plan?{query}"), "text/dns", file.as_bytes()).await
+    caller.upload("POST", &format!("/v2/zones/tasks/plan?{query}"), "text/dns", file.as_bytes()).await
 }
 
 fn change_set_of_a_plan_fails_only_on_real_conflicts(wire: &Wire) {
@@ -45,7 +47,7 @@ fn change_set_of_a_plan_fails_only_on_real_conflicts(wire: &Wire) {
 
         let fresh = plan(member, query, file).await.body;
         member.recordset(&zone, "_acme-challenge.example.org.", "TXT", &["x"]).await;
-        assert_eq!(member.post(&changesets, fresh["changeset"].clone()).await.status, 202);
+        member.post(&changesets, fresh["changeset"].clone()).await.is(202);
         let stored = member.get(&www).await.body;
         assert_eq!((&stored["description"], &stored["ttl"]), (&json!("the shop"), &Value::Null));
         let again = plan(member, query, file).await.body;
@@ -135,13 +137,13 @@ fn plan_stops_at_the_quotas_of_its_zone(wire: &Wire) {
         owner.post(&format!("/v2/zones/{zone}/shares"), json!({"target_project_id": "p2"})).await;
         let set_quota = async |limit: u32| {
             let quotas = json!({"zone_records": limit, "zone_recordsets": limit});
-            assert_eq!(rig.admin().patch("/v2/quotas/p1", quotas).await.status, 200);
+            rig.admin().patch("/v2/quotas/p1", quotas).await.is(200);
         };
         set_quota(1000).await;
         assert_eq!(plan(guest, &by_id, &hosts(600)).await.body["summary"]["create"], 600);
 
         let changeset = plan(owner, &by_id, &hosts(10)).await.body["changeset"].clone();
-        assert_eq!(owner.post(&format!("/v2/zones/{zone}/changesets"), changeset).await.status, 202);
+        owner.post(&format!("/v2/zones/{zone}/changesets"), changeset).await.is(202);
         set_quota(3).await;
         assert_eq!(plan(owner, &by_id, &hosts(10)).await.body["summary"]["unchanged"], 10);
     });
@@ -152,7 +154,6 @@ fn file_that_is_too_large_for_the_quota_is_not_read_to_its_end() {
     Wire::Codec.run(async {
         let rig = Rig::on(&Wire::Codec).await;
         let got = plan(rig.member(), "name=example.org", &";".repeat(33 << 20)).await;
-        got.refused(413, "over_quota");
-        assert!(got.text.contains("more than 32 MiB"), "{}", got.text);
+        got.refused(413, "over_quota").mentions("more than 32 MiB");
     });
 }

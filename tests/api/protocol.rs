@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use actix_web::http::Method;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::recordsets::GetRecordset;
 use ordain::actors::central::api::services::Heartbeat;
@@ -12,11 +11,13 @@ use ordain::config::Config;
 use ordain::deployment::ServiceKind;
 use ordain::domain::page::Page;
 use ordain::domain::tenancy::quota::Quotas;
-use ordain::testing::{Reply, Spec, Wire, World};
+use ordain::testing::{Spec, Wire, World};
 use ordain::transport::{Fake, Faked, Fault};
-use serde_json::{Value, json};
+use serde_json::json;
 
+use crate::support::client::{Client, Pending, Request};
 use crate::support::on_every_wire;
+use crate::support::reply::Reply;
 
 on_every_wire!(
     version_list_is_public,
@@ -65,7 +66,7 @@ impl FakedApi {
     /// Waits until a heartbeat reaches central, which was mounted after the API started.
     async fn finds_central(&self) {
         let found = async {
-            while self.get("/healthcheck").await.status.as_u16() != 200 {
+            while self.get("/healthcheck").await.status != 200 {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
@@ -75,39 +76,14 @@ impl FakedApi {
     async fn on(wire: &Wire) -> Self {
         Self::configured(wire, |_| ()).await
     }
-
-    async fn send(
-        &self,
-        method: &str,
-        target: &str,
-        headers: &[(&str, &str)],
-        body: impl Into<Vec<u8>>,
-    ) -> Reply {
-        let method = Method::from_bytes(method.as_bytes()).unwrap();
-        self.world.api().raw(method, target, headers, body.into()).await.unwrap()
-    }
-
-    async fn get(&self, target: &str) -> Reply {
-        self.send("GET", target, &[], "").await
-    }
-
-    /// Posts `body` and returns the status and error type.
-    async fn post(&self, target: &str, headers: &[(&str, &str)], body: &str) -> (u16, String) {
-        verdict(&self.send("POST", target, headers, body).await)
-    }
 }
 
-fn body(reply: &Reply) -> Value {
-    serde_json::from_slice(&reply.body).unwrap_or_else(|_| panic!("{reply:?}"))
-}
+impl Client for FakedApi {
+    type Sent<T> = Pending<T>;
 
-fn verdict(reply: &Reply) -> (u16, String) {
-    let kind = body(reply)["type"].as_str().unwrap_or_default().to_owned();
-    (reply.status.as_u16(), kind)
-}
-
-fn header<'a>(reply: &'a Reply, name: &str) -> Option<&'a str> {
-    reply.headers.get(name).map(|value| value.to_str().unwrap())
+    fn exchange<T>(&self, request: Request, then: impl FnOnce(Reply) -> T + 'static) -> Pending<T> {
+        self.world.api().exchange(request, then)
+    }
 }
 
 const JSON: (&str, &str) = ("Content-Type", "application/json");
@@ -115,10 +91,10 @@ const JSON: (&str, &str) = ("Content-Type", "application/json");
 fn version_list_is_public(wire: &Wire) {
     wire.run(async {
         let front = FakedApi::on(wire).await;
-        let reply = front.send("GET", "/?", &[("Host", "dns.example:9001")], "").await;
-        assert_eq!((reply.status.as_u16(), header(&reply, "content-type")), (200, Some("application/json")));
-        assert_eq!(header(&reply, "x-openstack-request-id"), None);
-        let versions = body(&reply)["versions"].as_array().unwrap().clone();
+        let reply = front.request_raw("GET", "/?", &[("Host", "dns.example:9001")], "").await;
+        assert_eq!((reply.status, reply.header("content-type")), (200, Some("application/json")));
+        assert_eq!(reply.header("x-openstack-request-id"), None);
+        let versions = reply["versions"].as_array().unwrap().clone();
         let ids: Vec<&str> = versions.iter().map(|v| v["id"].as_str().unwrap()).collect();
         assert_eq!(ids, ["v2", "v2.0", "v2.1", "v2.2", "v2.3", "v2.4"]);
         assert_eq!(
@@ -129,17 +105,16 @@ fn version_list_is_public(wire: &Wire) {
             ]})
         );
         for method in ["HEAD", "OPTIONS"] {
-            assert_eq!(front.send(method, "/", &[], "").await.status.as_u16(), 200);
+            front.request(method, "/", None).await.is(200);
         }
-        let refused = front.send("POST", "/", &[], "").await;
-        assert_eq!((refused.status.as_u16(), header(&refused, "allow")), (405, Some("OPTIONS, GET, HEAD")));
+        let refused = front.post_empty("/").await;
+        assert_eq!((refused.status, refused.header("allow")), (405, Some("OPTIONS, GET, HEAD")));
         for path in ["/v1", "/foo", "/v2zones", "/v1/zones"] {
-            let reply = front.get(path).await;
-            assert_eq!(reply.status.as_u16(), 404, "{path}");
-            assert!(header(&reply, "content-type").unwrap().starts_with("text/html"), "{path}");
+            let reply = front.get(path).await.is(404);
+            assert!(reply.header("content-type").unwrap().starts_with("text/html"), "{path}");
         }
         let admin = front.get("/admin/quotas/p1").await;
-        assert_eq!((admin.status.as_u16(), admin.body.len()), (404, 0));
+        assert_eq!((admin.status, admin.text.len()), (404, 0));
     });
 }
 
@@ -147,11 +122,11 @@ fn health_check_honours_accept_header(wire: &Wire) {
     wire.run(async {
         let front = FakedApi::on(wire).await;
         let plain = front.get("/healthcheck").await;
-        assert_eq!((plain.status.as_u16(), &plain.body[..]), (200, &b"OK"[..]));
-        let json = front.send("GET", "/healthcheck", &[("Accept", "application/json")], "").await;
-        assert_eq!(body(&json), json!({"detailed": false, "reasons": ["OK"]}));
-        assert_eq!(front.send("HEAD", "/healthcheck", &[], "").await.status.as_u16(), 204);
-        assert_eq!(front.send("POST", "/healthcheck", &[], "").await.status.as_u16(), 405);
+        assert_eq!((plain.status, plain.text.as_str()), (200, "OK"));
+        let json = front.request_raw("GET", "/healthcheck", &[("Accept", "application/json")], "").await;
+        assert_eq!(json.body, json!({"detailed": false, "reasons": ["OK"]}));
+        front.request("HEAD", "/healthcheck", None).await.is(204);
+        front.post_empty("/healthcheck").await.is(405);
     });
 }
 
@@ -182,8 +157,7 @@ fn unknown_paths_are_404_and_unknown_methods_405(wire: &Wire) {
             ("POST", &format!("{zone}/tasks/imports")),
             ("POST", &format!("{zone}/tasks/transfer_accepts")),
         ] {
-            let reply = front.send(method, path, &[], "").await;
-            assert_eq!(verdict(&reply), (404, "not_found".into()), "{method} {path}");
+            front.request(method, path, None).await.refused(404, "not_found");
         }
         for (method, path) in [
             ("POST", zone.as_str()),
@@ -209,13 +183,12 @@ fn unknown_paths_are_404_and_unknown_methods_405(wire: &Wire) {
             ("GET", "/v2/zones?_method=delete"),
             ("POST", "/v2/zones?_method=DELETE"),
         ] {
-            let reply = front.send(method, path, &[], "").await;
-            assert_eq!(verdict(&reply), (405, "method_not_allowed".into()), "{method} {path}");
-            assert!(body(&reply).get("message").is_none() && header(&reply, "allow").is_none(), "{path}");
+            let reply = front.request(method, path, None).await.refused(405, "method_not_allowed");
+            assert!(reply.body.get("message").is_none() && reply.header("allow").is_none(), "{path}");
         }
-        assert_eq!(front.send("HEAD", "/v2/zones", &[], "").await.status.as_u16(), 405);
-        let options = front.send("OPTIONS", "/v2/zones", &[], "").await;
-        assert_eq!((options.status.as_u16(), options.body.len()), (200, 0));
+        front.request("HEAD", "/v2/zones", None).await.is(405);
+        let options = front.request("OPTIONS", "/v2/zones", None).await;
+        assert_eq!((options.status, options.text.len()), (200, 0));
     });
 }
 
@@ -225,10 +198,9 @@ fn trailing_slash_and_empty_query_are_ignored(wire: &Wire) {
         for path in
             ["/v2/zones", "/v2/zones/", "/v2/zones///", "/v2/zones?", "/v2/zones/?", "/v2/zones/?limit=5"]
         {
-            let reply = front.get(path).await;
-            assert_eq!(reply.status.as_u16(), 200, "{path}");
+            let reply = front.get(path).await.is(200);
             let own = if path.contains("limit") { "/v2/zones?limit=5" } else { "/v2/zones" };
-            assert!(body(&reply)["links"]["self"].as_str().unwrap().ends_with(own), "{path}");
+            assert!(reply["links"]["self"].as_str().unwrap().ends_with(own), "{path}");
         }
         assert_eq!(front.central.count::<FindZones>(), 6);
     });
@@ -240,11 +212,11 @@ fn every_response_has_request_id(wire: &Wire) {
         for (method, path) in
             [("GET", "/v2/zones"), ("GET", "/v2/foo"), ("OPTIONS", "/v2/zones"), ("PUT", "/v2/zones")]
         {
-            let reply = front.send(method, path, &[("X-OpenStack-Request-ID", "req-mine")], "").await;
-            let id = header(&reply, "x-openstack-request-id").unwrap().to_owned();
+            let reply = front.request_raw(method, path, &[("X-OpenStack-Request-ID", "req-mine")], "").await;
+            let id = reply.header("x-openstack-request-id").unwrap().to_owned();
             assert!(id.starts_with("req-") && id.len() == 40, "{id}");
-            if !reply.status.is_success() {
-                assert_eq!(body(&reply)["request_id"], json!(id));
+            if reply.status >= 300 {
+                assert_eq!(reply["request_id"], json!(id));
             }
         }
     });
@@ -254,23 +226,18 @@ fn path_ids_are_validated_first(wire: &Wire) {
     wire.run(async {
         let front = FakedApi::on(wire).await;
         let reply = front.get("/v2/zones/x.y").await;
-        assert_eq!(verdict(&reply), (400, "invalid_uuid".into()));
-        assert_eq!(body(&reply)["message"], "Invalid UUID zone_id: x.y");
-        let reply = front.send("PATCH", "/v2/zones/x", &[("Content-Type", "text/plain")], "{").await;
-        assert_eq!(verdict(&reply), (400, "invalid_uuid".into()));
+        reply.refused(400, "invalid_uuid").has("message", "Invalid UUID zone_id: x.y");
+        let reply = front.request_raw("PATCH", "/v2/zones/x", &[("Content-Type", "text/plain")], "{").await;
+        reply.refused(400, "invalid_uuid");
         let reply = front.get(&format!("/v2/zones/{ZONE}/recordsets/x")).await;
-        assert_eq!(body(&reply)["message"], "Invalid UUID recordset_id: x");
-        let reply = front.get("/v2/recordsets/x").await;
-        assert_eq!(body(&reply)["message"], "Invalid UUID recordset_id: x");
-        let reply = front.get(&format!("/v2/zones/{ZONE}.json")).await;
-        assert_eq!(verdict(&reply).1, "invalid_uuid");
+        reply.has("message", "Invalid UUID recordset_id: x");
+        front.get("/v2/recordsets/x").await.has("message", "Invalid UUID recordset_id: x");
+        front.get(&format!("/v2/zones/{ZONE}.json")).await.has("type", "invalid_uuid");
         for (method, path) in [("GET", "/v2/zones//recordsets"), ("POST", "/v2/zones//shares")] {
-            let reply = front.send(method, path, &[JSON], "{}").await;
-            assert_eq!(verdict(&reply), (400, "invalid_uuid".into()), "{path}");
+            front.request_raw(method, path, &[JSON], "{}").await.refused(400, "invalid_uuid");
         }
         let spelt = ZONE.to_uppercase().replace('-', "");
-        let reply = front.get(&format!("/v2/zones/%7B{spelt}%7D")).await;
-        assert_eq!(verdict(&reply), (404, "zone_not_found".into()));
+        front.get(&format!("/v2/zones/%7B{spelt}%7D")).await.refused(404, "zone_not_found");
     });
 }
 
@@ -279,19 +246,17 @@ fn unacceptable_media_type_returns_406(wire: &Wire) {
         let front = FakedApi::on(wire).await;
         let json_patch = "application/json-patch+json";
         for accept in ["text/html", "text/plain", "image/png", json_patch] {
-            let reply = front.send("GET", "/v2/zones", &[("Accept", accept)], "").await;
-            assert_eq!(reply.status.as_u16(), 406, "{accept}");
+            let reply = front.request_raw("GET", "/v2/zones", &[("Accept", accept)], "").await.is(406);
             let expected = if accept == "text/html" { "text/html" } else { "text/plain" };
-            assert!(header(&reply, "content-type").unwrap().starts_with(expected));
+            assert!(reply.header("content-type").unwrap().starts_with(expected));
         }
         assert_eq!(front.central.count::<FindZones>(), 0);
         for accept in ["", "*/*", "application/*", "application/json", "text/html, */*;q=0.1", "nonsense"] {
-            let reply = front.send("GET", "/v2/zones", &[("Accept", accept)], "").await;
-            assert_eq!(reply.status.as_u16(), 200, "{accept}");
+            front.request_raw("GET", "/v2/zones", &[("Accept", accept)], "").await.is(200);
         }
         let patch = [("Accept", json_patch), JSON];
-        let reply = front.send("PATCH", &format!("/v2/zones/{ZONE}"), &patch, "{}").await;
-        assert_eq!(verdict(&reply), (404, "zone_not_found".into()));
+        let reply = front.request_raw("PATCH", &format!("/v2/zones/{ZONE}"), &patch, "{}").await;
+        reply.refused(404, "zone_not_found");
     });
 }
 
@@ -311,21 +276,15 @@ fn bodies_are_json_objects(wire: &Wire) {
             ("application/json-patch+json", "[]", (400, "invalid_object")),
             ("application/json", "{}", (400, "invalid_object")),
         ] {
-            let found = front.post("/v2/zones", &[("Content-Type", content_type)], body).await;
-            assert_eq!(found, (expected.0, expected.1.to_owned()), "{content_type} {body}");
+            front.upload("POST", "/v2/zones", content_type, body).await.refused(expected.0, expected.1);
         }
         let bytes = vec![b'{', b'"', 0xff, b'"', b':', b'1', b'}'];
-        let reply = front.send("POST", "/v2/zones", &[JSON], bytes).await;
-        assert_eq!(verdict(&reply), (400, "invalid_json".into()));
+        front.request_raw("POST", "/v2/zones", &[JSON], bytes).await.refused(400, "invalid_json");
         let target = format!("/v2/zones/{ZONE}");
         let patch = [("Content-Type", "application/json-patch+json")];
-        assert_eq!(verdict(&front.send("PATCH", &target, &patch, "[]").await).0, 415);
-        let reply = front.send("PATCH", &target, &[JSON], "[]").await;
-        assert_eq!(
-            verdict(&reply),
-            (400, "invalid_object".into()),
-            "the body is validated before the zone lookup"
-        );
+        front.request_raw("PATCH", &target, &patch, "[]").await.is(415);
+        // The body is validated before the zone lookup.
+        front.request_raw("PATCH", &target, &[JSON], "[]").await.refused(400, "invalid_object");
         assert_eq!(front.central.count::<GetZone>(), 0);
     });
 }
@@ -334,11 +293,10 @@ fn oversized_body_returns_plain_text_413(wire: &Wire) {
     wire.run(async {
         let front = FakedApi::on(wire).await;
         let large = format!("{{\"name\": \"{}\"}}", "x".repeat(114_688));
-        let reply = front.send("POST", "/v2/zones", &[JSON], large).await;
-        assert_eq!(reply.status.as_u16(), 413);
-        assert!(header(&reply, "content-type").unwrap().starts_with("text/plain"));
+        let reply = front.request_raw("POST", "/v2/zones", &[JSON], large).await.is(413);
+        assert!(reply.header("content-type").unwrap().starts_with("text/plain"));
         let fits = format!("{{\"name\": \"{}\"}}", "x".repeat(114_688 - 12));
-        assert_eq!(front.post("/v2/zones", &[JSON], &fits).await, (400, "invalid_object".into()));
+        front.request_raw("POST", "/v2/zones", &[JSON], fits).await.refused(400, "invalid_object");
     });
 }
 
@@ -352,14 +310,13 @@ fn privileged_headers_require_permission(wire: &Wire) {
             ("X-Designate-Edit-Managed-Records", "yes"),
             ("X-Designate-Hard-Delete", "1"),
         ] {
-            let reply = front.send("GET", "/v2/zones", &[member, header], "").await;
-            assert_eq!(verdict(&reply), (403, "forbidden".into()), "{header:?}");
-            assert!(body(&reply).get("message").is_none());
+            let reply = front.request_raw("GET", "/v2/zones", &[member, header], "").await;
+            assert!(reply.refused(403, "forbidden").body.get("message").is_none(), "{header:?}");
         }
-        let refused = front.send("GET", "/v2/nowhere?all_projects=true", &[member], "").await;
-        assert_eq!(refused.status.as_u16(), 403, "before routing");
-        let served = front.send("GET", "/v2/zones?all_tenants=True&limit=3", &[], "").await;
-        let own = body(&served)["links"]["self"].as_str().unwrap().to_owned();
+        let refused = front.request_raw("GET", "/v2/nowhere?all_projects=true", &[member], "").await;
+        assert_eq!(refused.status, 403, "before routing");
+        let served = front.get("/v2/zones?all_tenants=True&limit=3").await;
+        let own = served["links"]["self"].as_str().unwrap().to_owned();
         assert!(own.ends_with("/v2/zones?limit=3"), "{own}");
     });
 }
@@ -368,33 +325,33 @@ fn faults_of_central_keep_code_and_type(wire: &Wire) {
     wire.run(async {
         let front = FakedApi::on(wire).await;
         let reply = front.get(&format!("/v2/zones/{ZONE}")).await;
-        let id = header(&reply, "x-openstack-request-id").unwrap();
+        let id = reply.header("x-openstack-request-id").unwrap();
         let text = format!(
             r#"{{"code":404,"type":"zone_not_found","message":"Could not find Zone","request_id":"{id}"}}"#
         );
-        assert_eq!(reply.body, text);
+        assert_eq!(reply.text, text);
         let reply = front.get(&format!("/v2/zones/{ZONE}/nameservers")).await;
-        assert_eq!((verdict(&reply).0, header(&reply, "retry-after")), (503, Some("1")));
-        let reply = front.get(&format!("/v2/recordsets/{ZONE}")).await;
-        assert_eq!(verdict(&reply), (504, "timeout".into()));
+        assert_eq!((reply.status, reply.header("retry-after")), (503, Some("1")));
+        front.get(&format!("/v2/recordsets/{ZONE}")).await.refused(504, "timeout");
         let reply = front.get(&format!("/v2/service_statuses/{ZONE}")).await;
-        assert_eq!(verdict(&reply), (503, "upgrade_incomplete".into()), "this central lacks the message");
+        // This central lacks the message.
+        reply.refused(503, "upgrade_incomplete");
         let FakedApi { world, central } = front;
         central.leave().await;
-        let reply = world.api().raw(Method::GET, "/v2/zones", &[], "").await.unwrap();
-        assert_eq!((reply.status.as_u16(), header(&reply, "retry-after")), (503, Some("1")));
+        let reply = world.api().get("/v2/zones").await;
+        assert_eq!((reply.status, reply.header("retry-after")), (503, Some("1")));
     });
 }
 
 fn limits_require_no_role(wire: &Wire) {
     wire.run(async {
         let front = FakedApi::on(wire).await;
-        let reply = front.send("GET", "/v2/limits", &[("X-Roles", "")], "").await;
+        let reply = front.request_raw("GET", "/v2/limits", &[("X-Roles", "")], "").await;
         let text = concat!(
             r#"{"max_zones":10,"max_zone_recordsets":500,"max_zone_records":500,"max_recordset_records":20,"#,
             r#""min_ttl":0,"max_zone_name_length":255,"max_recordset_name_length":255,"max_page_limit":1000}"#
         );
-        assert_eq!((reply.status.as_u16(), std::str::from_utf8(&reply.body).unwrap()), (200, text));
+        assert_eq!((reply.status, reply.text.as_str()), (200, text));
     });
 }
 
@@ -407,11 +364,10 @@ fn maintenance_mode_admits_only_maintenance_role(wire: &Wire) {
         .await;
         for path in ["/", "/v2/zones"] {
             let reply = front.get(path).await;
-            assert_eq!((reply.status.as_u16(), header(&reply, "retry-after")), (503, Some("60")), "{path}");
-            assert!(reply.body.is_empty());
+            assert_eq!((reply.status, reply.header("retry-after")), (503, Some("60")), "{path}");
+            assert!(reply.text.is_empty());
         }
-        let reply = front.send("GET", "/v2/zones", &[("X-Roles", "operator")], "").await;
-        assert_eq!(reply.status.as_u16(), 200);
+        front.request_raw("GET", "/v2/zones", &[("X-Roles", "operator")], "").await.is(200);
     });
 }
 
@@ -433,12 +389,11 @@ fn lists_check_their_parameters(wire: &Wire) {
                 "/v2/recordsets",
                 "/v2/service_statuses",
             ] {
-                let reply = front.get(&format!("{path}?{query}")).await;
-                assert_eq!(verdict(&reply), (400, kind.to_owned()), "{path}?{query}");
+                front.get(&format!("{path}?{query}")).await.refused(400, kind);
             }
         }
-        assert_eq!(verdict(&front.get("/v2/recordsets?sort_key=id").await).1, "invalid_sort_key");
-        assert_eq!(verdict(&front.get("/v2/recordsets?zone_id=x").await).1, "invalid_uuid");
-        assert_eq!(front.get("/v2/zones?limit=max&sort_key=&sort_dir=desc&type=").await.status.as_u16(), 200);
+        front.get("/v2/recordsets?sort_key=id").await.has("type", "invalid_sort_key");
+        front.get("/v2/recordsets?zone_id=x").await.has("type", "invalid_uuid");
+        front.get("/v2/zones?limit=max&sort_key=&sort_dir=desc&type=").await.is(200);
     });
 }

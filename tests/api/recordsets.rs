@@ -8,6 +8,7 @@ use ordain::store::repo::ownership::shares;
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
@@ -57,11 +58,10 @@ fn create_returns_full_pending_recordset(wire: &Wire) {
             zone = zone
         );
         assert_eq!((got.status, &got.text), (202, &text));
-        assert_eq!(got.location, Some(format!("http://dns.example{path}/{id}")));
+        assert_eq!(got.header("Location"), Some(format!("http://dns.example{path}/{id}").as_str()));
         assert_eq!(rig.member().get(&format!("{path}/{id}")).await.text, text);
         rig.report(&zone, Outcome::Propagated).await;
-        let shown = rig.member().get(&format!("{path}/{id}")).await;
-        assert_eq!((&shown.body["status"], &shown.body["action"]), (&json!("ACTIVE"), &json!("NONE")));
+        rig.member().get(&format!("{path}/{id}")).await.has("status", "ACTIVE").has("action", "NONE");
     });
 }
 
@@ -78,14 +78,11 @@ fn empty_recordset_is_not_published(wire: &Wire) {
                 body.as_object_mut().unwrap().remove("records");
             }
             let got = rig.member().post(&format!("/v2/zones/{zone}/recordsets"), body).await;
-            assert_eq!((got.status, &got.body["status"]), (201, &json!("ACTIVE")), "{}", got.text);
-            assert_eq!((&got.body["action"], &got.body["records"]), (&json!("NONE"), &json!([])));
+            let got = got.is(201).has("status", "ACTIVE").has("action", "NONE").has("records", json!([]));
             let gone = rig.member().delete(&format!("/v2/zones/{zone}/recordsets/{}", got.id())).await;
-            assert_eq!((gone.status, &gone.body["status"]), (202, &json!("ACTIVE")), "{}", gone.text);
-            assert_eq!(gone.body["action"], json!("NONE"));
+            gone.is(202).has("status", "ACTIVE").has("action", "NONE");
         }
-        let shown = rig.member().get(&format!("/v2/zones/{zone}")).await;
-        assert_eq!(shown.body["status"], json!("ACTIVE"));
+        rig.member().get(&format!("/v2/zones/{zone}")).await.has("status", "ACTIVE");
         assert_eq!(rig.worker().count::<PublishZone>(), nudges);
     });
 }
@@ -98,9 +95,10 @@ fn update_changes_only_given_fields(wire: &Wire) {
         let id = member.recordset(&zone, "www.example.org.", "A", &["192.0.2.1"]).await;
         let path = format!("/v2/zones/{zone}/recordsets/{id}");
         rig.report(&zone, Outcome::Propagated).await;
-        let got =
-            member.put(&path, json!({"ttl": 60, "description": "d", "zone_name": "example.org."})).await;
-        assert_eq!(got.status, 202, "{}", got.text);
+        let got = member
+            .put(&path, json!({"ttl": 60, "description": "d", "zone_name": "example.org."}))
+            .await
+            .is(202);
         for (field, value) in [
             ("ttl", json!(60)),
             ("description", json!("d")),
@@ -113,12 +111,9 @@ fn update_changes_only_given_fields(wire: &Wire) {
         }
         assert_eq!(member.get(&format!("/v2/zones/{zone}")).await.body["action"], json!("UPDATE"));
         let got = member.put(&path, json!({"records": ["192.0.2.2"], "ttl": null})).await;
-        assert_eq!((&got.body["records"], &got.body["ttl"]), (&json!(["192.0.2.2"]), &Value::Null));
-        let got = member.put(&path, json!({})).await;
-        assert_eq!((got.status, &got.body["version"]), (202, &json!(4)));
-        let emptied = member.put(&path, json!({"records": []})).await;
-        assert_eq!((emptied.status, &emptied.body["status"]), (200, &json!("ACTIVE")), "{}", emptied.text);
-        assert_eq!(emptied.body["action"], json!("NONE"));
+        got.has("records", json!(["192.0.2.2"])).has("ttl", Value::Null);
+        member.put(&path, json!({})).await.is(202).has("version", 4);
+        member.put(&path, json!({"records": []})).await.is(200).has("status", "ACTIVE").has("action", "NONE");
         for body in [
             json!({"name": "w.example.org."}),
             json!({"type": "AAAA"}),
@@ -129,7 +124,7 @@ fn update_changes_only_given_fields(wire: &Wire) {
             member.put(&path, body).await.refused(400, "invalid_object");
         }
         let got = member.put(&path, json!({"records": ["x", "192.0.2.1", "y"]})).await;
-        got.refused(400, "invalid_object");
+        let got = got.refused(400, "invalid_object");
         let paths: Vec<&Value> =
             got.body["errors"]["errors"].as_array().unwrap().iter().map(|error| &error["path"]).collect();
         assert_eq!(paths, [&json!(["records", 0]), &json!(["records", 2])]);
@@ -144,9 +139,7 @@ fn deleted_recordset_is_not_found(wire: &Wire) {
         let zone = member.zone("example.org.").await;
         let id = member.recordset(&zone, "www.example.org.", "A", &["192.0.2.1"]).await;
         let path = format!("/v2/zones/{zone}/recordsets/{id}");
-        let got = member.delete(&path).await;
-        assert_eq!((got.status, &got.body["status"]), (202, &json!("PENDING")), "{}", got.text);
-        assert_eq!(got.body["action"], json!("DELETE"));
+        member.delete(&path).await.is(202).has("status", "PENDING").has("action", "DELETE");
         for got in [member.get(&path).await, member.delete(&path).await, member.put(&path, json!({})).await] {
             got.refused_saying(404, "recordset_not_found", "Could not find RecordSet");
         }
@@ -173,10 +166,13 @@ fn recordset_is_found_only_in_its_zone(wire: &Wire) {
             .post(&format!("/v2/zones/{one}/recordsets"), a("x.one.org."))
             .await
             .refused(404, "zone_not_found");
-        assert_eq!(other.with("X-Auth-All-Projects", "true").get(&path).await.status, 200);
+        other.with("X-Auth-All-Projects", "true").get(&path).await.is(200);
 
         let moved = member.get(&format!("/v2/recordsets/{id}")).await;
-        assert_eq!((moved.status, moved.location), (301, Some(format!("http://dns.example{path}"))));
+        assert_eq!(
+            (moved.status, moved.header("Location")),
+            (301, Some(format!("http://dns.example{path}").as_str()))
+        );
         let accept = ("Accept", "application/json");
         let moved = member.with(accept.0, accept.1).get(&format!("/v2/recordsets/{id}")).await;
         assert_eq!(moved.text, r#"{"code":301,"title":"Moved Permanently","description":null}"#);
@@ -203,7 +199,7 @@ fn access_depends_on_role(wire: &Wire) {
                 caller.put(&path, json!({"ttl": 1})).await,
                 caller.delete(&path).await,
             ] {
-                got.refused(403, "forbidden");
+                let got = got.refused(403, "forbidden");
                 assert!(got.body.get("message").is_none());
             }
         }
@@ -211,7 +207,7 @@ fn access_depends_on_role(wire: &Wire) {
         let secondary = rig.member().post("/v2/zones", body).await.id();
         let path = format!("/v2/zones/{secondary}/recordsets");
         rig.member().post(&path, a("a.s.org.")).await.refused(403, "forbidden");
-        assert_eq!(rig.admin().post(&path, a("a.s.org.")).await.status, 202);
+        rig.admin().post(&path, a("a.s.org.")).await.is(202);
     });
 }
 
@@ -279,7 +275,7 @@ fn soa_and_apex_ns_are_protected(wire: &Wire) {
         let data = shown.body["records"][0].as_str().unwrap();
         assert!(data.starts_with("ns1.example.net. a.example.org. 1795394590 "), "{data}");
         let shown = rig.member().get(&format!("/v2/zones/{zone}/recordsets/{ns}")).await;
-        assert_eq!(shown.body["records"], json!(["ns1.example.net.", "ns2.example.net."]));
+        shown.has("records", json!(["ns1.example.net.", "ns2.example.net."]));
         let flag = ("X-Designate-Edit-Managed-Records", "true");
         for id in [&soa, &ns] {
             let path = format!("/v2/zones/{zone}/recordsets/{id}");
@@ -293,7 +289,7 @@ fn soa_and_apex_ns_are_protected(wire: &Wire) {
         }
         let admin = rig.admin().with(flag.0, flag.1);
         admin.delete(&format!("/v2/zones/{zone}/recordsets/{soa}")).await.refused(400, "bad_request");
-        assert_eq!(admin.delete(&format!("/v2/zones/{zone}/recordsets/{ns}")).await.status, 202);
+        admin.delete(&format!("/v2/zones/{zone}/recordsets/{ns}")).await.is(202);
     });
 }
 
@@ -313,26 +309,20 @@ fn quotas_and_limits_are_enforced(wire: &Wire) {
             let records: Vec<String> = (0..count).map(|n| format!("r{n}")).collect();
             json!({"name": name, "type": "TXT", "records": records})
         };
-        let got = member.post(&path, txt("a.example.org.", 4)).await;
-        got.over_quota("recordset_records");
-        let got = member.post(&path, txt("a.example.org.", 5)).await;
-        got.over_quota("zone_records, recordset_records");
+        member.post(&path, txt("a.example.org.", 4)).await.over_quota("recordset_records");
+        member.post(&path, txt("a.example.org.", 5)).await.over_quota("zone_records, recordset_records");
         let first = member.post(&path, txt("a.example.org.", 3)).await.id();
-        let got = member.post(&path, txt("b.example.org.", 2)).await;
-        got.over_quota("zone_records");
+        member.post(&path, txt("b.example.org.", 2)).await.over_quota("zone_records");
         let second = member.post(&path, txt("b.example.org.", 1)).await.id();
         let got = member.put(&format!("{path}/{second}"), json!({"records": ["1", "2"]})).await;
         got.refused(413, "over_quota");
-        let got = member.put(&format!("{path}/{first}"), json!({"records": ["1"]})).await;
-        assert_eq!(got.status, 202, "{}", got.text);
-        let got = member.put(&format!("{path}/{second}"), json!({"records": ["1", "2"]})).await;
-        assert_eq!(got.status, 202, "{}", got.text);
+        member.put(&format!("{path}/{first}"), json!({"records": ["1"]})).await.is(202);
+        member.put(&format!("{path}/{second}"), json!({"records": ["1", "2"]})).await.is(202);
         member.post(&path, txt("c.example.org.", 0)).await;
-        let got = member.post(&path, txt("d.example.org.", 0)).await;
-        got.over_quota("zone_recordsets");
+        member.post(&path, txt("d.example.org.", 0)).await.over_quota("zone_recordsets");
         let low = json!({"ttl": 59});
         member.put(&format!("{path}/{first}"), low.clone()).await.refused(400, "invalid_ttl");
-        assert_eq!(rig.admin().put(&format!("{path}/{first}"), low).await.status, 202);
+        rig.admin().put(&format!("{path}/{first}"), low).await.is(202);
     });
 }
 
@@ -342,7 +332,7 @@ fn create_validates_body_before_zone_lookup(wire: &Wire) {
         let path = format!("/v2/zones/{UNKNOWN}/recordsets");
         let member = rig.member();
         let got = member.post(&path, json!({"name": "a.b.", "type": "A", "records": ["x"]})).await;
-        got.refused(400, "invalid_object");
+        let got = got.refused(400, "invalid_object");
         let expected = json!([{"path": ["records", 0], "message": "'x' is not a 'A' Record: an address is malformed; \
             expected an IPv4 address: four numbers from 0 to 255 without leading zeros",
                                "validator": "format", "validator_value": ["A"]}]);
@@ -370,16 +360,15 @@ fn share_target_manages_own_recordsets(wire: &Wire) {
             .unwrap();
         let other = rig.of("p2", "member,reader");
         let path = format!("/v2/zones/{zone}/recordsets");
-        let got = other.post(&path, a("s.example.org.")).await;
-        assert_eq!((got.status, &got.body["project_id"]), (202, &json!("p2")), "{}", got.text);
+        let got = other.post(&path, a("s.example.org.")).await.is(202).has("project_id", "p2");
         let own = got.id();
         assert_eq!(other.get(&path).await.body["metadata"]["total_count"], json!(4));
         assert_eq!(other.get("/v2/recordsets").await.column("recordsets", "id"), [own.as_str()]);
-        assert_eq!(other.put(&format!("{path}/{own}"), json!({"ttl": 5})).await.status, 202);
+        other.put(&format!("{path}/{own}"), json!({"ttl": 5})).await.is(202);
         other.put(&format!("{path}/{owners}"), json!({"ttl": 5})).await.refused(403, "forbidden");
         other.delete(&format!("{path}/{owners}")).await.refused(403, "forbidden");
-        assert_eq!(rig.member().put(&format!("{path}/{own}"), json!({"ttl": 6})).await.status, 202);
-        assert_eq!(other.delete(&format!("{path}/{own}")).await.status, 202);
+        rig.member().put(&format!("{path}/{own}"), json!({"ttl": 6})).await.is(202);
+        other.delete(&format!("{path}/{own}")).await.is(202);
     });
 }
 
@@ -459,7 +448,6 @@ fn lists_are_paged_sorted_and_filtered(wire: &Wire) {
                 assert_eq!(seen, all, "{base} by {key}");
             }
         }
-        let hidden = member.with("OpenStack-DNS-Hide-Counts", "true").get(&path).await;
-        assert_eq!(hidden.body["metadata"], json!({}));
+        member.with("OpenStack-DNS-Hide-Counts", "true").get(&path).await.has("metadata", json!({}));
     });
 }

@@ -7,6 +7,7 @@ use ordain::store::repo::refreshes::{self, Refresh};
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(secondary_zone_requests_schedule_refresh);
@@ -26,8 +27,7 @@ fn secondary_zone_requests_schedule_refresh(wire: &Wire) {
         let primary = member.zone("example.net.").await;
         assert_eq!(refresh(&rig, &primary).await, None);
         let body = json!({"name": "example.org.", "type": "SECONDARY", "masters": ["192.0.2.1"]});
-        let created = member.post("/v2/zones", body).await;
-        assert_eq!((created.status, &created.body["transferred_at"]), (202, &Value::Null));
+        let created = member.post("/v2/zones", body).await.is(202).has("transferred_at", Value::Null);
         let zone = created.id();
         let wait_for_refreshes = async |count| rig.worker().answered::<RefreshZone>(count).await;
         wait_for_refreshes(1).await;
@@ -37,22 +37,22 @@ fn secondary_zone_requests_schedule_refresh(wire: &Wire) {
 
         rig.wait(100).await;
         let path = &format!("/v2/zones/{zone}/tasks/xfr");
-        let got = member.send("POST", path, None).await;
+        let got = member.post_empty(path).await;
         assert_eq!((got.status, got.text.as_str()), (202, "\"\""));
         wait_for_refreshes(2).await;
         assert_eq!(refresh(&rig, &zone).await, due(rig.now(), true), "a pending forced refresh stays forced");
         // The body is ignored.
-        assert_eq!(member.raw("POST", path, "text/plain", b"}").await.status, 202);
+        member.upload("POST", path, "text/plain", b"}").await.is(202);
         wait_for_refreshes(3).await;
 
-        rig.of("p1", "reader").send("POST", path, None).await.refused(403, "forbidden");
-        rig.of("p2", "member,reader").send("POST", path, None).await.refused(404, "zone_not_found");
+        rig.of("p1", "reader").post_empty(path).await.refused(403, "forbidden");
+        rig.of("p2", "member,reader").post_empty(path).await.refused(404, "zone_not_found");
         let of = |zone: &str| format!("/v2/zones/{zone}/tasks/xfr");
-        member.send("POST", &of(UNKNOWN), None).await.refused(404, "zone_not_found");
-        member.send("POST", &of(&primary), None).await.refused(400, "bad_request");
+        member.post_empty(&of(UNKNOWN)).await.refused(404, "zone_not_found");
+        member.post_empty(&of(&primary)).await.refused(400, "bad_request");
 
         let patched = member.patch(&format!("/v2/zones/{zone}"), json!({"description": "d"})).await;
-        assert_eq!((patched.status, &patched.body["serial"]), (202, &json!(1)));
+        patched.is(202).has("serial", 1);
         rig.wait(100).await;
         let masters = json!({"masters": ["192.0.2.2", "[2001:db8::1]:5354"]});
         let patched = member.patch(&format!("/v2/zones/{zone}"), masters.clone()).await;
@@ -61,10 +61,10 @@ fn secondary_zone_requests_schedule_refresh(wire: &Wire) {
         assert_eq!(refresh(&rig, &zone).await, due(rig.now(), true));
         assert_eq!(rig.worker().count::<RefreshZone>(), 4);
 
-        assert_eq!(member.delete(&format!("/v2/zones/{zone}")).await.status, 202);
-        member.send("POST", path, None).await.refused(400, "bad_request");
+        member.delete(&format!("/v2/zones/{zone}")).await.is(202);
+        member.post_empty(path).await.refused(400, "bad_request");
         rig.report(&zone, Outcome::Propagated).await;
-        member.send("POST", path, None).await.refused(404, "zone_not_found");
+        member.post_empty(path).await.refused(404, "zone_not_found");
         assert_eq!(refresh(&rig, &zone).await, None);
     });
 }

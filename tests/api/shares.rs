@@ -3,6 +3,7 @@
 use ordain::testing::Wire;
 use serde_json::json;
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
@@ -24,7 +25,7 @@ fn zone_is_shared_and_unshared(wire: &Wire) {
         let zone = member.zone("example.org.").await;
         let shares = format!("/v2/zones/{zone}/shares");
         let made = member.post(&shares, json!({"target_project_id": "p2"})).await;
-        assert_eq!((made.status, &made.location), (201, &None), "{}", made.text);
+        assert_eq!((made.status, made.header("Location")), (201, None), "{}", made.text);
         let id = made.id();
         let url = format!("http://dns.example{shares}/{id}");
         let expected = json!({
@@ -34,10 +35,8 @@ fn zone_is_shared_and_unshared(wire: &Wire) {
         });
         assert_eq!(made.body, expected);
         assert_eq!(member.get(&format!("{shares}/{id}")).await.body, expected);
-        let list = member.get(&shares).await;
-        assert_eq!(list.body["shared_zones"], json!([expected]));
-        let named = member.get(&format!("{shares}?zone_id={zone}")).await;
-        assert_eq!(named.body["shared_zones"], json!([expected]));
+        let list = member.get(&shares).await.has("shared_zones", json!([expected]));
+        member.get(&format!("{shares}?zone_id={zone}")).await.has("shared_zones", json!([expected]));
         assert!(list.body.get("metadata").is_none());
         assert_eq!(list.body["links"], json!({"self": format!("http://dns.example{shares}")}));
         assert_eq!(member.get(&format!("/v2/zones/{zone}")).await.body["shared"], json!(true));
@@ -54,7 +53,7 @@ fn zone_is_shared_and_unshared(wire: &Wire) {
         assert_eq!((gone.status, gone.text.as_str()), (204, ""));
         member.get(&one).await.refused_saying(404, "shared_zone_not_found", "Could not find SharedZone");
         other.get(&format!("/v2/zones/{zone}")).await.refused(404, "zone_not_found");
-        assert_eq!(member.delete(&format!("/v2/zones/{zone}")).await.status, 202);
+        member.delete(&format!("/v2/zones/{zone}")).await.is(202);
     });
 }
 
@@ -90,7 +89,7 @@ fn share_access_is_limited_to_its_projects(wire: &Wire) {
         let admin = rig.of("p9", "admin").with("X-Auth-All-Projects", "true");
         let all = admin.get(&format!("{shares}?sort_key=created_at&target_project_id=p*")).await;
         assert_eq!(all.column("shared_zones", "target_project_id").len(), 2);
-        assert_eq!(admin.delete(&format!("{shares}/{with_three}")).await.status, 204);
+        admin.delete(&format!("{shares}/{with_three}")).await.is(204);
     });
 }
 
@@ -110,7 +109,7 @@ fn invalid_shares_are_rejected(wire: &Wire) {
             member.post(&shares, body).await.refused(400, "invalid_object");
         }
         member.post(&shares, json!({"target_project_id": "p1"})).await.refused(400, "bad_request");
-        assert_eq!(member.post(&shares, json!({"target_project_id": "p2"})).await.status, 201);
+        member.post(&shares, json!({"target_project_id": "p2"})).await.is(201);
         let again = member.post(&shares, json!({"target_project_id": "p2"})).await;
         again.refused_saying(409, "duplicate_shared_zone", "Duplicate SharedZone");
         member.get(&format!("{shares}?sort_key=id")).await.refused(400, "invalid_sort_key");
@@ -131,7 +130,7 @@ fn unshare_fails_while_target_owns_subzone(wire: &Wire) {
         let below = one.zone("sub.example.org.").await;
         let offer = one.post(&format!("/v2/zones/{below}/tasks/transfer_requests"), json!({})).await;
         let accept = json!({"key": offer.body["key"], "zone_transfer_request_id": offer.id()});
-        assert_eq!(two.post("/v2/zones/tasks/transfer_accepts", accept).await.status, 201);
+        two.post("/v2/zones/tasks/transfer_accepts", accept).await.is(201);
         let shares = format!("/v2/zones/{zone}/shares");
         let id = one.post(&shares, json!({"target_project_id": "p2"})).await.id();
         one.delete(&format!("{shares}/{id}")).await.refused(400, "shared_zone_has_sub_zone");
@@ -162,11 +161,11 @@ fn former_owner_cannot_manage_shares(wire: &Wire) {
         let share = format!("{shares}/{}", one.post(&shares, json!({"target_project_id": "p3"})).await.id());
         let offer = one.post(&format!("/v2/zones/{zone}/tasks/transfer_requests"), json!({})).await.body;
         let accepting = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
-        assert_eq!(two.post("/v2/zones/tasks/transfer_accepts", accepting).await.status, 201);
+        two.post("/v2/zones/tasks/transfer_accepts", accepting).await.is(201);
         one.get(&share).await.refused(403, "forbidden");
         one.delete(&share).await.refused(403, "forbidden");
-        assert_eq!(rig.of("p3", "member,reader").get(&format!("/v2/zones/{zone}")).await.status, 200);
-        assert_eq!(two.delete(&share).await.status, 204);
+        rig.of("p3", "member,reader").get(&format!("/v2/zones/{zone}")).await.is(200);
+        two.delete(&share).await.is(204);
     });
 }
 
@@ -180,10 +179,10 @@ fn new_owner_ends_a_share_that_is_in_use(wire: &Wire) {
         for (zone, taker) in [(&below, &guest), (&zone, &two)] {
             let offer = one.post(&format!("/v2/zones/{zone}/tasks/transfer_requests"), json!({})).await.body;
             let accepting = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
-            assert_eq!(taker.post("/v2/zones/tasks/transfer_accepts", accepting).await.status, 201);
+            taker.post("/v2/zones/tasks/transfer_accepts", accepting).await.is(201);
         }
         guest.recordset(&zone, "example.org.", "MX", &["10 mail.example.net."]).await;
-        assert_eq!(two.delete(&share).await.status, 204);
+        two.delete(&share).await.is(204);
         guest.get(&format!("/v2/zones/{zone}")).await.refused(404, "zone_not_found");
         assert_eq!(guest.get("/v2/zones").await.column("zones", "id"), [below.as_str()]);
         assert_eq!(guest.get("/v2/recordsets?type=MX").await.body["metadata"], json!({"total_count": 0}));

@@ -4,6 +4,7 @@ use ordain::domain::dns::record_type::RecordType;
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 use crate::zone_tasks::imported;
 
@@ -65,7 +66,7 @@ fn standard_forms_are_accepted(wire: &Wire) {
             );
         }
         let zone = json!({"name": "64/27.2.0.192.in-addr.arpa.", "email": "o'neil+dns@example.org"});
-        assert_eq!(member.post("/v2/zones", zone).await.status, 202);
+        member.post("/v2/zones", zone).await.is(202);
     });
 }
 
@@ -113,8 +114,7 @@ fn refusals_of_the_functional_tests_name_their_rule(wire: &Wire) {
             ("a", "RRSIG", "\\# 0", "invalid_object", "not a supported record type"),
             ("a", "TYPE255", "\\# 0", "invalid_object", "not a supported record type"),
         ] {
-            let got = member.post(&path, set(owner, kind, &[data])).await;
-            got.refused(400, error);
+            let got = member.post(&path, set(owner, kind, &[data])).await.refused(400, error);
             assert!(got.text.contains(rule), "{kind} {data}: {}", got.text);
         }
         member.post(&path, set("a", "CNAME", &["a.", "b."])).await.refused(400, "bad_request");
@@ -161,14 +161,13 @@ fn imported_data_can_be_sent_back(wire: &Wire) {
         for kind in ["HTTPS", "TLSA", "SRV"] {
             let set = member.get(&format!("{zone}/recordsets?type={kind}")).await.body["recordsets"][0].clone();
             let path = format!("{zone}/recordsets/{}", set["id"].as_str().unwrap());
-            let got = member.put(&path, json!({"name": set["name"], "records": set["records"], "ttl": 5})).await;
-            assert_eq!(got.status, 202, "{}", got.text);
+            member.put(&path, json!({"name": set["name"], "records": set["records"], "ttl": 5})).await.is(202);
         }
         let change = |op: &str, data: &str| {
             json!({"changes": [{"op": op, "name": "a+b.example.org.", "type": "HTTPS", "records": [data]}]})
         };
         let changesets = format!("{zone}/changesets");
-        assert_eq!(member.post(&changesets, change("replace", "1 . alpn=own")).await.status, 202);
+        member.post(&changesets, change("replace", "1 . alpn=own")).await.is(202);
         member.post(&changesets, change("replace", "2 . alpn=own")).await.refused(400, "invalid_changeset");
     });
 }
@@ -182,11 +181,8 @@ fn parent_holds_the_delegation_of_a_hosted_child(wire: &Wire) {
         let (path, glue) = (format!("/v2/zones/{zone}/recordsets"), set("ns.lab", "A", &["192.0.2.1"]));
         member.post(&path, glue.clone()).await.refused(400, "invalid_recordset_location");
         let ns = member.recordset(&zone, "lab.example.org.", "NS", &["ns.example.net."]).await;
-        assert_eq!(
-            member.put(&format!("{path}/{ns}"), json!({"records": ["NS.lab.example.org."]})).await.status,
-            202
-        );
-        assert_eq!(member.post(&path, glue).await.status, 202);
+        member.put(&format!("{path}/{ns}"), json!({"records": ["NS.lab.example.org."]})).await.is(202);
+        member.post(&path, glue).await.is(202);
         member.recordset(&zone, "lab.example.org.", "DS", &[&format!("1 13 2 {SHA256}")]).await;
         for other in
             [set("www.lab", "A", &["192.0.2.1"]), set("ns.lab", "TXT", &["x"]), set("x.lab", "NS", &["a."])]
@@ -201,8 +197,8 @@ fn parent_holds_the_delegation_of_a_hosted_child(wire: &Wire) {
             (format!("/v2/zones/{zone}/changesets"), upsert(set("ns2.lab", "AAAA", &["::1"])));
         member.post(&changesets, json!({"changes": [second]})).await.refused(400, "invalid_changeset");
         let both = json!({"changes": [second, upsert(set("lab", "NS", &["ns2.lab.example.org."]))]});
-        assert_eq!(member.post(&changesets, both).await.status, 202);
+        member.post(&changesets, both).await.is(202);
         let alone = json!({"changes": [upsert(set("ns2.lab", "A", &["192.0.2.2"]))]});
-        assert_eq!(member.post(&changesets, alone).await.status, 202);
+        member.post(&changesets, alone).await.is(202);
     });
 }

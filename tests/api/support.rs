@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use actix_web::http::Method;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::services::Heartbeat;
 use ordain::config::{Config, NotificationDriver};
@@ -21,7 +20,14 @@ use ordain::testing::{Spec, Wire, World};
 use ordain::transport::{Cx, Faked};
 use serde_json::{Value, json};
 
-use crate::rabbitmq::Rabbit;
+use self::client::{Client, Pending, Request};
+use self::rabbitmq::Rabbit;
+use self::reply::Reply;
+
+// As in the other test binaries, `crate::support` has the modules of `tests/support`.
+#[path = "../support/mod.rs"]
+mod shared;
+pub(crate) use shared::*;
 
 /// Generates one test per transport for each listed function.
 macro_rules! on_every_wire {
@@ -57,15 +63,6 @@ pub(crate) struct Caller<'r> {
     project: &'r str,
     roles: &'r str,
     header: Option<(&'r str, &'r str)>,
-}
-
-/// An API response.
-#[derive(Debug)]
-pub(crate) struct Got {
-    pub(crate) status: u16,
-    pub(crate) location: Option<String>,
-    pub(crate) text: String,
-    pub(crate) body: Value,
 }
 
 impl Rig {
@@ -174,117 +171,30 @@ impl Rig {
     }
 }
 
+impl Client for Caller<'_> {
+    type Sent<T> = Pending<T>;
+
+    fn exchange<T>(&self, request: Request, then: impl FnOnce(Reply) -> T + 'static) -> Pending<T> {
+        let api = self.rig.world.api().clone().caller(self.project, self.roles).with("Host", "dns.example");
+        api.exchange(request.with(self.header.as_slice()), then)
+    }
+}
+
 impl<'r> Caller<'r> {
     /// The same caller with one more header.
     pub(crate) fn with(self, name: &'r str, value: &'r str) -> Self {
         Self { header: Some((name, value)), ..self }
     }
 
-    pub(crate) async fn send(&self, method: &str, path: &str, body: Option<Value>) -> Got {
-        let body = body.map(|body| body.to_string());
-        let media = body.is_some().then_some("application/json");
-        self.sent(method, path, media, body.unwrap_or_default().into_bytes()).await
-    }
-
-    /// Sends a raw body with the given content type.
-    pub(crate) async fn raw(&self, method: &str, path: &str, media: &str, body: &[u8]) -> Got {
-        self.sent(method, path, Some(media), body.to_vec()).await
-    }
-
-    async fn sent(&self, method: &str, path: &str, media: Option<&str>, body: Vec<u8>) -> Got {
-        let client =
-            self.rig.world.api().clone().caller(self.project, self.roles).with("Host", "dns.example");
-        let mut headers: Vec<_> = self.header.into_iter().collect();
-        headers.extend(media.map(|media| ("Content-Type", media)));
-        let method = Method::from_bytes(method.as_bytes()).unwrap();
-        let reply = client.raw(method, path, &headers, body).await.unwrap();
-        let text = String::from_utf8(reply.body.to_vec()).unwrap();
-        Got {
-            status: reply.status.as_u16(),
-            location: reply.headers.get("location").map(|value| value.to_str().unwrap().to_owned()),
-            body: serde_json::from_str(&text).unwrap_or(Value::Null),
-            text,
-        }
-    }
-
-    pub(crate) async fn get(&self, path: &str) -> Got {
-        self.send("GET", path, None).await
-    }
-
-    pub(crate) async fn delete(&self, path: &str) -> Got {
-        self.send("DELETE", path, None).await
-    }
-
-    pub(crate) async fn post(&self, path: &str, body: Value) -> Got {
-        self.send("POST", path, Some(body)).await
-    }
-
-    pub(crate) async fn patch(&self, path: &str, body: Value) -> Got {
-        self.send("PATCH", path, Some(body)).await
-    }
-
-    pub(crate) async fn put(&self, path: &str, body: Value) -> Got {
-        self.send("PUT", path, Some(body)).await
-    }
-
     /// Creates a zone and returns its ID.
     pub(crate) async fn zone(&self, name: &str) -> String {
-        let got = self.post("/v2/zones", json!({"name": name, "email": "a@example.org"})).await;
-        assert_eq!(got.status, 202, "{name}: {}", got.text);
-        got.id()
+        self.post("/v2/zones", json!({"name": name, "email": "a@example.org"})).await.is(202).id()
     }
 
     /// Creates a recordset and returns its ID.
     pub(crate) async fn recordset(&self, zone: &str, name: &str, kind: &str, records: &[&str]) -> String {
         let body = json!({"name": name, "type": kind, "records": records});
-        let got = self.post(&format!("/v2/zones/{zone}/recordsets"), body).await;
-        assert_eq!(got.status, if records.is_empty() { 201 } else { 202 }, "{name}: {}", got.text);
-        got.id()
-    }
-}
-
-impl Got {
-    pub(crate) fn id(&self) -> String {
-        self.body["id"].as_str().unwrap().to_owned()
-    }
-
-    /// Asserts the status and error type.
-    #[track_caller]
-    pub(crate) fn refused(&self, status: u16, kind: &str) {
-        assert_eq!((self.status, self.body["type"].as_str()), (status, Some(kind)), "{}", self.text);
-        assert_eq!(self.body["code"], json!(status));
-    }
-
-    /// Asserts the status, error type and exact message.
-    #[track_caller]
-    pub(crate) fn refused_saying(&self, status: u16, kind: &str, message: &str) {
-        self.refused(status, kind);
-        assert_eq!(self.body["message"], json!(message));
-    }
-
-    /// Asserts a quota error that begins as Designate's does for these resources.
-    #[track_caller]
-    pub(crate) fn over_quota(&self, resources: &str) {
-        self.refused(413, "over_quota");
-        let start = format!("Quota exceeded for {resources}. The limit is ");
-        assert!(self.body["message"].as_str().unwrap().starts_with(&start), "{}", self.text);
-    }
-
-    /// Like `refused_saying`, but the message may continue with a colon and the rule.
-    #[track_caller]
-    pub(crate) fn refused_explaining(&self, status: u16, kind: &str, message: &str) {
-        self.refused(status, kind);
-        let rest = self.body["message"].as_str().and_then(|text| text.strip_prefix(message));
-        assert!(
-            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(": ")),
-            "{message}: {}",
-            self.text
-        );
-    }
-
-    /// One field of every item of a list.
-    pub(crate) fn column(&self, collection: &str, field: &str) -> Vec<String> {
-        let items = self.body[collection].as_array().unwrap_or_else(|| panic!("{}", self.text));
-        items.iter().map(|item| item[field].as_str().unwrap().to_owned()).collect()
+        let status = if records.is_empty() { 201 } else { 202 };
+        self.post(&format!("/v2/zones/{zone}/recordsets"), body).await.is(status).id()
     }
 }

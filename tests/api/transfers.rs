@@ -4,6 +4,7 @@ use ordain::domain::zone::status::Outcome;
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::{Caller, Rig, on_every_wire};
 
 on_every_wire!(
@@ -25,8 +26,7 @@ const ACCEPTS: &str = "/v2/zones/tasks/transfer_accepts";
 const UNKNOWN: &str = "11111111-2222-4333-8444-555555555555";
 
 async fn offer(caller: &Caller<'_>, zone: &str, body: Value) -> Value {
-    let got = caller.post(&format!("/v2/zones/{zone}/tasks/transfer_requests"), body).await;
-    assert_eq!(got.status, 201, "{}", got.text);
+    let got = caller.post(&format!("/v2/zones/{zone}/tasks/transfer_requests"), body).await.is(201);
     got.body
 }
 
@@ -44,7 +44,7 @@ fn zone_is_transferred_to_another_project(wire: &Wire) {
         let made = one.post(&format!("/v2/zones/{zone}/tasks/transfer_requests"), body).await;
         let id = made.id();
         let url = format!("http://dns.example{REQUESTS}/{id}");
-        assert_eq!((made.status, made.location.as_deref()), (201, Some(url.as_str())));
+        assert_eq!((made.status, made.header("Location")), (201, Some(url.as_str())));
         let key = made.body["key"].as_str().unwrap();
         assert!(key.len() == 8 && key.bytes().all(|b| b.is_ascii_uppercase() || b.is_ascii_digit()), "{key}");
         assert_eq!(
@@ -59,7 +59,7 @@ fn zone_is_transferred_to_another_project(wire: &Wire) {
         let accepted = two.post(ACCEPTS, accepting(&made.body)).await;
         let accept = accepted.id();
         let url = format!("http://dns.example{ACCEPTS}/{accept}");
-        assert_eq!((accepted.status, accepted.location.as_deref()), (201, Some(url.as_str())));
+        assert_eq!((accepted.status, accepted.header("Location")), (201, Some(url.as_str())));
         let mut expected = json!({
             "id": accept, "zone_transfer_request_id": id, "project_id": "p2", "key": key, "status": "COMPLETE",
             "zone_id": zone, "created_at": "2026-11-23T00:43:10.000000", "updated_at": null,
@@ -68,10 +68,8 @@ fn zone_is_transferred_to_another_project(wire: &Wire) {
         assert_eq!(accepted.body, expected);
         expected["key"] = Value::Null;
         assert_eq!(two.get(&format!("{ACCEPTS}/{accept}")).await.body, expected);
-        let shown = two.get(&format!("/v2/zones/{zone}")).await;
-        assert_eq!(shown.body["project_id"], json!("p2"));
-        let sets = two.get("/v2/recordsets").await;
-        assert_eq!(sets.body["metadata"], json!({"total_count": 3}));
+        two.get(&format!("/v2/zones/{zone}")).await.has("project_id", "p2");
+        let sets = two.get("/v2/recordsets").await.has("metadata", json!({"total_count": 3}));
         assert!(sets.column("recordsets", "project_id").iter().all(|project| project == "p2"));
         one.get(&format!("/v2/zones/{zone}")).await.refused(404, "zone_not_found");
         assert_eq!(one.get(&format!("{REQUESTS}/{id}")).await.body["status"], json!("COMPLETE"));
@@ -82,7 +80,7 @@ fn zone_is_transferred_to_another_project(wire: &Wire) {
         assert_eq!(list.column("transfer_accepts", "id"), [accept.as_str()]);
         assert_eq!(list.body["metadata"], json!({"total_count": 1}));
         // Deleting the request also deletes its accept.
-        assert_eq!(one.delete(&format!("{REQUESTS}/{id}")).await.status, 204);
+        one.delete(&format!("{REQUESTS}/{id}")).await.is(204);
         two.get(&format!("{ACCEPTS}/{accept}")).await.refused_saying(
             404,
             "zone_transfer_accept_not_found",
@@ -119,8 +117,7 @@ fn request_visibility_depends_on_project(wire: &Wire) {
         let unknown = format!("{REQUESTS}/{UNKNOWN}");
         let message = "Could not find ZoneTransferRequest";
         three.get(&unknown).await.refused_saying(404, "zone_transfer_request_not_found", message);
-        let filtered = one.get(&format!("{REQUESTS}?status=COMPLETE")).await;
-        assert_eq!(filtered.body["transfer_requests"], json!([]));
+        one.get(&format!("{REQUESTS}?status=COMPLETE")).await.has("transfer_requests", json!([]));
         let all = rig.of("p9", "admin").with("X-Auth-All-Projects", "1").get(REQUESTS).await;
         assert_eq!(all.column("transfer_requests", "key").len(), 2);
     });
@@ -228,11 +225,11 @@ fn request_is_updated_and_deleted(wire: &Wire) {
         // The request for a deleted zone is hidden but can still be deleted.
         let made = offer(&one, &zone, json!({"target_project_id": "p2"})).await;
         let path = format!("{REQUESTS}/{}", made["id"].as_str().unwrap());
-        assert_eq!(one.delete(&format!("/v2/zones/{zone}")).await.status, 202);
+        one.delete(&format!("/v2/zones/{zone}")).await.is(202);
         rig.report(&zone, Outcome::Propagated).await;
         one.get(&path).await.refused(404, "zone_transfer_request_not_found");
         three.delete(&path).await.refused(404, "zone_transfer_request_not_found");
-        assert_eq!(one.delete(&path).await.status, 204);
+        one.delete(&path).await.is(204);
     });
 }
 
@@ -250,12 +247,11 @@ fn invalid_transfer_requests_are_rejected(wire: &Wire) {
         ] {
             one.post(&path, body).await.refused(400, "invalid_object");
         }
-        one.send("POST", &path, None).await.refused(415, "unsupported_content_type");
+        one.post_empty(&path).await.refused(415, "unsupported_content_type");
         rig.of("p2", "member,reader").post(&path, json!({})).await.refused(404, "zone_not_found");
         rig.of("p1", "reader").post(&path, json!({})).await.refused(403, "forbidden");
         offer(&one, &zone, json!({})).await;
-        let again = one.post(&path, json!({})).await;
-        again.refused(409, "duplicate_zone_transfer_request");
+        let again = one.post(&path, json!({})).await.refused(409, "duplicate_zone_transfer_request");
         assert!(again.body.get("message").is_none());
         let deleting = one.zone("b.example.").await;
         one.delete(&format!("/v2/zones/{deleting}")).await;
@@ -284,7 +280,7 @@ fn invalid_accepts_are_rejected(wire: &Wire) {
         // The failed attempts changed nothing.
         assert_eq!(one.get(&format!("/v2/zones/{zone}")).await.body["project_id"], json!("p1"));
         rig.of("p2", "admin").delete("/v2/quotas/p2").await;
-        assert_eq!(two.post(ACCEPTS, accepting(&made)).await.status, 201);
+        two.post(ACCEPTS, accepting(&made)).await.is(201);
     });
 }
 
@@ -298,11 +294,11 @@ fn zone_must_fit_the_quotas_of_its_new_owner(wire: &Wire) {
         for (quota, needed) in [("zone_recordsets", 3), ("zone_records", 2), ("recordset_records", 2)] {
             admin.patch("/v2/quotas/p2", json!({quota: needed - 1})).await;
             let refused = two.post(ACCEPTS, accepting(&made)).await;
-            refused.refused(413, "over_quota");
+            let refused = refused.refused(413, "over_quota");
             assert!(refused.text.contains(quota), "{}", refused.text);
             admin.patch("/v2/quotas/p2", json!({quota: needed})).await;
         }
-        assert_eq!(two.post(ACCEPTS, accepting(&made)).await.status, 201);
+        two.post(ACCEPTS, accepting(&made)).await.is(201);
     });
 }
 
@@ -339,12 +335,11 @@ fn invalid_transfer_routes_are_rejected(wire: &Wire) {
         for task in ["transfer_requests", "transfer_accepts"] {
             admin.get(&format!("/v2/zones/{UNKNOWN}/tasks/{task}")).await.refused(404, "not_found");
         }
-        let missing = admin.post(REQUESTS, json!({})).await;
-        missing.refused(404, "not_found");
+        let missing = admin.post(REQUESTS, json!({})).await.refused(404, "not_found");
         assert!(missing.body.get("message").is_none());
         admin.put(&format!("{REQUESTS}/{UNKNOWN}"), json!({})).await.refused(405, "method_not_allowed");
         for method in ["PUT", "PATCH", "DELETE"] {
-            let got = admin.send(method, &format!("{ACCEPTS}/{UNKNOWN}"), Some(json!({}))).await;
+            let got = admin.request(method, &format!("{ACCEPTS}/{UNKNOWN}"), Some(&json!({}))).await;
             got.refused(405, "method_not_allowed");
         }
         let message = "Invalid UUID zone_transfer_request_id: x";

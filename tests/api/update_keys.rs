@@ -14,6 +14,7 @@ use ordain::testing::Wire;
 use ordain::transport::Cx;
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::{Caller, Rig, on_every_wire};
 
 on_every_wire!(
@@ -37,7 +38,7 @@ fn secret_is_shown_once(wire: &Wire) {
         let mut made = member.post(&keys, body).await;
         let one = format!("{keys}/{}", made.id());
         let url = format!("http://dns.example{one}");
-        assert_eq!((made.status, made.location.as_deref()), (201, Some(url.as_str())));
+        assert_eq!((made.status, made.header("Location")), (201, Some(url.as_str())));
         let secret = made.body.as_object_mut().unwrap().remove("secret").unwrap();
         let secret = secret.as_str().unwrap();
         assert_eq!(secret.len(), 44, "256 bits in base64");
@@ -55,7 +56,7 @@ fn secret_is_shown_once(wire: &Wire) {
         let other = member.zone("example.net.").await;
         let elsewhere = format!("/v2/zones/{other}/update_keys/{}", made.id());
         member.delete(&elsewhere).await.refused(404, "update_key_not_found");
-        assert_eq!(member.delete(&one).await.status, 204);
+        member.delete(&one).await.is(204);
         member.get(&one).await.refused(404, "update_key_not_found");
         let rest = member.get(&format!("{keys}?sort_key=name&marker={}", made.id())).await;
         assert_eq!(rest.column("update_keys", "name"), ["dhcp.example."]);
@@ -79,17 +80,17 @@ fn keys_of_all_own_zones_are_listed(wire: &Wire) {
             made.push((zone, id));
         }
         let (zone, id) = &made[0];
-        assert_eq!(one.post(&format!("{zone}/shares"), json!({"target_project_id": "p2"})).await.status, 201);
+        one.post(&format!("{zone}/shares"), json!({"target_project_id": "p2"})).await.is(201);
         assert_eq!(one.get(ALL).await.column("update_keys", "zone_name"), ["a.example.", "c.example."]);
         assert_eq!(two.get(ALL).await.column("update_keys", "zone_name"), ["b.example."]);
         let admin = rig.of("p9", "admin").with("X-Auth-All-Projects", "true");
         assert_eq!(admin.get(ALL).await.column("update_keys", "project_id"), ["p1", "p2", "p1"]);
         rig.of("p1", "guest").get(ALL).await.refused(403, "forbidden");
 
-        assert_eq!(one.delete(&format!("{zone}/update_keys/{id}")).await.status, 204);
+        one.delete(&format!("{zone}/update_keys/{id}")).await.is(204);
         let rest = format!("{ALL}&marker={id}");
         assert_eq!(one.get(&rest).await.column("update_keys", "name"), ["c.example."]);
-        assert_eq!(two.get(&rest).await.status, 400);
+        two.get(&rest).await.is(400);
     });
 }
 
@@ -107,12 +108,10 @@ fn invalid_keys_are_rejected(wire: &Wire) {
             (json!({"name": "k", "types": ["ANY"]}), "invalid_object", "not a record type"),
             (json!({"name": "k", "names": ["www.example.org"]}), "bad_request", "final dot"),
         ] {
-            let got = member.post(&keys, body).await;
-            got.refused(400, kind);
-            assert!(got.text.contains(cause), "{}", got.text);
+            member.post(&keys, body).await.refused(400, kind).mentions(cause);
         }
         for number in 0..100 {
-            assert_eq!(member.post(&keys, json!({"name": format!("key{number}")})).await.status, 201);
+            member.post(&keys, json!({"name": format!("key{number}")})).await.is(201);
             if number == 0 {
                 member.post(&keys, json!({"name": "KEY0."})).await.refused(409, "duplicate_update_key");
             }
@@ -138,8 +137,7 @@ fn key_is_copied_without_showing_its_secret(wire: &Wire) {
             member.post(&second, json!({"name": name, "same_as": same_as})).await.refused(status, kind);
         }
         let body = json!({"name": "K.", "same_as": source.id(), "types": ["TXT"]});
-        let copy = member.post(&second, body.clone()).await;
-        assert_eq!((copy.status, &copy.body["types"]), (201, &json!(["TXT"])), "{}", copy.text);
+        let copy = member.post(&second, body.clone()).await.is(201).has("types", json!(["TXT"]));
         assert_eq!(member.get(&format!("{second}/{}", copy.id())).await.body, copy.body);
         for keys in [&first, &second] {
             member.post(keys, body.clone()).await.refused(409, "duplicate_update_key");
@@ -177,21 +175,21 @@ fn only_the_owner_of_both_zones_copies_a_key(wire: &Wire) {
         refused(two, &foreign, &copy).await;
         refused(rig.admin().with("X-Auth-All-Projects", "true"), &foreign, &copy).await;
         for keys in [&first, &second] {
-            let shared =
-                one.post(&keys.replace("update_keys", "shares"), json!({"target_project_id": "p2"})).await;
-            assert_eq!(shared.status, 201);
+            one.post(&keys.replace("update_keys", "shares"), json!({"target_project_id": "p2"}))
+                .await
+                .is(201);
         }
         refused(two, &foreign, &copy).await;
         refused(two, &second, &copy).await;
 
         let offer = one.post(&first.replace("update_keys", "tasks/transfer_requests"), json!({})).await.body;
         let accept = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
-        assert_eq!(two.post("/v2/zones/tasks/transfer_accepts", accept).await.status, 201);
+        two.post("/v2/zones/tasks/transfer_accepts", accept).await.is(201);
         refused(one, &second, &copy).await;
         refused(two, &foreign, &copy).await;
         let theirs = json!({"name": "k", "same_as": two.post(&first, json!({"name": "k"})).await.id()});
         refused(one, &second, &theirs).await;
-        assert_eq!(two.post(&foreign, theirs).await.status, 201);
+        two.post(&foreign, theirs).await.is(201);
     });
 }
 
@@ -204,9 +202,9 @@ fn copy_needs_the_policy_on_both_zones(wire: &Wire) {
         for (name, from, to) in [("a", &open, &closed), ("b", &closed, &open)] {
             let copy = json!({"name": name, "same_as": admin.post(from, json!({"name": name})).await.id()});
             member.post(to, copy.clone()).await.refused(403, "forbidden");
-            assert_eq!(admin.post(to, copy).await.status, 201);
+            admin.post(to, copy).await.is(201);
         }
-        assert_eq!(member.post(&open, json!({"name": "c"})).await.status, 201);
+        member.post(&open, json!({"name": "c"})).await.is(201);
     });
 }
 
@@ -224,10 +222,10 @@ fn keys_end_with_the_ownership_or_the_zone(wire: &Wire) {
         assert_eq!(stored().await, 1);
         let offer = one.post(&format!("{zone}/tasks/transfer_requests"), json!({})).await.body;
         let accept = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
-        assert_eq!(two.post("/v2/zones/tasks/transfer_accepts", accept).await.status, 201);
+        two.post("/v2/zones/tasks/transfer_accepts", accept).await.is(201);
         assert_eq!(stored().await, 0);
-        assert_eq!(two.post(&keys, key.clone()).await.status, 201);
-        assert_eq!(two.delete(&zone).await.status, 202);
+        two.post(&keys, key.clone()).await.is(201);
+        two.delete(&zone).await.is(202);
         assert_eq!(stored().await, 0);
         two.post(&keys, key).await.refused(400, "bad_request");
     });

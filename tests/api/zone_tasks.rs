@@ -15,7 +15,9 @@ use ordain::testing::{Spec, Wire, World};
 use ordain::transport::Cx;
 use serde_json::{Value, json};
 
-use crate::support::{Caller, Got, Rig, on_every_wire};
+use crate::support::client::Client as _;
+use crate::support::reply::Reply;
+use crate::support::{Caller, Rig, on_every_wire};
 
 on_every_wire!(
     abandon_removes_zone_immediately,
@@ -46,22 +48,20 @@ const FILE: &str = "$ORIGIN example.org.\n$TTL 300\n\
     txt IN TXT \"a b\" c\n\
     sub IN NS ns.sub\n";
 
-async fn import(caller: &Caller<'_>, file: &str) -> Got {
-    caller.raw("POST", IMPORTS, "text/dns", file.as_bytes()).await
+async fn import(caller: &Caller<'_>, file: &str) -> Reply {
+    caller.upload("POST", IMPORTS, "text/dns", file.as_bytes()).await
 }
 
 /// Waits for the task to finish and returns it.
 pub(crate) async fn over(rig: &Rig, caller: &Caller<'_>, path: &str) -> Value {
     let is_over = async || Ok(caller.get(path).await.body["status"] != "PENDING");
     rig.world.until("the end of a task", is_over).await.unwrap();
-    let got = caller.get(path).await;
-    assert_eq!(got.status, 200, "{}", got.text);
+    let got = caller.get(path).await.is(200);
     got.body
 }
 
 pub(crate) async fn imported(rig: &Rig, caller: &Caller<'_>, file: &str) -> Value {
-    let got = import(caller, file).await;
-    assert_eq!(got.status, 202, "{}", got.text);
+    let got = import(caller, file).await.is(202);
     over(rig, caller, &format!("{IMPORTS}/{}", got.id())).await
 }
 
@@ -71,18 +71,16 @@ fn abandon_removes_zone_immediately(wire: &Wire) {
         let (admin, member) = (rig.admin(), rig.member());
         let (zone, below) = (member.zone("example.org.").await, member.zone("sub.example.org.").await);
         let path = format!("/v2/zones/{zone}/tasks/abandon");
-        member.send("POST", &path, None).await.refused(403, "forbidden");
+        member.post_empty(&path).await.refused(403, "forbidden");
         let unknown = format!("/v2/zones/{UNKNOWN}/tasks/abandon");
-        member.send("POST", &unknown, None).await.refused(403, "forbidden");
-        admin.send("POST", &unknown, None).await.refused(404, "zone_not_found");
-        rig.of("p2", "admin").send("POST", &path, None).await.refused(404, "zone_not_found");
-        admin.send("POST", &path, None).await.refused(400, "zone_has_sub_zone");
-        assert_eq!(admin.send("POST", &format!("/v2/zones/{below}/tasks/abandon"), None).await.status, 204);
-        let share =
-            member.post(&format!("/v2/zones/{zone}/shares"), json!({"target_project_id": "p2"})).await;
-        assert_eq!(share.status, 201);
-        admin.send("POST", &path, None).await.refused(400, "zone_is_shared");
-        let gone = admin.with("X-Designate-Delete-Shares", "true").send("POST", &path, None).await;
+        member.post_empty(&unknown).await.refused(403, "forbidden");
+        admin.post_empty(&unknown).await.refused(404, "zone_not_found");
+        rig.of("p2", "admin").post_empty(&path).await.refused(404, "zone_not_found");
+        admin.post_empty(&path).await.refused(400, "zone_has_sub_zone");
+        admin.post_empty(&format!("/v2/zones/{below}/tasks/abandon")).await.is(204);
+        member.post(&format!("/v2/zones/{zone}/shares"), json!({"target_project_id": "p2"})).await.is(201);
+        admin.post_empty(&path).await.refused(400, "zone_is_shared");
+        let gone = admin.with("X-Designate-Delete-Shares", "true").post_empty(&path).await;
         assert_eq!((gone.status, gone.text.as_str()), (204, ""));
         member.get(&format!("/v2/zones/{zone}")).await.refused(404, "zone_not_found");
         // The name can be reused.
@@ -98,7 +96,7 @@ fn import_creates_zone_from_file(wire: &Wire) {
         let got = import(&member, FILE).await;
         let id = got.id();
         let url = format!("http://dns.example{IMPORTS}/{id}");
-        assert_eq!((got.status, got.location.as_deref()), (202, Some(url.as_str())));
+        assert_eq!((got.status, got.header("Location")), (202, Some(url.as_str())));
         assert_eq!(
             got.body,
             json!({
@@ -170,12 +168,13 @@ fn json_import_sets_attributes(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
-        let got =
-            member.post(IMPORTS, json!({"zonefile": FILE, "attributes": {"tier": 1}, "colour": "red"})).await;
-        assert_eq!(got.status, 202, "{}", got.text);
+        let got = member
+            .post(IMPORTS, json!({"zonefile": FILE, "attributes": {"tier": 1}, "colour": "red"}))
+            .await
+            .is(202);
         let done = over(&rig, &member, &format!("{IMPORTS}/{}", got.id())).await;
         let zone = member.get(&format!("/v2/zones/{}", done["zone_id"].as_str().unwrap())).await;
-        assert_eq!(zone.body["attributes"], json!({"tier": "1"}));
+        zone.has("attributes", json!({"tier": "1"}));
     });
 }
 
@@ -236,13 +235,13 @@ fn invalid_import_request_creates_no_task(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
-        let got = member.raw("POST", IMPORTS, "text/plain", FILE.as_bytes()).await;
+        let got = member.upload("POST", IMPORTS, "text/plain", FILE.as_bytes()).await;
         got.refused(415, "unsupported_content_type");
-        member.raw("POST", IMPORTS, "application/json", b"{").await.refused(400, "bad_request");
+        member.upload("POST", IMPORTS, "application/json", b"{").await.refused(400, "bad_request");
         member.post(IMPORTS, json!({})).await.refused(400, "bad_request");
         member.post(IMPORTS, json!({"zonefile": 1})).await.refused(400, "bad_request");
         member.post(IMPORTS, json!({"zonefile": "", "attributes": 1})).await.refused(400, "invalid_object");
-        member.raw("POST", IMPORTS, "text/dns", b"a\0b").await.refused(400, "bad_request");
+        member.upload("POST", IMPORTS, "text/dns", b"a\0b").await.refused(400, "bad_request");
         import(&rig.of("p1", "reader"), FILE).await.refused(403, "forbidden");
         import(&rig.of("", "admin"), FILE).await.refused(401, "missing_project_id");
         assert_eq!(member.get(IMPORTS).await.body["imports"], json!([]));
@@ -257,10 +256,10 @@ fn export_returns_zone_file(wire: &Wire) {
         member.recordset(&zone, "www.example.org.", "A", &["192.0.2.1", "192.0.2.2"]).await;
         let body = json!({"name": "t.example.org.", "type": "TXT", "ttl": 60, "records": ["\"a b\""]});
         member.post(&format!("/v2/zones/{zone}/recordsets"), body).await;
-        let made = member.send("POST", &format!("/v2/zones/{zone}/tasks/export"), None).await;
+        let made = member.post_empty(&format!("/v2/zones/{zone}/tasks/export")).await;
         let id = made.id();
         let url = format!("http://dns.example{EXPORTS}/{id}");
-        assert_eq!((made.status, made.location.as_deref()), (202, Some(url.as_str())), "{}", made.text);
+        assert_eq!((made.status, made.header("Location")), (202, Some(url.as_str())), "{}", made.text);
         assert_eq!(
             made.body,
             json!({
@@ -273,8 +272,7 @@ fn export_returns_zone_file(wire: &Wire) {
         assert_eq!((&done["status"], &done["message"]), (&json!("COMPLETE"), &Value::Null));
         assert_eq!(done["location"], json!(format!("designate://v2/zones/tasks/exports/{id}/export")));
         assert_eq!(done["links"], json!({"self": url, "export": format!("{url}/export")}));
-        let file = member.with("Accept", "text/dns").get(&format!("{path}/export")).await;
-        assert_eq!(file.status, 200, "{}", file.text);
+        let file = member.with("Accept", "text/dns").get(&format!("{path}/export")).await.is(200);
         let soa = file.text.lines().nth(3).unwrap();
         assert!(soa.starts_with("example.org.  IN SOA ns1.example.net. a.example.org. 1795394590 "), "{soa}");
         let rest: Vec<_> = file.text.lines().filter(|line| !line.contains(" SOA ")).collect();
@@ -293,9 +291,9 @@ fn export_returns_zone_file(wire: &Wire) {
         assert_eq!(list.column("exports", "id"), [id.as_str()]);
         assert_eq!(list.body["metadata"], json!({"total_count": 1}));
         rig.of("p1", "reader").get(&format!("{path}/export")).await.refused(403, "forbidden");
-        rig.admin().send("POST", &format!("/v2/zones/{zone}/tasks/abandon"), None).await;
+        rig.admin().post_empty(&format!("/v2/zones/{zone}/tasks/abandon")).await;
         member.get(&format!("{path}/export")).await.refused(404, "zone_not_found");
-        assert_eq!(member.delete(&path).await.status, 204);
+        member.delete(&path).await.is(204);
         member.get(&path).await.refused_saying(404, "zone_export_not_found", "Could not find ZoneExport");
     });
 }
@@ -305,15 +303,15 @@ fn exported_zone_can_be_imported(wire: &Wire) {
         let rig = Rig::on(wire).await;
         let (member, admin) = (rig.member(), rig.admin());
         let zone = imported(&rig, &member, FILE).await["zone_id"].as_str().unwrap().to_owned();
-        let made = member.send("POST", &format!("/v2/zones/{zone}/tasks/export"), None).await;
+        let made = member.post_empty(&format!("/v2/zones/{zone}/tasks/export")).await;
         let path = format!("{EXPORTS}/{}", made.id());
         over(&rig, &member, &path).await;
         let file = member.get(&format!("{path}/export")).await.text;
-        admin.send("POST", &format!("/v2/zones/{zone}/tasks/abandon"), None).await;
+        admin.post_empty(&format!("/v2/zones/{zone}/tasks/abandon")).await;
         let again = imported(&rig, &member, &file).await;
         assert_eq!(again["status"], json!("COMPLETE"), "{again} {file}");
         let sets = member.get(&format!("/v2/zones/{}/recordsets", again["zone_id"].as_str().unwrap())).await;
-        assert_eq!(sets.body["metadata"], json!({"total_count": 7}));
+        sets.has("metadata", json!({"total_count": 7}));
     });
 }
 
@@ -324,10 +322,9 @@ fn export_over_quota_is_rejected(wire: &Wire) {
         let zone = member.zone("example.org.").await;
         rig.admin().patch("/v2/quotas/p1", json!({"api_export_size": 1})).await;
         let path = format!("/v2/zones/{zone}/tasks/export");
-        let refused = member.send("POST", &path, None).await;
-        refused.over_quota("api_export_size");
+        member.post_empty(&path).await.over_quota("api_export_size");
         rig.admin().patch("/v2/quotas/p1", json!({"api_export_size": 2})).await;
-        assert_eq!(member.send("POST", &path, None).await.status, 202);
+        member.post_empty(&path).await.is(202);
     });
 }
 
@@ -337,16 +334,14 @@ fn tasks_are_scoped_to_project(wire: &Wire) {
         let (one, two) = (rig.member(), rig.of("p2", "member,reader"));
         let done = imported(&rig, &one, FILE).await;
         let (zone, import) = (done["zone_id"].as_str().unwrap(), done["id"].as_str().unwrap());
-        let export = one.send("POST", &format!("/v2/zones/{zone}/tasks/export"), None).await.id();
+        let export = one.post_empty(&format!("/v2/zones/{zone}/tasks/export")).await.id();
         over(&rig, &one, &format!("{EXPORTS}/{export}")).await;
         two.get(&format!("{IMPORTS}/{import}")).await.refused(404, "zone_import_not_found");
         two.delete(&format!("{IMPORTS}/{import}")).await.refused(404, "zone_import_not_found");
         two.get(&format!("{EXPORTS}/{export}")).await.refused(404, "zone_export_not_found");
         two.get(&format!("{EXPORTS}/{export}/export")).await.refused(404, "zone_export_not_found");
         two.delete(&format!("{EXPORTS}/{export}")).await.refused(404, "zone_export_not_found");
-        two.send("POST", &format!("/v2/zones/{zone}/tasks/export"), None)
-            .await
-            .refused(404, "zone_not_found");
+        two.post_empty(&format!("/v2/zones/{zone}/tasks/export")).await.refused(404, "zone_not_found");
         assert_eq!(two.get(IMPORTS).await.body["imports"], json!([]));
         assert_eq!(two.get(EXPORTS).await.body["exports"], json!([]));
         one.get(&format!("{IMPORTS}/{export}")).await.refused(404, "zone_import_not_found");
@@ -398,8 +393,7 @@ fn orphaned_import_resumes_after_lease_expires(wire: &Wire) {
         assert_eq!(run().await, 0, "the task is still leased");
         rig.wait(60).await;
         assert_eq!(run().await, 1);
-        let done = rig.member().get(&format!("{IMPORTS}/{}", task.id)).await;
-        assert_eq!(done.body["status"], json!("COMPLETE"));
+        rig.member().get(&format!("{IMPORTS}/{}", task.id)).await.has("status", "COMPLETE");
         assert_eq!(run().await, 0, "the task runs only once");
     });
 }
@@ -430,7 +424,7 @@ fn tasks_emit_notifications(wire: &Wire) {
         let member = rig.member();
         let done = imported(&rig, &member, FILE).await;
         let zone = done["zone_id"].as_str().unwrap();
-        let export = member.send("POST", &format!("/v2/zones/{zone}/tasks/export"), None).await.id();
+        let export = member.post_empty(&format!("/v2/zones/{zone}/tasks/export")).await.id();
         over(&rig, &member, &format!("{EXPORTS}/{export}")).await;
         member.delete(&format!("{EXPORTS}/{export}")).await;
         member.delete(&format!("{IMPORTS}/{}", done["id"].as_str().unwrap())).await;
@@ -468,17 +462,17 @@ fn invalid_task_routes_are_rejected(wire: &Wire) {
             ("/v2/zones/tasks".to_owned(), 404),
             ("/v2/zones/tasks/export".to_owned(), 405),
         ] {
-            assert_eq!(admin.get(&path).await.status, status, "{path}");
+            admin.get(&path).await.is(status);
         }
         for task in ["export", "xfr", "abandon"] {
             let got = admin.post(&format!("/v2/zones/tasks/{task}"), json!({})).await;
-            got.refused(404, "not_found");
+            let got = got.refused(404, "not_found");
             assert!(got.body.get("message").is_none());
         }
         admin.post(EXPORTS, json!({})).await.refused(405, "method_not_allowed");
         for list in [IMPORTS, EXPORTS] {
             for method in ["PUT", "PATCH"] {
-                let got = admin.send(method, &format!("{list}/{UNKNOWN}"), Some(json!({}))).await;
+                let got = admin.request(method, &format!("{list}/{UNKNOWN}"), Some(&json!({}))).await;
                 got.refused(405, "method_not_allowed");
             }
         }

@@ -11,6 +11,7 @@ use ordain::store::repo::{nameserver_states, pools};
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
@@ -55,13 +56,12 @@ fn create_returns_full_pending_zone(wire: &Wire) {
             id = id
         );
         assert_eq!((got.status, &got.text), (202, &text));
-        assert_eq!(got.location, Some(format!("http://dns.example/v2/zones/{id}")));
+        assert_eq!(got.header("Location"), Some(format!("http://dns.example/v2/zones/{id}").as_str()));
         rig.worker().answered::<PublishZone>(1).await;
         let shown = rig.member().get(&format!("/v2/zones/{id}")).await;
         assert_eq!((shown.status, &shown.text), (200, &text));
         rig.report(&id, Outcome::Propagated).await;
-        let shown = rig.member().get(&format!("/v2/zones/{id}")).await;
-        assert_eq!((&shown.body["status"], &shown.body["action"]), (&json!("ACTIVE"), &json!("NONE")));
+        rig.member().get(&format!("/v2/zones/{id}")).await.has("status", "ACTIVE").has("action", "NONE");
     });
 }
 
@@ -89,8 +89,7 @@ fn secondary_zone_has_masters(wire: &Wire) {
         let rig = Rig::on(wire).await;
         let body = json!({"name": "example.org.", "type": "SECONDARY", "description": "d",
                           "masters": ["192.0.2.1", "192.0.2.2:5354"], "attributes": {"tier": 1}});
-        let got = rig.member().post("/v2/zones", body).await;
-        assert_eq!(got.status, 202, "{}", got.text);
+        let got = rig.member().post("/v2/zones", body).await.is(202);
         for (member, value) in [
             ("type", json!("SECONDARY")),
             ("serial", json!(1)),
@@ -111,13 +110,12 @@ fn update_changes_only_given_fields(wire: &Wire) {
         let id = member.zone("example.org.").await;
         let path = format!("/v2/zones/{id}");
         let early = member.patch(&path, json!({"description": "changed before propagation"})).await;
-        assert_eq!((&early.body["status"], &early.body["action"]), (&json!("PENDING"), &json!("UPDATE")));
+        early.has("status", "PENDING").has("action", "UPDATE");
         rig.report(&id, Outcome::Propagated).await;
         rig.wait(10).await;
         let before = member.get(&path).await.body;
         let body = json!({"email": "b@example.org", "ttl": 60, "description": "d", "name": "example.org."});
-        let got = member.patch(&path, body).await;
-        assert_eq!(got.status, 202, "{}", got.text);
+        let got = member.patch(&path, body).await.is(202);
         for (field, value) in [
             ("email", json!("b@example.org")),
             ("ttl", json!(60)),
@@ -130,11 +128,9 @@ fn update_changes_only_given_fields(wire: &Wire) {
             assert_eq!(got.body[field], value, "{field}");
         }
         assert!(got.body["version"].as_u64() > before["version"].as_u64());
-        let empty = member.patch(&path, json!({})).await;
-        assert_eq!((empty.status, &empty.body["status"]), (202, &json!("PENDING")));
+        member.patch(&path, json!({})).await.is(202).has("status", "PENDING");
         let cleared = member.patch(&path, json!({"description": null, "attributes": {"a": "b"}})).await;
-        assert_eq!(cleared.body["description"], Value::Null);
-        assert_eq!(cleared.body["attributes"], json!({"a": "b"}));
+        cleared.has("description", Value::Null).has("attributes", json!({"a": "b"}));
     });
 }
 
@@ -145,9 +141,7 @@ fn zone_is_deleted_after_servers_confirm(wire: &Wire) {
         let id = member.zone("example.org.").await;
         let path = format!("/v2/zones/{id}");
         for _ in 0..2 {
-            let got = member.delete(&path).await;
-            assert_eq!(got.status, 202, "{}", got.text);
-            assert_eq!((&got.body["status"], &got.body["action"]), (&json!("PENDING"), &json!("DELETE")));
+            member.delete(&path).await.is(202).has("status", "PENDING").has("action", "DELETE");
         }
         assert_eq!(member.get(&path).await.body["action"], json!("DELETE"));
         member.patch(&path, json!({"ttl": 5})).await.refused(400, "bad_request");
@@ -204,7 +198,7 @@ fn access_depends_on_role(wire: &Wire) {
                 assert_eq!(got.status, expected, "{roles} {path}");
             }
             for got in [caller.post("/v2/zones", zone_body("other.org.")).await, caller.delete(&path).await] {
-                got.refused(403, "forbidden");
+                let got = got.refused(403, "forbidden");
                 assert!(got.body.get("message").is_none());
             }
             caller.patch(&path, json!({"ttl": 5})).await.refused(403, "forbidden");
@@ -214,8 +208,7 @@ fn access_depends_on_role(wire: &Wire) {
             .await
             .refused(401, "missing_project_id");
         let catalog = json!({"name": "c.org.", "type": "CATALOG", "email": "a@example.org"});
-        let got = rig.admin().post("/v2/zones", catalog).await;
-        got.refused(403, "forbidden");
+        let got = rig.admin().post("/v2/zones", catalog).await.refused(403, "forbidden");
         assert!(got.body["message"].is_string());
     });
 }
@@ -230,10 +223,10 @@ fn zone_name_rules_are_enforced(wire: &Wire) {
         refused("a-rather-long-name.example.", "Name too long").await;
         refused("org.", "More than one label is required").await;
         for name in ["org", "co.uk"] {
-            assert_eq!(rig.admin().post("/v2/tlds", json!({"name": name})).await.status, 201);
+            rig.admin().post("/v2/tlds", json!({"name": name})).await.is(201);
         }
         let pattern = json!({"pattern": "^(.+\\.)?evil\\.org\\.$"});
-        assert_eq!(rig.admin().post("/v2/blacklists", pattern).await.status, 201);
+        rig.admin().post("/v2/blacklists", pattern).await.is(201);
         refused("example.com.", "Invalid TLD").await;
         refused("example.uk.", "Invalid TLD").await;
         refused("co.uk.", "Zone name cannot be the same as a TLD").await;
@@ -274,8 +267,7 @@ fn subzones_and_shares_block_deletion(wire: &Wire) {
         share(&rig, &parent, "p2").await;
         assert_eq!(member.get(&path).await.body["shared"], json!(true));
         member.delete(&path).await.refused(400, "zone_is_shared");
-        let got = member.with("X-Designate-Delete-Shares", "true").delete(&path).await;
-        assert_eq!((got.status, &got.body["shared"]), (202, &json!(false)), "{}", got.text);
+        member.with("X-Designate-Delete-Shares", "true").delete(&path).await.is(202).has("shared", false);
     });
 }
 
@@ -301,8 +293,7 @@ fn shared_zone_is_read_only_for_target(wire: &Wire) {
         share(&rig, &id, "p2").await;
         let path = format!("/v2/zones/{id}");
         let other = rig.of("p2", "member,reader");
-        let shown = other.get(&path).await;
-        assert_eq!((shown.status, &shown.body["shared"]), (200, &json!(true)));
+        other.get(&path).await.is(200).has("shared", true);
         assert_eq!(other.get("/v2/zones").await.column("zones", "id"), [id.as_str()]);
         other.patch(&path, json!({"ttl": 5})).await.refused(403, "forbidden");
         other.delete(&path).await.refused(403, "forbidden");
@@ -322,14 +313,12 @@ fn quotas_and_limits_are_enforced(wire: &Wire) {
         let member = rig.member();
         let mut low = zone_body("a.org.");
         low["ttl"] = json!(59);
-        let got = member.post("/v2/zones", low.clone()).await;
-        got.refused(400, "invalid_ttl");
+        let got = member.post("/v2/zones", low.clone()).await.refused(400, "invalid_ttl");
         assert!(got.body["message"].as_str().unwrap().ends_with("60"), "{}", got.text);
-        assert_eq!(rig.of("p2", "admin").post("/v2/zones", low).await.status, 202);
+        rig.of("p2", "admin").post("/v2/zones", low).await.is(202);
         let id = member.zone("b.org.").await;
         member.patch(&format!("/v2/zones/{id}"), json!({"ttl": 1})).await.refused(400, "invalid_ttl");
-        let got = member.post("/v2/zones", zone_body("c.org.")).await;
-        got.over_quota("zones");
+        member.post("/v2/zones", zone_body("c.org.")).await.over_quota("zones");
         assert_eq!(member.get("/v2/limits").await.body["max_zones"], json!(1));
     });
 }

@@ -171,10 +171,10 @@ impl Request {
         self.headers.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
     }
 
-    /// The request line and the start of the body, for failure messages.
+    /// The request with the start of its body, for failure messages.
     pub(crate) fn summary(&self) -> String {
         let start = &self.body[..self.body.len().min(1000)];
-        format!("{} {} {}", self.method, self.path, String::from_utf8_lossy(start))
+        format!("{} {} {:?} {}", self.method, self.path, self.headers, String::from_utf8_lossy(start))
     }
 }
 

@@ -17,12 +17,15 @@ pub(crate) struct Reply {
     pub(super) log: Option<PathBuf>,
     headers: Vec<(String, String)>,
     request: String,
+    /// Where an error has its message, which differs between Designate's API and PowerDNS's.
+    message_field: &'static str,
 }
 
 impl Reply {
     pub(super) fn new(request: &Request, status: u16, headers: Vec<(String, String)>, text: String) -> Self {
         let body = serde_json::from_str(&text).unwrap_or_default();
-        Self { status, text, body, log: None, headers, request: request.summary() }
+        let message_field = if request.path.starts_with("/api") { "error" } else { "message" };
+        Self { status, text, body, log: None, headers, request: request.summary(), message_field }
     }
 
     pub(super) fn local(request: &Request, sent: Result<ordain::http::Reply, impl fmt::Display>) -> Self {
@@ -47,9 +50,8 @@ impl Reply {
         items.iter().map(|item| item[field].as_str().unwrap().to_owned()).collect()
     }
 
-    /// The message of an error, in Designate's form or in PowerDNS's.
     fn message(&self) -> &str {
-        self["message"].as_str().or(self["error"].as_str()).unwrap_or_default()
+        self[self.message_field].as_str().unwrap_or_default()
     }
 
     #[track_caller]

@@ -4,6 +4,7 @@ use ordain::config::{AdminExtension, Config};
 use ordain::testing::Wire;
 use serde_json::json;
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
@@ -65,13 +66,11 @@ fn tenant_report_lists_zones(wire: &Wire) {
         }
         rig.of("p2", "member,reader").zone("c.example.").await;
         let all = rig.admin().with("X-Auth-All-Projects", "true");
-        let got = all.get("/admin/reports/tenants").await;
-        assert_eq!((got.status, &got.body["metadata"]), (200, &json!({})));
+        let got = all.get("/admin/reports/tenants").await.is(200).has("metadata", json!({}));
         assert_eq!(got.column("tenants", "id"), ["p1", "p2"]);
         assert_eq!(got.body["tenants"][0]["zone_count"], json!(2));
         let one = all.get("/admin/reports/tenants/p1").await;
-        assert_eq!((&one.body["id"], &one.body["zones_count"]), (&json!("p1"), &json!(2)));
-        assert_eq!(one.body["zones"], json!(["a.example.", "b.example."]));
+        one.has("id", "p1").has("zones_count", 2).has("zones", json!(["a.example.", "b.example."]));
         rig.member().get("/admin/reports/tenants/p1").await.refused(403, "forbidden");
     });
 }
@@ -79,8 +78,7 @@ fn tenant_report_lists_zones(wire: &Wire) {
 fn links_percent_encode_project_id(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, on).await;
-        let got = rig.admin().get("/admin/reports/tenants/%C3%A9%20b").await;
-        assert_eq!((got.status, &got.body["id"]), (200, &json!("é b")), "{}", got.text);
+        let got = rig.admin().get("/admin/reports/tenants/%C3%A9%20b").await.is(200).has("id", "é b");
         let link = got.body["links"]["self"].as_str().unwrap();
         assert!(link.ends_with("/v2/reports/tenants/%C3%A9%20b"), "{link}");
     });
@@ -94,16 +92,15 @@ fn admin_quotas_use_quota_wrapper(wire: &Wire) {
         assert_eq!(admin.get(path).await.body["quota"]["zones"], json!(10));
         let set = admin.patch(path, json!({"quota": {"zones": 3}})).await;
         assert_eq!((set.status, &set.body["quota"]["zones"]), (200, &json!(3)), "{}", set.text);
-        let wrong = admin.patch(path, json!({"quota": {"zones": -1, "apples": 1}})).await;
-        assert_eq!(wrong.status, 400);
+        let wrong = admin.patch(path, json!({"quota": {"zones": -1, "apples": 1}})).await.is(400);
         let mut paths: Vec<_> =
             wrong.body["errors"].as_array().unwrap().iter().map(|e| e["path"].as_str().unwrap()).collect();
         paths.sort_unstable();
         assert_eq!(paths, ["quota", "quota.zones"]);
         for body in [json!({}), json!({"quota": 1}), json!({"quota": {"zones": "x"}})] {
-            assert_eq!(admin.patch(path, body).await.status, 400);
+            admin.patch(path, body).await.is(400);
         }
-        assert_eq!(admin.delete(path).await.status, 204);
+        admin.delete(path).await.is(204);
         assert_eq!(admin.get(path).await.body["quota"]["zones"], json!(10));
         rig.member().patch(path, json!({"quota": {"zones": 3}})).await.refused(403, "forbidden");
         // Access to another project's quotas needs the all-projects permission here, but not the header.

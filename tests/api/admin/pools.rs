@@ -4,6 +4,7 @@ use ordain::domain::ids::PoolId;
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
@@ -23,7 +24,7 @@ fn body(name: &str) -> Value {
 
 async fn key(rig: &Rig, pool: &str) {
     let key = json!({"name": "k", "algorithm": "hmac-sha256", "secret": "c2VjcmV0", "scope": "POOL", "resource_id": pool});
-    assert_eq!(rig.admin().post("/v2/tsigkeys", key).await.status, 201);
+    rig.admin().post("/v2/tsigkeys", key).await.is(201);
 }
 
 fn admin_manages_pools(wire: &Wire) {
@@ -35,7 +36,7 @@ fn admin_manages_pools(wire: &Wire) {
         let made = admin.post("/v2/pools", given).await;
         let id = made.id();
         let url = format!("http://dns.example/v2/pools/{id}");
-        assert_eq!((made.status, made.location.as_deref()), (201, Some(url.as_str())), "{}", made.text);
+        assert_eq!((made.status, made.header("Location")), (201, Some(url.as_str())), "{}", made.text);
         let expected = json!({
             "id": id, "project_id": "p1", "name": "gold", "description": "fast", "attributes": {"tier": "1"},
             "ns_records": [{"hostname": "ns1.other.net.", "priority": 1}, {"hostname": "ns2.other.net.", "priority": 2}],
@@ -44,13 +45,11 @@ fn admin_manages_pools(wire: &Wire) {
         assert_eq!(made.body, expected);
         let path = format!("/v2/pools/{id}");
         assert_eq!(admin.get(&path).await.body, expected);
-        let found = admin.get("/v2/pools?name=gol*").await;
-        assert_eq!(found.body["pools"], json!([expected]));
+        let found = admin.get("/v2/pools?name=gol*").await.has("pools", json!([expected]));
         assert!(found.body.get("metadata").is_none());
         assert_eq!(admin.get("/v2/pools?sort_key=name&sort_dir=desc").await.column("pools", "name").len(), 2);
         let changed = admin.patch(&path, json!({"name": "silver", "description": null})).await;
-        assert_eq!((changed.status, &changed.body["name"]), (202, &json!("silver")), "{}", changed.text);
-        assert_eq!(changed.body["description"], Value::Null);
+        let changed = changed.is(202).has("name", "silver").has("description", Value::Null);
         assert_eq!(changed.body["ns_records"], expected["ns_records"]);
         let gone = admin.delete(&path).await;
         assert_eq!((gone.status, gone.text.as_str()), (204, ""));
@@ -61,18 +60,15 @@ fn admin_manages_pools(wire: &Wire) {
         assert_eq!(told[1].1["name"], json!("silver"));
         let mut given = body("bronze");
         given["project_id"] = json!("p9");
-        let made = admin.post("/v2/pools", given).await;
-        assert_eq!((made.status, &made.body["project_id"]), (201, &json!("p9")), "{}", made.text);
+        let made = admin.post("/v2/pools", given).await.is(201).has("project_id", "p9");
         let path = format!("/v2/pools/{}", made.id());
         assert_eq!(admin.get(&path).await.body["project_id"], json!("p9"));
         admin.patch(&path, json!({"project_id": "p1"})).await.refused(400, "invalid_object");
-        let same = admin.patch(&path, json!({"project_id": "p9"})).await;
-        assert_eq!((same.status, &same.body["project_id"]), (202, &json!("p9")), "{}", same.text);
+        admin.patch(&path, json!({"project_id": "p9"})).await.is(202).has("project_id", "p9");
         // The pool from the config file has no project until one is assigned.
         let path = format!("/v2/pools/{}", PoolId::DEFAULT);
         assert_eq!(admin.get(&path).await.body["project_id"], Value::Null);
-        let named = admin.patch(&path, json!({"project_id": "p1"})).await;
-        assert_eq!((named.status, &named.body["project_id"]), (202, &json!("p1")), "{}", named.text);
+        admin.patch(&path, json!({"project_id": "p1"})).await.is(202).has("project_id", "p1");
         admin.patch(&path, json!({"project_id": "p9"})).await.refused(400, "invalid_object");
     });
 }
@@ -104,8 +100,7 @@ fn invalid_pools_are_rejected(wire: &Wire) {
         let got = admin.post("/v2/pools", twice).await;
         got.refused_saying(409, "duplicate_pool_ns_record", "Duplicate PoolNsRecord");
         let id = admin.post("/v2/pools", body("x")).await.id();
-        let again = admin.post("/v2/pools", body("x")).await;
-        again.refused_saying(409, "duplicate_pool", "Duplicate Pool");
+        admin.post("/v2/pools", body("x")).await.refused_saying(409, "duplicate_pool", "Duplicate Pool");
         let path = format!("/v2/pools/{id}");
         admin.patch(&path, json!({"ns_records": []})).await.refused(400, "last_server_delete_not_allowed");
         let default = format!("/v2/pools/{}", PoolId::DEFAULT);
@@ -123,7 +118,7 @@ fn ns_record_change_updates_every_zone(wire: &Wire) {
         let zones = [member.zone("a.example.").await, member.zone("b.example.").await];
         let path = format!("/v2/pools/{}", PoolId::DEFAULT);
         let changes = json!({"ns_records": [{"hostname": "ns9.example.net.", "priority": 1}]});
-        assert_eq!(admin.patch(&path, changes).await.status, 202);
+        admin.patch(&path, changes).await.is(202);
         for zone in &zones {
             let sets = member.get(&format!("/v2/zones/{zone}/recordsets?type=NS")).await;
             assert_eq!(sets.body["recordsets"][0]["records"], json!(["ns9.example.net."]));
@@ -145,18 +140,16 @@ fn zone_moves_to_another_pool(wire: &Wire) {
         key(&rig, &pool).await;
         let moved = admin.post(&path, json!({"pool_id": pool})).await;
         assert_eq!((moved.status, moved.text.as_str()), (202, "\"\""));
-        let shown = member.get(&format!("/v2/zones/{zone}")).await;
-        assert_eq!((&shown.body["pool_id"], &shown.body["status"]), (&json!(pool), &json!("PENDING")));
+        member.get(&format!("/v2/zones/{zone}")).await.has("pool_id", json!(pool)).has("status", "PENDING");
         let sets = member.get(&format!("/v2/zones/{zone}/recordsets?type=NS")).await;
         assert_eq!(sets.body["recordsets"][0]["records"], json!(["ns1.other.net."]));
         // The parent zone no longer has a subzone in the old pool.
-        assert_eq!(member.delete(&format!("/v2/zones/{above}")).await.status, 202);
+        member.delete(&format!("/v2/zones/{above}")).await.is(202);
         admin.post(&path, json!({"pool_id": pool})).await.refused(400, "bad_request");
         // Without `pool_id` the zone moves to the default pool or, if already there, to the first eligible pool.
         for next in [PoolId::DEFAULT.to_string(), pool] {
-            assert_eq!(admin.post(&path, json!({})).await.status, 202);
-            let shown = member.get(&format!("/v2/zones/{zone}")).await;
-            assert_eq!(shown.body["pool_id"], json!(next));
+            admin.post(&path, json!({})).await.is(202);
+            member.get(&format!("/v2/zones/{zone}")).await.has("pool_id", json!(next));
         }
     });
 }

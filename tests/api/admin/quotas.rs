@@ -4,6 +4,7 @@ use ordain::config::QuotaDriver;
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
@@ -38,12 +39,10 @@ fn quotas_are_shown_set_and_reset(wire: &Wire) {
         assert_eq!(member.get("/v2/limits").await.body["max_zones"], json!(1));
         member.zone("a.example.").await;
         let second = json!({"name": "b.example.", "email": "a@b.org"});
-        let got = member.post("/v2/zones", second.clone()).await;
-        got.over_quota("zones");
+        member.post("/v2/zones", second.clone()).await.over_quota("zones");
         // A new zone already has two recordsets (SOA and NS).
         admin.patch("/v2/quotas/p1", json!({"zones": -1, "zone_recordsets": 1})).await;
-        let got = member.post("/v2/zones", second).await;
-        got.over_quota("zone_recordsets");
+        member.post("/v2/zones", second).await.over_quota("zone_recordsets");
         assert_eq!(rig.of("p2", "reader").get("/v2/quotas").await.body, defaults());
         let reset = admin.delete("/v2/quotas/p1").await;
         assert_eq!((reset.status, reset.text.as_str()), (204, ""));
@@ -63,7 +62,7 @@ fn quota_access_is_scoped_by_role_and_project(wire: &Wire) {
         // Even an admin needs the all-projects or sudo header to access another project.
         admin.get("/v2/quotas/p2").await.refused(403, "forbidden");
         admin.patch("/v2/quotas/p2", body()).await.refused(403, "forbidden");
-        assert_eq!(admin.with(ALL.0, ALL.1).patch("/v2/quotas/p2", body()).await.status, 200);
+        admin.with(ALL.0, ALL.1).patch("/v2/quotas/p2", body()).await.is(200);
         assert_eq!(admin.with(ALL.0, ALL.1).get("/v2/quotas/p2").await.body["zones"], json!(3));
         let sudo = admin.with("X-Auth-Sudo-Project-ID", "p2");
         assert_eq!(sudo.get("/v2/quotas/p2").await.body["zones"], json!(3));
@@ -74,7 +73,7 @@ fn quota_access_is_scoped_by_role_and_project(wire: &Wire) {
         let unscoped = rig.of("", "admin");
         unscoped.get("/v2/quotas").await.refused(401, "missing_project_id");
         unscoped.patch("/v2/quotas/p2", body()).await.refused(401, "missing_project_id");
-        assert_eq!(unscoped.with(ALL.0, ALL.1).patch("/v2/quotas/p2", body()).await.status, 200);
+        unscoped.with(ALL.0, ALL.1).patch("/v2/quotas/p2", body()).await.is(200);
     });
 }
 
@@ -116,8 +115,7 @@ fn invalid_quotas_are_rejected(wire: &Wire) {
             ("PUT", "/v2/quotas/p1"),
             ("POST", "/v2/quotas"),
         ] {
-            let got = admin.send(method, path, Some(json!({}))).await;
-            got.refused(405, "method_not_allowed");
+            admin.request(method, path, Some(&json!({}))).await.refused(405, "method_not_allowed");
         }
     });
 }

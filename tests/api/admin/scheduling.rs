@@ -5,7 +5,9 @@ use ordain::domain::ids::PoolId;
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 
-use crate::support::{Caller, Got, Rig, on_every_wire};
+use crate::support::client::Client as _;
+use crate::support::reply::Reply;
+use crate::support::{Caller, Rig, on_every_wire};
 
 on_every_wire!(
     zone_attributes_select_pool,
@@ -23,8 +25,7 @@ async fn rig(wire: &Wire, filters: &[SchedulerFilter]) -> Rig {
 async fn pool(admin: Caller<'_>, tier: &str) -> String {
     let body = json!({"name": tier, "attributes": {"tier": tier},
         "ns_records": [{"priority": 1, "hostname": format!("ns.{tier}.example.")}]});
-    let made = admin.post("/v2/pools", body).await;
-    assert_eq!(made.status, 201, "{}", made.text);
+    let made = admin.post("/v2/pools", body).await.is(201);
     made.body["id"].as_str().unwrap().to_owned()
 }
 
@@ -32,10 +33,10 @@ async fn pool(admin: Caller<'_>, tier: &str) -> String {
 async fn key(admin: Caller<'_>, pool: &str) {
     let body = json!({"name": pool, "algorithm": "hmac-sha256", "secret": "c2VjcmV0", "scope": "POOL",
         "resource_id": pool});
-    assert_eq!(admin.post("/v2/tsigkeys", body).await.status, 201);
+    admin.post("/v2/tsigkeys", body).await.is(201);
 }
 
-async fn zone(caller: Caller<'_>, name: &str, attributes: Value) -> Got {
+async fn zone(caller: Caller<'_>, name: &str, attributes: Value) -> Reply {
     caller.post("/v2/zones", json!({"name": name, "email": "a@example.org", "attributes": attributes})).await
 }
 
@@ -55,7 +56,7 @@ fn zone_attributes_select_pool(wire: &Wire) {
         assert_eq!(zone(member, "b.example.", json!({})).await.body["pool_id"], default);
         // With a conflicting attribute it no longer matches.
         let path = format!("/v2/pools/{}", PoolId::DEFAULT);
-        assert_eq!(admin.patch(&path, json!({"attributes": {"tier": "lead"}})).await.status, 202);
+        admin.patch(&path, json!({"attributes": {"tier": "lead"}})).await.is(202);
         zone(member, "c.example.", json!({"tier": "gold"})).await.refused_saying(
             400,
             "bad_request",
@@ -82,7 +83,7 @@ fn pool_id_attribute_requires_permission(wire: &Wire) {
         for unknown in [json!(gold.replace('-', "x")), json!("5f1e9c54-8f0a-4e65-8a6f-0b9d8d7c6b5a")] {
             zone(admin, "b.example.", json!({"pool_id": unknown})).await.refused(404, "no_valid_pool_found");
         }
-        assert_eq!(zone(member, "b.example.", json!({})).await.status, 202);
+        zone(member, "b.example.", json!({})).await.is(202);
     });
 }
 
@@ -93,7 +94,7 @@ fn zero_or_multiple_matching_pools_fail(wire: &Wire) {
         pool(admin, "gold").await;
         zone(member, "a.example.", json!({})).await.refused(500, "multiple_pools_found");
         let path = format!("/v2/pools/{}", PoolId::DEFAULT);
-        assert_eq!(admin.patch(&path, json!({"attributes": {"tier": "lead"}})).await.status, 202);
+        admin.patch(&path, json!({"attributes": {"tier": "lead"}})).await.is(202);
         zone(member, "a.example.", json!({"tier": "tin"})).await.refused_saying(
             404,
             "no_valid_pool_found",
@@ -112,6 +113,6 @@ fn import_with_unknown_pool_fails_immediately(wire: &Wire) {
         member.post(path, import(unknown)).await.refused(404, "no_valid_pool_found");
         admin.post(path, import(unknown)).await.refused(404, "no_valid_pool_found");
         assert_eq!(admin.get(path).await.body["imports"], json!([]));
-        assert_eq!(admin.post(path, import(&PoolId::DEFAULT.to_string())).await.status, 202);
+        admin.post(path, import(&PoolId::DEFAULT.to_string())).await.is(202);
     });
 }

@@ -3,6 +3,7 @@
 use ordain::testing::Wire;
 use serde_json::json;
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(running_services_are_listed_for_admins);

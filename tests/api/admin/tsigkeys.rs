@@ -4,6 +4,7 @@ use ordain::domain::ids::PoolId;
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
@@ -29,11 +30,10 @@ fn admin_manages_keys(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let admin = rig.admin();
-        let made = admin.post("/v2/tsigkeys", key("one")).await;
-        assert_eq!(made.status, 201, "{}", made.text);
+        let made = admin.post("/v2/tsigkeys", key("one")).await.is(201);
         let id = made.id();
         let url = format!("http://dns.example/v2/tsigkeys/{id}");
-        assert_eq!(made.location.as_deref(), Some(url.as_str()));
+        assert_eq!(made.header("Location"), Some(url.as_str()));
         let mut expected = json!({
             "id": id, "name": "one", "algorithm": "hmac-sha256", "secret": "c2VjcmV0", "scope": "POOL",
             "resource_id": PoolId::DEFAULT.to_string(), "created_at": "2026-11-23T00:43:10.000000",
@@ -41,8 +41,7 @@ fn admin_manages_keys(wire: &Wire) {
         });
         assert_eq!(made.body, expected);
         let path = format!("/v2/tsigkeys/{id}");
-        let changed = admin.patch(&path, json!({"algorithm": "hmac-md5", "secret": "bmV3"})).await;
-        assert_eq!(changed.status, 200, "{}", changed.text);
+        let changed = admin.patch(&path, json!({"algorithm": "hmac-md5", "secret": "bmV3"})).await.is(200);
         expected["algorithm"] = json!("hmac-md5");
         expected["secret"] = json!("bmV3");
         expected["updated_at"] = changed.body["updated_at"].clone();
@@ -55,7 +54,7 @@ fn admin_manages_keys(wire: &Wire) {
         let sorted = admin.get("/v2/tsigkeys?sort_key=name&sort_dir=desc").await;
         assert_eq!(sorted.column("tsigkeys", "name"), ["two", "one"]);
         admin.get("/v2/tsigkeys?secret=c2VjcmV0").await.refused(400, "bad_request");
-        assert_eq!(admin.delete(&path).await.status, 204);
+        admin.delete(&path).await.is(204);
         admin.get(&path).await.refused_saying(404, "tsigkey_not_found", "Could not find TsigKey");
         admin.delete(&path).await.refused(404, "tsigkey_not_found");
     });
@@ -80,7 +79,7 @@ fn invalid_keys_are_rejected(wire: &Wire) {
             got.refused_saying(400, "invalid_object", &message);
         }
         let missing = admin.post("/v2/tsigkeys", json!({"name": "k", "scope": "POOL"})).await;
-        missing.refused(400, "invalid_object");
+        let missing = missing.refused(400, "invalid_object");
         let paths: Vec<_> =
             missing.body["errors"]["errors"].as_array().unwrap().iter().map(|e| &e["path"][2]).collect();
         assert_eq!(paths, ["algorithm", "secret", "resource_id"]);
@@ -116,7 +115,7 @@ fn key_must_reference_existing_pool_or_zone(wire: &Wire) {
         let path = format!("/v2/tsigkeys/{id}");
         admin.patch(&path, json!({"scope": "POOL"})).await.refused(400, "invalid_tsigkey");
         let pool = json!({"scope": "POOL", "resource_id": PoolId::DEFAULT.to_string()});
-        assert_eq!(admin.patch(&path, pool).await.status, 200);
+        admin.patch(&path, pool).await.is(200);
     });
 }
 
@@ -147,7 +146,7 @@ fn empty_secrets_can_be_forbidden(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, |config| config.api.allow_empty_secrets_for_tsig = false).await;
         let refused = rig.admin().post("/v2/tsigkeys", with("secret", json!(""))).await;
-        refused.refused(400, "invalid_object");
+        let refused = refused.refused(400, "invalid_object");
         let error = &refused.body["errors"]["errors"][0];
         assert_eq!(
             (&error["path"], &error["validator"], &error["validator_value"]),
@@ -156,6 +155,6 @@ fn empty_secrets_can_be_forbidden(wire: &Wire) {
     });
     wire.run(async {
         let rig = Rig::on(wire).await;
-        assert_eq!(rig.admin().post("/v2/tsigkeys", with("secret", json!(""))).await.status, 201);
+        rig.admin().post("/v2/tsigkeys", with("secret", json!(""))).await.is(201);
     });
 }

@@ -7,9 +7,10 @@ use ordain::config::Settings;
 use ordain::testing::{Spec, Wire, World};
 use serde_json::{Value, json};
 
-use crate::support::{Caller, Got, Rig};
+use crate::support::client::Client as _;
+use crate::support::reply::Reply;
+use crate::support::{Caller, Rig};
 
-const ZONES: &str = "/api/v1/servers/localhost/zones";
 const ZONE: &str = "/api/v1/servers/localhost/zones/example.org.";
 const ORIGIN: &str = "example.org.";
 const WWW: &str = "www.example.org.";
@@ -35,20 +36,15 @@ fn replace(name: &str, kind: &str, contents: &[&str]) -> Value {
     json!({"name": name, "type": kind, "changetype": "REPLACE", "ttl": 3600, "records": records})
 }
 
-fn delete(name: &str, kind: &str) -> Value {
-    json!({"name": name, "type": kind, "changetype": "DELETE"})
-}
-
-async fn patch(caller: Caller<'_>, rrsets: &[Value]) -> Got {
+async fn patch(caller: Caller<'_>, rrsets: &[Value]) -> Reply {
     caller.patch(ZONE, json!({"rrsets": rrsets})).await
 }
 
 /// The records of `ZONE` as `NAME TYPE CONTENT`, without those of the pool.
 async fn records(caller: Caller<'_>) -> Vec<String> {
-    let zone = caller.get(ZONE).await;
-    zone.is(200);
+    let zone = caller.read(ZONE).await;
     let mut lines = Vec::new();
-    for set in zone.body["rrsets"].as_array().unwrap() {
+    for set in zone["rrsets"].as_array().unwrap() {
         let [name, kind] = ["name", "type"].map(|member| set[member].as_str().unwrap());
         if name != ORIGIN || !matches!(kind, "SOA" | "NS") {
             let contents =
@@ -57,23 +53,4 @@ async fn records(caller: Caller<'_>) -> Vec<String> {
         }
     }
     lines
-}
-
-trait Expect {
-    fn is(&self, status: u16);
-    /// Asserts an error in PowerDNS's form that contains `text`.
-    fn fails(&self, status: u16, text: &str);
-}
-
-impl Expect for Got {
-    #[track_caller]
-    fn is(&self, status: u16) {
-        assert_eq!(self.status, status, "{}", self.text);
-    }
-
-    #[track_caller]
-    fn fails(&self, status: u16, text: &str) {
-        self.is(status);
-        assert!(self.body["error"].as_str().is_some_and(|error| error.contains(text)), "{}", self.text);
-    }
 }

@@ -5,8 +5,10 @@ use ordain::domain::dns::record_type::RecordType;
 use ordain::testing::{Spec, Wire};
 use serde_json::{Value, json};
 
-use super::{Expect as _, ORIGIN, WWW, ZONE, delete, patch, records, replace, rig, start, until_active};
+use super::{ORIGIN, WWW, ZONE, patch, records, replace, rig, start, until_active};
+use crate::support::client::Client as _;
 use crate::support::on_every_wire;
+use crate::support::powerdns::delete;
 
 on_every_wire!(patch_is_one_change_and_reports_every_error, writing_back_what_was_read_changes_nothing);
 
@@ -19,8 +21,8 @@ fn patch_is_one_change_and_reports_every_error(wire: &Wire) {
             (replace(ORIGIN, "MX", &["10 mail.example.net."]), replace(WWW, "A", &["192.0.2.1"]));
         let invalid = [replace("a.example.org.", "A", &["x"]), replace("b.example.org.", "AAAA", &["y"])];
         let refused = patch(member, &[&[delete(WWW, "TXT"), address.clone()], &invalid[..]].concat()).await;
-        refused.fails(422, "RRset a.example.org. IN A: 'x'");
-        refused.fails(422, "RRset b.example.org. IN AAAA: 'y'");
+        let refused = refused.is(422).says("RRset a.example.org. IN A: 'x'");
+        refused.is(422).says("RRset b.example.org. IN AAAA: 'y'");
         assert!(records(member).await.is_empty());
 
         patch(member, &[delete(WWW, "TXT"), address, mail]).await.is(204);
@@ -75,15 +77,15 @@ fn pool_records_are_accepted_only_unchanged() {
         let ns = replace(ORIGIN, "NS", &["NS2.example.net.", "ns1.example.net."]);
         patch(admin, &[with_field(2, "1"), delete(ORIGIN, "NS"), ns.clone()]).await.is(204);
 
-        patch(admin, &[with_field(6, "1")]).await.fails(422, soa);
-        patch(admin, &[delete(ORIGIN, "SOA")]).await.fails(422, soa);
+        patch(admin, &[with_field(6, "1")]).await.is(422).says(soa);
+        patch(admin, &[delete(ORIGIN, "SOA")]).await.is(422).says(soa);
         let mut short = ns;
         short["ttl"] = json!(60);
         for change in [short, replace(ORIGIN, "NS", &["ns1.example.net."]), delete(ORIGIN, "NS")] {
             let refused = patch(admin, &[replace(WWW, "A", &["192.0.2.1"]), change]).await;
-            refused.fails(422, "ttl 3600 and the content 'ns1.example.net.', 'ns2.example.net.'");
+            refused.is(422).says("ttl 3600 and the content 'ns1.example.net.', 'ns2.example.net.'");
         }
-        patch(admin, &[replace(WWW, "SOA", &[soa])]).await.fails(422, "SOA");
+        patch(admin, &[replace(WWW, "SOA", &[soa])]).await.is(422).says("SOA");
         assert!(records(admin).await.is_empty());
     });
 }
@@ -96,7 +98,7 @@ fn extend_prune_and_comments_keep_the_rest() {
         let zone = member.zone(ORIGIN).await;
         let one = |changetype: &str, content: &str| json!({"name": WWW, "type": "AAAA", "changetype": changetype, "records": [{"content": content}]});
         let comment = |comments: Value| json!({"name": WWW, "type": "AAAA", "changetype": "REPLACE", "comments": comments});
-        patch(member, &[comment(json!([{"content": "web"}]))]).await.fails(422, "needs a recordset");
+        patch(member, &[comment(json!([{"content": "web"}]))]).await.is(422).says("needs a recordset");
         patch(
             member,
             &[one("PRUNE", "2001:db8::1"), one("EXTEND", "2001:db8::1"), one("extend", "2001:db8::2")],
@@ -104,7 +106,7 @@ fn extend_prune_and_comments_keep_the_rest() {
         .await
         .is(204);
         patch(member, &[comment(json!([{"content": "web"}]))]).await.is(204);
-        patch(member, &[comment(json!([{"content": "x".repeat(161)}]))]).await.fails(422, "160");
+        patch(member, &[comment(json!([{"content": "x".repeat(161)}]))]).await.is(422).says("160");
         patch(member, &[one("EXTEND", "2001:DB8:0::2"), one("PRUNE", "2001:db8:0::1")]).await.is(204);
         let native = member.get(&format!("/v2/zones/{zone}/recordsets?type=AAAA")).await.body;
         let set = &native["recordsets"][0];
@@ -132,22 +134,23 @@ fn policy_quotas_and_limits_apply() {
         let address = replace(WWW, "A", &["192.0.2.1"]);
         let mut short = address.clone();
         short["ttl"] = json!(59);
-        patch(owner, &[short]).await.fails(422, "TTL is below the minimum");
-        patch(owner, &[replace(WWW, "TXT", &["\"x\""])]).await.fails(422, "not supported");
+        patch(owner, &[short]).await.is(422).says("TTL is below the minimum");
+        patch(owner, &[replace(WWW, "TXT", &["\"x\""])]).await.is(422).says("not supported");
         let many: Vec<String> = (0..21).map(|host| format!("192.0.2.{host}")).collect();
         let many: Vec<&str> = many.iter().map(String::as_str).collect();
-        patch(owner, &[replace(WWW, "A", &many)]).await.fails(413, "recordset_records");
+        patch(owner, &[replace(WWW, "A", &many)]).await.is(413).says("recordset_records");
         // The quota is checked before any record is.
         patch(owner, &[replace(WWW, "A", &[&many[..], &["x"]].concat())])
             .await
-            .fails(413, "recordset_records");
-        patch(rig.of("p1", "reader"), &[delete(WWW, "A")]).await.fails(403, "forbidden");
+            .is(413)
+            .says("recordset_records");
+        patch(rig.of("p1", "reader"), &[delete(WWW, "A")]).await.is(403).says("forbidden");
 
         patch(owner, &[address]).await.is(204);
-        patch(guest, &[delete(WWW, "A")]).await.fails(404, "Zone");
+        patch(guest, &[delete(WWW, "A")]).await.is(404).says("Zone");
         owner.post(&format!("/v2/zones/{zone}/shares"), json!({"target_project_id": "p2"})).await.is(201);
         patch(guest, &[replace("guest.example.org.", "A", &["192.0.2.2"])]).await.is(204);
-        patch(guest, &[delete(WWW, "A")]).await.fails(403, "RRset www.example.org. IN A");
+        patch(guest, &[delete(WWW, "A")]).await.is(403).says("RRset www.example.org. IN A");
         guest.put(ZONE, json!({"account": "guest"})).await.is(403);
         assert_eq!(records(guest).await, ["guest.example.org. A 192.0.2.2", "www.example.org. A 192.0.2.1"]);
     });

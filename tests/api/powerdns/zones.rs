@@ -6,7 +6,9 @@ use ordain::domain::zone::status::Outcome;
 use ordain::testing::{Spec, Wire};
 use serde_json::{Value, json};
 
-use super::{Expect as _, ORIGIN, WWW, ZONE, ZONES, patch, records, replace, rig, start, until_active};
+use super::{ORIGIN, WWW, ZONE, patch, records, replace, rig, start, until_active};
+use crate::support::client::Client as _;
+use crate::support::powerdns::ZONES;
 use crate::support::{Caller, Rig, on_every_wire};
 
 on_every_wire!(creation_is_atomic_and_fields_are_echoed);
@@ -34,16 +36,17 @@ fn creation_is_atomic_and_fields_are_echoed(wire: &Wire) {
         };
         let address = replace(WWW, "A", &["192.0.2.1"]);
         let conflict = zone(&[address.clone(), replace(WWW, "CNAME", &["host.example.net."])]);
-        member.post(ZONES, conflict).await.fails(422, "RRset www.example.org. IN CNAME");
+        member.post(ZONES, conflict).await.is(422).says("RRset www.example.org. IN CNAME");
         member
             .post(ZONES, zone(&[replace(ORIGIN, "NS", &["ns.example.com."])]))
             .await
-            .fails(422, "ns1.example.net.");
+            .is(422)
+            .says("ns1.example.net.");
         assert_eq!(native(member).await, json!([]));
 
         let soa = replace(ORIGIN, "SOA", &["ns.example.com. a.example.com. 1 2 3 4 5"]);
         member.post(ZONES, zone(&[address, soa])).await.is(201);
-        member.post(ZONES, new(ORIGIN)).await.fails(409, "Duplicate");
+        member.post(ZONES, new(ORIGIN)).await.is(409).says("Duplicate");
         assert_eq!(records(member).await, ["www.example.org. A 192.0.2.1"]);
         let stored = &native(member).await[0];
         assert_eq!(json!([stored["email"], stored["attributes"]]), json!(["hostmaster@example.org", {}]));
@@ -64,19 +67,19 @@ fn creation_is_atomic_and_fields_are_echoed(wire: &Wire) {
 #[test]
 fn is_off_by_default_and_names_what_it_lacks() {
     Wire::Codec.run(async {
-        assert_eq!(Rig::on(&Wire::Codec).await.member().get(ZONES).await.status, 404);
+        Rig::on(&Wire::Codec).await.member().get(ZONES).await.is(404);
         let rig = rig(&Wire::Codec).await;
         let member = rig.member().with("X-API-Key", "anything");
         member.post(ZONES, new(ORIGIN)).await.is(201);
         for path in
             [format!("{ZONE}/cryptokeys"), format!("{ZONE}/metadata"), "/api/v1/servers/other".to_owned()]
         {
-            member.get(&path).await.fails(404, "does not implement");
+            member.get(&path).await.is(404).says("does not implement");
         }
-        member.post(ZONE, json!({})).await.fails(405, "does not implement POST");
-        member.get(&format!("{ZONES}/a..b")).await.fails(422, "a..b");
-        member.raw("PATCH", ZONE, "application/x-www-form-urlencoded", br#"{"rrsets": []}"#).await.is(204);
-        member.patch(ZONE, json!({})).await.fails(422, "rrsets");
+        member.post(ZONE, json!({})).await.is(405).says("does not implement POST");
+        member.get(&format!("{ZONES}/a..b")).await.is(422).says("a..b");
+        member.upload("PATCH", ZONE, "application/x-www-form-urlencoded", br#"{"rrsets": []}"#).await.is(204);
+        member.patch(ZONE, json!({})).await.is(422).says("rrsets");
         for (member_name, value, text) in [
             ("zone", json!("@ 60 A 192.0.2.1"), "imports"),
             ("nsec3param", json!("1 0 0 -"), "dnssec"),
@@ -88,10 +91,10 @@ fn is_off_by_default_and_names_what_it_lacks() {
         ] {
             let mut body = new("example.com.");
             body[member_name] = value;
-            member.post(ZONES, body.clone()).await.fails(422, text);
-            member.put(ZONE, body).await.fails(422, text);
+            member.post(ZONES, body.clone()).await.is(422).says(text);
+            member.put(ZONE, body).await.is(422).says(text);
         }
-        member.put(ZONE, json!({"rrsets": [replace(WWW, "A", &["192.0.2.1"])]})).await.fails(422, "PATCH");
+        member.put(ZONE, json!({"rrsets": [replace(WWW, "A", &["192.0.2.1"])]})).await.is(422).says("PATCH");
     });
 }
 
@@ -125,7 +128,7 @@ fn slave_is_a_secondary_zone() {
         let stored = &native(member).await[0];
         assert_eq!(json!([stored["type"], stored["masters"]]), json!(["SECONDARY", ["127.0.0.1:5300"]]));
         assert_eq!(member.get(ZONE).await.body["kind"], "Slave");
-        member.put(ZONE, json!({"masters": []})).await.fails(422, "masters");
+        member.put(ZONE, json!({"masters": []})).await.is(422).says("masters");
         patch(member, &[replace(WWW, "A", &["192.0.2.1"])]).await.is(403);
     });
 }
@@ -142,10 +145,10 @@ fn zone_being_deleted_is_gone_and_undelete_restores_its_fields() {
             answer.is(404);
         }
         assert!(listed(member, "").await.is_empty());
-        member.post(ZONES, new(ORIGIN)).await.fails(409, "still being removed");
+        member.post(ZONES, new(ORIGIN)).await.is(409).says("still being removed");
 
         rig.report(&id, Outcome::Propagated).await;
-        member.send("POST", &format!("/v2/zones/{id}/tasks/undelete"), None).await.is(202);
+        member.post_empty(&format!("/v2/zones/{id}/tasks/undelete")).await.is(202);
         assert_eq!(member.get(ZONE).await.body["account"], "team");
     });
 }
@@ -161,13 +164,13 @@ fn zone_can_be_replaced_without_a_pause_and_signed_from_the_start() {
         let created = member
             .post(ZONES, json!({"name": ORIGIN, "kind": "Native", "dnssec": true, "rrsets": rrsets}))
             .await;
-        created.is(201);
+        let created = created.is(201);
         assert_eq!(json!([created.body["account"], created.body["dnssec"]]), json!(["", true]));
         until_active(&rig, native(member).await[0]["id"].as_str().unwrap()).await;
         assert_eq!(rig.world.resolve(WWW, RecordType::A).await.unwrap(), ["192.0.2.1"]);
         assert!(!rig.world.dig(ORIGIN, RecordType::DNSKEY).await.unwrap().answers.is_empty(), "no DNSKEY");
         assert_eq!(records(member).await, ["www.example.org. A 192.0.2.1"]);
-        member.put(ZONE, json!({"dnssec": false})).await.fails(422, "/dnssec");
+        member.put(ZONE, json!({"dnssec": false})).await.is(422).says("/dnssec");
     });
 }
 
@@ -190,7 +193,7 @@ fn name_in_several_pools_means_the_default_pool() {
         assert!(admin.get(ZONE).await.text.contains("ns.inside.example."));
         admin.post(ZONES, new(ORIGIN)).await.is(409);
         in_new_pool("outside").await;
-        admin.get(ZONE).await.fails(422, "several pools");
+        admin.get(ZONE).await.is(422).says("several pools");
         admin.delete(ZONE).await.is(422);
 
         admin.zone(ORIGIN).await;

@@ -2,6 +2,7 @@
 
 use ordain::testing::Wire;
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(

@@ -11,6 +11,7 @@ use ordain::store::repo::recordsets;
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
@@ -119,8 +120,7 @@ fn valid_records_are_stored_verbatim(wire: &Wire) {
             }
         }
         let numbers = body("TXT", "numbers", &json!([5, 1.5, true]));
-        let got = rig.member().post(&path, numbers).await;
-        assert_eq!(got.body["records"], json!(["5", "1.5", "True"]), "{}", got.text);
+        rig.member().post(&path, numbers).await.has("records", json!(["5", "1.5", "True"]));
     });
 }
 
@@ -141,7 +141,7 @@ fn each_invalid_record_is_reported(wire: &Wire) {
             let findings: Vec<Value> =
                 records.iter().enumerate().filter(|(index, _)| *index != bad.len()).map(wrong).collect();
             let got = rig.member().post(&path, body(kind, owner, &json!(records))).await;
-            got.refused(400, "invalid_object");
+            let got = got.refused(400, "invalid_object");
             // Each message continues with the rule.
             let mut errors = got.body["errors"].clone();
             for error in errors["errors"].as_array_mut().unwrap() {
@@ -152,8 +152,7 @@ fn each_invalid_record_is_reported(wire: &Wire) {
             assert!(got.body.get("message").is_none(), "{kind}");
         }
         let got = rig.member().post(&path, body("CAA", "a", &json!(["0 issue"]))).await;
-        got.refused(400, "invalid_object");
-        assert!(got.body["message"].as_str().unwrap().contains("an IndexError error"), "{}", got.text);
+        got.refused(400, "invalid_object").says("an IndexError error");
         let dns = body("SVCB", "_dns", &json!(["1 a.", "1 a. alpn=h2", "1 a. alpn=h2 dohpath=/q{?dns}"]));
         let got = rig.member().post(&path, dns).await;
         let paths: Vec<&Value> =
@@ -171,8 +170,7 @@ fn recordset_exceeding_dns_message_is_rejected(wire: &Wire) {
             (0..count).map(|number| json!(format!("\"{number}\" {strings}"))).collect::<Vec<_>>().into()
         };
         let path = format!("/v2/zones/{zone}/recordsets");
-        let made = rig.member().post(&path, body("TXT", "large", &records(12))).await;
-        assert_eq!(made.status, 202, "{}", made.text);
+        let made = rig.member().post(&path, body("TXT", "large", &records(12))).await.is(202);
         let message = "the records do not fit in one DNS message: the limit is 65000 octets";
         let more = json!({"records": records(13)});
         rig.member().put(&format!("{path}/{}", made.id()), more).await.refused_saying(
@@ -183,8 +181,7 @@ fn recordset_exceeding_dns_message_is_rejected(wire: &Wire) {
         let item = json!({"op": "create", "name": "b.example.org.", "type": "TXT", "records": records(13)});
         let got =
             rig.member().post(&format!("/v2/zones/{zone}/changesets"), json!({"changes": [item]})).await;
-        got.refused(400, "invalid_changeset");
-        assert!(got.text.contains(message), "{}", got.text);
+        got.refused(400, "invalid_changeset").mentions(message);
     });
 }
 
@@ -232,14 +229,13 @@ fn invalid_fields_are_rejected(wire: &Wire) {
             (Value::Null, "'None' is not a valid record type"),
         ] {
             let got = rig.member().post(&path, json!({"name": "a.example.org.", "type": kind})).await;
-            got.refused(400, "invalid_object");
+            let got = got.refused(400, "invalid_object");
             let finding = json!({"path": ["recordset", "type"], "message": flaw, "validator": "value",
                                  "validator_value": [kind]});
             assert_eq!(got.body["errors"]["errors"], json!([finding]));
         }
         for (records, shown) in [(json!("192.0.2.1"), "192.0.2.1"), (Value::Null, "None"), (json!(5), "5")] {
-            let got = rig.member().post(&path, body("A", "a", &records)).await;
-            got.refused(400, "invalid_object");
+            let got = rig.member().post(&path, body("A", "a", &records)).await.refused(400, "invalid_object");
             let finding = json!({"path": ["records"], "message": format!("'{shown}' is not a valid list of records"),
                                  "validator": "type", "validator_value": ["list"]});
             assert_eq!(got.body["errors"]["errors"], json!([finding]));
@@ -247,9 +243,9 @@ fn invalid_fields_are_rejected(wire: &Wire) {
         let nameless = rig.member().post(&path, json!({"type": "A", "records": []})).await;
         nameless.refused_saying(400, "invalid_object", "'name' is a required property");
         let kept = json!({"name": "kept.example.org.", "type": "A", "ttl": null, "description": null});
-        assert_eq!(rig.member().post(&path, kept).await.status, 201);
+        rig.member().post(&path, kept).await.is(201);
         let most = json!({"name": "most.example.org.", "type": "A", "ttl": 2_147_483_647, "description": "ü".repeat(160)});
-        assert_eq!(rig.member().post(&path, most).await.status, 201);
+        rig.member().post(&path, most).await.is(201);
     });
 }
 
@@ -262,7 +258,7 @@ fn disabled_record_type_is_rejected(wire: &Wire) {
         let zone = rig.member().zone("example.org.").await;
         let got =
             rig.member().post(&format!("/v2/zones/{zone}/recordsets"), body("SPF", "a", &json!(["x"]))).await;
-        got.refused(400, "invalid_object");
+        let got = got.refused(400, "invalid_object");
         let finding = json!({"path": ["recordset", "type"], "message": "'SPF' is not a supported record type",
                              "validator": "value", "validator_value": ["SPF"]});
         assert_eq!(got.body["errors"]["errors"], json!([finding]));
@@ -293,8 +289,7 @@ fn owner_name_rules_depend_on_type(wire: &Wire) {
             }
         }
         for name in ["_65536._tcp", "_000443._tcp", "443._tcp", "_443.tcp", "_443._t1"] {
-            let got = rig.member().post(&path, body("TLSA", name, &json!([]))).await;
-            got.refused(400, "bad_request");
+            rig.member().post(&path, body("TLSA", name, &json!([]))).await.refused(400, "bad_request");
         }
         for name in ["_sip.tcp", "sip._tcp", "*.tcp", "_sip"] {
             let got = rig.member().post(&path, body("SRV", name, &json!([]))).await;
@@ -314,9 +309,8 @@ fn cname_is_exclusive_and_single_valued(wire: &Wire) {
         let set = format!("{path}/{id}");
         let two = json!({"records": ["a.example.net.", "b.example.net."]});
         rig.member().put(&set, two).await.refused(400, "bad_request");
-        assert_eq!(rig.member().put(&set, json!({"records": ["b.example.net."]})).await.status, 202);
-        let got = rig.member().post(&path, body("A", "C", &json!([]))).await;
-        got.refused(400, "invalid_recordset_location");
+        rig.member().put(&set, json!({"records": ["b.example.net."]})).await.is(202);
+        rig.member().post(&path, body("A", "C", &json!([]))).await.refused(400, "invalid_recordset_location");
         let got = rig.member().post(&path, body("CNAME", "C", &json!(["a."]))).await;
         got.refused(400, "invalid_recordset_location");
         rig.member().delete(&set).await;
@@ -339,7 +333,7 @@ fn parent_rejects_names_in_child_zone(wire: &Wire) {
         }
         let got = rig.member().put(&format!("{path}/{id}"), json!({"records": ["192.0.2.2"]})).await;
         got.refused(400, "invalid_recordset_location");
-        assert_eq!(rig.member().delete(&format!("{path}/{id}")).await.status, 202);
+        rig.member().delete(&format!("{path}/{id}")).await.is(202);
         rig.member().recordset(&zone, "xsub.example.org.", "A", &["192.0.2.1"]).await;
         rig.member().recordset(&zone, "example.org.", "A", &["192.0.2.1"]).await;
         rig.member().recordset(&child, "www.sub.EXAMPLE.org.", "A", &["192.0.2.1"]).await;
@@ -353,16 +347,15 @@ fn low_ttl_requires_permission(wire: &Wire) {
         let path = format!("/v2/zones/{zone}/recordsets");
         let mut low = body("A", "a", &json!(["192.0.2.1"]));
         low["ttl"] = json!(59);
-        let got = rig.member().post(&path, low.clone()).await;
-        got.refused(400, "invalid_ttl");
+        let got = rig.member().post(&path, low.clone()).await.refused(400, "invalid_ttl");
         assert!(got.body["message"].as_str().unwrap().ends_with("60"), "{}", got.text);
         let id = rig.admin().post(&path, low).await.id();
         let set = format!("{path}/{id}");
         rig.member().put(&set, json!({"ttl": 0})).await.refused(400, "invalid_ttl");
         let kept = json!({"ttl": 59, "records": ["192.0.2.2"]});
         assert_eq!(rig.member().put(&set, kept).await.status, 202, "an unchanged TTL is not checked");
-        assert_eq!(rig.member().put(&set, json!({"ttl": 60})).await.status, 202);
-        assert_eq!(rig.member().put(&set, json!({"ttl": null})).await.status, 202);
+        rig.member().put(&set, json!({"ttl": 60})).await.is(202);
+        rig.member().put(&set, json!({"ttl": null})).await.is(202);
     });
 }
 
@@ -411,9 +404,9 @@ fn editing_managed_recordsets_requires_flag(wire: &Wire) {
         member.put(&path, changes()).await.refused(403, "forbidden");
         member.delete(&path).await.refused(403, "forbidden");
         let admin = rig.admin().with(flag.0, flag.1);
-        assert_eq!(admin.put(&path, changes()).await.status, 202);
-        assert_eq!(rig.admin().delete(&format!("{path}?edit_managed_records=true")).await.status, 202);
+        admin.put(&path, changes()).await.is(202);
+        rig.admin().delete(&format!("{path}?edit_managed_records=true")).await.is(202);
         let plain = rig.admin().recordset(&zone, "2.example.org.", "PTR", &["host.example.net."]).await;
-        assert_eq!(rig.member().delete(&format!("/v2/zones/{zone}/recordsets/{plain}")).await.status, 202);
+        rig.member().delete(&format!("/v2/zones/{zone}/recordsets/{plain}")).await.is(202);
     });
 }

@@ -7,7 +7,9 @@ use ordain::store::repo::ownership::shares;
 use ordain::testing::{Failure, Spec, Wire, World};
 use serde_json::{Value, json};
 
-use crate::support::{Got, Rig, on_every_wire};
+use crate::support::client::Client as _;
+use crate::support::reply::Reply;
+use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
     email_change_updates_soa,
@@ -114,7 +116,7 @@ fn invalid_fields_return_exact_messages(wire: &Wire) {
                 rig.report(&got.id(), Outcome::Propagated).await;
                 continue;
             }
-            got.refused_explaining(400, "invalid_object", &value_error(&detail));
+            let got = got.refused_explaining(400, "invalid_object", &value_error(&detail));
             assert!(got.body.get("errors").is_none(), "{changes}");
             if changes.get("name").is_none() && changes.get("type").is_none() {
                 let got = rig.member().patch(&format!("/v2/zones/{id}"), changes).await;
@@ -127,8 +129,7 @@ fn invalid_fields_return_exact_messages(wire: &Wire) {
             json!({"email": {}}),
             json!({"ttl": []}),
         ] {
-            let got = rig.member().post("/v2/zones", primary(&odd)).await;
-            got.refused(400, "invalid_object");
+            let got = rig.member().post("/v2/zones", primary(&odd)).await.refused(400, "invalid_object");
             assert!(got.body["message"].as_str().unwrap().starts_with("Provided object is not valid. Got a"));
         }
         rig.member()
@@ -154,8 +155,7 @@ fn nul_in_text_fields_is_rejected(wire: &Wire) {
             (json!({"pool_id": "\0"}), ""),
             (json!({"a\0b": "x"}), ""),
         ] {
-            let got = rig.member().post("/v2/zones", primary(&changes)).await;
-            got.refused(400, "invalid_object");
+            let got = rig.member().post("/v2/zones", primary(&changes)).await.refused(400, "invalid_object");
             if !field.is_empty() {
                 let detail = format!("A NUL character is not allowed in field {field}");
                 got.refused_saying(400, "invalid_object", &value_error(&detail));
@@ -193,8 +193,7 @@ fn zone_type_determines_allowed_fields(wire: &Wire) {
             (secondary(&json!({"email": "a@b"})), finding(json!(["type"]), "not_allowed", json!("email"))),
             (secondary(&json!({"ttl": 5})), finding(json!(["type"]), "not_allowed", json!("ttl"))),
         ] {
-            let got = rig.member().post("/v2/zones", body.clone()).await;
-            got.refused(400, "invalid_object");
+            let got = rig.member().post("/v2/zones", body.clone()).await.refused(400, "invalid_object");
             assert!(got.body.get("message").is_none(), "{}", got.text);
             let errors = got.body["errors"]["errors"].as_array().unwrap();
             assert_eq!(errors.len(), 1, "{}", got.text);
@@ -209,7 +208,7 @@ fn zone_type_determines_allowed_fields(wire: &Wire) {
         let id = rig.member().post("/v2/zones", secondary(&json!({}))).await.id();
         for changes in [json!({"email": "a@b"}), json!({"ttl": 5}), json!({"masters": []})] {
             let got = rig.member().patch(&format!("/v2/zones/{id}"), changes).await;
-            got.refused(400, "invalid_object");
+            let got = got.refused(400, "invalid_object");
             assert!(got.body["errors"]["errors"].is_array(), "{}", got.text);
         }
         let other = rig.member().zone("example.net.").await;
@@ -246,14 +245,14 @@ fn tlds_and_blacklists_apply_only_to_new_zones(wire: &Wire) {
         let rig = Rig::on(wire).await;
         let member = rig.member();
         let id = member.zone("bad.example.com.").await;
-        assert_eq!(rig.admin().post("/v2/tlds", json!({"name": "org"})).await.status, 201);
-        assert_eq!(rig.admin().post("/v2/blacklists", json!({"pattern": "bad"})).await.status, 201);
+        rig.admin().post("/v2/tlds", json!({"name": "org"})).await.is(201);
+        rig.admin().post("/v2/blacklists", json!({"pattern": "bad"})).await.is(201);
         member.post("/v2/zones", primary(&json!({"name": "a.com."}))).await.refused(400, "invalid_zone_name");
         member
             .post("/v2/zones", primary(&json!({"name": "a.bad.org."})))
             .await
             .refused(400, "invalid_zone_name");
-        assert_eq!(member.patch(&format!("/v2/zones/{id}"), json!({"ttl": 60})).await.status, 202);
+        member.patch(&format!("/v2/zones/{id}"), json!({"ttl": 60})).await.is(202);
         member.recordset(&id, "bad.bad.example.com.", "A", &["192.0.2.1"]).await;
         // The blacklist is case-insensitive.
         member
@@ -290,7 +289,7 @@ fn nesting_rules_apply_to_admins_too(wire: &Wire) {
             .await
             .refused(403, "illegal_child");
         two.zone("a.deep.example.net.").await;
-        assert_eq!(two.get(&format!("/v2/zones/{theirs}")).await.status, 200);
+        two.get(&format!("/v2/zones/{theirs}")).await.is(200);
     });
 }
 
@@ -303,7 +302,7 @@ fn intermediate_zone_reparents_subzones(wire: &Wire) {
             rig.report(zone, Outcome::Propagated).await;
         }
         let middle = member.zone("b.example.org.").await;
-        let status = |got: &Got| (got.body["status"].clone(), got.body["action"].clone());
+        let status = |got: &Reply| (got.body["status"].clone(), got.body["action"].clone());
         let shown = member.get(&format!("/v2/zones/{low}")).await;
         assert_eq!(status(&shown), (json!("PENDING"), json!("UPDATE")));
         let shown = member.get(&format!("/v2/zones/{top}")).await;
@@ -327,12 +326,12 @@ fn recordsets_do_not_block_zone_deletion(wire: &Wire) {
         let path = format!("/v2/zones/{id}");
         member.delete(&path).await.refused(400, "zone_is_shared");
         member.with("X-Designate-Hard-Delete", "true").delete(&path).await.refused(403, "forbidden");
-        assert_eq!(member.with("X-Designate-Delete-Shares", "true").delete(&path).await.status, 202);
+        member.with("X-Designate-Delete-Shares", "true").delete(&path).await.is(202);
         rig.of("p2", "member").get(&path).await.refused(404, "zone_not_found");
         let other = member.zone("example.net.").await;
         let got =
             rig.admin().with("X-Designate-Hard-Delete", "true").delete(&format!("/v2/zones/{other}")).await;
-        assert_eq!((got.status, &got.body["action"]), (202, &json!("DELETE")));
+        got.is(202).has("action", "DELETE");
     });
 }
 
@@ -340,11 +339,11 @@ fn low_ttl_requires_permission(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, |config| config.central.min_ttl = 60).await;
         let got = rig.member().post("/v2/zones", primary(&json!({"ttl": 59}))).await;
-        got.refused(400, "invalid_ttl");
+        let got = got.refused(400, "invalid_ttl");
         assert!(got.body["message"].as_str().unwrap().ends_with("60"), "{}", got.text);
         let id = rig.member().post("/v2/zones", primary(&json!({"ttl": 60}))).await.id();
         rig.member().patch(&format!("/v2/zones/{id}"), json!({"ttl": 0})).await.refused(400, "invalid_ttl");
-        assert_eq!(rig.admin().patch(&format!("/v2/zones/{id}"), json!({"ttl": 0})).await.status, 202);
+        rig.admin().patch(&format!("/v2/zones/{id}"), json!({"ttl": 0})).await.is(202);
     });
 }
 
@@ -391,7 +390,7 @@ fn share_target_writes_only_own_recordsets(wire: &Wire) {
         let all = format!("/v2/zones/{id}/recordsets");
         // The share target can read everything, and the zone is listed once.
         assert_eq!(member.get("/v2/zones").await.column("zones", "id"), [id.as_str()]);
-        assert_eq!(reader.get(&format!("{all}/{owners}")).await.status, 200);
+        reader.get(&format!("{all}/{owners}")).await.is(200);
         assert_eq!(reader.get(&all).await.column("recordsets", "id").len(), 3);
         // Writing needs the member role and is limited to the project's own recordsets.
         let body = |name: &str| json!({"name": name, "type": "A", "records": ["192.0.2.1"]});
@@ -403,12 +402,10 @@ fn share_target_writes_only_own_recordsets(wire: &Wire) {
             .await
             .refused(403, "forbidden");
         // The zone owner can update any recordset, which keeps its project.
-        let changed = owner.put(&format!("{all}/{own}"), json!({"ttl": 5})).await;
-        assert_eq!((changed.status, &changed.body["project_id"]), (202, &json!("p2")), "{}", changed.text);
+        owner.put(&format!("{all}/{own}"), json!({"ttl": 5})).await.is(202).has("project_id", "p2");
         // The zone owner's quotas apply.
         member.recordset(&id, "t.example.org.", "A", &["192.0.2.1"]).await;
-        let got = member.post(&all, body("u.example.org.")).await;
-        got.over_quota("zone_recordsets");
-        assert_eq!(owner.delete(&format!("{all}/{own}")).await.status, 202);
+        member.post(&all, body("u.example.org.")).await.over_quota("zone_recordsets");
+        owner.delete(&format!("{all}/{own}")).await.is(202);
     });
 }
