@@ -2,19 +2,19 @@
 
 use std::time::Duration;
 
-use actix_web::http::Method;
 use futures::future::join_all;
 use hickory_proto::rr::RecordType;
 use ordain::testing::{Failure, Spec, World, run};
 use serde_json::{Value, json};
+
+use crate::support::client::{Client as _, Scope as _};
 
 const ZONE: &str = "example.org.";
 
 async fn start() -> Result<(World, String), Failure> {
     let world = World::start(Spec::all_in_one()).await?;
     let zone = json!({"name": ZONE, "email": "admin@example.org"});
-    let (_, zone) = world.api().json(Method::POST, "/v2/zones", Some(&zone)).await?;
-    let id = zone["id"].as_str().ok_or("no zone")?.to_owned();
+    let id = world.api().post("/v2/zones", &zone).await.id();
     world.zone_becomes(&id, "ACTIVE").await?;
     Ok((world, id))
 }
@@ -36,9 +36,9 @@ fn changeset(sets: &[Value]) -> (&'static str, Value) {
 async fn race(world: &World, zone: &str, requests: &[(&str, Value)]) -> Vec<bool> {
     let send = async |(route, body): &(&str, Value)| {
         let path = format!("/v2/zones/{zone}/{route}");
-        let (status, reply) = world.api().json(Method::POST, &path, Some(body)).await.unwrap();
-        assert!(matches!(status, 200..=202 | 400 | 409 | 412), "{status} {reply}");
-        status < 300
+        let reply = world.api().post(&path, body).await;
+        assert!(matches!(reply.status, 200..=202 | 400 | 409 | 412), "{reply:?}");
+        reply.status < 300
     };
     join_all(requests.iter().map(send)).await
 }
@@ -91,8 +91,7 @@ fn concurrent_change_sets_see_each_other_and_stay_atomic() {
 fn only_one_concurrent_change_set_meets_its_serial_condition() {
     run(async {
         let (world, zone) = start().await?;
-        let serial =
-            world.api().json(Method::GET, &format!("/v2/zones/{zone}"), None).await?.1["serial"].clone();
+        let serial = world.api().get(&format!("/v2/zones/{zone}")).await["serial"].clone();
         let mut requests: Vec<_> =
             (0..8).map(|n| changeset(&[set(&format!("h{n}"), "A", "192.0.2.1")])).collect();
         requests.iter_mut().for_each(|(_, body)| body["if_serial"] = serial.clone());
@@ -107,12 +106,9 @@ fn journal_says_whether_a_recordset_was_managed() {
         let (world, zone) = start().await?;
         assert_eq!(race(&world, &zone, &[changeset(&[set("www", "A", "192.0.2.1")])]).await, [true]);
         let ns = format!("/v2/zones/{zone}/recordsets?type=NS");
-        let ns = world.api().json(Method::GET, &ns, None).await?.1["recordsets"][0]["id"].clone();
+        let ns = world.api().get(&ns).await["recordsets"][0]["id"].clone();
         let path = format!("/v2/zones/{zone}/recordsets/{}", ns.as_str().ok_or("no NS set")?);
-        world
-            .api()
-            .raw(Method::DELETE, &path, &[("x-designate-edit-managed-records", "true")], String::new())
-            .await?;
+        world.api().with_headers(&[("x-designate-edit-managed-records", "true")]).delete(&path).await;
         for query in [
             "SELECT COUNT(*) AS n FROM zone_journal WHERE kind = 'A' AND NOT managed",
             "SELECT COUNT(*) AS n FROM zone_journal WHERE kind = 'NS' AND managed",

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::pools::apply::{Change, Options, apply};
 use ordain::actors::central::pools::catalog;
 use ordain::config::files::pool_file;
 use ordain::domain::ids::PoolId;
 use ordain::testing::{ApiClient, Failure, Spec, World, run};
-use serde_json::{Value, json};
+use serde_json::json;
+
+use crate::support::client::Client as _;
 
 const POOL: &str = "[{ name: default, catalog_zone: { catalog_zone_fqdn: cat.example.org. } }]";
 
@@ -20,10 +21,6 @@ async fn update(world: &World, text: &str, dry_run: bool) -> Result<Vec<Change>,
 
 fn admin(world: &World) -> ApiClient {
     world.api().clone().with("x-auth-all-projects", "true")
-}
-
-async fn get(client: &ApiClient, path: &str) -> Result<Value, Failure> {
-    Ok(serde_json::from_slice(&client.send(Method::GET, path, None).await?.body)?)
 }
 
 /// The names that the catalog lists for a zone id, once pending work is done.
@@ -40,14 +37,12 @@ fn members_follow_the_zones_of_the_pool() {
         let before = world.api().create_zone("before.example.").await?;
         world.zone_becomes(&before.id, "ACTIVE").await?;
         update(&world, POOL, false).await?;
-        let catalog = get(&admin(&world), "/v2/zones?type=CATALOG").await?["zones"][0].take();
+        let catalog = admin(&world).read("/v2/zones?type=CATALOG").await["zones"][0].take();
         let path = format!("/v2/zones/{}", catalog["id"].as_str().unwrap());
-        for (method, resource, body) in
-            [(Method::PATCH, "soa", json!({})), (Method::PUT, "ns", json!({"extra": []}))]
-        {
-            assert_eq!(admin(&world).json(method, &format!("{path}/{resource}"), Some(&body)).await?.0, 403);
+        for (method, resource, body) in [("PATCH", "soa", json!({})), ("PUT", "ns", json!({"extra": []}))] {
+            admin(&world).request(method, &format!("{path}/{resource}"), Some(&body)).await.is(403);
         }
-        let first = get(&admin(&world), &format!("{path}/recordsets?type=PTR")).await?;
+        let first = admin(&world).read(&format!("{path}/recordsets?type=PTR")).await;
         assert_eq!(first["recordsets"][0]["records"], json!(["before.example."]), "complete from the start");
         assert_eq!(member(&world, &before.id).await?, ["before.example."]);
         assert_eq!(world.resolve("version.cat.example.org.", RecordType::TXT).await?, ["2"]);
@@ -58,14 +53,14 @@ fn members_follow_the_zones_of_the_pool() {
         assert_eq!(member(&world, &parent.id).await?, ["example.org."]);
         world.api().delete_zone(&parent.id).await?;
         assert_eq!(member(&world, &parent.id).await?, [""; 0]);
-        world.api().send(Method::POST, &format!("/v2/zones/{}/tasks/abandon", before.id), None).await?;
+        world.api().post_empty(&format!("/v2/zones/{}/tasks/abandon", before.id)).await;
         assert_eq!(member(&world, &before.id).await?, [""; 0]);
 
-        let now = get(&admin(&world), &path).await?;
+        let now = admin(&world).read(&path).await;
         assert!(now["status"] == "ACTIVE" && now["serial"].as_u64() > catalog["serial"].as_u64(), "{now}");
-        assert_eq!(admin(&world).send(Method::DELETE, &path, None).await?.status, 403);
+        admin(&world).delete(&path).await.is(403);
         let transfer = format!("{path}/tasks/transfer_requests");
-        assert_eq!(admin(&world).send(Method::POST, &transfer, Some(&json!({}))).await?.status, 403);
+        admin(&world).post(&transfer, json!({})).await.is(403);
         Ok(())
     });
 }
@@ -84,10 +79,7 @@ fn moved_zone_changes_catalogs() {
         let zone = world.api().create_zone("moved.example.").await?;
         assert_eq!(member(&world, &zone.id).await?, ["moved.example."]);
         let path = format!("/v2/zones/{}/tasks/pool_move", zone.id);
-        assert_eq!(
-            world.api().send(Method::POST, &path, Some(&json!({"pool_id": other}))).await?.status,
-            202
-        );
+        world.api().post(&path, json!({"pool_id": other})).await.is(202);
         assert_eq!(member(&world, &zone.id).await?, [""; 0]);
         let name = format!("{}.zones.other.example.org.", zone.id);
         assert_eq!(world.resolve(&name, RecordType::PTR).await?, ["moved.example."]);
@@ -112,23 +104,23 @@ fn catalog_and_key_are_updated_replaced_and_removed() {
             for (text, dry_run) in [(text, true), (text, false), ("[{ name: default }]", false)] {
                 assert_eq!(update(&world, text, dry_run).await?, [], "{text}");
             }
-            let zones = get(&admin(&world), "/v2/zones").await?;
+            let zones = admin(&world).read("/v2/zones").await;
             assert_eq!(
                 (&zones["zones"][0]["name"], &zones["metadata"]["total_count"]),
                 (&json!(zone), &json!(1))
             );
-            let found = get(&admin(&world), "/v2/tsigkeys").await?["tsigkeys"].take();
+            let found = admin(&world).read("/v2/tsigkeys").await["tsigkeys"].take();
             let found: Vec<_> =
                 found.as_array().unwrap().iter().map(|key| [&key["name"], &key["scope"]]).collect();
             assert_eq!(json!(found), keys);
         }
         assert!(catalog::remove(world.store(), PoolId::DEFAULT, world.clock().now()).await?);
-        assert_eq!(get(&admin(&world), "/v2/tsigkeys").await?["tsigkeys"], json!([]));
+        assert_eq!(admin(&world).read("/v2/tsigkeys").await["tsigkeys"], json!([]));
 
         // A pool whose only zone is its catalog can be deleted.
         update(&world, POOL, false).await?;
         update(&world, "[]", false).await?;
-        assert_eq!(get(&admin(&world), "/v2/zones").await?["zones"], json!([]));
+        assert_eq!(admin(&world).read("/v2/zones").await["zones"], json!([]));
         Ok(())
     });
 }

@@ -1,19 +1,15 @@
 //! A zone that contains its pool's name servers gets their addresses, or a warning.
 
-use std::time::Duration;
-
-use ordain::actors::central::api::Central;
-use ordain::actors::central::api::updates::ApplyUpdate;
-use ordain::actors::central::pools::apply::{Options, apply};
 use ordain::config::files::pool_file;
 use ordain::domain::dns::name::Name;
-use ordain::domain::dns::ttl::Ttl;
-use ordain::domain::dns::zonefile::read_stored;
 use ordain::domain::ids::PoolId;
-use ordain::domain::zone::update::{Operation, Update};
-use ordain::testing::{ApiClient, Failure, Method, RecordType, Spec, Status, World, run};
-use ordain::transport::Cx;
+use ordain::domain::zone::update::Operation;
+use ordain::testing::{Failure, RecordType, Spec, Status, World, run};
 use serde_json::{Value, json};
+
+use crate::support::changes::delete;
+use crate::support::client::{Client as _, Scope as _};
+use crate::support::zones::{addition, apply_pools, dynamic_update, export, transfer};
 
 const NS1: &str = "ns1.example.org.";
 const HEAD: &str = "$ORIGIN example.org.\n$TTL 300\n@ SOA ns1 admin 7 3600 600 86400 300\n";
@@ -25,8 +21,7 @@ async fn set_pool(world: &World, servers: &[&str]) -> Result<(), Failure> {
     let attributes =
         Value::from_iter(listed.map(|(server, n): (_, u8)| (format!("ns_addresses_{n}"), *server)));
     let file = json!([{"name": "default", "ns_records": Value::from_iter(names), "attributes": attributes}]);
-    apply(world.store(), world.clock(), &pool_file::parse(&file.to_string())?, Options::default()).await?;
-    Ok(())
+    apply_pools(world, &file.to_string()).await
 }
 
 async fn start(servers: &[&str]) -> Result<World, Failure> {
@@ -42,20 +37,9 @@ async fn served(world: &World, zone: &str, name: &str) -> Result<Vec<String>, Fa
     Ok([server.resolve(name, RecordType::A)?, server.resolve(name, RecordType::AAAA)?].concat())
 }
 
-async fn warnings(world: &World, zone: &str) -> Result<String, Failure> {
-    let (_, status) =
-        world.api().json(Method::GET, &format!("/v2/zones/{zone}/nameservers/status"), None).await?;
-    Ok(status.get("warnings").map(Value::to_string).unwrap_or_default())
-}
-
-async fn post(api: &ApiClient, path: &str, body: Value) -> Result<Value, Failure> {
-    let (status, reply) = api.json(Method::POST, path, Some(&body).filter(|body| !body.is_null())).await?;
-    assert!(status < 300, "{path}: {reply}");
-    Ok(reply)
-}
-
-fn deletion(kind: &str) -> Value {
-    json!({"op": "delete", "name": NS1, "type": kind})
+async fn warnings(world: &World, zone: &str) -> String {
+    let status = world.api().in_zone(zone).read("/nameservers/status").await;
+    status.get("warnings").map(Value::to_string).unwrap_or_default()
 }
 
 #[test]
@@ -67,12 +51,12 @@ fn addresses_follow_the_pool_and_are_handed_over_when_the_name_leaves() {
             tokio::try_join!(api.create_zone("example.org."), api.create_zone("example.net."))?;
         let zone = &zone.id;
         assert_eq!(served(&world, zone, NS1).await?, ["192.0.2.1", "2001:db8::1"]);
-        assert_eq!((warnings(&world, zone).await?.as_str(), api.recordsets(&other.id).await?.len()), ("", 2));
+        assert_eq!((warnings(&world, zone).await.as_str(), api.recordsets(&other.id).await?.len()), ("", 2));
         let set = api.find_recordset(zone, NS1, "A").await?.unwrap();
         assert!(api.delete_recordset(zone, &set.id).await.is_err(), "it is managed");
 
         let body = json!({"enabled": true});
-        assert!(api.json(Method::PUT, &format!("/v2/zones/{zone}/dnssec"), Some(&body)).await?.0 < 300);
+        api.put(&format!("/v2/zones/{zone}/dnssec"), &body).await.succeeds();
         world.zone_reaches(zone, Status::Active).await?;
         let serial = api.zone(zone).await?.serial;
         set_pool(&world, &["ns1.example.org. 192.0.2.1"]).await?;
@@ -81,10 +65,7 @@ fn addresses_follow_the_pool_and_are_handed_over_when_the_name_leaves() {
         assert_eq!(served(&world, zone, "ns2.example.org.").await?, ["192.0.2.2"]);
         assert!(!world.nameserver(1).resolve("ns2.example.org.", RecordType::RRSIG)?.is_empty());
         let rollback = json!({"serial": serial});
-        assert!(
-            api.json(Method::POST, &format!("/v2/zones/{zone}/tasks/rollback"), Some(&rollback)).await?.0
-                < 300
-        );
+        api.post(&format!("/v2/zones/{zone}/tasks/rollback"), &rollback).await.succeeds();
         assert_eq!(served(&world, zone, NS1).await?, ["192.0.2.11"]);
 
         set_pool(&world, &[ns2]).await?;
@@ -95,7 +76,7 @@ fn addresses_follow_the_pool_and_are_handed_over_when_the_name_leaves() {
         api.delete_zone(zone).await?;
         world.zone_reaches(zone, Status::Deleted).await?;
         set_pool(&world, &["ns2.example.org. 192.0.2.22"]).await?;
-        assert!(api.json(Method::POST, &format!("/v2/zones/{zone}/tasks/undelete"), None).await?.0 < 300);
+        api.post_empty(&format!("/v2/zones/{zone}/tasks/undelete")).await.succeeds();
         assert_eq!(served(&world, zone, "ns2.example.org.").await?, ["192.0.2.22"]);
         Ok(())
     });
@@ -123,10 +104,10 @@ fn import_keeps_the_files_own_records_and_warns_of_wrong_ones() {
         }
         assert_eq!(world.nameserver(1).serial_of("example.org.")?, Some(7), "a second visit changes nothing");
 
-        let (_, imports) = world.api().json(Method::GET, "/v2/zones/tasks/imports", None).await?;
+        let imports = world.api().get("/v2/zones/tasks/imports").await.body;
         let path = format!("/v2/zones/tasks/imports/{}", imports["imports"][0]["id"].as_str().unwrap());
-        let report = world.api().json(Method::GET, &path, None).await?.1["warnings"].to_string();
-        for text in [report, warnings(&world, zone).await?] {
+        let report = world.api().get(&path).await["warnings"].to_string();
+        for text in [report, warnings(&world, zone).await] {
             assert!(
                 text.contains(
                     "old.example.org. has the address 198.51.100.2 in this zone, but is at 192.0.2.2"
@@ -137,7 +118,7 @@ fn import_keeps_the_files_own_records_and_warns_of_wrong_ones() {
             assert_eq!(text.matches("the name server ").count(), 3, "{text}");
         }
         world.api().create_recordset(zone, "unknown.example.org.", "AAAA", &["2001:db8::6"]).await?;
-        assert!(!warnings(&world, zone).await?.contains("unknown"));
+        assert!(!warnings(&world, zone).await.contains("unknown"));
         Ok(())
     });
 }
@@ -150,25 +131,24 @@ fn moved_zone_gets_the_new_pools_addresses_and_keeps_the_old_ones_as_its_own() {
         let pool = json!([{"name": "other", "id": other, "ns_records": [{"hostname": ns2}],
             "attributes": {"ns_addresses_1": "ns2.example.org. 192.0.2.2"},
             "nameservers": [{"host": "mdns.world"}], "targets": [{"type": "native", "options": {"host": "mdns.world"}}]}]);
-        apply(world.store(), world.clock(), &pool_file::parse(&pool.to_string())?, Options::default())
-            .await?;
+        apply_pools(&world, &pool.to_string()).await?;
         let key = json!({"name": "other", "algorithm": "hmac-sha256", "secret": "c2VjcmV0", "scope": "POOL",
             "resource_id": other});
-        post(api, "/v2/tsigkeys", key).await?;
+        api.post("/v2/tsigkeys", &key).await.succeeds();
         let zone = &api.create_zone("example.org.").await?.id;
         assert_eq!(served(&world, zone, ns2).await?, [""; 0]);
 
         let moves = format!("/v2/zones/{zone}/tasks/pool_move");
-        post(api, &moves, json!({ "pool_id": other })).await?;
+        api.post(&moves, json!({ "pool_id": other })).await.succeeds();
         set_pool(&world, &["ns1.example.org. 192.0.2.11"]).await?;
         world.zone_reaches(zone, Status::Active).await?;
         assert_eq!(world.resolve(ns2, RecordType::A).await?, ["192.0.2.2"]);
         assert_eq!(world.resolve(NS1, RecordType::A).await?, ["192.0.2.1"]);
-        assert_eq!(warnings(&world, zone).await?, "");
+        assert_eq!(warnings(&world, zone).await, "");
 
         api.delete_recordset(zone, &api.find_recordset(zone, NS1, "A").await?.unwrap().id).await?;
         world.zone_reaches(zone, Status::Active).await?;
-        post(api, &moves, json!({"pool_id": PoolId::DEFAULT.to_string()})).await?;
+        api.post(&moves, json!({"pool_id": PoolId::DEFAULT.to_string()})).await.succeeds();
         assert_eq!(served(&world, zone, NS1).await?, ["192.0.2.11"]);
         assert_eq!(served(&world, zone, ns2).await?, ["192.0.2.2"]);
         Ok(())
@@ -181,9 +161,7 @@ fn addresses_follow_the_pool_under_a_new_owner() {
         let world = start(&["ns1.example.org. 192.0.2.1"]).await?;
         let (seller, buyer) = (world.member_of("p1"), world.member_of("p2"));
         let zone = &seller.create_zone("example.org.").await?.id;
-        let offer = post(&seller, &format!("/v2/zones/{zone}/tasks/transfer_requests"), json!({})).await?;
-        let accept = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
-        post(&buyer, "/v2/zones/tasks/transfer_accepts", accept).await?;
+        transfer(&seller, &buyer, zone).await.succeeds();
 
         set_pool(&world, &["ns1.example.org. 192.0.2.11 2001:db8::11"]).await?;
         world.until("ACTIVE", async || Ok(buyer.zone(zone).await?.status == "ACTIVE")).await?;
@@ -204,24 +182,16 @@ fn dynamic_updates_cannot_change_the_addresses() {
     run(async {
         let world = start(&["ns1.example.org. 192.0.2.1"]).await?;
         let zone = &world.api().create_zone("example.org.").await?.id;
-        let key = post(world.api(), &format!("/v2/zones/{zone}/update_keys"), json!({"name": "key"})).await?;
-        let add = |kind: &str, text| {
-            Operation::Add(Ttl::from_wire(60), read_stored(kind.parse().unwrap(), text).unwrap())
-        };
+        let key = world.api().in_zone(zone).post("/update_keys", json!({"name": "key"})).await.is(201).id();
         for (operation, is_refused) in [
             (Operation::DeleteName, true),
             (Operation::DeleteSet("A".parse()?), true),
-            (add("A", "198.51.100.1"), true),
-            (add("TXT", "beside"), false),
+            (addition("A", "198.51.100.1"), true),
+            (addition("TXT", "beside"), false),
         ] {
             let shown = format!("{operation:?}");
-            let update =
-                Update { prerequisites: Vec::new(), operations: vec![(Name::parse(NS1)?, operation)] };
-            let message =
-                ApplyUpdate { zone_id: zone.parse()?, key: key["id"].as_str().unwrap().parse()?, update };
-            let outcome =
-                world.service::<Central>().call(&Cx::system(Duration::from_secs(60)), message).await?;
-            assert_eq!(outcome.is_some(), is_refused, "{shown}: {outcome:?}");
+            let operations = vec![(Name::parse(NS1)?, operation)];
+            assert_eq!(!dynamic_update(&world, zone, &key, operations).await, is_refused, "{shown}");
             assert_eq!(served(&world, zone, NS1).await?, ["192.0.2.1"], "{shown}");
         }
         assert_eq!(world.nameserver(1).resolve(NS1, RecordType::TXT)?.len(), 1);
@@ -236,20 +206,16 @@ fn imported_export_has_the_addresses_as_its_own_and_warns_when_the_pool_has_othe
         let api = world.api();
         let old = &api.create_zone("example.org.").await?.id;
         world.zone_reaches(old, Status::Active).await?;
-        let task = post(api, &format!("/v2/zones/{old}/tasks/export"), Value::Null).await?;
-        let task = format!("/v2/zones/tasks/exports/{}", task["id"].as_str().unwrap());
-        let is_complete = async || Ok(api.json(Method::GET, &task, None).await?.1["status"] == "COMPLETE");
-        world.until("the export", is_complete).await?;
-        let file = api.raw(Method::GET, &format!("{task}/export"), &[("Accept", "text/dns")], "").await?.body;
+        let file = export(&world, api, old).await?;
         api.delete_zone(old).await?;
         world.zone_reaches(old, Status::Deleted).await?;
 
-        let zone = &api.import_zone(std::str::from_utf8(&file)?).await?.id;
+        let zone = &api.import_zone(&file).await?.id;
         assert_eq!(served(&world, zone, NS1).await?, ["192.0.2.1", "2001:db8::1"]);
-        assert_eq!(warnings(&world, zone).await?, "");
+        assert_eq!(warnings(&world, zone).await, "");
         set_pool(&world, &["ns1.example.org. 192.0.2.11"]).await?;
         assert_eq!(served(&world, zone, NS1).await?, ["192.0.2.1", "2001:db8::1"]);
-        let warned = warnings(&world, zone).await?;
+        let warned = warnings(&world, zone).await;
         assert!(warned.contains("but is at 192.0.2.11"), "{warned}");
         Ok(())
     });
@@ -263,36 +229,32 @@ fn pools_addresses_replace_the_zones_own_on_every_write_path() {
             let api = world.api();
             let zone = &api.import_zone(&format!("{HEAD}www A 192.0.2.80\n")).await?.id;
             world.zone_reaches(zone, Status::Active).await?;
-            let (path, first_serial) = (format!("/v2/zones/{zone}"), api.zone(zone).await?.serial);
+            let (owner, first_serial) = (api.in_zone(zone), api.zone(zone).await?.serial);
             let own = api.create_recordset(zone, NS1, "A", &["198.51.100.1"]).await?;
             set_pool(&world, &["ns1.example.org. 192.0.2.1 2001:db8::1"]).await?;
             assert_eq!(served(&world, zone, NS1).await?, ["198.51.100.1"], "{way}");
 
-            let changesets = format!("{path}/changesets");
             let file = json!({"zonefile": format!("{HEAD}www A 192.0.2.80\n")});
-            let plan = async || post(api, "/v2/zones/tasks/plan", file.clone()).await;
+            let plan = async || api.post("/v2/zones/tasks/plan", &file).await.succeeds();
             match way {
                 "delete" => drop(api.delete_recordset(zone, &own.id).await?),
                 "empty" => drop(api.update_recordset(zone, &own.id, &json!({"records": []})).await?),
-                "change set" => drop(post(api, &changesets, json!({"changes": [deletion("A")]})).await?),
-                "file" => drop(post(api, &changesets, plan().await?["changeset"].clone()).await?),
+                "change set" => {
+                    owner.post("/changesets", json!({"changes": [delete(NS1, "A")]})).await.succeeds();
+                }
+                "file" => drop(owner.post("/changesets", &plan().await["changeset"]).await.succeeds()),
                 "rollback" => {
-                    post(api, &format!("{path}/tasks/rollback"), json!({"serial": first_serial})).await?;
+                    owner.post("/tasks/rollback", json!({"serial": first_serial})).await.succeeds();
                 }
                 _ => {
-                    let key = post(api, &format!("{path}/update_keys"), json!({"name": "key"})).await?;
+                    let key = owner.post("/update_keys", json!({"name": "key"})).await.succeeds().id();
                     let operations = vec![(Name::parse(NS1)?, Operation::DeleteName)];
-                    let update = Update { prerequisites: Vec::new(), operations };
-                    let key = key["id"].as_str().unwrap().parse()?;
-                    let message = ApplyUpdate { zone_id: zone.parse()?, key, update };
-                    let cx = Cx::system(Duration::from_secs(60));
-                    let refusal = world.service::<Central>().call(&cx, message).await?;
-                    assert!(refusal.is_none(), "{refusal:?}");
+                    assert!(dynamic_update(&world, zone, &key, operations).await);
                 }
             }
             assert_eq!(served(&world, zone, NS1).await?, ["192.0.2.1", "2001:db8::1"], "{way}");
-            assert_eq!(warnings(&world, zone).await?, "", "{way}");
-            assert_eq!(plan().await?["differences"], json!([]), "{way}");
+            assert_eq!(warnings(&world, zone).await, "", "{way}");
+            assert_eq!(plan().await["differences"], json!([]), "{way}");
             set_pool(&world, &["ns1.example.org. 192.0.2.11"]).await?;
             assert_eq!(served(&world, zone, NS1).await?, ["192.0.2.11"], "{way}: they follow the pool");
             Ok(())
@@ -311,12 +273,12 @@ fn pools_addresses_come_only_when_the_last_of_the_zones_own_is_gone() {
         let create =
             |kind: &str, data: &str| json!({"op": "create", "name": NS1, "type": kind, "records": [data]});
         for (changes, expected) in [
-            (json!([deletion("A")]), "2001:db8::9"),
-            (json!([deletion("AAAA"), create("A", "198.51.100.2")]), "198.51.100.2"),
-            (json!([deletion("A"), create("ALIAS", "app.example.net.")]), "198.51.100.2"),
-            (json!([deletion("ALIAS")]), "192.0.2.1"),
+            (json!([delete(NS1, "A")]), "2001:db8::9"),
+            (json!([delete(NS1, "AAAA"), create("A", "198.51.100.2")]), "198.51.100.2"),
+            (json!([delete(NS1, "A"), create("ALIAS", "app.example.net.")]), "198.51.100.2"),
+            (json!([delete(NS1, "ALIAS")]), "192.0.2.1"),
         ] {
-            post(api, &format!("/v2/zones/{zone}/changesets"), json!({ "changes": changes })).await?;
+            api.post(&format!("/v2/zones/{zone}/changesets"), json!({ "changes": changes })).await.succeeds();
             assert_eq!(served(&world, zone, NS1).await?, [expected], "{changes}");
         }
         Ok(())
@@ -331,7 +293,7 @@ fn only_the_closest_zone_gets_the_address() {
         let parent = world.api().create_zone("example.org.").await?.id;
         assert_eq!(served(&world, &child, "ns1.dns.example.org.").await?, ["192.0.2.1"]);
         assert!(world.api().find_recordset(&parent, "ns1.dns.example.org.", "A").await?.is_none());
-        assert_eq!(warnings(&world, &parent).await?, "");
+        assert_eq!(warnings(&world, &parent).await, "");
         Ok(())
     });
 }

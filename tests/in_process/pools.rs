@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::pools::apply::{Change, Notices, Options, PoolUpdateError, apply};
 use ordain::config::files::pool_file::{self, PoolSpec};
@@ -15,6 +14,8 @@ use ordain::store::StoreError;
 use ordain::store::repo::{outbox, pool_work, pools, recordsets, zones};
 use ordain::testing::{Failure, Spec, World, run};
 use serde_json::json;
+
+use crate::support::client::Client as _;
 
 fn specs(text: &str) -> Vec<PoolSpec> {
     pool_file::parse(text).unwrap()
@@ -115,7 +116,7 @@ fn restored_ns_set_is_counted() {
         assert_eq!(counted().await?, 2);
 
         let sets = format!("/v2/zones/{}/recordsets", zone.id);
-        let (_, listed) = world.api().json(Method::GET, &format!("{sets}?type=NS"), None).await?;
+        let listed = world.api().get(&format!("{sets}?type=NS")).await.body;
         let set = listed["recordsets"][0]["id"].as_str().unwrap().to_owned();
         let api = world.api().clone().with("X-Designate-Edit-Managed-Records", "true");
         api.delete_recordset(&zone.id, &set).await?;
@@ -139,30 +140,25 @@ fn apex_ns_set_stays_managed_while_missing() {
             Ok((zone.recordset_count, zone.record_count))
         };
         let sets = format!("/v2/zones/{}/recordsets", zone.id);
-        let (_, listed) = world.api().json(Method::GET, &format!("{sets}?type=NS"), None).await?;
+        let listed = world.api().get(&format!("{sets}?type=NS")).await.body;
         let set = listed["recordsets"][0]["id"].as_str().unwrap().to_owned();
         let admin = world.api().clone().with("X-Designate-Edit-Managed-Records", "true");
         admin.delete_recordset(&zone.id, &set).await?;
 
         let own =
             json!({ "name": "example.org.", "type": "NS", "records": ["ns.elsewhere.test."], "ttl": 60 });
-        let (status, told) = world.api().json(Method::POST, &sets, Some(&own)).await?;
-        assert_eq!((status, &told["type"]), (409, &json!("duplicate_recordset")), "{told}");
+        world.api().post(&sets, &own).await.refused(409, "duplicate_recordset");
         assert_eq!(counted().await?, (1, 0));
 
-        let (status, made) = admin.json(Method::POST, &sets, Some(&own)).await?;
-        assert_eq!(status, 202, "{made}");
+        let made = admin.post(&sets, &own).await.is(202);
         assert_eq!(counted().await?, (2, 0), "managed records are exempt from quotas");
         update(&world, TWO_SERVERS, Options::default()).await?;
         assert_eq!(counted().await?, (2, 0));
-        let (_, shown) = world.api().json(Method::GET, &format!("{sets}?type=NS"), None).await?;
+        let shown = world.api().get(&format!("{sets}?type=NS")).await.body;
         let shown = &shown["recordsets"][0];
         assert_eq!((&shown["id"], &shown["ttl"]), (&made["id"], &json!(null)));
-        let (status, _) = world
-            .api()
-            .json(Method::DELETE, &format!("{sets}/{}", shown["id"].as_str().unwrap()), None)
-            .await?;
-        assert_eq!(status, 400, "the NS set is managed");
+        let reply = world.api().delete(&format!("{sets}/{}", shown["id"].as_str().unwrap())).await;
+        assert_eq!(reply.status, 400, "the NS set is managed");
         world.zone_becomes(&zone.id, "ACTIVE").await?;
         assert_eq!(
             world.resolve("example.org.", RecordType::NS).await?,
@@ -316,7 +312,7 @@ fn producer_finishes_interrupted_pool_update() {
         interrupted_update(&world).await?;
         // The unfinished work must be found even after the pool's version changes again.
         let (target, named) = (format!("/v2/pools/{}", PoolId::DEFAULT), json!({"description": "changed"}));
-        assert_eq!(world.api().json(Method::PATCH, &target, Some(&named)).await?.0, 202);
+        world.api().patch(&target, &named).await.is(202);
         world
             .until("the zone to have the NS set of its pool", async || {
                 Ok(world.resolve("example.org.", RecordType::NS).await?.len() == 2)

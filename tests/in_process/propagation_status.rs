@@ -2,22 +2,16 @@
 
 use std::time::Duration;
 
-use actix_web::http::Method;
-use ordain::actors::central::pools::apply::{Options, apply};
 use ordain::actors::central::pools::recheck::recheck;
-use ordain::config::files::pool_file;
 use ordain::store::repo::pools;
-use ordain::testing::{ApiClient, Failure, ServerBehaviour, Spec, World, run};
+use ordain::testing::{ApiClient, ServerBehaviour, Spec, World, run};
 use serde_json::{Value, json};
 
-async fn get(client: &ApiClient, zone: &str, rest: &str) -> Result<Value, Failure> {
-    Ok(serde_json::from_slice(
-        &client.send(Method::GET, &format!("/v2/zones/{zone}{rest}"), None).await?.body,
-    )?)
-}
+use crate::support::client::{Client as _, Scope as _};
+use crate::support::zones::apply_pools;
 
-async fn status(client: &ApiClient, zone: &str) -> Result<Value, Failure> {
-    get(client, zone, "/nameservers/status").await
+async fn status(client: &ApiClient, zone: &str) -> Value {
+    client.in_zone(zone).read("/nameservers/status").await
 }
 
 #[test]
@@ -26,13 +20,13 @@ fn silent_server_is_named_from_its_first_failure_until_it_recovers() {
         let world = World::start(Spec::all_in_one().nameservers(2)).await?;
         let (api, zone) = (world.api(), world.api().create_zone("example.org.").await?.id);
         world.zone_becomes(&zone, "ACTIVE").await?;
-        let good = status(api, &zone).await?;
+        let good = status(api, &zone).await;
         assert_eq!((&good["nameservers"][1]["serial"], &good["reason"]), (&good["serial"], &Value::Null));
 
         world.nameserver(2).behave(ServerBehaviour::Silent);
         api.create_recordset(&zone, "www.example.org.", "A", &["192.0.2.1"]).await?;
         world.advance(Duration::from_secs(12)).await;
-        let pending = status(api, &zone).await?;
+        let pending = status(api, &zone).await;
         let [fine, silent] = [0, 1].map(|at| &pending["nameservers"][at]);
         assert_eq!(
             (&pending["status"], &fine["state"], &fine["error"]),
@@ -45,16 +39,16 @@ fn silent_server_is_named_from_its_first_failure_until_it_recovers() {
         );
 
         world.advance(Duration::from_secs(600)).await;
-        let failed = status(api, &zone).await?;
+        let failed = status(api, &zone).await;
         assert_eq!(failed["nameservers"][1]["error_since"], silent["error_since"]);
-        let shown = get(api, &zone, "").await?;
+        let shown = api.in_zone(&zone).read("").await;
         assert_eq!((&shown["status"], &shown["status_reason"]), (&json!("ERROR"), &json!(error)));
 
         world.nameserver(2).behave(ServerBehaviour::Normal);
         world.zone_becomes(&zone, "ACTIVE").await?;
-        let healed = status(api, &zone).await?["nameservers"][1].take();
+        let healed = status(api, &zone).await["nameservers"][1].take();
         assert_eq!((&healed["state"], &healed["error"]), (&json!("CURRENT"), &Value::Null));
-        assert_eq!(get(api, &zone, "").await?.get("status_reason"), None);
+        assert_eq!(api.in_zone(&zone).read("").await.get("status_reason"), None);
         Ok(())
     });
 }
@@ -68,7 +62,7 @@ fn lagging_server_shows_its_serial() {
         world.nameserver(1).lag(Duration::from_secs(30));
         world.api().create_recordset(&zone.id, "www.example.org.", "A", &["192.0.2.1"]).await?;
         world.advance(Duration::from_secs(8)).await;
-        let found = status(world.api(), &zone.id).await?;
+        let found = status(world.api(), &zone.id).await;
         let server = &found["nameservers"][0];
         assert_eq!((&server["state"], &server["serial"]), (&json!("BEHIND"), &json!(zone.serial)));
         assert!(
@@ -83,19 +77,18 @@ fn lagging_server_shows_its_serial() {
 fn only_operators_see_the_details_of_a_target_error() {
     run(async {
         let world = World::start(Spec::all_in_one().nameservers(1)).await?;
-        let pools = pool_file::parse("[{ name: default, targets: [{ type: pdns4 }] }]")?;
-        apply(world.store(), world.clock(), &pools, Options::default()).await?;
-        let owner = world.api().clone().member_of("owner");
+        apply_pools(&world, "[{ name: default, targets: [{ type: pdns4 }] }]").await?;
+        let owner = world.member_of("owner");
         let zone = owner.create_zone("example.org.").await?.id;
         world.advance(Duration::from_secs(1)).await;
         let summary = "pdns4 target 127.0.0.1 is misconfigured";
-        assert_eq!(get(&owner, &zone, "").await?["status_reason"], summary);
+        assert_eq!(owner.in_zone(&zone).read("").await["status_reason"], summary);
         let admin = world.api().clone().with("x-auth-all-projects", "true");
         assert_eq!(
-            status(&admin, &zone).await?["reason"],
+            status(&admin, &zone).await["reason"],
             format!("{summary}: the option api_endpoint is missing")
         );
-        assert_eq!(status(&world.api().clone().member_of("other"), &zone).await?["code"], 404);
+        world.member_of("other").in_zone(&zone).get("/nameservers/status").await.is(404).has("code", 404);
         Ok(())
     });
 }
@@ -106,11 +99,9 @@ fn secondary_zone_says_that_its_masters_fail() {
         let world = World::start(Spec::all_in_one()).await?;
         let master = world.master("192.0.2.10")?;
         let body = json!({"name": "example.org.", "type": "SECONDARY", "masters": ["192.0.2.10"]});
-        let created: Value =
-            serde_json::from_slice(&world.api().send(Method::POST, "/v2/zones", Some(&body)).await?.body)?;
-        let zone = created["id"].as_str().unwrap();
+        let zone = &world.api().post("/v2/zones", body).await.id();
         world.advance(Duration::from_secs(2)).await;
-        let reason = status(world.api(), zone).await?["reason"].take();
+        let reason = status(world.api(), zone).await["reason"].take();
         assert!(
             reason.as_str().unwrap().starts_with("the masters gave no usable answer: 192.0.2.10: "),
             "{reason}"
@@ -121,7 +112,7 @@ fn secondary_zone_says_that_its_masters_fail() {
             "@ 60 SOA ns.example.net. a.example.org. 1 60 10 300 60\n@ 60 NS ns.example.net.\n",
         )?;
         world.zone_becomes(zone, "ACTIVE").await?;
-        assert_eq!(status(world.api(), zone).await?["reason"], Value::Null);
+        assert_eq!(status(world.api(), zone).await["reason"], Value::Null);
         Ok(())
     });
 }
@@ -138,21 +129,20 @@ fn recheck_heals_a_zone_in_error_within_seconds() {
             world.zone_becomes(&zone, "ACTIVE").await?;
             let pool = world.store().read(|tx| Box::pin(pools::list(tx))).await?.remove(0);
             if is_pool_wrong {
-                let wrong = pool_file::parse("[{ name: default, nameservers: [{ host: 192.0.2.250 }] }]")?;
-                apply(world.store(), world.clock(), &wrong, Options::default()).await?;
+                apply_pools(&world, "[{ name: default, nameservers: [{ host: 192.0.2.250 }] }]").await?;
             } else {
                 world.nameserver(1).behave(ServerBehaviour::Silent);
             }
             api.create_recordset(&zone, "www.example.org.", "A", &["192.0.2.1"]).await?;
             world.advance(Duration::from_secs(wait)).await;
-            assert_eq!(get(api, &zone, "").await?["status"], "ERROR");
+            assert_eq!(api.in_zone(&zone).read("").await["status"], "ERROR");
 
             world.nameserver(1).behave(ServerBehaviour::Normal);
             let now = world.clock().now();
             world.store().transact(|tx| Box::pin(pools::put(tx, &pool, now))).await?;
             assert_eq!(recheck(world.store(), pool.id).await?, 1);
             world.advance(Duration::from_secs(3)).await;
-            assert_eq!(get(api, &zone, "").await?["status"], "ACTIVE", "{wait} s, {is_pool_wrong}");
+            assert_eq!(api.in_zone(&zone).read("").await["status"], "ACTIVE", "{wait} s, {is_pool_wrong}");
             Ok(())
         });
     }

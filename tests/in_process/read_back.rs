@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix_web::http::Method;
 use hickory_proto::op::{Message, Query, ResponseCode};
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::api::Central;
@@ -21,6 +20,7 @@ use ordain::transport::Cx;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use crate::support::client::{Client as _, Scope as _};
 use crate::support::update::{IN, txt};
 
 const ZONE: &str = "example.org.";
@@ -42,24 +42,18 @@ impl Scene {
         let world = World::start(spec).await?;
         let zone = world.api().create_zone(ZONE).await?.id;
         let mut scene = Self { world, zone, key: Value::Null };
-        scene.key = scene.call(Method::POST, "update_keys", json!({"name": "k"})).await?;
+        let api = scene.world.api().in_zone(&scene.zone);
+        scene.key = api.post("/update_keys", json!({"name": "k"})).await.succeeds().body;
         if is_signed {
-            scene.call(Method::PUT, "dnssec", json!({"enabled": true})).await?;
+            api.put("/dnssec", json!({"enabled": true})).await.succeeds();
         }
         scene.world.advance(Duration::from_secs(5)).await;
         Ok(scene)
     }
 
-    async fn call(&self, method: Method, path: &str, body: Value) -> Result<Value, Failure> {
-        let path = format!("/v2/zones/{}/{path}", self.zone);
-        let (status, reply) = self.world.api().json(method, &path, Some(&body)).await?;
-        assert!(status < 300, "{reply}");
-        Ok(reply)
-    }
-
-    async fn add_through_api(&self, name: &str) -> Result<Value, Failure> {
+    async fn add_through_api(&self, name: &str) {
         let set = json!({"name": name, "type": "TXT", "ttl": 60, "records": ["\"text\""]});
-        self.call(Method::POST, "recordsets", set).await
+        self.world.api().in_zone(&self.zone).post("/recordsets", set).await.succeeds();
     }
 
     /// Signs a request with the key and returns the first response.
@@ -133,7 +127,7 @@ fn update_is_served_when_it_is_answered_even_without_a_worker() {
             futures::future::try_join_all((3..40).map(add)).await?;
 
             // This update changes nothing, because the record waits for a worker already.
-            scene.add_through_api("www.example.org.").await?;
+            scene.add_through_api("www.example.org.").await;
             assert!(!scene.is_served("www.example.org.").await?);
             scene.add("www.example.org.").await?;
             assert!(scene.is_served("www.example.org.").await?);
@@ -171,7 +165,7 @@ fn update_that_cannot_be_published_is_answered_after_the_wait() {
         assert!((1500..1600).contains(&started.elapsed().as_millis()), "{:?}", started.elapsed());
         assert!(!scene.is_served("www.example.org.").await?);
         let path = format!("/v2/zones/{}/recordsets?type=TXT", scene.zone);
-        assert_eq!(scene.world.api().json(Method::GET, &path, None).await?.1["metadata"]["total_count"], 1);
+        assert_eq!(scene.world.api().get(&path).await["metadata"]["total_count"], 1);
         Ok(())
     });
 }
@@ -206,7 +200,7 @@ fn name_servers_follow_a_stream_of_updates_once_per_batch_window() {
                 scene.add(&name(number)).await?;
                 if with_api {
                     // The zone always has an unpublished change and a recent version.
-                    scene.add_through_api(&format!("api{number}.{ZONE}")).await?;
+                    scene.add_through_api(&format!("api{number}.{ZONE}")).await;
                 }
                 // No update falls on the very microsecond of a claim.
                 scene.world.advance(Duration::from_millis(11)).await;

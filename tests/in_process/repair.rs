@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::pools::recheck::{recheck, retransfer};
 use ordain::config::TaskName;
@@ -10,7 +9,10 @@ use ordain::dns::fake_server::ServerBehaviour;
 use ordain::domain::dns::name::Name;
 use ordain::domain::ids::PoolId;
 use ordain::testing::{Failure, Spec, World, run};
-use serde_json::{Value, json};
+use serde_json::json;
+
+use crate::support::client::Client as _;
+use crate::support::zones::add;
 
 const ZONE: &str = "example.org.";
 const HOUR: Duration = Duration::from_secs(3600);
@@ -18,10 +20,6 @@ const SECOND: Duration = Duration::from_secs(1);
 
 async fn sql(world: &World, statement: &'static str) -> Result<u64, Failure> {
     Ok(world.store().transact(|tx| tx.execute(statement.into(), Vec::new())).await?)
-}
-
-async fn get(world: &World, path: &str) -> Result<Value, Failure> {
-    Ok(world.api().json(Method::GET, path, None).await?.1)
 }
 
 /// A world with two name servers and an ACTIVE zone with a date serial. Returns the zone's id.
@@ -44,17 +42,9 @@ async fn import(world: &World, host: &str) -> Result<String, Failure> {
         "$ORIGIN {ZONE}\n$TTL 300\n@ SOA ns1.world.test. admin 2026122601 3600 600 86400 300\n\
          @ NS ns1.world.test.\n{host} A 192.0.2.1\n"
     );
-    world.api().raw(Method::POST, "/v2/zones/tasks/imports", &[("content-type", "text/dns")], file).await?;
+    world.api().upload("POST", "/v2/zones/tasks/imports", "text/dns", file).await;
     world.advance(SECOND).await;
-    Ok(get(world, "/v2/zones").await?["zones"][0]["id"].as_str().ok_or("no zone")?.to_owned())
-}
-
-async fn add(world: &World, zone: &str, host: &str) -> Result<(), Failure> {
-    let set = json!({"name": format!("{host}.{ZONE}"), "type": "A", "records": ["192.0.2.1"]});
-    let (status, body) =
-        world.api().json(Method::POST, &format!("/v2/zones/{zone}/recordsets"), Some(&set)).await?;
-    assert_eq!(status, 202, "{body}");
-    Ok(())
+    Ok(world.api().read("/v2/zones").await["zones"][0]["id"].as_str().ok_or("no zone")?.to_owned())
 }
 
 /// The first labels of a server's A records.
@@ -69,7 +59,7 @@ fn hosts(world: &World, server: usize) -> Vec<String> {
 
 /// Publishes a change, and then takes the database back to the first version.
 async fn lose_a_change(world: &World, id: &str) -> Result<(), Failure> {
-    add(world, id, "lost").await?;
+    add(world.api(), id, "lost.example.org.", "A", "192.0.2.1").await;
     world.advance(20 * SECOND).await;
     for statement in [
         "DELETE FROM recordsets WHERE name LIKE 'lost.%'",
@@ -93,11 +83,11 @@ fn audit_leaves_equal_zones_alone_and_brings_back_a_lost_one() {
     run(async {
         let (world, id) = start(Spec::all_in_one()).await?;
         let paths = [format!("/v2/zones/{id}"), format!("/v2/zones/{id}/nameservers/status")];
-        let before = (get(&world, &paths[0]).await?, get(&world, &paths[1]).await?);
+        let before = (world.api().read(&paths[0]).await, world.api().read(&paths[1]).await);
         let queries = world.nameserver(1).queries();
         world.advance(HOUR).await;
         assert!((1..=2).contains(&(world.nameserver(1).queries() - queries)));
-        assert_eq!((get(&world, &paths[0]).await?, get(&world, &paths[1]).await?), before);
+        assert_eq!((world.api().read(&paths[0]).await, world.api().read(&paths[1]).await), before);
 
         world.nameserver(1).behave(ServerBehaviour::Silent);
         world.nameserver(2).remove_zone(&Name::parse(ZONE)?);
@@ -114,7 +104,7 @@ fn audit_repairs_a_server_that_missed_a_change_below_the_threshold() {
             start(Spec::all_in_one().configured(|c| c.worker.threshold_percentage = 50)).await?;
         // It starts no transfer within the test.
         world.nameserver(2).lag(100 * HOUR);
-        add(&world, &id, "second").await?;
+        add(world.api(), &id, "second.example.org.", "A", "192.0.2.1").await;
         world.zone_becomes(&id, "ACTIVE").await?;
         world.advance(60 * SECOND).await;
         world.nameserver(2).lag(Duration::ZERO);
@@ -161,7 +151,7 @@ fn server_that_is_down_during_a_restore_blocks_no_other_and_heals_later() {
         world.nameserver(2).behave(ServerBehaviour::Silent);
         world.nameserver(1).lag(Duration::ZERO);
         mark_as_restored(&world).await?;
-        add(&world, &id, "kept").await?;
+        add(world.api(), &id, "kept.example.org.", "A", "192.0.2.1").await;
         world.advance(10 * SECOND).await;
         assert_eq!([hosts(&world, 1), hosts(&world, 2)], [["first", "kept"], ["first", "lost"]]);
         assert_ne!(world.api().zone(&id).await?.status, "ACTIVE");
@@ -177,7 +167,7 @@ fn retransfer_cures_equal_serials_with_other_data() {
     run(async {
         let (world, id) = start(Spec::all_in_one()).await?;
         lose_a_change(&world, &id).await?;
-        add(&world, &id, "kept").await?;
+        add(world.api(), &id, "kept.example.org.", "A", "192.0.2.1").await;
         world.zone_becomes(&id, "ACTIVE").await?;
         assert_eq!(hosts(&world, 1), ["first", "lost"], "no serial shows this");
         retransfer(world.store(), PoolId::DEFAULT, world.clock().now()).await?;
@@ -212,7 +202,7 @@ fn server_that_stays_ahead_is_shown_unless_the_pool_counts_its_own_serials() {
         recheck(world.store(), PoolId::DEFAULT).await?;
         world.zone_becomes(&id, "ACTIVE").await?;
         let path = format!("/v2/zones/{id}/nameservers/status");
-        let found = get(&world, &path).await?;
+        let found = world.api().read(&path).await;
         assert_eq!(
             (&found["serial"], &found["nameservers"][0]["state"]),
             (&json!(2_026_122_601), &json!("CURRENT"))
@@ -224,7 +214,7 @@ fn server_that_stays_ahead_is_shown_unless_the_pool_counts_its_own_serials() {
         let spend = "INSERT INTO zone_checks SELECT z.id, c.round, 0, 0, 10, z.updated_at FROM zones z, pool_checks c";
         sql(&world, spend).await?;
         world.zone_becomes(&id, "ERROR").await?;
-        let found = get(&world, &path).await?;
+        let found = world.api().read(&path).await;
         assert_eq!(found["nameservers"][0]["state"], "AHEAD");
         assert!(
             found["reason"].as_str().unwrap().contains("has serial 2026122602, which is newer"),

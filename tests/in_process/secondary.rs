@@ -3,7 +3,6 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use actix_web::http::Method;
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RecordType;
 use ordain::config::NotificationDriver;
@@ -16,6 +15,8 @@ use ordain::store::repo::refreshes::{self, Refresh};
 use ordain::store::repo::{outbox, zones};
 use ordain::testing::{Failure, ServerBehaviour, Spec, World, run};
 use serde_json::{Value, json};
+
+use crate::support::client::{Client as _, Scope as _};
 
 mod lower_serial;
 
@@ -34,30 +35,14 @@ fn spec() -> Spec {
     Spec::all_in_one().nameservers(2)
 }
 
-async fn send(
-    world: &World,
-    method: Method,
-    path: &str,
-    body: Option<Value>,
-) -> Result<(u16, Value), Failure> {
-    let reply = world.api().send(method, path, body.as_ref()).await?;
-    let body = serde_json::from_slice(&reply.body).unwrap_or(Value::Null);
-    Ok((reply.status.as_u16(), body))
-}
-
 async fn create(world: &World, masters: &[&str]) -> Result<String, Failure> {
     let body = json!({"name": ORIGIN, "type": "SECONDARY", "masters": masters});
-    let (status, body) = send(world, Method::POST, "/v2/zones", Some(body)).await?;
-    assert_eq!(
-        (status, &body["status"], &body["action"]),
-        (202, &json!("PENDING"), &json!("CREATE")),
-        "{body}"
-    );
-    Ok(body["id"].as_str().unwrap().to_owned())
+    let created = world.api().post("/v2/zones", &body).await.is(202);
+    Ok(created.has("status", "PENDING").has("action", "CREATE").id())
 }
 
-async fn show(world: &World, id: &str) -> Result<Value, Failure> {
-    Ok(send(world, Method::GET, &format!("/v2/zones/{id}"), None).await?.1)
+async fn show(world: &World, id: &str) -> Value {
+    world.api().in_zone(id).read("").await
 }
 
 async fn refresh(world: &World, id: &str) -> Refresh {
@@ -70,7 +55,7 @@ async fn refresh(world: &World, id: &str) -> Refresh {
 async fn shows(world: &World, id: &str, serial: u32) -> Result<(), Failure> {
     world
         .until(&format!("serial {serial}"), async || {
-            let zone = show(world, id).await?;
+            let zone = show(world, id).await;
             Ok(zone["serial"] == json!(serial) && zone["status"] == "ACTIVE")
         })
         .await
@@ -78,7 +63,7 @@ async fn shows(world: &World, id: &str, serial: u32) -> Result<(), Failure> {
 
 /// All recordsets as `name ttl type data`.
 async fn recordsets(world: &World, id: &str) -> Result<Vec<String>, Failure> {
-    let (_, body) = send(world, Method::GET, &format!("/v2/zones/{id}/recordsets?limit=100"), None).await?;
+    let body = world.api().get(&format!("/v2/zones/{id}/recordsets?limit=100")).await.body;
     let line = |set: &Value| {
         let data: Vec<_> = set["records"].as_array().unwrap().iter().map(|r| r.as_str().unwrap()).collect();
         format!(
@@ -104,7 +89,7 @@ fn zone_is_transferred_and_served() {
         master.serve(ORIGIN, &zone(3_000_000_000, more))?;
         let id = create(&world, &[MASTER]).await?;
         shows(&world, &id, 3_000_000_000).await?;
-        let shown = show(&world, &id).await?;
+        let shown = show(&world, &id).await;
         assert_eq!(
             (&shown["email"], &shown["ttl"], &shown["masters"], &shown["action"]),
             (&json!("host.master@example.org"), &json!(600), &json!([MASTER]), &json!("NONE"))
@@ -142,7 +127,7 @@ fn zone_is_not_served_until_a_master_responds() {
         refusing.behave(ServerBehaviour::Refusing);
         let id = create(&world, &[MASTER, OTHER]).await?;
         world.advance(Duration::from_secs(120)).await;
-        let shown = show(&world, &id).await?;
+        let shown = show(&world, &id).await;
         assert_eq!(
             (&shown["status"], &shown["serial"], &shown["transferred_at"]),
             (&json!("PENDING"), &json!(1), &Value::Null)
@@ -173,14 +158,14 @@ fn refresh_writes_only_changed_recordsets() {
         shows(&world, &id, 5).await?;
         let version = async |name: &'static str| {
             let path = format!("/v2/zones/{id}/recordsets?name={name}.example.org.");
-            let (_, body) = send(&world, Method::GET, &path, None).await.unwrap();
+            let body = world.api().get(&path).await.body;
             let set = body["recordsets"][0].clone();
             (set["id"].clone(), set["version"].clone())
         };
         let (stays, changes) = (version("stays").await, version("changes").await);
         master.serve(ORIGIN, &zone(6, "stays A 192.0.2.1\nchanges 60 A 192.0.2.4\nnew A 192.0.2.5\n"))?;
         world.advance(Duration::from_secs(50)).await;
-        assert_eq!(show(&world, &id).await?["serial"], json!(5), "the refresh is not due yet");
+        assert_eq!(show(&world, &id).await["serial"], json!(5), "the refresh is not due yet");
         shows(&world, &id, 6).await?;
         assert_eq!(version("stays").await, stays);
         assert_eq!(version("changes").await, (changes.0, json!(2)));
@@ -190,11 +175,11 @@ fn refresh_writes_only_changed_recordsets() {
         assert!(world.resolve("goes.example.org.", RecordType::A).await?.is_empty());
 
         // An equal or older serial (RFC 1982) triggers no transfer.
-        let before = show(&world, &id).await?["version"].take();
+        let before = show(&world, &id).await["version"].take();
         for serial in [6, 5, 3_000_000_000] {
             master.serve(ORIGIN, &zone(serial, ""))?;
             world.advance(Duration::from_secs(70)).await;
-            assert_eq!(show(&world, &id).await?["version"], before);
+            assert_eq!(show(&world, &id).await["version"], before);
         }
         assert_eq!((master.transfers(), master.asked() >= 4), (2, true));
 
@@ -268,16 +253,16 @@ fn xfr_task_and_master_change_trigger_transfer() {
         shows(&world, &id, 5).await?;
         master.serve(ORIGIN, &zone(6, "www A 192.0.2.2\n"))?;
         let xfr = format!("/v2/zones/{id}/tasks/xfr");
-        assert_eq!(send(&world, Method::POST, &xfr, None).await?, (202, json!("")));
+        assert_eq!(world.api().post_empty(&xfr).await.is(202).body, "");
         shows(&world, &id, 6).await?;
         // After the masters change, the zone is transferred regardless of its serial.
         let path = format!("/v2/zones/{id}");
-        send(&world, Method::PATCH, &path, Some(json!({"masters": [OTHER]}))).await?;
+        world.api().patch(&path, json!({"masters": [OTHER]})).await;
         shows(&world, &id, 4).await?;
         assert_eq!(world.resolve("www.example.org.", RecordType::A).await?, ["192.0.2.9"]);
         assert!(!refresh(&world, &id).await.forced);
 
-        send(&world, Method::DELETE, &path, None).await?;
+        world.api().delete(&path).await;
         world.zone_vanishes(&id).await?;
         let asked = (master.asked(), other.asked());
         world.advance(Duration::from_secs(300)).await;
@@ -304,9 +289,9 @@ fn unreachable_masters_are_retried_until_zone_expires() {
 
         master.behave(ServerBehaviour::Refusing);
         world.advance(Duration::from_secs(270)).await;
-        assert_eq!(show(&world, &id).await?["status"], "ACTIVE");
+        assert_eq!(show(&world, &id).await["status"], "ACTIVE");
         world.zone_becomes(&id, "ERROR").await?;
-        assert_eq!(show(&world, &id).await?["action"], "NONE");
+        assert_eq!(show(&world, &id).await["action"], "NONE");
         assert!(refresh(&world, &id).await.expired);
         let refused = async || {
             Ok(world.dig(ORIGIN, RecordType::SOA).await?.metadata.response_code == ResponseCode::Refused)
@@ -320,7 +305,7 @@ fn unreachable_masters_are_retried_until_zone_expires() {
         assert!(begun.elapsed() < Duration::from_secs(2), "{:?}", begun.elapsed());
         let answers = async || Ok(!world.resolve("www.example.org.", RecordType::A).await?.is_empty());
         world.until("the zone to be served", answers).await?;
-        assert_eq!((show(&world, &id).await?["serial"].clone(), master.transfers()), (json!(6), 2));
+        assert_eq!((show(&world, &id).await["serial"].clone(), master.transfers()), (json!(6), 2));
         Ok(())
     });
 }
@@ -333,8 +318,7 @@ fn untransferred_subzone_returns_servfail() {
         let above = world.api().create_zone(ORIGIN).await?;
         world.zone_becomes(&above.id, "ACTIVE").await?;
         let body = json!({"name": format!("kid.{ORIGIN}"), "type": "SECONDARY", "masters": [MASTER]});
-        let (status, made) = world.api().json(Method::POST, "/v2/zones", Some(&body)).await?;
-        assert_eq!(status, 202, "{made}");
+        let made = world.api().post("/v2/zones", &body).await.is(202);
         let code = async |name: &str| Ok(world.dig(name, RecordType::A).await?.metadata.response_code);
         let is = async |wanted: ResponseCode| {
             let found: Result<ResponseCode, Failure> = code("w.kid.example.org.").await;
@@ -361,8 +345,7 @@ fn expired_zone_recovers_from_new_master() {
         master.behave(ServerBehaviour::Refusing);
         world.zone_becomes(&id, "ERROR").await?;
         let path = format!("/v2/zones/{id}");
-        let changed = world.api().json(Method::PATCH, &path, Some(&json!({"masters": [OTHER]}))).await?;
-        assert_eq!(changed.0, 202, "{}", changed.1);
+        world.api().patch(&path, json!({"masters": [OTHER]})).await.is(202);
         world.zone_becomes(&id, "ACTIVE").await?;
         let answers = async || Ok(!world.resolve("www.example.org.", RecordType::A).await?.is_empty());
         world.until("the zone to be served", answers).await
@@ -381,14 +364,14 @@ fn failed_transfer_is_retried_before_next_refresh() {
         let hosts: String = (0..20).map(|n| format!("h{n} A 192.0.2.1\n")).collect();
         master.serve(ORIGIN, &zone(6, &hosts))?;
         world.advance(Duration::from_secs(70)).await;
-        let shown = show(&world, &id).await?;
+        let shown = show(&world, &id).await;
         let reason = shown["status_reason"].as_str().unwrap();
         assert!(shown["serial"] == 5 && reason.contains("a zone with more than 10 records"), "{shown}");
         // The retry comes before the next regular refresh.
         master.serve(ORIGIN, &zone(7, ""))?;
         world.advance(Duration::from_secs(30)).await;
-        assert_eq!(show(&world, &id).await?["serial"], json!(7));
-        assert_eq!(show(&world, &id).await?.get("status_reason"), None);
+        assert_eq!(show(&world, &id).await["serial"], json!(7));
+        assert_eq!(show(&world, &id).await.get("status_reason"), None);
         Ok(())
     });
 }
@@ -431,9 +414,9 @@ fn transfer_enforces_max_records_but_not_quotas() {
         shows(&world, &id, 5).await?;
         master.serve(ORIGIN, &zone(6, &hosts(1000)))?;
         let xfr = format!("/v2/zones/{id}/tasks/xfr");
-        send(&world, Method::POST, &xfr, None).await?;
+        world.api().post_empty(&xfr).await;
         world.advance(Duration::from_secs(30)).await;
-        assert_eq!(show(&world, &id).await?["serial"], json!(5));
+        assert_eq!(show(&world, &id).await["serial"], json!(5));
         assert!(refresh(&world, &id).await.attempts > 0);
         Ok(())
     });

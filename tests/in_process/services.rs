@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use actix_web::http::Method;
 use ordain::actors::api::api::{Api, Describe, Readmit, Traffic, Withdraw};
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::services::Heartbeat as Beat;
@@ -14,9 +13,11 @@ use ordain::testing::{Failure, Spec, World, run};
 use ordain::transport::{Cx, Fake, InProcess, Place, TransportExt as _, run_paused};
 use tokio_util::sync::CancellationToken;
 
+use crate::support::client::Client as _;
+
 /// Service and status of every row, sorted.
 async fn statuses(world: &World) -> Result<Vec<(String, String)>, Failure> {
-    let (_, body) = world.api().json(Method::GET, "/v2/service_statuses?limit=100", None).await?;
+    let body = world.api().get("/v2/service_statuses?limit=100").await.body;
     let rows = body["service_statuses"].as_array().ok_or("no list")?.clone();
     let text = |row: &serde_json::Value, key: &str| row[key].as_str().unwrap_or_default().to_owned();
     let mut found: Vec<_> = rows.iter().map(|row| (text(row, "service_name"), text(row, "status"))).collect();
@@ -54,7 +55,7 @@ fn crashed_service_shows_down_and_successor_up() {
 
 /// One traffic counter from the API's status row.
 async fn stats(world: &World, number: &str) -> Result<String, Failure> {
-    let (_, body) = world.api().json(Method::GET, "/v2/service_statuses?service_name=api", None).await?;
+    let body = world.api().get("/v2/service_statuses?service_name=api").await.body;
     Ok(body["service_statuses"][0]["stats"][number].as_str().unwrap_or_default().to_owned())
 }
 
@@ -67,7 +68,7 @@ fn api_status_reports_traffic() {
             .await?;
         let before: u64 = stats(&world, "requests_answered").await?.parse()?;
         for _ in 0..7 {
-            world.api().json(Method::GET, "/v2/zones", None).await?;
+            world.api().get("/v2/zones").await;
         }
         world.advance(Duration::from_secs(60)).await;
         let after: u64 = stats(&world, "requests_answered").await?.parse()?;
@@ -83,15 +84,12 @@ fn withdrawn_api_fails_health_check_but_serves() {
         let world = World::start(Spec::all_in_one()).await?;
         let api = world.deployment().transport().service_ref::<Api>();
         let cx = || Cx::system(Duration::from_secs(5));
-        let health = async || world.api().send(Method::GET, "/healthcheck", None).await;
         let is_withdrawn = async |expected: bool| {
             assert_eq!(api.call(&cx(), Describe).await?.withdrawn, expected);
             let (status, text) = if expected { (503, "WITHDRAWN") } else { (200, "OK") };
-            let told = health().await?;
-            assert_eq!((told.status.as_u16(), &told.body[..]), (status, text.as_bytes()));
-            let head = world.api().send(Method::HEAD, "/healthcheck", None).await?;
-            assert_eq!(head.status.as_u16(), if expected { 503 } else { 204 });
-            assert_eq!(world.api().json(Method::GET, "/v2/zones", None).await?.0, 200);
+            assert_eq!(world.api().get("/healthcheck").await.is(status).text, text);
+            world.api().request("HEAD", "/healthcheck", None).await.is(if expected { 503 } else { 204 });
+            world.api().get("/v2/zones").await.is(200);
             world.advance(Duration::from_secs(60)).await;
             assert_eq!(stats(&world, "withdrawn").await?, expected.to_string());
             Ok::<(), Failure>(())

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::sink::ApplyResources;
@@ -15,6 +14,7 @@ use rand::SeedableRng as _;
 use rand::seq::SliceRandom as _;
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::events::{
     enveloped, floating_ip_deleted, floating_ip_deletion_requested, floating_ip_updated, instance_created,
     instance_deleted,
@@ -56,7 +56,7 @@ impl Cloud {
 
     async fn recordsets(&self) -> Result<Vec<Value>, Failure> {
         let path = format!("/v2/zones/{}/recordsets?limit=max", self.zone);
-        let (_, page) = self.world.api().json(Method::GET, &path, None).await?;
+        let page = self.world.api().get(&path).await.body;
         let sets = page["recordsets"].as_array().unwrap().iter();
         Ok(sets.filter(|set| set["name"] != "vm.example.").cloned().collect())
     }
@@ -88,7 +88,7 @@ fn rollback_does_not_restore_the_record_of_a_deleted_instance() {
         let back = json!({"serial": world.api().zone(zone).await?.serial});
         cloud.send(&instance_deleted("a")).await?;
         let path = format!("/v2/zones/{zone}/tasks/rollback");
-        assert_eq!(world.api().json(Method::POST, &path, Some(&back)).await?.0, 200);
+        world.api().post(&path, &back).await.is(200);
         cloud.send(&instance_created("b", "web", &["10.0.0.2"])).await?;
         world.zone_becomes(zone, "ACTIVE").await?;
         assert_eq!(world.resolve("web.vm.example.", RecordType::A).await?, ["10.0.0.2"]);

@@ -2,24 +2,21 @@
 
 use std::time::Duration;
 
-use actix_web::http::Method;
-use ordain::testing::{ApiClient, Failure, ServerBehaviour, Spec, World, run};
-use serde_json::{Value, json};
+use ordain::testing::{ServerBehaviour, Spec, World, run};
+use serde_json::json;
 
-async fn get(client: &ApiClient, path: &str) -> Result<Value, Failure> {
-    Ok(serde_json::from_slice(&client.send(Method::GET, path, None).await?.body)?)
-}
+use crate::support::client::{Client as _, Scope as _};
 
 #[test]
 fn overview_names_the_lagging_server_and_the_failed_zone_until_they_recover() {
     run(async {
         let world = World::start(Spec::all_in_one().nameservers(2)).await?;
-        let owner = world.api().clone().member_of("owner");
+        let owner = world.member_of("owner");
         let zone = owner.create_zone("example.org.").await?.id;
         owner.create_zone("quiet.example.").await?;
         world.advance(Duration::from_secs(60)).await;
-        let overview = async || get(world.api(), "/v2/status/propagation").await;
-        let calm = overview().await?;
+        let overview = async || world.api().read("/v2/status/propagation").await;
+        let calm = overview().await;
         assert_eq!(
             (&calm["error_count"], &calm["pools"][0]["nameservers"][1]["zones_behind"]),
             (&json!(0), &json!(0))
@@ -28,7 +25,7 @@ fn overview_names_the_lagging_server_and_the_failed_zone_until_they_recover() {
         world.nameserver(2).behave(ServerBehaviour::Silent);
         owner.create_recordset(&zone, "www.example.org.", "A", &["192.0.2.1"]).await?;
         world.advance(Duration::from_secs(600)).await;
-        let found = overview().await?;
+        let found = overview().await;
         let [fine, silent] = [0, 1].map(|at| &found["pools"][0]["nameservers"][at]);
         assert_eq!(fine, &calm["pools"][0]["nameservers"][0]);
         assert_eq!((&silent["zones_behind"], &silent["error"]), (&json!(1), &json!("does not answer")));
@@ -42,7 +39,7 @@ fn overview_names_the_lagging_server_and_the_failed_zone_until_they_recover() {
 
         world.nameserver(2).behave(ServerBehaviour::Normal);
         world.advance(Duration::from_secs(1200)).await;
-        assert_eq!(overview().await?, calm);
+        assert_eq!(overview().await, calm);
         Ok(())
     });
 }
@@ -58,7 +55,7 @@ fn activity_counts_changes_and_measures_the_slowest_server() {
             world.api().create_recordset(&zone, name, "A", &["192.0.2.1"]).await?;
             world.advance(Duration::from_secs(30)).await;
         }
-        let activity = get(world.api(), "/v2/status/activity").await?;
+        let activity = world.api().read("/v2/status/activity").await;
         let values = |key: &str| -> Vec<u64> {
             activity["steps"].as_array().unwrap().iter().filter_map(|step| step[key].as_u64()).collect()
         };
@@ -73,7 +70,7 @@ fn only_producer_owns_every_shard() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         world.advance(Duration::from_secs(1)).await;
-        let cluster = get(world.api(), "/v2/status/cluster").await?;
+        let cluster = world.api().read("/v2/status/cluster").await;
         assert_eq!((&cluster["coordinator"], &cluster["members"]), (&json!("solo"), &json!([])));
         assert_eq!(cluster["producers"][0]["hostname"], "world");
         assert_eq!(cluster["producers"][0]["shards"], json!([{"first": 0, "last": 4095}]));
@@ -89,10 +86,10 @@ fn restart_is_no_finding_but_a_missing_producer_is() {
         let world = world.crash_for(Duration::from_secs(1)).await?;
         for _ in 0..20 {
             world.advance(Duration::from_secs(1)).await;
-            assert_eq!(get(world.api(), "/v2/status/findings").await?, json!({"findings": []}));
+            assert_eq!(world.api().read("/v2/status/findings").await, json!({"findings": []}));
         }
         let world = World::start(Spec::held()).await?;
-        assert_eq!(get(world.api(), "/v2/status/findings").await?["findings"][0]["check"], "coordinator");
+        assert_eq!(world.api().read("/v2/status/findings").await["findings"][0]["check"], "coordinator");
         Ok(())
     });
 }
@@ -101,8 +98,8 @@ fn restart_is_no_finding_but_a_missing_producer_is() {
 fn session_shows_the_caller() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
-        assert_eq!(get(world.api(), "/v2/session").await?["is_admin"], true);
-        let member = get(&world.api().clone().member_of("p1"), "/v2/session").await?;
+        assert_eq!(world.api().read("/v2/session").await["is_admin"], true);
+        let member = world.member_of("p1").read("/v2/session").await;
         assert_eq!((&member["project_id"], &member["is_admin"]), (&json!("p1"), &json!(false)));
         Ok(())
     });
@@ -113,18 +110,15 @@ fn console_is_off_by_default_but_the_guard_is_on() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         for path in ["/console", "/console/", "/console/login"] {
-            assert_eq!(world.api().raw(Method::GET, path, &[], "").await?.status.as_u16(), 404, "{path}");
+            world.api().get(path).await.is(404);
         }
-        let page = world.api().raw(Method::GET, "/console/", &[], "").await?.body;
-        assert!(String::from_utf8_lossy(&page).contains("console = true"));
+        world.api().get("/console/").await.mentions("console = true");
         let zone = world.api().create_zone("example.org.").await?.id;
         // This request has no body, so a browser sends it without a preflight.
         let path = format!("/v2/zones/{zone}/tasks/abandon");
         for (host, kind) in [("127.0.0.1:9001", "cross_site_request"), ("other.example", "unknown_host")] {
             let headers = [("Host", host), ("Origin", "http://other.example")];
-            let reply = world.api().raw(Method::POST, &path, &headers, "").await?;
-            let body: Value = serde_json::from_slice(&reply.body)?;
-            assert_eq!((reply.status.as_u16(), &body["type"]), (403, &json!(kind)));
+            world.api().with_headers(&headers).post_empty(&path).await.refused(403, kind);
         }
         assert_eq!(world.api().zone(&zone).await?.id, zone);
         Ok(())

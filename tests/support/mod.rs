@@ -9,6 +9,7 @@
 
 pub(crate) mod bind;
 pub(crate) mod central;
+pub(crate) mod changes;
 pub(crate) mod client;
 pub(crate) mod collector;
 pub(crate) mod designate;
@@ -45,3 +46,4 @@ pub(crate) mod update;
 pub(crate) mod version_1;
 pub(crate) mod wait;
 pub(crate) mod works;
+pub(crate) mod zones;

@@ -71,6 +71,13 @@ impl Reply {
         self.check(|reply| (200..300).contains(&reply.status), "success")
     }
 
+    /// The body of a success, or `Err` with that of a refusal. Asserts that it is no server error.
+    #[track_caller]
+    pub(crate) fn outcome(self) -> Result<Value, Value> {
+        let reply = self.check(|reply| reply.status < 500, "no server error");
+        if reply.status < 300 { Ok(reply.body) } else { Err(reply.body) }
+    }
+
     /// Asserts that the error's message contains `text`.
     #[track_caller]
     pub(crate) fn says(self, text: &str) -> Self {

@@ -1,9 +1,10 @@
 //! Zone files that swap addresses and an ALIAS, sent as `ordain zone apply` sends them.
 
-use ordain::testing::{Method, RecordType, ServerBehaviour, run};
+use ordain::testing::{RecordType, ServerBehaviour, run};
 use serde_json::{Value, json};
 
 use super::{APEX, ROUND, Site, WWW};
+use crate::support::client::Client as _;
 
 const PLAIN: &str = "@ A 198.51.100.1\n@ AAAA 2001:db8::9\nwww TXT plain\n";
 const ALIASED: &str = "@ ALIAS app.example.net.\nwww TXT aliased\nnew TXT added\n";
@@ -13,16 +14,13 @@ impl Site {
     async fn plan(&self, records: &str) -> Value {
         let file = format!("$ORIGIN {APEX}\n$TTL 300\n@ SOA ns admin 1 3600 600 86400 300\n{records}");
         let body = json!({ "zonefile": file });
-        let (status, mut plan) =
-            super::send(self.world.api(), Method::POST, "/v2/zones/tasks/plan", body).await;
-        assert!(status == 200 && plan["total_errors"] == 0, "{plan}");
-        plan["changeset"].take()
+        let plan = self.world.api().post("/v2/zones/tasks/plan", body).await;
+        plan.is(200).has("total_errors", 0).body["changeset"].take()
     }
 
     /// Returns the serial once the zone is ACTIVE.
     async fn apply(&self, records: &str) -> u32 {
-        let (status, reply) = self.call(Method::POST, "/changesets", self.plan(records).await).await;
-        assert!(status < 300, "{reply}");
+        self.api().post("/changesets", self.plan(records).await).await.succeeds();
         assert_eq!(self.plan(records).await, Value::Null, "a second run changes nothing");
         self.serial().await
     }

@@ -2,51 +2,25 @@
 
 use std::time::Duration;
 
-use ordain::actors::central::api::Central;
-use ordain::actors::central::api::updates::ApplyUpdate;
 use ordain::domain::dns::name::Name;
-use ordain::domain::dns::ttl::Ttl;
-use ordain::domain::dns::zonefile::read_stored;
-use ordain::domain::zone::update::{Operation, Update};
-use ordain::testing::{ApiClient, Method, RecordType, ServerBehaviour, run};
-use ordain::transport::Cx;
+use ordain::domain::zone::update::Operation;
+use ordain::testing::{RecordType, ServerBehaviour, run};
 use serde_json::{Value, json};
 
-use super::{APEX, ROUND, Site, TARGET, WWW, delete, send, upsert};
+use super::{APEX, ROUND, Site, TARGET, WWW};
+use crate::support::changes::{delete, upsert};
+use crate::support::client::Client as _;
+use crate::support::zones::{IMPORTS, addition, dynamic_update, export, finished, transfer};
 
 impl Site {
     /// Imports a file, and returns the finished task.
     pub(super) async fn import(&self, file: &str) -> Value {
-        let (api, path) = (self.world.api(), "/v2/zones/tasks/imports");
-        let task =
-            api.raw(Method::POST, path, &[("Content-Type", "text/dns")], file.to_owned()).await.unwrap();
-        self.finished(path, &serde_json::from_slice(&task.body).unwrap()).await
-    }
-
-    async fn export(&self) -> String {
-        let (path, (_, task)) =
-            ("/v2/zones/tasks/exports", self.call(Method::POST, "/tasks/export", Value::Null).await);
-        let path = format!("{path}/{}/export", self.finished(path, &task).await["id"].as_str().unwrap());
-        let file = self.world.api().raw(Method::GET, &path, &[("Accept", "text/dns")], "").await.unwrap();
-        String::from_utf8(file.body.to_vec()).unwrap()
-    }
-
-    async fn finished(&self, collection: &str, task: &Value) -> Value {
-        let path = format!("{collection}/{}", task["id"].as_str().unwrap());
-        let get = async || send(self.world.api(), Method::GET, &path, Value::Null).await.1;
-        self.world.until(&path, async || Ok(get().await["status"] != "PENDING")).await.unwrap();
-        get().await
-    }
-
-    pub(super) async fn transfer_to(&self, receiver: &ApiClient) -> (u16, Value) {
-        let (_, offer) = self.call(Method::POST, "/tasks/transfer_requests", json!({})).await;
-        let accept = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
-        send(receiver, Method::POST, "/v2/zones/tasks/transfer_accepts", accept).await
+        let task = self.world.api().upload("POST", IMPORTS, "text/dns", file).await.id();
+        finished(&self.world, self.world.api(), &format!("{IMPORTS}/{task}")).await.unwrap()
     }
 
     pub(super) async fn roll_back(&self, serial: u32) {
-        let (status, reply) = self.call(Method::POST, "/tasks/rollback", json!({ "serial": serial })).await;
-        assert!(status < 300, "{reply}");
+        self.api().post("/tasks/rollback", json!({ "serial": serial })).await.succeeds();
         self.serial().await;
     }
 }
@@ -87,7 +61,7 @@ fn export_has_the_addresses_and_its_import_has_the_alias() {
         let mut site = Site::with(|settings| settings.central.quotas.recordset_records = 1).await;
         site.target(&["192.0.2.1", "192.0.2.2", "2001:db8::1"]);
         site.alias(APEX, TARGET).await;
-        let file = site.export().await;
+        let file = export(&site.world, site.world.api(), &site.zone).await?;
         assert!(file.contains("\nexample.org.  IN A 192.0.2.2\n"), "{file}");
         let mentions: Vec<&str> = file.lines().filter(|line| line.contains("ALIAS")).collect();
         assert_eq!(mentions, ["; ordain-alias: example.org.  IN ALIAS app.example.net."]);
@@ -113,7 +87,7 @@ fn export_has_the_addresses_and_its_import_has_the_alias() {
         let queries = site.world.resolver().queries();
         site.world.advance(ROUND).await;
         assert_eq!(site.world.resolver().queries(), queries, "a deleted zone needs no lookups");
-        assert_eq!(site.call(Method::POST, "/tasks/undelete", Value::Null).await.0, 202);
+        site.api().post_empty("/tasks/undelete").await.is(202);
         site.world.advance(Duration::from_secs(10)).await;
         assert_eq!(site.served(APEX).await, ["192.0.2.4"]);
         Ok(())
@@ -148,29 +122,20 @@ fn dynamic_updates_change_neither_the_alias_nor_its_addresses() {
         let bare = "bare.example.org.";
         site.change(&[upsert(bare, "ALIAS", &["nowhere.example.net."])]).await;
         let serial = site.alias(WWW, TARGET).await;
-        let (_, key) = site.call(Method::POST, "/update_keys", json!({"name": "key"})).await;
-        let add = |kind: &str, text| {
-            Operation::Add(Ttl::from_wire(60), read_stored(kind.parse().unwrap(), text).unwrap())
-        };
+        let key = site.api().post("/update_keys", json!({"name": "key"})).await.id();
         for (name, operation, is_refused) in [
             (WWW, Operation::DeleteName, true),
             (WWW, Operation::DeleteSet("A".parse()?), true),
-            (WWW, add("A", "192.0.2.9"), true),
-            (WWW, add("AAAA", "2001:db8::9"), true),
-            (WWW, add("ALIAS", "other.example.net."), true),
-            (bare, add("CNAME", TARGET), true),
+            (WWW, addition("A", "192.0.2.9"), true),
+            (WWW, addition("AAAA", "2001:db8::9"), true),
+            (WWW, addition("ALIAS", "other.example.net."), true),
+            (bare, addition("CNAME", TARGET), true),
             (bare, Operation::DeleteName, false),
         ] {
             let shown = format!("{name} {operation:?}");
-            let update =
-                Update { prerequisites: Vec::new(), operations: vec![(Name::parse(name)?, operation)] };
-            let message = ApplyUpdate {
-                zone_id: site.zone.parse()?,
-                key: key["id"].as_str().unwrap().parse()?,
-                update,
-            };
-            let outcome = site.world.service::<Central>().call(&Cx::system(ROUND), message).await?;
-            assert_eq!(outcome.is_some(), is_refused, "{shown}: {outcome:?}");
+            let is_accepted =
+                dynamic_update(&site.world, &site.zone, &key, vec![(Name::parse(name)?, operation)]).await;
+            assert_eq!(!is_accepted, is_refused, "{shown}");
         }
         assert_eq!(site.serial().await, serial);
         Ok(())
@@ -181,21 +146,20 @@ fn dynamic_updates_change_neither_the_alias_nor_its_addresses() {
 fn addresses_belong_to_the_project_of_their_alias() {
     run(async {
         let site = Site::start().await;
-        let [guest, buyer] = ["p2", "p3"].map(|project| site.world.api().clone().member_of(project));
-        let (_, share) = site.call(Method::POST, "/shares", json!({"target_project_id": "p2"})).await;
+        let [guest, buyer] = ["p2", "p3"].map(|project| site.world.member_of(project));
+        let share = site.api().post("/shares", json!({"target_project_id": "p2"})).await.id();
         let alias = guest.create_recordset(&site.zone, WWW, "ALIAS", &[TARGET]).await?;
         site.becomes(WWW, "resolved").await;
         assert_eq!(site.set(WWW, "A").await["project_id"], "p2");
         guest.delete_recordset(&site.zone, &alias.id).await?;
-        let share = format!("/shares/{}", share["id"].as_str().unwrap());
-        assert_eq!(site.call(Method::DELETE, &share, Value::Null).await.0, 204);
+        site.api().delete(&format!("/shares/{share}")).await.is(204);
 
         site.alias(APEX, TARGET).await;
-        assert!(site.transfer_to(&buyer).await.0 < 300);
+        transfer(site.world.api(), &buyer, &site.zone).await.succeeds();
         site.target(&["192.0.2.2", "2001:db8::2"]);
         site.world.advance(ROUND).await;
         assert_eq!(site.world.resolve(APEX, RecordType::A).await?, ["192.0.2.2"]);
-        let (_, list) = send(&buyer, Method::GET, "/v2/recordsets?type=A*", Value::Null).await;
+        let list = buyer.get("/v2/recordsets?type=A*").await.body;
         assert_eq!(list["recordsets"].as_array().unwrap().len(), 3, "{list}");
         Ok(())
     });

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-use ordain::testing::{Method, RecordType, ResponseCode, ServerBehaviour, run};
-use serde_json::{Value, json};
+use ordain::testing::{RecordType, ResponseCode, ServerBehaviour, run};
+use serde_json::json;
 
-use super::{APEX, ROUND, Site, TARGET, TTL, WWW, delete, upsert};
+use super::{APEX, ROUND, Site, TARGET, TTL, WWW};
+use crate::support::changes::{delete, upsert};
+use crate::support::client::Client as _;
 
 #[test]
 fn addresses_follow_the_target_with_the_ttl_of_the_alias() {
@@ -133,11 +135,11 @@ fn late_addresses_of_an_old_target_are_never_published() {
         let resolver = site.world.resolver();
         resolver.set("new.example.net.", TTL, &["192.0.2.2"])?;
         resolver.behave(ServerBehaviour::Silent);
-        assert_eq!(site.try_change(&[upsert(APEX, "ALIAS", &[TARGET])]).await.0, 202);
+        site.try_change(&[upsert(APEX, "ALIAS", &[TARGET])]).await.is(202);
         while resolver.queries() == 0 {
             site.world.advance(Duration::from_millis(100)).await;
         }
-        assert_eq!(site.try_change(&[upsert(APEX, "ALIAS", &["new.example.net."])]).await.0, 202);
+        site.try_change(&[upsert(APEX, "ALIAS", &["new.example.net."])]).await.is(202);
         assert_eq!(resolver.queries(), 2, "the old lookup still waits for A and AAAA");
         resolver.behave(ServerBehaviour::Normal);
 
@@ -146,7 +148,7 @@ fn late_addresses_of_an_old_target_are_never_published() {
         assert_eq!(resolver.queries(), 6, "the old target was answered too");
         site.serial().await;
         assert_eq!(site.served(APEX).await, ["192.0.2.2"]);
-        let history = site.call(Method::GET, "/changes?type=A", Value::Null).await.1.to_string();
+        let history = site.api().get("/changes?type=A").await.body.to_string();
         assert!(history.contains("192.0.2.2") && !history.contains("192.0.2.1"), "{history}");
         Ok(())
     });
@@ -161,7 +163,7 @@ fn target_that_always_changes_cannot_flood_the_journal() {
             site.world.resolver().set(TARGET, 0, &[&format!("10.0.0.{second}")])?;
             site.world.advance(Duration::from_secs(15)).await;
         }
-        let (_, history) = site.call(Method::GET, "/changes?type=A", Value::Null).await;
+        let history = site.api().get("/changes?type=A").await.body;
         assert!((5..=5 + 4).contains(&history["changes"].as_array().unwrap().len()), "{history}");
         site.target(&["192.0.2.9"]);
         site.becomes(APEX, "delayed").await;

@@ -10,8 +10,12 @@ pub(crate) mod scale;
 use std::time::Duration;
 
 use ordain::config::Settings;
-use ordain::testing::{ApiClient, Method, RecordType, Spec, World};
+use ordain::testing::{ApiClient, RecordType, Spec, World};
 use serde_json::{Value, json};
+
+use crate::support::changes::upsert;
+use crate::support::client::{Client as _, Scope as _, Scoped};
+use crate::support::reply::Reply;
 
 const APEX: &str = "example.org.";
 const WWW: &str = "www.example.org.";
@@ -26,18 +30,6 @@ struct Site {
     world: World,
     /// The zone's id.
     zone: String,
-}
-
-fn upsert(name: &str, kind: &str, records: &[&str]) -> Value {
-    json!({"op": "upsert", "name": name, "type": kind, "records": records})
-}
-
-fn delete(name: &str, kind: &str) -> Value {
-    json!({"op": "delete", "name": name, "type": kind})
-}
-
-async fn send(api: &ApiClient, method: Method, path: &str, body: Value) -> (u16, Value) {
-    api.json(method, path, Some(&body).filter(|body| !body.is_null())).await.unwrap()
 }
 
 impl Site {
@@ -56,24 +48,24 @@ impl Site {
         self.world.resolver().set(TARGET, TTL, records).unwrap();
     }
 
-    async fn call(&self, method: Method, path: &str, body: Value) -> (u16, Value) {
-        send(self.world.api(), method, &format!("/v2/zones/{}{path}", self.zone), body).await
+    /// A client with paths below the zone.
+    fn api(&self) -> Scoped<ApiClient> {
+        self.world.api().in_zone(&self.zone)
     }
 
-    async fn try_change(&self, changes: &[Value]) -> (u16, Value) {
-        self.call(Method::POST, "/changesets", json!({ "changes": changes })).await
+    async fn try_change(&self, changes: &[Value]) -> Reply {
+        self.api().post("/changesets", json!({ "changes": changes })).await
     }
 
     /// Makes a change, and returns the serial once the zone is ACTIVE.
     async fn change(&self, changes: &[Value]) -> u32 {
-        let (status, reply) = self.try_change(changes).await;
-        assert!(status < 300, "{changes:?}: {reply}");
+        self.try_change(changes).await.succeeds();
         self.serial().await
     }
 
     async fn refuses(&self, changes: &[Value], cause: &str) {
-        let (status, reply) = self.try_change(changes).await;
-        assert!((400..500).contains(&status) && reply.to_string().contains(cause), "{changes:?}: {reply}");
+        let reply = self.try_change(changes).await.mentions(cause);
+        assert!((400..500).contains(&reply.status), "{reply:?}");
     }
 
     /// Creates or changes an alias, and waits until its target's addresses are served.
@@ -90,9 +82,7 @@ impl Site {
 
     /// A recordset as it is listed, or null.
     async fn set(&self, name: &str, kind: &str) -> Value {
-        let (_, list) =
-            self.call(Method::GET, &format!("/recordsets?name={name}&type={kind}"), Value::Null).await;
-        list["recordsets"][0].clone()
+        self.api().read(&format!("/recordsets?name={name}&type={kind}")).await["recordsets"][0].clone()
     }
 
     /// Waits for a state of the alias at `name`, and returns all its fields.

@@ -1,35 +1,33 @@
 //! Aliases as clients of the PowerDNS API write and read them.
 
-use ordain::testing::{Method, ServerBehaviour, run};
+use ordain::testing::{ServerBehaviour, run};
 use serde_json::{Value, json};
 
-use super::{APEX, ROUND, Site, TARGET, send};
-use crate::support::powerdns::{ZONES, contents, delete, replace};
+use super::{APEX, ROUND, Site, TARGET};
+use crate::support::client::Client as _;
+use crate::support::powerdns::{contents, delete, replace};
+
+const ZONE: &str = "/api/v1/servers/localhost/zones/example.org.";
 
 impl Site {
     async fn with_powerdns() -> Self {
         Self::with(|settings| settings.powerdns.enabled = true).await
     }
 
-    async fn try_patch(&self, rrsets: &[Value]) -> (u16, Value) {
-        send(self.world.api(), Method::PATCH, &format!("{ZONES}/{APEX}"), json!({ "rrsets": rrsets })).await
-    }
-
     /// Returns the serial once the zone is ACTIVE.
     async fn patch(&self, rrsets: &[Value]) -> u32 {
-        assert_eq!(self.try_patch(rrsets).await, (204, Value::Null), "{rrsets:?}");
+        assert_eq!(self.world.api().patch(ZONE, json!({ "rrsets": rrsets })).await.is(204).body, Value::Null);
         self.serial().await
     }
 
     async fn refuses_beside(&self, rrset: Value) {
-        let (status, reply) = self.try_patch(&[rrset]).await;
-        assert!(status == 422 && reply["error"].to_string().contains("provides the A and AAAA"), "{reply}");
+        let reply = self.world.api().patch(ZONE, json!({"rrsets": [rrset]})).await;
+        reply.is(422).says("provides the A and AAAA");
     }
 
     /// The recordsets that a GET shows, as `TYPE CONTENT`, without those of the pool.
     async fn shown(&self, query: &str) -> Vec<String> {
-        let (_, zone) =
-            send(self.world.api(), Method::GET, &format!("{ZONES}/{APEX}{query}"), Value::Null).await;
+        let zone = self.world.api().get(&format!("{ZONE}{query}")).await.body;
         let sets = zone["rrsets"].as_array().unwrap().iter();
         let line = |set: &Value| {
             format!("{} {}", set["type"].as_str().unwrap(), contents(&set["records"]).join(" "))

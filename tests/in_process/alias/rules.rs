@@ -1,9 +1,12 @@
 //! Where an ALIAS may be, and who may change its addresses.
 
-use ordain::testing::{Method, RecordType, ResponseCode, Spec, World, run};
-use serde_json::{Value, json};
+use ordain::testing::{RecordType, ResponseCode, Spec, World, run};
+use serde_json::json;
 
-use super::{APEX, Site, TARGET, WWW, delete, send, upsert};
+use super::{APEX, Site, TARGET, WWW};
+use crate::support::changes::{delete, upsert};
+use crate::support::client::Client as _;
+use crate::support::zones::transfer;
 
 #[test]
 fn alias_is_refused_until_resolvers_are_set() {
@@ -53,18 +56,16 @@ fn single_calls_and_change_sets_name_the_broken_rule() {
         for (label, kind, records, cause) in refusals {
             site.refuses(&[upsert(&name(label), kind, records)], cause).await;
             let body = json!({"name": name(label), "type": kind, "records": records});
-            let (status, reply) = site.call(Method::POST, "/recordsets", body).await;
-            assert!(status == 400 && reply.to_string().contains(cause), "{label} {kind}: {reply}");
+            site.api().post("/recordsets", &body).await.is(400).mentions(cause);
         }
         site.refuses(&[upsert(&name("alias"), "A", &["192.0.2.9"])], "Managed records").await;
         site.refuses(&[delete(&name("alias"), "A")], "Managed records").await;
 
         let secondary = json!({"name": "example.com.", "type": "SECONDARY", "masters": ["192.0.2.53"]});
-        let (_, zone) = send(site.world.api(), Method::POST, "/v2/zones", secondary).await;
+        let zone = site.world.api().post("/v2/zones", &secondary).await.body;
         let path = format!("/v2/zones/{}/recordsets", zone["id"].as_str().unwrap());
         let alias = json!({"name": "example.com.", "type": "ALIAS", "records": [TARGET]});
-        let (status, reply) = send(site.world.api(), Method::POST, &path, alias).await;
-        assert!(status == 400 && reply.to_string().contains("Only a primary zone"), "{status} {reply}");
+        site.world.api().post(&path, &alias).await.is(400).mentions("Only a primary zone");
         Ok(())
     });
 }
@@ -89,8 +90,7 @@ fn later_delegation_shows_on_the_alias_and_a_dname_can_replace_it() {
 fn alias_without_addresses_leaves_no_trace_in_dns() {
     run(async {
         let site = Site::start().await;
-        let (status, reply) = site.call(Method::PUT, "/dnssec", json!({"enabled": true})).await;
-        assert!(status < 300, "{reply}");
+        site.api().put("/dnssec", json!({"enabled": true})).await.succeeds();
         site.change(&[upsert(WWW, "ALIAS", &["nowhere.example.net."])]).await;
         site.becomes(WWW, "failing").await;
         // The apex is the only name in the chain.
@@ -119,25 +119,23 @@ fn quotas_do_not_limit_addresses_and_aliases_have_a_limit_of_their_own() {
         let other = site.world.api().create_zone("example.com.").await?.id;
         let alias = json!({"name": "example.com.", "type": "ALIAS", "records": [TARGET]});
         let path = format!("/v2/zones/{other}/recordsets");
-        let (status, reply) = send(site.world.api(), Method::POST, &path, alias.clone()).await;
-        assert_eq!((status, &reply["type"]), (413, &json!("over_quota")), "{reply}");
+        site.world.api().post(&path, &alias).await.refused(413, "over_quota");
         let file = format!("$ORIGIN example.info.\n@ 60 SOA a. b. 1 1 1 1 1\n@ 60 ALIAS {TARGET}\n");
         assert!(site.import(&file).await["message"].to_string().contains("max_per_project"));
 
         // Neither a deletion nor another project is a way around it.
-        let guest = site.world.api().clone().member_of("p2");
+        let guest = site.world.member_of("p2");
         let theirs = guest.create_zone("example.edu.").await?.id;
         guest.create_recordset(&theirs, "example.edu.", "ALIAS", &[TARGET]).await?;
-        assert_eq!(site.transfer_to(&guest).await.0, 413);
+        transfer(site.world.api(), &guest, &site.zone).await.is(413);
         site.change(&[upsert(APEX, "A", &["192.0.2.9"]), delete(APEX, "ALIAS")]).await;
         site.target(&[]);
         site.change(&[delete(APEX, "A")]).await;
         site.change(&[upsert(APEX, "ALIAS", &[TARGET])]).await;
         site.world.api().delete_zone(&site.zone).await?;
         site.world.zone_vanishes(&site.zone).await?;
-        assert_eq!(send(site.world.api(), Method::POST, &path, alias).await.0, 202);
-        let (status, reply) = site.call(Method::POST, "/tasks/undelete", Value::Null).await;
-        assert!(status == 413 && reply.to_string().contains("max_per_project"), "{reply}");
+        site.world.api().post(&path, &alias).await.is(202);
+        site.api().post_empty("/tasks/undelete").await.is(413).mentions("max_per_project");
         Ok(())
     });
 }

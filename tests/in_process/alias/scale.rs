@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use ordain::testing::{Method, RecordType, Spec, World, run};
+use ordain::testing::{RecordType, Spec, World, run};
 use serde_json::{Value, json};
 
-use super::{send, upsert};
+use crate::support::changes::upsert;
+use crate::support::client::Client as _;
 
 const ALIASES_PER_ZONE: usize = 100;
 const ALIASES_PER_TARGET: usize = 25;
@@ -39,7 +40,7 @@ pub(crate) fn unchanged_targets_cause_no_serial(aliases: usize, hours: u32) {
                 |n| upsert(&name(n), "ALIAS", &[&format!("t{}.example.net.", n / ALIASES_PER_TARGET)]);
             let changes: Vec<Value> = (zone * ALIASES_PER_ZONE..).take(ALIASES_PER_ZONE).map(alias).collect();
             let path = format!("/v2/zones/{id}/changesets");
-            assert_eq!(send(world.api(), Method::POST, &path, json!({ "changes": changes })).await.0, 202);
+            world.api().post(&path, json!({ "changes": changes })).await.is(202);
         }
         world.advance(Duration::from_secs(300)).await;
         for n in 0..aliases {

@@ -2,21 +2,20 @@
 
 use std::time::Duration;
 
-use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
-use ordain::actors::central::pools::apply::{Options, apply};
-use ordain::config::files::pool_file;
 use ordain::testing::{ApiClient, Failure, Spec, World, run};
 use serde_json::{Value, json};
 
-use super::{ORIGIN, add, callers, create, delete, expect, get, import, refused, settled};
+use crate::support::client::{Client as _, Scope as _};
+use crate::support::zones::{add, apply_pools, callers, create, export, import, remove, settled};
 
+const ORIGIN: &str = "example.org.";
 const OWN: &str = "ns1.world.test.";
 const OUTSIDE: &str = "ns.example.net.";
 const HOUR: Duration = Duration::from_secs(3600);
 
 async fn set(api: &ApiClient, zone: &str, extra: &[&str]) -> Value {
-    expect(api, 202, Method::PUT, &format!("{zone}/ns"), json!({ "extra": extra })).await
+    api.in_zone(zone).put("/ns", json!({ "extra": extra })).await.is(202).body
 }
 
 async fn served(world: &World, zone: &str) -> Result<Vec<String>, Failure> {
@@ -30,9 +29,9 @@ fn only_adding_needs_the_policy_rule_and_bad_lists_name_their_cause() {
         let world = World::start(Spec::all_in_one()).await?;
         let (owner, admin) = callers(&world);
         let zone = create(&world, &owner, ORIGIN).await?;
-        let ns = format!("{zone}/ns");
-        assert_eq!([&get(&owner, &ns).await["may_add"], &get(&admin, &ns).await["may_add"]], [false, true]);
-        refused(&owner, 403, Method::PUT, &ns, json!({"extra": [OUTSIDE]}), "use_extra_ns").await;
+        let ns = format!("/v2/zones/{zone}/ns");
+        assert_eq!([&owner.read(&ns).await["may_add"], &admin.read(&ns).await["may_add"]], [false, true]);
+        owner.put(&ns, json!({"extra": [OUTSIDE]})).await.is(403).mentions("use_extra_ns");
         let nine: Vec<String> = (0..9).map(|n| format!("ns{n}.example.net.")).collect();
         for (body, cause) in [
             (json!({}), "'extra' is a required property"),
@@ -44,7 +43,7 @@ fn only_adding_needs_the_policy_rule_and_bad_lists_name_their_cause() {
             (json!({"extra": [OUTSIDE, "NS.example.net."]}), "twice"),
             (json!({"extra": [OWN]}), "of the zone's pool"),
         ] {
-            refused(&admin, 400, Method::PUT, &ns, body, cause).await;
+            admin.put(&ns, &body).await.is(400).mentions(cause);
         }
         assert_eq!(served(&world, &zone).await?, [OWN]);
 
@@ -55,12 +54,12 @@ fn only_adding_needs_the_policy_rule_and_bad_lists_name_their_cause() {
             "{shown}"
         );
         add(&owner, &zone, "ns.example.org.", "AAAA", "2001:db8::53").await;
-        let shown = get(&owner, &ns).await;
+        let shown = owner.read(&ns).await;
         assert_eq!(shown["glue"], json!([{"name": "ns.example.org.", "addresses": ["2001:db8::53"]}]));
         assert_eq!(shown["warnings"], json!([]));
         set(&owner, &zone, &[OUTSIDE]).await;
         assert_eq!(served(&world, &zone).await?, [OUTSIDE, OWN]);
-        expect(&owner, 200, Method::PUT, &ns, json!({"extra": [OUTSIDE]})).await;
+        owner.put(&ns, json!({"extra": [OUTSIDE]})).await.is(200);
         Ok(())
     });
 }
@@ -72,16 +71,16 @@ fn recordset_stays_closed_and_its_loss_is_reported() {
         let (owner, admin) = callers(&world);
         let zone = create(&world, &owner, ORIGIN).await?;
         set(&admin, &zone, &[OUTSIDE]).await;
-        let id = get(&owner, &format!("{zone}/recordsets?type=NS")).await["recordsets"][0]["id"].take();
-        let recordset = format!("{zone}/recordsets/{}", id.as_str().unwrap());
+        let id = owner.in_zone(&zone).read("/recordsets?type=NS").await["recordsets"][0]["id"].take();
+        let recordset = format!("/v2/zones/{zone}/recordsets/{}", id.as_str().unwrap());
         let editor = admin.clone().with("X-Designate-Edit-Managed-Records", "true");
         for api in [&owner, &editor] {
-            refused(api, 400, Method::PUT, &recordset, json!({"records": [OWN]}), "may not be updated").await;
+            api.put(&recordset, json!({"records": [OWN]})).await.is(400).mentions("may not be updated");
         }
         // A central of an earlier release leaves the same state when it writes the pool's NS set.
-        expect(&editor, 202, Method::DELETE, &recordset, Value::Null).await;
+        editor.delete(&recordset).await.is(202);
         add(&editor, &zone, ORIGIN, "NS", OWN).await;
-        let shown = get(&owner, &format!("{zone}/ns")).await;
+        let shown = owner.in_zone(&zone).read("/ns").await;
         assert_eq!(shown["records"], json!([OWN]));
         assert!(shown["warnings"][0].as_str().unwrap().contains("ns.example.net. is missing"), "{shown}");
         assert_eq!(set(&owner, &zone, &[OUTSIDE]).await["warnings"], json!([]));
@@ -103,28 +102,23 @@ fn extra_names_outlast_pool_changes_rollback_and_undeletion_but_not_an_import() 
             ("{hostname: ns2.world.test.}, {hostname: ns.example.net.}", [OUTSIDE, "ns2.world.test."]),
             ("{hostname: ns1.world.test.}", [OUTSIDE, OWN]),
         ] {
-            let pools = pool_file::parse(&format!("[{{name: default, ns_records: [{hosts}]}}]"))?;
-            apply(world.store(), world.clock(), &pools, Options::default()).await?;
+            apply_pools(&world, &format!("[{{name: default, ns_records: [{hosts}]}}]")).await?;
             assert_eq!(served(&world, &zone).await?, wanted);
         }
         add(&owner, &zone, "www.example.org.", "A", "192.0.2.1").await;
-        expect(&owner, 202, Method::POST, &format!("{zone}/tasks/rollback"), json!({"serial": first})).await;
+        owner.in_zone(&zone).post("/tasks/rollback", json!({"serial": first})).await.is(202);
         assert_eq!(served(&world, &zone).await?, [OUTSIDE, OWN]);
-        delete(&world, &owner, &zone).await?;
-        expect(&owner, 202, Method::POST, &format!("{zone}/tasks/undelete"), Value::Null).await;
+        remove(&world, &owner, &zone).await?;
+        owner.in_zone(&zone).post_empty("/tasks/undelete").await.is(202);
         assert_eq!(served(&world, &zone).await?, [OUTSIDE, OWN]);
 
-        let task = expect(&owner, 202, Method::POST, &format!("{zone}/tasks/export"), Value::Null).await;
-        let task = format!("/v2/zones/tasks/exports/{}", task["id"].as_str().unwrap());
-        world.until("the export", async || Ok(get(&owner, &task).await["status"] == "COMPLETE")).await?;
-        let file = owner.raw(Method::GET, &format!("{task}/export"), &[("Accept", "text/dns")], "").await?;
-        let file = String::from_utf8(file.body.to_vec())?;
+        let file = export(&world, &owner, &zone).await?;
         assert!(file.contains(" IN NS ns.example.net.\n"), "{file}");
-        delete(&world, &owner, &zone).await?;
+        remove(&world, &owner, &zone).await?;
         // Otherwise a file would get around the policy rule.
         let task = import(&world, &owner, &file).await?;
         assert!(task["warnings"].to_string().contains(OUTSIDE), "{task}");
-        let zone = format!("/v2/zones/{}", task["zone_id"].as_str().unwrap());
+        let zone = task["zone_id"].as_str().unwrap().to_owned();
         assert_eq!(served(&world, &zone).await?, [OWN]);
         Ok(())
     });
@@ -132,7 +126,7 @@ fn extra_names_outlast_pool_changes_rollback_and_undeletion_but_not_an_import() 
 
 /// Whole hours until the next DNSSEC step of a zone, once that waits for a time.
 async fn hours_to_next_step(world: &World, api: &ApiClient, zone: &str) -> Result<i64, Failure> {
-    let step = async || get(api, &format!("{zone}/dnssec")).await["next_step"].take();
+    let step = async || api.in_zone(zone).read("/dnssec").await["next_step"].take();
     world.until("the wait for caches", async || Ok(step().await["waits_for"] == "time")).await?;
     let at: jiff::Timestamp = format!("{}Z", step().await["at"].as_str().unwrap()).parse()?;
     Ok((at.as_second() - world.clock().now().seconds()) / 3600)
@@ -156,16 +150,16 @@ fn dnssec_steps_wait_until_copies_on_extra_servers_have_expired() {
             }
             for days in expire_days {
                 let timers = json!({"expire": days * 86_400});
-                assert!(admin.json(Method::PATCH, &format!("{zone}/soa"), Some(&timers)).await?.0 < 300);
+                admin.in_zone(&zone).patch("/soa", &timers).await.succeeds();
             }
-            expect(&admin, 200, Method::PUT, &format!("{zone}/dnssec"), json!({"enabled": true})).await;
+            admin.in_zone(&zone).put("/dnssec", json!({"enabled": true})).await.is(200);
             assert_eq!(hours_to_next_step(&world, &admin, &zone).await?, hours, "{name}");
             zones.push(zone);
         }
         let world = world.crash_for(50 * HOUR).await?;
         world.advance(Duration::from_secs(30)).await;
         for (zone, state) in zones.iter().zip(["signed", "signed", "signing"]) {
-            assert_eq!(get(&callers(&world).1, &format!("{zone}/dnssec")).await["state"], state);
+            assert_eq!(callers(&world).1.in_zone(zone).read("/dnssec").await["state"], state);
         }
         Ok(())
     });

@@ -1,12 +1,12 @@
 //! Zones such as `lan.`.
 
-use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use ordain::config::Settings;
 use ordain::testing::{Spec, World, run};
 use serde_json::{Value, json};
 
-use super::{add, callers, create, delete, expect, import, refused, settled};
+use crate::support::client::{Client as _, Scope as _};
+use crate::support::zones::{add, callers, create, import, remove, settled};
 
 const FILE: &str = "$ORIGIN lan.\n$TTL 300\n@ SOA ns admin 1 3600 600 86400 60\nnas A 192.0.2.1\n";
 
@@ -33,22 +33,21 @@ fn name_must_be_listed_and_no_tenant_takes_it_from_others() {
     run(async {
         let world = World::start(spec()).await?;
         let (member, admin) = callers(&world);
-        refused(&admin, 400, Method::POST, "/v2/zones", zone("com."), "More than one label is required")
-            .await;
+        admin.post("/v2/zones", zone("com.")).await.is(400).says("More than one label is required");
         let task = import(&world, &admin, &FILE.replace("lan.", "com.")).await?;
         assert!(task["message"].as_str().unwrap().contains("More than one label is required"), "{task}");
 
-        refused(&member, 403, Method::POST, "/v2/zones", zone("lan."), "create_one_label_zone").await;
+        member.post("/v2/zones", zone("lan.")).await.is(403).says("create_one_label_zone");
         let task = import(&world, &member, FILE).await?;
         assert!(task["message"].as_str().unwrap().contains("create_one_label_zone"), "{task}");
         let lan = create(&world, &admin, "lan.").await?;
-        delete(&world, &member, &lan).await?;
-        let undelete = format!("{lan}/tasks/undelete");
-        refused(&member, 403, Method::POST, &undelete, Value::Null, "create_one_label_zone").await;
+        remove(&world, &member, &lan).await?;
+        let undelete = format!("/v2/zones/{lan}/tasks/undelete");
+        member.post_empty(&undelete).await.is(403).says("create_one_label_zone");
 
-        create(&world, &world.api().clone().member_of("p2"), "a.b.lan.").await?;
-        refused(&admin, 403, Method::POST, "/v2/zones", zone("lan."), "illegal_parent").await;
-        refused(&admin, 403, Method::POST, &undelete, Value::Null, "illegal_parent").await;
+        create(&world, &world.member_of("p2"), "a.b.lan.").await?;
+        admin.post("/v2/zones", zone("lan.")).await.refused(403, "illegal_parent");
+        admin.post_empty(&undelete).await.refused(403, "illegal_parent");
         Ok(())
     });
 }
@@ -58,21 +57,21 @@ fn zone_is_served_with_children_whatever_tlds_are_listed() {
     run(async {
         let world = World::start(spec()).await?;
         let (member, admin) = callers(&world);
-        expect(&admin, 201, Method::POST, "/v2/tlds", json!({"name": "corp"})).await;
-        refused(&admin, 400, Method::POST, "/v2/zones", zone("corp."), "same as a TLD").await;
-        refused(&member, 400, Method::POST, "/v2/zones", zone("lab.lan."), "Invalid TLD").await;
+        admin.post("/v2/tlds", json!({"name": "corp"})).await.is(201);
+        admin.post("/v2/zones", zone("corp.")).await.is(400).says("same as a TLD");
+        member.post("/v2/zones", zone("lab.lan.")).await.is(400).says("Invalid TLD");
 
         let task = import(&world, &admin, FILE).await?;
-        let lan = format!("/v2/zones/{}", task["zone_id"].as_str().unwrap());
+        let lan = task["zone_id"].as_str().unwrap().to_owned();
         add(&member, &lan, "lan.", "MX", "10 nas.lan.").await;
-        expect(&member, 200, Method::PUT, &format!("{lan}/dnssec"), json!({"enabled": true})).await;
+        member.in_zone(&lan).put("/dnssec", json!({"enabled": true})).await.is(200);
         create(&world, &member, "lab.lan.").await?;
         settled(&world, &lan).await?;
         assert_eq!(world.resolve("nas.lan.", RecordType::A).await?, ["192.0.2.1"]);
         assert_eq!(world.resolve("lan.", RecordType::MX).await?, ["10 nas.lan."]);
         assert_eq!(world.resolve("lan.", RecordType::DNSKEY).await?.len(), 1);
-        let other = world.api().clone().member_of("p2");
-        refused(&other, 403, Method::POST, "/v2/zones", zone("nas.lan."), "illegal_child").await;
+        let other = world.member_of("p2");
+        other.post("/v2/zones", zone("nas.lan.")).await.refused(403, "illegal_child");
         Ok(())
     });
 }

@@ -1,12 +1,13 @@
 //! `/v2/zones/{id}/soa`.
 
-use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use ordain::testing::{Failure, Spec, World, run};
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::{ORIGIN, callers, create, delete, expect, get, import, refused, settled};
+use crate::support::client::{Client as _, Scope as _};
+use crate::support::zones::{callers, create, import, remove, settled};
 
+const ORIGIN: &str = "example.org.";
 const FILE: &str = "$ORIGIN example.org.\n$TTL 3600\n@ SOA ns.example.net. admin 1 2 3 4 999999\n";
 
 /// The timers of the served SOA record.
@@ -20,23 +21,23 @@ fn timers_are_served_and_outlast_rollback_and_undeletion() {
         let world = World::start(Spec::all_in_one()).await?;
         let (owner, _) = callers(&world);
         let zone = create(&world, &owner, ORIGIN).await?;
-        let (soa, first) = (format!("{zone}/soa"), settled(&world, &zone).await?);
+        let (soa, first) = (format!("/v2/zones/{zone}/soa"), settled(&world, &zone).await?);
         let timers = json!({"refresh": 900, "retry": 120, "expire": 1_209_600, "minimum": 60});
-        assert_eq!(expect(&owner, 202, Method::PATCH, &soa, timers.clone()).await["negative_ttl"], 60);
+        assert_eq!(owner.patch(&soa, &timers).await.is(202)["negative_ttl"], 60);
         let second = settled(&world, &zone).await?;
         assert_eq!(served(&world).await?, "900 120 1209600 60");
         assert_eq!(world.dig("none.example.org.", RecordType::A).await?.authorities[0].ttl, 60);
-        let change = get(&owner, &format!("{zone}/changes")).await["changes"][0].take();
+        let change = owner.in_zone(&zone).read("/changes").await["changes"][0].take();
         assert_eq!((&change["project_id"], &change["recordsets"][0]["type"]), (&json!("p1"), &json!("SOA")));
 
-        expect(&owner, 200, Method::PATCH, &soa, timers).await;
-        expect(&owner, 200, Method::POST, &format!("{zone}/tasks/rollback"), json!({"serial": first})).await;
+        owner.patch(&soa, &timers).await.is(200);
+        owner.in_zone(&zone).post("/tasks/rollback", json!({"serial": first})).await.is(200);
         assert_eq!(settled(&world, &zone).await?, second, "neither changes the zone");
 
-        let shown = expect(&owner, 202, Method::PATCH, &soa, json!({"minimum": 7200})).await;
+        let shown = owner.patch(&soa, json!({"minimum": 7200})).await.is(202).body;
         assert_eq!(shown["negative_ttl"], 3600, "the zone's TTL is lower");
-        delete(&world, &owner, &zone).await?;
-        expect(&owner, 202, Method::POST, &format!("{zone}/tasks/undelete"), Value::Null).await;
+        remove(&world, &owner, &zone).await?;
+        owner.in_zone(&zone).post_empty("/tasks/undelete").await.is(202);
         settled(&world, &zone).await?;
         assert_eq!(served(&world).await?, "900 120 1209600 7200");
         assert_eq!(world.dig("none.example.org.", RecordType::A).await?.authorities[0].ttl, 3600);
@@ -54,8 +55,8 @@ fn bad_timers_name_their_cause() {
         let world = World::start(spec).await?;
         let (owner, admin) = callers(&world);
         let zone = create(&world, &owner, ORIGIN).await?;
-        let (soa, before) = (format!("{zone}/soa"), served(&world).await?);
-        assert_eq!(get(&owner, &soa).await["limits"]["retry"], json!({"min": 60, "max": 1000}));
+        let (soa, before) = (format!("/v2/zones/{zone}/soa"), served(&world).await?);
+        assert_eq!(owner.read(&soa).await["limits"]["retry"], json!({"min": 60, "max": 1000}));
         for (body, cause) in [
             (json!({"retry": 1001}), "retry must be from 60 to 1000 seconds, not 1001"),
             (json!({"retry": 60, "refresh": 299}), "refresh must be from 300 to"),
@@ -66,19 +67,17 @@ fn bad_timers_name_their_cause() {
             (json!({"minimum": null}), "whole number"),
             (json!({"serial": 5}), "['serial']"),
         ] {
-            refused(&owner, 400, Method::PATCH, &soa, body, cause).await;
+            owner.patch(&soa, &body).await.is(400).mentions(cause);
         }
-        refused(&owner, 400, Method::PATCH, &zone, json!({"minimum": 300}), "not valid for zone").await;
+        owner.in_zone(&zone).patch("", json!({"minimum": 300})).await.is(400).mentions("not valid for zone");
         assert_eq!(served(&world).await?, before);
-        expect(&admin, 202, Method::PATCH, &soa, json!({"minimum": 30, "retry": 1000})).await;
+        admin.patch(&soa, json!({"minimum": 30, "retry": 1000})).await.is(202);
 
         let secondary = json!({"name": "s.example.", "type": "SECONDARY", "masters": ["192.0.2.1"]});
-        let id = expect(&admin, 202, Method::POST, "/v2/zones", secondary).await["id"].take();
-        for (method, resource, body) in
-            [(Method::PATCH, "soa", json!({})), (Method::PUT, "ns", json!({"extra": []}))]
-        {
-            let path = format!("/v2/zones/{}/{resource}", id.as_str().unwrap());
-            refused(&admin, 400, method, &path, body, "comes from its masters").await;
+        let id = admin.post("/v2/zones", &secondary).await.is(202).id();
+        for (method, resource, body) in [("PATCH", "soa", json!({})), ("PUT", "ns", json!({"extra": []}))] {
+            let path = format!("/v2/zones/{id}/{resource}");
+            admin.request(method, &path, Some(&body)).await.is(400).says("comes from its masters");
         }
         Ok(())
     });
@@ -98,9 +97,9 @@ fn import_keeps_its_timers_unless_the_operator_limits_them() {
                 is_limited,
                 "{task}"
             );
-            let zone = format!("/v2/zones/{}", task["zone_id"].as_str().unwrap());
+            let zone = task["zone_id"].as_str().unwrap().to_owned();
             // Timers that a request does not change are not checked.
-            expect(&owner, 202, Method::PATCH, &format!("{zone}/soa"), json!({"minimum": 60})).await;
+            owner.in_zone(&zone).patch("/soa", json!({"minimum": 60})).await.is(202);
             settled(&world, &zone).await?;
             assert_eq!(served(&world).await?, timers);
             Ok(())

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use actix_web::http::Method;
 use ordain::store::Mode;
 use ordain::testing::run;
 use serde_json::json;
 
 use super::{APEX, GUEST, OWNER, Set, Shared, body, changeset, data};
+use crate::support::client::Client as _;
 
 const HOSTS: usize = 1001;
 
@@ -15,18 +15,18 @@ impl Shared {
     /// Adds a recordset in one of the ways to write, and returns true if that is accepted.
     async fn add(&self, way: &str, set: Set) -> bool {
         let status = match way {
-            "recordsets" => self.post(OWNER, way, body(set)).await.0,
-            "changesets" => self.post(OWNER, way, changeset(&[(set, true)])).await.0,
+            "recordsets" => self.api(OWNER).post("/recordsets", body(set)).await.status,
+            "changesets" => self.api(OWNER).post("/changesets", changeset(&[(set, true)])).await.status,
             "dry run" => {
                 let body = json!({"changes": changeset(&[(set, true)])["changes"], "dry_run": true});
-                self.post(OWNER, "changesets", body).await.0
+                self.api(OWNER).post("/changesets", body).await.status
             }
             "powerdns" => {
                 let (labels, kind) = set;
                 let body = json!({"rrsets": [{"name": format!("{labels}{APEX}"), "type": kind, "ttl": 60,
                     "changetype": "REPLACE", "records": [{"content": data(kind)}]}]});
                 let path = format!("/api/v1/servers/localhost/zones/{APEX}");
-                self.member(OWNER).send(Method::PATCH, &path, Some(&body)).await.unwrap().status.as_u16()
+                self.world.member_of(OWNER).patch(&path, body).await.status
             }
             _ => return self.update(&[(set, true)]).await,
         };
@@ -50,10 +50,10 @@ fn every_way_to_write_finds_the_names_below_a_dname() {
             assert!(!zone.add(way, ("old.", "DNAME")).await, "{way}");
             assert!(zone.add(way, (free, "DNAME")).await, "{way}");
         }
-        assert_eq!(zone.post(GUEST, "recordsets", body(("old.", "NS"))).await.0, 403);
-        assert_eq!(zone.post(OWNER, "recordsets", body(("", "DNAME"))).await.0, 400);
+        zone.api(GUEST).post("/recordsets", body(("old.", "NS"))).await.is(403);
+        zone.api(OWNER).post("/recordsets", body(("", "DNAME"))).await.is(400);
         let replacement = changeset(&[(("old.", "DNAME"), true), (("x.y.old.", "A"), false)]);
-        assert_eq!(zone.post(OWNER, "changesets", replacement).await.0, 202);
+        zone.api(OWNER).post("/changesets", replacement).await.is(202);
         Ok(())
     });
 }
@@ -99,7 +99,7 @@ fn large_update_is_checked_against_its_key_and_the_dnames_above_its_names() {
     run(async {
         let mut zone = Shared::start(&[("old.", "DNAME")]).await?;
         let key = json!({"name": "narrow", "names": ["a.*"], "types": ["A"]});
-        zone.key = zone.post(OWNER, "update_keys", key).await.1["id"].as_str().unwrap().into();
+        zone.key = zone.api(OWNER).post("/update_keys", key).await.id();
         let with_last = |last: Set| {
             let mut edits = vec![(("a.b.c.d.e.f.g.h.i.j.", "A"), true); 60];
             edits.push((last, true));
@@ -117,7 +117,7 @@ fn large_update_is_checked_against_its_key_and_the_dnames_above_its_names() {
         };
         for (end, status) in [("old.", 400), ("new.", 202)] {
             let changes = Vec::from_iter((0..6).map(|n| deep(n, if n == 5 { end } else { "" })));
-            assert_eq!(zone.post(OWNER, "changesets", json!({ "changes": changes })).await.0, status);
+            zone.api(OWNER).post("/changesets", json!({ "changes": changes })).await.is(status);
         }
         Ok(())
     });
@@ -130,10 +130,9 @@ fn warnings_of_a_large_zone_are_a_search() {
         let path = zone.path(("old.", "DNAME")).await;
         let sql = "UPDATE zones SET recordset_count = 5001";
         zone.world.store().transact(|tx| tx.execute(sql.into(), Vec::new())).await?;
-        let all =
-            futures::future::join_all((0..30).map(|_| zone.call(OWNER, Method::GET, &path, None))).await;
-        assert!(all.iter().any(|(status, _)| *status == 429));
-        assert_eq!(zone.get(&path).await["warnings"].as_array().unwrap().len(), 1);
+        let all = futures::future::join_all((0..30).map(|_| zone.api(OWNER).get(&path))).await;
+        assert!(all.iter().any(|reply| reply.status == 429));
+        assert_eq!(zone.api(OWNER).read(&path).await["warnings"].as_array().unwrap().len(), 1);
         Ok(())
     });
 }

@@ -3,19 +3,14 @@
 mod large;
 mod model;
 
-use std::time::Duration;
-
-use actix_web::http::Method;
 use futures::future::join_all;
-use ordain::actors::central::api::Central;
-use ordain::actors::central::api::updates::ApplyUpdate;
 use ordain::domain::dns::name::Name;
-use ordain::domain::dns::ttl::Ttl;
-use ordain::domain::dns::zonefile::read_stored;
-use ordain::domain::zone::update::{Operation, Update};
+use ordain::domain::zone::update::Operation;
 use ordain::testing::{ApiClient, Failure, Spec, World, run};
-use ordain::transport::Cx;
 use serde_json::{Value, json};
+
+use crate::support::client::{Client as _, Scope as _, Scoped};
+use crate::support::zones::{addition, dynamic_update, import};
 
 const APEX: &str = "example.org.";
 const OWNER: &str = "p1";
@@ -67,63 +62,37 @@ impl Shared {
             }
         });
         let world = World::start(spec).await?;
-        let (owner, imports) = (world.api().clone().member_of(OWNER), "/v2/zones/tasks/imports");
         let lines = sets.iter().map(|(labels, kind)| format!("{labels}{APEX} {kind} {}\n", data(kind)));
         let lines = lines.chain((0..hosts).map(|n| format!("host{n}.{APEX} A 192.0.2.1\n")));
         let file =
             format!("{APEX} 300 SOA ns. admin.{APEX} 1 3600 600 86400 60\n{}", String::from_iter(lines));
-        let (_, mut import) = owner.json(Method::POST, imports, Some(&json!({ "zonefile": file }))).await?;
-        let path = format!("{imports}/{}", import["id"].as_str().unwrap());
-        let has_ended = async || {
-            import = owner.json(Method::GET, &path, None).await?.1;
-            Ok(import["status"] != "PENDING")
-        };
-        world.until("the import", has_ended).await?;
+        let import = import(&world, &world.member_of(OWNER), &file).await?;
         let id = import["zone_id"].as_str().ok_or_else(|| import.to_string())?.to_owned();
         let mut zone = Self { world, id, key: String::new(), import };
-        assert_eq!(zone.post(OWNER, "shares", json!({ "target_project_id": GUEST })).await.0, 201);
-        zone.key =
-            zone.post(OWNER, "update_keys", json!({"name": "key"})).await.1["id"].as_str().unwrap().into();
+        zone.api(OWNER).post("/shares", json!({ "target_project_id": GUEST })).await.is(201);
+        zone.key = zone.api(OWNER).post("/update_keys", json!({"name": "key"})).await.id();
         Ok(zone)
     }
 
-    fn member(&self, project: &str) -> ApiClient {
-        self.world.api().clone().member_of(project)
-    }
-
-    async fn call(&self, project: &str, method: Method, path: &str, body: Option<&Value>) -> (u16, Value) {
-        self.member(project).json(method, &format!("/v2/zones/{}/{path}", self.id), body).await.unwrap()
-    }
-
-    async fn post(&self, project: &str, path: &str, body: Value) -> (u16, Value) {
-        self.call(project, Method::POST, path, Some(&body)).await
-    }
-
-    async fn get(&self, path: &str) -> Value {
-        self.call(OWNER, Method::GET, path, None).await.1
+    /// A member of the project, with paths below the zone.
+    fn api(&self, project: &str) -> Scoped<ApiClient> {
+        self.world.member_of(project).in_zone(&self.id)
     }
 
     /// The path of a recordset below its zone.
     async fn path(&self, (labels, kind): Set) -> String {
-        let found = self.get(&format!("recordsets?name={labels}{APEX}&type={kind}")).await;
-        format!("recordsets/{}", found["recordsets"][0]["id"].as_str().unwrap())
+        let found = self.api(OWNER).read(&format!("/recordsets?name={labels}{APEX}&type={kind}")).await;
+        format!("/recordsets/{}", found["recordsets"][0]["id"].as_str().unwrap())
     }
 
     /// Sends central what mdns sends it for an UPDATE message. Returns true if it is accepted.
     async fn update(&self, edits: &[(Set, bool)]) -> bool {
         let operation = |&((labels, kind), adds): &(Set, bool)| {
-            let record = read_stored(kind.parse().unwrap(), data(kind)).unwrap();
-            let operation = match adds {
-                true => Operation::Add(Ttl::from_wire(60), record),
-                false => Operation::DeleteSet(record.record_type()),
-            };
+            let operation =
+                if adds { addition(kind, data(kind)) } else { Operation::DeleteSet(kind.parse().unwrap()) };
             (Name::parse(&format!("{labels}{APEX}")).unwrap(), operation)
         };
-        let update = Update { prerequisites: Vec::new(), operations: edits.iter().map(operation).collect() };
-        let message =
-            ApplyUpdate { zone_id: self.id.parse().unwrap(), key: self.key.parse().unwrap(), update };
-        let cx = Cx::system(Duration::from_secs(60));
-        self.world.service::<Central>().call(&cx, message).await.unwrap().is_none()
+        dynamic_update(&self.world, &self.id, &self.key, edits.iter().map(operation).collect()).await
     }
 }
 
@@ -140,8 +109,10 @@ fn writes_in_one_transaction_see_each_other() {
         for way in ["recordsets", "changesets", "update"] {
             let zone = Shared::start(&[]).await?;
             let write = async |set: &Set| match way {
-                "recordsets" => zone.post(OWNER, way, body(*set)).await.0 < 300,
-                "changesets" => zone.post(OWNER, way, changeset(&[(*set, true)])).await.0 < 300,
+                "recordsets" => zone.api(OWNER).post("/recordsets", body(*set)).await.status < 300,
+                "changesets" => {
+                    zone.api(OWNER).post("/changesets", changeset(&[(*set, true)])).await.status < 300
+                }
                 _ => zone.update(&[(*set, true)]).await,
             };
             let accepted = join_all(sets.iter().map(write)).await;
@@ -165,9 +136,8 @@ fn empty_recordsets_conflict_once_they_get_records() {
         ] {
             let mut empty = body(set);
             let records = json!({"records": std::mem::replace(&mut empty["records"], json!([]))});
-            assert!(zone.post(OWNER, "recordsets", empty).await.0 < 300);
-            let (status, error) = zone.call(OWNER, Method::PUT, &zone.path(set).await, Some(&records)).await;
-            assert_eq!((status, &error["message"]), (400, &json!(message)));
+            zone.api(OWNER).post("/recordsets", empty).await.succeeds();
+            zone.api(OWNER).put(&zone.path(set).await, &records).await.is(400).has("message", message);
         }
         Ok(())
     });
@@ -186,8 +156,9 @@ fn stored_conflicts_have_warnings() {
             imported[..2],
             [json!({"line": 2, "message": below}), json!({"line": 5, "message": beside})]
         );
-        assert_eq!(zone.get("nameservers/status").await["warnings"], json!([beside, below]));
-        assert_eq!(zone.get(&zone.path(("old.", "DNAME")).await).await["warnings"], json!([below]));
+        assert_eq!(zone.api(OWNER).read("/nameservers/status").await["warnings"], json!([beside, below]));
+        let dname = &zone.path(("old.", "DNAME")).await;
+        assert_eq!(zone.api(OWNER).read(dname).await["warnings"], json!([below]));
         Ok(())
     });
 }
@@ -196,7 +167,7 @@ fn stored_conflicts_have_warnings() {
 fn guest_cannot_hide_a_child_zone_of_another_project() {
     run(async {
         let zone = Shared::start(&[]).await?;
-        zone.member(OWNER).create_zone("kid.a.example.org.").await?;
+        zone.world.member_of(OWNER).create_zone("kid.a.example.org.").await?;
         for (set, status) in [
             (("kid.a.", "NS"), 403),
             (("a.", "NS"), 403),
@@ -204,9 +175,9 @@ fn guest_cannot_hide_a_child_zone_of_another_project() {
             (("", "DNAME"), 403),
             (("b.", "NS"), 202),
         ] {
-            assert_eq!(zone.post(GUEST, "recordsets", body(set)).await.0, status, "{set:?}");
+            zone.api(GUEST).post("/recordsets", body(set)).await.is(status);
         }
-        assert_eq!(zone.post(OWNER, "recordsets", body(("a.", "NS"))).await.0, 202);
+        zone.api(OWNER).post("/recordsets", body(("a.", "NS"))).await.is(202);
         Ok(())
     });
 }

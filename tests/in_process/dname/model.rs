@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use actix_web::http::Method;
 use ordain::testing::{Failure, run};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
@@ -10,6 +9,7 @@ use rand::{Rng as _, SeedableRng as _};
 use serde_json::json;
 
 use super::{APEX, GUEST, OWNER, Set, Shared, body, changeset};
+use crate::support::client::Client as _;
 
 const LABELS: [&str; 8] = ["", "a.", "ba.", "b.a.", "c.a.", "c.b.a.", "d.", "e.f.d."];
 
@@ -67,10 +67,10 @@ fn random_edits(rng: &mut StdRng, state: &State, project: &str, count: usize) ->
 
 async fn single(zone: &Shared, project: &str, (set, adds): (Set, bool), exists: bool) -> bool {
     if !exists {
-        return zone.post(project, "recordsets", body(set)).await.0 < 300;
+        return zone.api(project).post("/recordsets", body(set)).await.status < 300;
     }
-    let (method, body) = if adds { (Method::PUT, Some(json!({"ttl": 77}))) } else { (Method::DELETE, None) };
-    zone.call(project, method, &zone.path(set).await, body.as_ref()).await.0 < 300
+    let (method, body) = if adds { ("PUT", Some(json!({"ttl": 77}))) } else { ("DELETE", None) };
+    zone.api(project).request(method, &zone.path(set).await, body.as_ref()).await.status < 300
 }
 
 /// Counts the outcomes by the way of writing.
@@ -80,9 +80,9 @@ async fn run_seed(seed: u64, outcomes: &mut BTreeMap<(&'static str, bool), usize
     let zone = Shared::start(&Vec::from_iter(state.keys().copied())).await?;
     let mut history = Vec::new();
     for step in 0..60 {
-        let is_active = async || Ok(zone.get("nameservers/status").await["status"] == "ACTIVE");
+        let is_active = async || Ok(zone.api(OWNER).read("/nameservers/status").await["status"] == "ACTIVE");
         zone.world.until("the zone to be ACTIVE", is_active).await?;
-        let status = zone.get("nameservers/status").await;
+        let status = zone.api(OWNER).read("/nameservers/status").await;
         let warnings = status["warnings"].as_array().into_iter().flatten();
         let mut warned: Vec<&str> =
             warnings.map(|text| text.as_str().unwrap().split_once(" is ").unwrap().0).collect();
@@ -96,12 +96,12 @@ async fn run_seed(seed: u64, outcomes: &mut BTreeMap<(&'static str, bool), usize
         let mut edits = random_edits(&mut rng, &state, project, count);
         let accepted = match way {
             "single" => single(&zone, project, edits[0], state.contains_key(&edits[0].0)).await,
-            "changeset" => zone.post(project, "changesets", changeset(&edits)).await.0 < 300,
+            "changeset" => zone.api(project).post("/changesets", changeset(&edits)).await.status < 300,
             "update" => zone.update(&edits).await,
             _ => {
                 let (serial, then) = history.choose(&mut rng).unwrap();
                 edits = state.keys().chain(then.keys()).map(|set| (*set, then.contains_key(set))).collect();
-                zone.post(OWNER, "tasks/rollback", json!({ "serial": serial })).await.0 < 300
+                zone.api(OWNER).post("/tasks/rollback", json!({ "serial": serial })).await.status < 300
             }
         };
         let mut after = state.clone();

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use hickory_proto::serialize::binary::BinEncodable as _;
 use ordain::domain::time::Timestamp;
 use ordain::testing::{Failure, Spec, World, run};
 use serde_json::{Value, json};
 
-use super::{HOUR, SETTLE, call, later, status, switch};
+use super::{HOUR, SETTLE, later, status, switch};
+use crate::support::client::{Client as _, Scope as _};
 
 const DAY: i64 = 86_400;
 
@@ -24,9 +24,9 @@ async fn start(names: usize) -> Result<(World, String), Failure> {
     for part in Vec::from_iter(0..names).chunks(700) {
         let set = |n| json!({"op": "create", "name": format!("h{n}.example.org."), "type": "TXT", "records": ["x"]});
         let changes = json!({"changes": part.iter().map(set).collect::<Vec<_>>()});
-        assert_eq!(call(world.api(), Method::POST, &zone, "/changesets", changes).await?.0, 202);
+        world.api().in_zone(&zone).post("/changesets", &changes).await.is(202);
     }
-    switch(&world, &zone, true).await?;
+    switch(&world, &zone, true).await;
     Ok((later(world, 2 * HOUR).await?, zone))
 }
 
@@ -78,7 +78,7 @@ fn signatures_made_under_a_wrong_clock_are_replaced() {
                 }
                 false => shift(world, -days).await?,
             };
-            let ((from, until), shown) = (validity(&world), status(&world, &zone).await?);
+            let ((from, until), shown) = (validity(&world), status(&world, &zone).await);
             assert!(from < 0 && until > 7 * DAY, "after {days} days: valid from {from} until {until} s");
             assert_eq!(shown["error"], Value::Null);
             let stated: jiff::civil::DateTime = shown["signatures_expire_at"].as_str().unwrap().parse()?;

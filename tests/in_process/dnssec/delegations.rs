@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use ordain::testing::{Failure, run};
 use serde_json::json;
 
-use super::family::{Family, PROJECTS, SERVERS, TOP, delete, offered, send, upsert};
+use super::family::{Family, PROJECTS, SERVERS, TOP, offered};
 use super::validator::Verdict::{self, Insecure, Secure, Unlinked};
+use crate::support::changes::{delete, upsert};
+use crate::support::client::Client as _;
 
 const CHILD: &str = "a.example.org.";
 const GRANDCHILD: &str = "b.a.example.org.";
@@ -39,7 +40,8 @@ impl Family {
     async fn replace_ds(&self, parent: &str, child: &str) {
         let zone = self.zone(child).await;
         let ds = offered(&self.status(&zone).await.unwrap());
-        self.change(&self.zone(parent).await, &[upsert(child, "DS", &ds)]).await.unwrap();
+        let ds = upsert(child, "DS", &Vec::from_iter(ds.iter().map(String::as_str)));
+        self.change(&self.zone(parent).await, &[ds]).await.unwrap();
         self.confirm(&zone).await.unwrap();
     }
 
@@ -78,7 +80,7 @@ fn rollback_by_an_admin_leaves_a_managed_ds() {
         assert_eq!(family.rolled(CHILD).await?, "");
         let admin = family.admin().with("X-Designate-Edit-Managed-Records", "true");
         let path = format!("/v2/zones/{}/tasks/rollback", before.id);
-        let done = send(&admin, Method::POST, &path, json!({"serial": before.serial})).await.unwrap();
+        let done = admin.post(&path, json!({"serial": before.serial})).await.succeeds();
         assert_eq!(done["changes"], json!([]));
         assert_eq!(family.settled(CHILD).await?, Secure);
         Ok(())

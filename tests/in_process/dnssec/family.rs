@@ -2,10 +2,7 @@
 
 use std::time::Duration;
 
-use actix_web::http::Method;
-use ordain::actors::central::pools::apply::{Options, apply};
 use ordain::config::TaskName;
-use ordain::config::files::pool_file;
 use ordain::domain::ids::PoolId;
 use ordain::domain::time::Timestamp;
 use ordain::domain::zone::recordset::Recordset;
@@ -16,6 +13,8 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::validator::{Validator, Verdict};
+use crate::support::client::{Client as _, Scope as _, Scoped};
+use crate::support::zones::{IMPORTS, accept, apply_pools, export, finished};
 
 pub(super) const TOP: &str = "example.org.";
 pub(super) const PROJECTS: [&str; 2] = ["p1", "p2"];
@@ -61,22 +60,6 @@ pub(super) fn offered(status: &Value) -> Vec<String> {
     status["ds"].as_array().unwrap().iter().map(data).collect()
 }
 
-pub(super) fn upsert(name: &str, kind: &str, records: &[impl AsRef<str>]) -> Value {
-    let records: Vec<&str> = records.iter().map(AsRef::as_ref).collect();
-    json!({"op": "upsert", "name": name, "type": kind, "records": records})
-}
-
-pub(super) fn delete(name: &str, kind: &str) -> Value {
-    json!({"op": "delete", "name": name, "type": kind})
-}
-
-/// Sends a request. Returns the response, or `Err` with it if the request is refused.
-pub(super) async fn send(api: &ApiClient, method: Method, path: &str, body: Value) -> Result<Value, Value> {
-    let (code, answer) = api.json(method, path, Some(&body).filter(|body| !body.is_null())).await.unwrap();
-    assert!(code < 500, "{path} {body}: {answer}");
-    if code < 300 { Ok(answer) } else { Err(answer) }
-}
-
 impl Family {
     /// Starts with the top zone and these zones, all signed, in the default pool and the first project.
     pub(super) async fn start(names: &[&str]) -> Result<Self, Failure> {
@@ -98,10 +81,10 @@ impl Family {
              targets: [{{ type: native, options: {{ host: mdns.world }} }}] }}]",
             SERVERS[1]
         );
-        apply(world.store(), world.clock(), &pool_file::parse(&pool)?, Options::default()).await?;
+        apply_pools(&world, &pool).await?;
         let key = json!({"name": "other", "algorithm": "hmac-sha256", "secret": "c2VjcmV0", "scope": "POOL",
                          "resource_id": OTHER_POOL});
-        send(world.api(), Method::POST, "/v2/tsigkeys", key).await.unwrap();
+        world.api().post("/v2/tsigkeys", &key).await.succeeds();
         let started = (world.clock().now(), Instant::now());
         let mut family = Self { world: Some(world), anchor: Vec::new(), started };
         for name in [TOP].iter().chain(names) {
@@ -142,7 +125,7 @@ impl Family {
 
     /// All zones, each before those below it.
     pub(super) async fn zones(&self) -> Vec<Hosted> {
-        let page = send(&self.admin(), Method::GET, "/v2/zones", Value::Null).await.unwrap();
+        let page = self.admin().read("/v2/zones").await;
         let text = |value: &Value| value.as_str().unwrap().to_owned();
         let hosted = |zone: &Value| Hosted {
             id: text(&zone["id"]),
@@ -173,94 +156,68 @@ impl Family {
         Ok(sets)
     }
 
-    /// Sends a request about a zone as a member of its project.
-    pub(super) async fn call(
-        &self,
-        zone: &Hosted,
-        method: Method,
-        path: &str,
-        body: Value,
-    ) -> Result<Value, Value> {
-        send(&self.member(&zone.project), method, &format!("/v2/zones/{}{path}", zone.id), body).await
+    /// A member of the zone's project, with paths below the zone.
+    pub(super) fn owner(&self, zone: &Hosted) -> Scoped<ApiClient> {
+        self.member(&zone.project).in_zone(&zone.id)
     }
 
     pub(super) async fn create(&self, name: &str, project: &str) -> Result<Value, Value> {
         let zone = json!({"name": name, "email": "admin@example.org"});
-        send(&self.member(project), Method::POST, "/v2/zones", zone).await
+        self.member(project).post("/v2/zones", &zone).await.outcome()
     }
 
     pub(super) async fn delete(&self, zone: &Hosted) -> Result<Value, Value> {
         let owner = self.member(&zone.project).with("X-Designate-Delete-Shares", "true");
-        send(&owner, Method::DELETE, &format!("/v2/zones/{}", zone.id), Value::Null).await
+        owner.in_zone(&zone.id).delete("").await.outcome()
     }
 
     pub(super) async fn change(&self, zone: &Hosted, changes: &[Value]) -> Result<Value, Value> {
-        self.call(zone, Method::POST, "/changesets", json!({ "changes": changes })).await
+        self.owner(zone).post("/changesets", json!({ "changes": changes })).await.outcome()
     }
 
     /// Rolls a zone back to the serial that it had when it was listed.
     pub(super) async fn roll_back(&self, zone: &Hosted) -> Result<Value, Value> {
-        self.call(zone, Method::POST, "/tasks/rollback", json!({"serial": zone.serial})).await
+        self.owner(zone).post("/tasks/rollback", json!({"serial": zone.serial})).await.outcome()
     }
 
     pub(super) async fn status(&self, zone: &Hosted) -> Result<Value, Value> {
-        self.call(zone, Method::GET, "/dnssec", Value::Null).await
+        self.owner(zone).get("/dnssec").await.outcome()
     }
 
     pub(super) async fn switch(&self, zone: &Hosted, enabled: bool) -> Result<Value, Value> {
-        self.call(zone, Method::PUT, "/dnssec", json!({ "enabled": enabled })).await
+        self.owner(zone).put("/dnssec", json!({ "enabled": enabled })).await.outcome()
     }
 
     pub(super) async fn roll_over(&self, zone: &Hosted) -> Result<Value, Value> {
-        self.call(zone, Method::POST, "/dnssec/rollover", Value::Null).await
+        self.owner(zone).upload("POST", "/dnssec/rollover", "application/json", "").await.outcome()
     }
 
     pub(super) async fn confirm(&self, zone: &Hosted) -> Result<Value, Value> {
-        self.call(zone, Method::POST, "/dnssec/confirm", Value::Null).await
+        self.owner(zone).post_empty("/dnssec/confirm").await.outcome()
     }
 
     /// Moves a zone to the pool that it is not in.
     pub(super) async fn move_pool(&self, zone: &Hosted) -> Result<Value, Value> {
         let pool = if zone.pool == 0 { OTHER_POOL.to_owned() } else { PoolId::DEFAULT.to_string() };
         let path = format!("/v2/zones/{}/tasks/pool_move", zone.id);
-        send(&self.admin(), Method::POST, &path, json!({ "pool_id": pool })).await
+        self.admin().post(&path, json!({ "pool_id": pool })).await.outcome()
     }
 
     /// Gives a zone to the project that it is not in.
     pub(super) async fn transfer(&self, zone: &Hosted) -> Result<Value, Value> {
-        let offer = self.call(zone, Method::POST, "/tasks/transfer_requests", json!({})).await?;
-        let accept = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
-        send(&self.member(zone.other_project()), Method::POST, "/v2/zones/tasks/transfer_accepts", accept)
-            .await
+        let offer = self.owner(zone).post("/tasks/transfer_requests", json!({})).await.outcome()?;
+        accept(&self.member(zone.other_project()), &offer).await.outcome()
     }
 
     pub(super) async fn export(&self, zone: &Hosted) -> Result<String, Failure> {
-        let task = self
-            .call(zone, Method::POST, "/tasks/export", Value::Null)
-            .await
-            .map_err(|why| why.to_string())?;
-        let (owner, path) = (self.member(&zone.project), format!("/v2/zones/tasks/exports/{}", id(&task)));
-        self.finish(&owner, &path).await?;
-        let file = owner.raw(Method::GET, &format!("{path}/export"), &[("Accept", "text/dns")], "").await?;
-        Ok(String::from_utf8(file.body.to_vec())?)
+        export(self.world(), &self.member(&zone.project), &zone.id).await
     }
 
     /// Returns false if the import ends with an error.
     pub(super) async fn import(&self, file: &str, project: &str) -> Result<bool, Failure> {
-        let (owner, path) = (self.member(project), "/v2/zones/tasks/imports");
-        let task = owner.raw(Method::POST, path, &[("Content-Type", "text/dns")], file.to_owned()).await?;
-        self.finish(&owner, &format!("{path}/{}", id(&serde_json::from_slice(&task.body)?))).await
-    }
-
-    /// Waits for an import or export, and returns true if it is complete.
-    async fn finish(&self, owner: &ApiClient, task: &str) -> Result<bool, Failure> {
-        let mut status = Value::Null;
-        let is_over = async || {
-            status = owner.json(Method::GET, task, None).await?.1["status"].take();
-            Ok(status != "PENDING")
-        };
-        self.world().until(task, is_over).await?;
-        Ok(status == "COMPLETE")
+        let owner = self.member(project);
+        let task = owner.upload("POST", IMPORTS, "text/dns", file).await.id();
+        Ok(finished(self.world(), &owner, &format!("{IMPORTS}/{task}")).await?["status"] == "COMPLETE")
     }
 
     /// Gives the registrar the DS records that the top zone offers.
@@ -316,8 +273,4 @@ impl Hosted {
     pub(super) fn other_project(&self) -> &'static str {
         PROJECTS[usize::from(self.project == PROJECTS[0])]
     }
-}
-
-pub(super) fn id(resource: &Value) -> &str {
-    resource["id"].as_str().unwrap_or_else(|| panic!("no id in {resource}"))
 }

@@ -13,32 +13,25 @@ mod validator;
 
 use std::time::Duration;
 
-use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::pools::apply::{Options, apply};
 use ordain::config::files::pool_file;
-use ordain::testing::{ApiClient, Failure, ServerBehaviour, Spec, World, run};
+use ordain::testing::{Failure, ServerBehaviour, Spec, World, run};
 use serde_json::{Value, json};
+
+use crate::support::client::{Client as _, Scope as _};
+use crate::support::reply::Reply;
+use crate::support::zones::transfer;
 
 const HOUR: Duration = Duration::from_secs(3600);
 const SETTLE: Duration = Duration::from_secs(30);
 
-async fn call(
-    api: &ApiClient,
-    method: Method,
-    zone: &str,
-    path: &str,
-    body: Value,
-) -> Result<(u16, Value), Failure> {
-    api.json(method, &format!("/v2/zones/{zone}{path}"), Some(&body).filter(|body| !body.is_null())).await
+async fn status(world: &World, zone: &str) -> Value {
+    world.api().in_zone(zone).read("/dnssec").await
 }
 
-async fn status(world: &World, zone: &str) -> Result<Value, Failure> {
-    Ok(call(world.api(), Method::GET, zone, "/dnssec", Value::Null).await?.1)
-}
-
-async fn switch(world: &World, zone: &str, enabled: bool) -> Result<(u16, Value), Failure> {
-    call(world.api(), Method::PUT, zone, "/dnssec", json!({ "enabled": enabled })).await
+async fn switch(world: &World, zone: &str, enabled: bool) -> Reply {
+    world.api().in_zone(zone).put("/dnssec", json!({ "enabled": enabled })).await
 }
 
 /// Lets the producer take a step, skips `time`, and lets it take the next.
@@ -50,9 +43,9 @@ async fn later(world: World, time: Duration) -> Result<World, Failure> {
 }
 
 /// The records of a zone's recordsets with a name and type.
-async fn records(world: &World, zone: &str, name: &str, kind: &str) -> Result<Value, Failure> {
+async fn records(world: &World, zone: &str, name: &str, kind: &str) -> Value {
     let path = format!("/recordsets?name={name}&type={kind}");
-    Ok(call(world.api(), Method::GET, zone, &path, Value::Null).await?.1["recordsets"][0]["records"].clone())
+    world.api().in_zone(zone).read(&path).await["recordsets"][0]["records"].clone()
 }
 
 #[test]
@@ -61,22 +54,21 @@ fn ds_is_offered_only_after_all_servers_and_caches_have_the_signed_zone() {
         let world = World::start(Spec::all_in_one().nameservers(2)).await?;
         let zone = world.api().create_zone("example.org.").await?.id;
         world.zone_becomes(&zone, "ACTIVE").await?;
-        assert_eq!(status(&world, &zone).await?["state"], "unsigned");
+        assert_eq!(status(&world, &zone).await["state"], "unsigned");
         world.nameserver(2).behave(ServerBehaviour::Silent);
-        let (code, shown) = switch(&world, &zone, true).await?;
-        assert_eq!((code, &shown["state"], &shown["ds"]), (200, &json!("signing"), &json!([])));
+        switch(&world, &zone, true).await.is(200).has("state", "signing").has("ds", json!([]));
         let world = later(world, 2 * HOUR).await?;
-        assert_eq!(status(&world, &zone).await?["next_step"]["waits_for"], "nameservers");
+        assert_eq!(status(&world, &zone).await["next_step"]["waits_for"], "nameservers");
 
         world.nameserver(2).behave(ServerBehaviour::Normal);
         world
             .until("the wait for caches", async || {
-                Ok(status(&world, &zone).await?["next_step"]["at"].is_string())
+                Ok(status(&world, &zone).await["next_step"]["at"].is_string())
             })
             .await?;
         assert!(world.resolve("example.org.", RecordType::CDS).await?.is_empty());
         let world = later(world, 2 * HOUR).await?;
-        let shown = status(&world, &zone).await?;
+        let shown = status(&world, &zone).await;
         assert_eq!(
             (&shown["state"], &shown["next_step"]["waits_for"]),
             (&json!("signed"), &json!("ds_added"))
@@ -85,18 +77,17 @@ fn ds_is_offered_only_after_all_servers_and_caches_have_the_signed_zone() {
         assert!(shown["ds"][0].as_str().unwrap().starts_with(&start), "{shown}");
         assert_eq!(world.resolve("example.org.", RecordType::CDS).await?.len(), 1);
 
-        switch(&world, &zone, false).await?;
+        switch(&world, &zone, false).await;
         let world = later(world, 72 * HOUR).await?;
-        assert_eq!(status(&world, &zone).await?["next_step"]["waits_for"], "ds_removed");
-        assert_eq!(call(world.api(), Method::POST, &zone, "/dnssec/confirm", Value::Null).await?.0, 200);
+        assert_eq!(status(&world, &zone).await["next_step"]["waits_for"], "ds_removed");
+        world.api().in_zone(&zone).post_empty("/dnssec/confirm").await.is(200);
         let world = later(world, 23 * HOUR).await?;
         assert_eq!(world.resolve("example.org.", RecordType::DNSKEY).await?.len(), 1);
         let world = later(world, 2 * HOUR).await?;
-        assert_eq!(status(&world, &zone).await?["state"], "unsigned");
+        assert_eq!(status(&world, &zone).await["state"], "unsigned");
         assert!(world.resolve("example.org.", RecordType::DNSKEY).await?.is_empty());
 
-        let (_, history) =
-            call(world.api(), Method::GET, &zone, "/changes?sort_dir=desc&limit=1", Value::Null).await?;
+        let history = world.api().in_zone(&zone).get("/changes?sort_dir=desc&limit=1").await.body;
         assert_eq!(history["changes"][0]["dnssec"], "removed the keys and signatures");
         Ok(())
     });
@@ -109,7 +100,7 @@ fn bad_requests_name_their_cause() {
         let (api, label) = (world.api(), "a".repeat(55));
         let long = api.create_zone(&format!("{label}.{label}.{label}.{label}.org.")).await?.id;
         let secondary = json!({"name": "s.example.", "type": "SECONDARY", "masters": ["192.0.2.1"]});
-        let secondary = api.json(Method::POST, "/v2/zones", Some(&secondary)).await?.1["id"].take();
+        let secondary = api.post("/v2/zones", &secondary).await.id();
         for (zone, path, body, code, cause) in [
             (long.as_str(), "", json!({"denial": "nsec"}), 400, "enabled"),
             (&long, "", json!({"enabled": "yes"}), 400, "true or false"),
@@ -117,11 +108,11 @@ fn bad_requests_name_their_cause() {
             (&long, "", json!({"enabled": true, "denial": "nsec3"}), 400, "no room for NSEC3"),
             (&long, "/rollover", Value::Null, 409, "not signed"),
             (&long, "/confirm", Value::Null, 409, "not signed"),
-            (secondary.as_str().unwrap(), "", json!({"enabled": true}), 400, "PRIMARY"),
+            (&secondary, "", json!({"enabled": true}), 400, "PRIMARY"),
         ] {
-            let method = if path.is_empty() { Method::PUT } else { Method::POST };
-            let (got, answer) = call(api, method, zone, &format!("/dnssec{path}"), body).await?;
-            assert!(got == code && answer.to_string().contains(cause), "{cause}: {got} {answer}");
+            let method = if path.is_empty() { "PUT" } else { "POST" };
+            let reply = api.in_zone(zone).request(method, &format!("/dnssec{path}"), Some(&body)).await;
+            reply.is(code).mentions(cause);
         }
         Ok(())
     });
@@ -138,42 +129,39 @@ fn hosted_children_are_delegated_while_they_exist() {
         let elsewhere =
             api.create_recordset(&parent, "own.example.org.", "NS", &["ns.elsewhere.example."]).await?;
         let foreign = api.create_zone("foreign.example.org.").await?.id;
-        let (_, offer) = call(api, Method::POST, &foreign, "/tasks/transfer_requests", json!({})).await?;
-        let accept = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
-        assert_eq!(other.json(Method::POST, "/v2/zones/tasks/transfer_accepts", Some(&accept)).await?.0, 201);
+        transfer(api, &other, &foreign).await.is(201);
 
-        let (code, refusal) = switch(&world, &parent, true).await?;
-        assert!(code == 409 && refusal.to_string().contains("foreign.example.org."), "{refusal}");
+        switch(&world, &parent, true).await.is(409).mentions("foreign.example.org.");
         other.delete_zone(&foreign).await?;
-        assert_eq!(switch(&world, &parent, true).await?.0, 200);
+        switch(&world, &parent, true).await.is(200);
         let after = api.create_zone("after.example.org.").await?.id;
         for child in [&before, &own, &after] {
-            switch(&world, child, true).await?;
+            switch(&world, child, true).await;
         }
         world.advance(SETTLE).await;
-        assert_eq!(records(&world, &parent, "after.example.org.", "NS").await?, json!(["ns1.world.test."]));
-        assert_eq!(records(&world, &parent, "after.example.org.", "DS").await?, Value::Null, "too early");
+        assert_eq!(records(&world, &parent, "after.example.org.", "NS").await, json!(["ns1.world.test."]));
+        assert_eq!(records(&world, &parent, "after.example.org.", "DS").await, Value::Null, "too early");
 
         let world = later(world, 2 * HOUR).await?;
         let (ds, shown) =
-            (records(&world, &parent, "before.example.org.", "DS").await?, status(&world, &before).await?);
+            (records(&world, &parent, "before.example.org.", "DS").await, status(&world, &before).await);
         assert_eq!(shown["ds"][0], format!("before.example.org. IN DS {}", ds[0].as_str().unwrap()));
         assert_eq!(shown["next_step"], Value::Null, "the DS was seen");
         assert_eq!(
-            records(&world, &parent, "own.example.org.", "NS").await?,
+            records(&world, &parent, "own.example.org.", "NS").await,
             json!(["ns.elsewhere.example."])
         );
-        assert_eq!(records(&world, &parent, "own.example.org.", "DS").await?, Value::Null);
+        assert_eq!(records(&world, &parent, "own.example.org.", "DS").await, Value::Null);
 
         world.api().delete_recordset(&parent, &elsewhere.id).await?;
         world.zone_becomes(&parent, "ACTIVE").await?;
-        assert_eq!(records(&world, &parent, "own.example.org.", "NS").await?, json!(["ns1.world.test."]));
+        assert_eq!(records(&world, &parent, "own.example.org.", "NS").await, json!(["ns1.world.test."]));
 
         world.api().delete_zone(&own).await?;
         world.api().delete_zone(&before).await?;
-        call(world.api(), Method::POST, &after, "/tasks/abandon", Value::Null).await?;
+        world.api().in_zone(&after).post_empty("/tasks/abandon").await;
         world.advance(2 * SETTLE).await;
-        let (_, left) = call(world.api(), Method::GET, &parent, "/recordsets", Value::Null).await?;
+        let left = world.api().in_zone(&parent).get("/recordsets").await.body;
         assert_eq!(left["metadata"]["total_count"], 2, "{left}");
         world.zone_becomes(&parent, "ACTIVE").await
     });
@@ -192,7 +180,7 @@ fn pool_signs_new_zones_until_the_owner_objects() {
         world.zone_becomes(&zone, "ACTIVE").await?;
         assert_eq!(world.resolve("example.org.", RecordType::NSEC3PARAM).await?.len(), 1);
         // No DS was offered yet, so nothing has to wait.
-        switch(&world, &zone, false).await?;
+        switch(&world, &zone, false).await;
         world.zone_becomes(&zone, "ACTIVE").await?;
         assert!(world.resolve("example.org.", RecordType::DNSKEY).await?.is_empty());
         Ok(())
@@ -211,19 +199,19 @@ fn large_zone_is_renewed_in_slices() {
         for part in 0..2 {
             let set = |n| json!({"op": "create", "name": format!("h{part}-{n}.example.org."), "type": "TXT", "records": ["x"]});
             let changes = json!({"changes": (0..550).map(set).collect::<Vec<_>>()});
-            assert_eq!(call(world.api(), Method::POST, &zone, "/changesets", changes).await?.0, 202);
+            world.api().in_zone(&zone).post("/changesets", &changes).await.is(202);
         }
-        switch(&world, &zone, true).await?;
+        switch(&world, &zone, true).await;
         let world = later(world, 2 * HOUR).await?;
         assert!(
-            status(&world, &zone).await?["signatures_expire_at"].as_str().unwrap().starts_with("2026-01-15")
+            status(&world, &zone).await["signatures_expire_at"].as_str().unwrap().starts_with("2026-01-15")
         );
         let world = later(world, 8 * 24 * HOUR).await?;
         world.advance(SETTLE).await;
         assert!(
-            status(&world, &zone).await?["signatures_expire_at"].as_str().unwrap().starts_with("2026-01-23")
+            status(&world, &zone).await["signatures_expire_at"].as_str().unwrap().starts_with("2026-01-23")
         );
-        let (_, history) = call(world.api(), Method::GET, &zone, "/changes", Value::Null).await?;
+        let history = world.api().in_zone(&zone).get("/changes").await.body;
         assert_eq!(history.to_string().matches("renewed signatures").count(), 2, "{history}");
         Ok(())
     });

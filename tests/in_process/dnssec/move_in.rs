@@ -1,14 +1,16 @@
 //! Imported keys and the keys of another signer. `tests/bind9/move_in.rs` moves zones of real signers.
 
-use actix_web::http::Method;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use hickory_proto::rr::RecordType;
-use ordain::testing::{Failure, Spec, World, run};
+use ordain::testing::{Spec, World, run};
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde_json::{Value, json};
 
-use super::{HOUR, SETTLE, call, later, status, switch};
+use super::{HOUR, SETTLE, later, status, switch};
+use crate::support::client::{Client as _, Scope as _};
+use crate::support::reply::Reply;
+use crate::support::zones::{IMPORTS, accept};
 
 const ZONE: &str = "example.org.";
 
@@ -27,28 +29,21 @@ fn files(seed: u8, flags: u16) -> Value {
 }
 
 /// Starts an import with further lines in its file, and returns the response.
-async fn import(world: &World, lines: &str, dnssec: Value) -> Result<(u16, Value), Failure> {
+async fn import(world: &World, lines: &str, dnssec: Value) -> Reply {
     let file = format!(
         "$ORIGIN {ZONE}\n$TTL 300\n@ SOA ns1.world.test. admin 7 3600 600 86400 300\nwww A 192.0.2.1\n{lines}"
     );
-    world
-        .api()
-        .json(Method::POST, "/v2/zones/tasks/imports", Some(&json!({"zonefile": file, "dnssec": dnssec})))
-        .await
+    world.api().post(IMPORTS, json!({"zonefile": file, "dnssec": dnssec})).await
 }
 
-async fn finished(world: &World, task: &Value) -> Result<Value, Failure> {
+async fn finished(world: &World, task: Reply) -> Value {
     world.advance(SETTLE).await;
-    Ok(world
-        .api()
-        .json(Method::GET, &format!("/v2/zones/tasks/imports/{}", task["id"].as_str().unwrap()), None)
-        .await?
-        .1)
+    world.api().read(&format!("{IMPORTS}/{}", task.id())).await
 }
 
-async fn put(world: &World, zone: &str, mut body: Value) -> Result<(u16, Value), Failure> {
+async fn sign(world: &World, zone: &str, mut body: Value) -> Reply {
     body["enabled"] = true.into();
-    call(world.api(), Method::PUT, zone, "/dnssec", body).await
+    world.api().in_zone(zone).put("/dnssec", &body).await
 }
 
 #[test]
@@ -61,8 +56,8 @@ fn imported_zone_is_never_served_unsigned() {
             async |text: &'static str| world.store().transact(|tx| tx.execute(text.into(), Vec::new())).await;
         sql("CREATE TRIGGER stop BEFORE INSERT ON dnssec_owners BEGIN SELECT RAISE(ABORT, 'stopped'); END")
             .await?;
-        let task = import(&world, &format!("@ DNSKEY {}\n", public(1, 257)), keys).await?.1;
-        let task = finished(&world, &task).await?;
+        let task = import(&world, &format!("@ DNSKEY {}\n", public(1, 257)), keys).await;
+        let task = finished(&world, task).await;
         assert!(
             task["status"] == "COMPLETE" && task["message"].as_str().unwrap().contains("signed again"),
             "{task}"
@@ -74,7 +69,7 @@ fn imported_zone_is_never_served_unsigned() {
         sql("DROP TRIGGER stop").await?;
         let world = later(world, HOUR).await?;
         world.zone_becomes(zone, "ACTIVE").await?;
-        let shown = status(&world, zone).await?;
+        let shown = status(&world, zone).await;
         assert_eq!(
             (&shown["keys"][0]["dnskey"], &shown["keys"][1]["role"]),
             (&json!(public(1, 257)), &json!("zsk"))
@@ -83,9 +78,9 @@ fn imported_zone_is_never_served_unsigned() {
         assert_eq!(world.resolve("www.example.org.", RecordType::A).await?.len(), 1);
 
         let world = later(world, HOUR).await?;
-        call(world.api(), Method::POST, zone, "/dnssec/rollover", json!({"role": "zsk"})).await?;
+        world.api().in_zone(zone).post("/dnssec/rollover", json!({"role": "zsk"})).await;
         let world = later(later(world, 2 * HOUR).await?, 2 * HOUR).await?;
-        assert_eq!(status(&world, zone).await?["keys"][2]["state"], "incoming", "old caches get a day");
+        assert_eq!(status(&world, zone).await["keys"][2]["state"], "incoming", "old caches get a day");
         Ok(())
     });
 }
@@ -99,16 +94,14 @@ fn imported_keys_count_as_known_to_the_parent() {
         let windows = |text: &Value| format!("\u{feff}{}", text.as_str().unwrap().replace('\n', "\r\n"));
         let key = json!({"dnskey": windows(&files(1, 256)["dnskey"]), "private": windows(&files(1, 256)["private"])});
         for _repeated in 0..2 {
-            let (code, shown) = put(&world, &zone, json!({"keys": [key]})).await?;
-            assert_eq!((code, &shown["keys"][0]["dnskey"]), (200, &json!(public(1, 256))), "{shown}");
-            assert!(
-                shown["keys"][0]["role"] == "csk" && !shown.to_string().contains(&BASE64.encode([1; 32]))
-            );
+            let shown = sign(&world, &zone, json!({"keys": [key]})).await.is(200);
+            assert_eq!(shown["keys"][0]["dnskey"], public(1, 256));
+            assert!(shown["keys"][0]["role"] == "csk" && !shown.text.contains(&BASE64.encode([1; 32])));
         }
-        assert_eq!(put(&world, &zone, json!({"keys": [files(2, 257)]})).await?.0, 400);
-        switch(&world, &zone, false).await?;
+        sign(&world, &zone, json!({"keys": [files(2, 257)]})).await.is(400);
+        switch(&world, &zone, false).await;
         let world = later(world, 72 * HOUR).await?;
-        assert_eq!(status(&world, &zone).await?["next_step"]["waits_for"], "ds_removed");
+        assert_eq!(status(&world, &zone).await["next_step"]["waits_for"], "ds_removed");
         assert_eq!(world.resolve(ZONE, RecordType::DNSKEY).await?.len(), 1);
         Ok(())
     });
@@ -139,12 +132,10 @@ fn bad_keys_are_refused_without_being_quoted() {
             (json!({"extra_dnskeys": [public(2, 256)], "algorithm": "ecdsap256sha256"}), "must use the same"),
             (json!({"extra_dnskeys": ["256 3 15 !"]}), "extra_dnskeys[0]"),
         ] {
-            let (code, answer) = put(&world, &zone, body).await?;
-            let text = answer.to_string();
-            assert!(code == 400 && text.contains(cause), "{cause}: {code} {text}");
+            let text = sign(&world, &zone, body).await.is(400).mentions(cause).text;
             assert!(!text.contains(&BASE64.encode([2; 32])), "{text}");
         }
-        assert_eq!(status(&world, &zone).await?["state"], "unsigned");
+        assert_eq!(status(&world, &zone).await["state"], "unsigned");
         Ok(())
     });
 }
@@ -154,14 +145,12 @@ fn import_fails_if_a_key_of_the_file_would_vanish() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let lines = format!("@ DNSKEY {}\n@ DNSKEY {}\n", public(1, 257), public(2, 256));
-        let task = import(&world, &lines, json!({"keys": [files(2, 256)]})).await?.1;
-        let task = finished(&world, &task).await?;
+        let task = import(&world, &lines, json!({"keys": [files(2, 256)]})).await;
+        let task = finished(&world, task).await;
         assert!(task["status"] == "ERROR" && task["errors"][0]["line"] == 5, "{task}");
-        assert_eq!(
-            import(&world, "", json!({"keys": [{"dnskey": public(1, 257), "private": private(2)}]})).await?.0,
-            400
-        );
-        assert_eq!(import(&world, "", json!("yes")).await?.0, 400);
+        let mismatched = json!({"keys": [{"dnskey": public(1, 257), "private": private(2)}]});
+        import(&world, "", mismatched).await.is(400);
+        import(&world, "", json!("yes")).await.is(400);
         Ok(())
     });
 }
@@ -173,23 +162,21 @@ fn transfer_names_the_extra_keys_and_the_new_owner_removes_them() {
         let zone = world.api().create_zone(ZONE).await?.id;
         let buyer = world.api().clone().with("X-Auth-Project-ID", "p2").with("X-Roles", "member,reader");
         let keys = json!([public(8, 256), public(9, 256)]);
-        put(&world, &zone, json!({"extra_dnskeys": [keys[0]]})).await?;
-        let offer = call(world.api(), Method::POST, &zone, "/tasks/transfer_requests", json!({})).await?.1;
+        sign(&world, &zone, json!({"extra_dnskeys": [keys[0]]})).await;
+        let offer = world.api().in_zone(&zone).post("/tasks/transfer_requests", json!({})).await.body;
         assert_eq!(offer["extra_dnskeys"], json!([keys[0]]));
-        let body = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
-        let accept = async || buyer.json(Method::POST, "/v2/zones/tasks/transfer_accepts", Some(&body)).await;
-        put(&world, &zone, json!({ "extra_dnskeys": keys })).await?;
-        assert_eq!(accept().await?.1["type"], "zone_transfer_request_outdated");
+        sign(&world, &zone, json!({ "extra_dnskeys": keys })).await;
+        assert_eq!(accept(&buyer, &offer).await["type"], "zone_transfer_request_outdated");
 
         // A request of an earlier release has recorded nothing.
         let forget = "UPDATE zone_transfer_requests SET inherited = NULL";
         world.store().transact(|tx| tx.execute(forget.into(), Vec::new())).await?;
         let path = format!("/v2/zones/tasks/transfer_requests/{}", offer["id"].as_str().unwrap());
-        assert_eq!(buyer.json(Method::GET, &path, None).await?.1["extra_dnskeys"], keys);
-        assert_eq!(accept().await?.1["extra_dnskeys"], keys);
+        assert_eq!(buyer.get(&path).await["extra_dnskeys"], keys);
+        assert_eq!(accept(&buyer, &offer).await["extra_dnskeys"], keys);
 
         let none = json!({"enabled": true, "extra_dnskeys": []});
-        assert_eq!(call(&buyer, Method::PUT, &zone, "/dnssec", none).await?.1["extra_dnskeys"], json!([]));
+        assert_eq!(buyer.in_zone(&zone).put("/dnssec", &none).await["extra_dnskeys"], json!([]));
         Ok(())
     });
 }
@@ -199,28 +186,28 @@ fn extra_keys_pause_rollovers_and_cds() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let zone = world.api().create_zone(ZONE).await?.id;
-        put(&world, &zone, json!({"algorithm": "ed25519", "key_scheme": "split"})).await?;
+        sign(&world, &zone, json!({"algorithm": "ed25519", "key_scheme": "split"})).await;
         let world = later(world, 2 * HOUR).await?;
-        call(world.api(), Method::POST, &zone, "/dnssec/confirm", Value::Null).await?;
-        let keys = status(&world, &zone).await?["keys"].take();
+        world.api().in_zone(&zone).post_empty("/dnssec/confirm").await;
+        let keys = status(&world, &zone).await["keys"].take();
 
         // The other signer's whole DNSKEY set, which has one of ours.
         let shown =
-            put(&world, &zone, json!({"extra_dnskeys": [public(9, 256), keys[1]["dnskey"]]})).await?.1;
+            sign(&world, &zone, json!({"extra_dnskeys": [public(9, 256), keys[1]["dnskey"]]})).await.body;
         assert_eq!(shown["extra_dnskeys"], json!([public(9, 256)]));
         let world = later(later(world, 2 * HOUR).await?, 40 * 24 * HOUR).await?;
-        let shown = status(&world, &zone).await?;
+        let shown = status(&world, &zone).await;
         assert_eq!((&shown["keys"], &shown["next_step"]["waits_for"]), (&keys, &json!("owner")));
         assert_eq!(world.resolve(ZONE, RecordType::DNSKEY).await?.len(), 3);
         assert!(world.resolve(ZONE, RecordType::CDS).await?.is_empty());
-        assert_eq!(call(world.api(), Method::POST, &zone, "/dnssec/rollover", Value::Null).await?.0, 409);
-        assert_eq!(put(&world, &zone, json!({"key_scheme": "single"})).await?.0, 400);
+        world.api().in_zone(&zone).post("/dnssec/rollover", json!({})).await.is(409);
+        sign(&world, &zone, json!({"key_scheme": "single"})).await.is(400);
 
-        put(&world, &zone, json!({"extra_dnskeys": []})).await?;
+        sign(&world, &zone, json!({"extra_dnskeys": []})).await;
         let world = later(world, 2 * HOUR).await?;
         assert_eq!(world.resolve(ZONE, RecordType::CDS).await?.len(), 1);
         assert_eq!(
-            status(&world, &zone).await?["keys"][2]["state"],
+            status(&world, &zone).await["keys"][2]["state"],
             "incoming",
             "the overdue ZSK is replaced"
         );

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use actix_web::http::Method;
 use ordain::domain::dns::name::Name;
 use ordain::domain::dns::serial::Serial;
 use ordain::testing::{Failure, FakeServer, ServerBehaviour, Spec, World, run};
@@ -11,7 +10,8 @@ use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
 
 use super::caches::{Delegation, Served};
-use super::{call, status};
+use super::status;
+use crate::support::client::{Client as _, Scope as _};
 
 const DAY: i64 = 86_400;
 const NAMES: [&str; 2] = ["example.org.", "child.example.org."];
@@ -71,7 +71,7 @@ impl Observer {
 
     /// Does at the registrar what the parent's status asks for, and confirms it.
     async fn register(&mut self, world: &World, zone: &str) -> Result<(), Failure> {
-        let (shown, now) = (status(world, zone).await?, world.clock().now().seconds());
+        let (shown, now) = (status(world, zone).await, world.clock().now().seconds());
         if shown["next_step"]["waits_for"].as_str().is_some_and(|what| what.starts_with("ds_")) {
             if let Some(((_, until), _)) = self.registered.last_mut() {
                 *until = (*until).min(now + DAY);
@@ -79,7 +79,7 @@ impl Observer {
             let tag = |ds: &Value| ds.as_str().unwrap().split(' ').nth(3).unwrap().parse().unwrap();
             let tags = shown["ds"].as_array().unwrap().iter().map(tag).collect();
             self.registered.push(((now, i64::MAX), tags));
-            assert_eq!(call(world.api(), Method::POST, zone, "/dnssec/confirm", Value::Null).await?.0, 200);
+            world.api().in_zone(zone).post_empty("/dnssec/confirm").await.is(200);
         }
         Ok(())
     }
@@ -104,11 +104,11 @@ pub(crate) fn simulate(days: i64, pause: i64) {
             if let Some((zone, path, body)) =
                 script.peek().filter(|_| world.clock().now().seconds() >= next_request)
             {
-                let method = if path.is_empty() { Method::PUT } else { Method::POST };
-                let (code, answer) =
-                    call(world.api(), method, &ids[*zone], &format!("/dnssec{path}"), body.clone()).await?;
-                assert!(matches!(code, 200 | 409), "{answer}");
-                if code == 200 {
+                let method = if path.is_empty() { "PUT" } else { "POST" };
+                let api = world.api().in_zone(&ids[*zone]);
+                let reply = api.request(method, &format!("/dnssec{path}"), Some(body)).await;
+                assert!(matches!(reply.status, 200 | 409), "{reply:?}");
+                if reply.status == 200 {
                     script.next();
                     next_request = world.clock().now().seconds() + pause * DAY;
                 }
@@ -117,7 +117,7 @@ pub(crate) fn simulate(days: i64, pause: i64) {
                 let (zone, ttl) = (rng.random_range(0..2), rng.random_range(60..2 * DAY));
                 let name = format!("n{}.{}", rng.random_range(0..3), NAMES[zone]);
                 let set = json!({"op": "upsert", "name": name, "type": "TXT", "ttl": ttl, "records": [ttl.to_string()]});
-                call(world.api(), Method::POST, &ids[zone], "/changesets", json!({"changes": [set]})).await?;
+                world.api().in_zone(&ids[zone]).post("/changesets", json!({"changes": [set]})).await;
             }
             seen.register(&world, &ids[0]).await?;
             let is_cut_off =

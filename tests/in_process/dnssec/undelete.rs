@@ -9,7 +9,7 @@ use ordain::testing::{Failure, Spec, World, run};
 
 use super::caches::Served;
 use super::{HOUR, SETTLE, later, status, switch};
-use crate::undelete::{delete, undelete};
+use crate::support::zones::{remove, try_undelete, undelete};
 
 const PARENT: &str = "example.org.";
 const CHILD: &str = "child.example.org.";
@@ -35,7 +35,7 @@ fn assert_validates(world: &World, zone: &str, tag: u16) {
 async fn signed(world: &World, name: &str) -> Result<(String, u16), Failure> {
     let zone = world.api().create_zone(name).await?.id;
     world.api().create_recordset(&zone, &format!("www.{name}"), "A", &["192.0.2.1"]).await?;
-    let shown = switch(world, &zone, true).await?.1;
+    let shown = switch(world, &zone, true).await.body;
     assert_eq!(shown["ds_was_offered"], false);
     Ok((zone, serde_json::from_value(shown["keys"][0]["key_tag"].clone())?))
 }
@@ -52,7 +52,7 @@ fn child_is_signed_again_with_its_key_and_its_ds_returns() {
         let world = start().await?;
         let ((_, parent_tag), (child, tag)) = (signed(&world, PARENT).await?, signed(&world, CHILD).await?);
         let world = later(world, 2 * HOUR).await?;
-        assert_eq!(status(&world, &child).await?["ds_was_offered"], true);
+        assert_eq!(status(&world, &child).await["ds_was_offered"], true);
         let chain = |world: &World| {
             (data(world, PARENT, CHILD, RecordType::DS), data(world, CHILD, CHILD, RecordType::DNSKEY))
         };
@@ -61,7 +61,7 @@ fn child_is_signed_again_with_its_key_and_its_ds_returns() {
         let mut world = world;
         // After 20 days, the signatures from before the deletion have expired.
         for absence in [HOUR, 480 * HOUR] {
-            delete(&world, &child).await?;
+            remove(&world, world.api(), &child).await?;
             world = later(world, absence).await?;
             assert_eq!(chain(&world), (Vec::new(), Vec::new()));
             let sql = "SELECT 1 AS n FROM dnssec_zones WHERE due_at IS NOT NULL OR expires_at IS NOT NULL";
@@ -81,8 +81,8 @@ fn child_is_signed_again_with_its_key_and_its_ds_returns() {
         let world = later(world, 240 * HOUR).await?;
         let world = later(world, 120 * HOUR).await?;
         assert_validates(&world, CHILD, tag);
-        switch(&world, &child, false).await?;
-        let shown = status(&world, &child).await?;
+        switch(&world, &child, false).await;
+        let shown = status(&world, &child).await;
         assert!(shown["ds"][0].is_null() && shown["ds_was_offered"] == true, "{shown}");
         Ok(())
     });
@@ -94,7 +94,7 @@ fn parent_delegates_a_child_that_was_created_meanwhile() {
         let world = start().await?;
         let (parent, tag) = signed(&world, PARENT).await?;
         let world = later(world, 2 * HOUR).await?;
-        delete(&world, &parent).await?;
+        remove(&world, world.api(), &parent).await?;
         signed(&world, CHILD).await?;
         let world = later(world, 2 * HOUR).await?;
         undelete(&world, &parent).await?;
@@ -111,10 +111,9 @@ fn zone_that_cannot_be_signed_is_not_served() {
         let world = start().await?;
         let (zone, _) = signed(&world, PARENT).await?;
         let world = later(world, 2 * HOUR).await?;
-        delete(&world, &zone).await?;
+        remove(&world, world.api(), &zone).await?;
         world.store().transact(|tx| tx.execute("DELETE FROM dnssec_keys".into(), Vec::new())).await?;
-        let path = format!("/v2/zones/{zone}/tasks/undelete");
-        assert_eq!(world.api().json(actix_web::http::Method::POST, &path, None).await?.0, 202);
+        try_undelete(world.api(), &zone).await.is(202);
         world.zone_becomes(&zone, "ERROR").await?;
         world.advance(SETTLE).await;
         let answer = world.dig(PARENT, RecordType::SOA).await?;
@@ -130,7 +129,7 @@ fn zone_whose_keys_an_earlier_release_removed_returns_unsigned() {
         let world = start().await?;
         let (zone, _) = signed(&world, PARENT).await?;
         let world = later(world, 2 * HOUR).await?;
-        delete(&world, &zone).await?;
+        remove(&world, world.api(), &zone).await?;
         world.store().transact(|tx| tx.execute("DELETE FROM dnssec_zones".into(), Vec::new())).await?;
         undelete(&world, &zone).await?;
         let kinds: BTreeSet<_> = copy(&world, PARENT).iter().map(Record::record_type).collect();

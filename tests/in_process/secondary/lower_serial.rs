@@ -13,7 +13,7 @@ async fn until_www(world: &World, address: &str) -> Result<(), Failure> {
 }
 
 async fn force(world: &World, id: &str) -> Result<(), Failure> {
-    assert_eq!(send(world, Method::POST, &format!("/v2/zones/{id}/tasks/xfr"), None).await?.0, 202);
+    world.api().post_empty(&format!("/v2/zones/{id}/tasks/xfr")).await.is(202);
     Ok(())
 }
 
@@ -42,10 +42,10 @@ fn zone_expires_and_is_transferred_again() {
             let begun = tokio::time::Instant::now();
             master.serve(ORIGIN, &zone(new, "www A 192.0.2.2\n"))?;
 
-            let owner = world.api().clone().member_of("noauth-project");
+            let owner = world.member_of("noauth-project");
             let reason = format!("the masters have serial {new}, which is lower than {old}");
             let has_reason = async || {
-                let (_, shown) = owner.json(Method::GET, &format!("/v2/zones/{id}"), None).await?;
+                let shown = owner.get(&format!("/v2/zones/{id}")).await.body;
                 Ok(shown["status_reason"] == reason.as_str())
             };
             world.until("the reason", has_reason).await?;
@@ -54,7 +54,7 @@ fn zone_expires_and_is_transferred_again() {
             shows(&world, &id, new).await?;
             assert!((295..320).contains(&begun.elapsed().as_secs()), "{:?}", begun.elapsed());
             assert_eq!(www(&world).await?, ["192.0.2.2"]);
-            assert_eq!(show(&world, &id).await?.get("status_reason"), None);
+            assert_eq!(show(&world, &id).await.get("status_reason"), None);
             assert_eq!((version(&world, &id, old).await?, master.transfers()), ((false, false), 2));
             Ok(())
         });
@@ -121,7 +121,7 @@ fn lagging_master_neither_expires_the_zone_nor_takes_it_back() {
             world.until("the forced transfer", is_done).await?;
             assert_eq!((master.transfers(), lagging.transfers()), (transfers.0 + round, transfers.1));
         }
-        let shown = show(&world, &id).await?;
+        let shown = show(&world, &id).await;
         assert_eq!(
             (&shown["status"], &shown["serial"], shown.get("status_reason")),
             (&json!("ACTIVE"), &json!(6), None)
@@ -138,8 +138,7 @@ fn pending_zone_shows_why_its_first_transfer_fails() {
         let id = create(&world, &[MASTER]).await?;
         world.until("a failure", async || Ok(refresh(&world, &id).await.attempts > 0)).await?;
         let path = format!("/v2/zones/{id}");
-        let (_, shown) =
-            world.api().clone().member_of("noauth-project").json(Method::GET, &path, None).await?;
+        let shown = world.member_of("noauth-project").get(&path).await.body;
         let reason = json!("the masters sent an invalid zone (it has no NS record)");
         assert_eq!((&shown["status"], &shown["status_reason"]), (&json!("PENDING"), &reason));
         Ok(())

@@ -15,7 +15,7 @@ use ordain::store::Store;
 use ordain::testing::run;
 use ordain::transport::{Cx, FaultCode, InProcess, OnceKey, Parcel, Want, frame};
 
-use super::Site;
+use super::{Site, txt};
 use crate::support::central::{member, rig};
 
 /// An admin of `p1` whose token has one rule.
@@ -34,7 +34,7 @@ fn context(caller: Identity) -> Cx {
 fn other_messages_and_flags_are_refused() {
     run(async {
         let site = Site::start().await;
-        let (zone, central) = (site.admin.zone("example.org.").await, site.world.service::<Central>());
+        let (zone, central) = (site.zone("example.org.").await, site.world.service::<Central>());
         let (id, mut caller) = (zone.parse()?, caller("a", &zone, "*"));
         let cx = context(caller.clone());
         central.call(&cx, GetZone { id }).await?;
@@ -70,9 +70,9 @@ fn central_that_a_program_mounts_has_the_gate_too() {
 fn stored_reply_goes_only_to_the_token_that_earned_it() {
     run(async {
         let site = Site::start().await;
-        let (zone, other) = (site.admin.zone("example.org.").await, site.admin.zone("example.net.").await);
+        let (zone, other) = (site.zone("example.org.").await, site.zone("example.net.").await);
         let (id, central) =
-            (site.admin.txt(&zone, "a.example.org.").await.parse()?, site.world.service::<Central>());
+            (txt(&site.admin, &zone, "a.example.org.").await.parse()?, site.world.service::<Central>());
         let (key, delete) = (OnceKey::random(), DeleteRecordset { zone_id: zone.parse()?, id });
         let (owner, outsider) = (context(caller("a", &zone, "a.*")), context(caller("b", &other, "*")));
         let unseen = central.call(&outsider, GetRecordset { zone_id: None, id }).await;
@@ -89,7 +89,7 @@ fn stored_reply_goes_only_to_the_token_that_earned_it() {
 fn revoked_token_that_an_api_still_accepts_makes_no_key() {
     run(async {
         let site = Site::start().await;
-        let zone_id = site.admin.zone("example.org.").await.parse()?;
+        let zone_id = site.zone("example.org.").await.parse()?;
         let roles = vec![String::from("admin"), format!("\u{1f}token {}", uuid::Uuid::new_v4())];
         let cx = context(Identity { project: Some(ProjectId::new("p1")), roles, ..Identity::default() });
         let create = CreateUpdateKey { zone_id, name: "k".into(), grant: Grant::default() };

@@ -16,15 +16,13 @@ use ordain::store::repo::outbox;
 use ordain::testing::{ApiClient, Spec, World, run};
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
+
 /// A deployment that requires tokens, with an admin of the project `p1`.
 struct Site {
     world: World,
-    admin: Holder,
+    admin: ApiClient,
 }
-
-/// A client with a token.
-#[derive(Clone)]
-struct Holder(ApiClient);
 
 impl Site {
     async fn start() -> Self {
@@ -43,26 +41,23 @@ impl Site {
         Self { world, admin }
     }
 
-    async fn member_of(&self, project: &str) -> Holder {
+    async fn member_of(&self, project: &str) -> ApiClient {
         static_token(&self.world, &format!("{project}-member"), project, &["member", "reader"]).await
     }
 
     /// Has `creator` make a token, and returns its holder and the response.
-    async fn token_of(&self, creator: &Holder, body: Value) -> (Holder, Value) {
-        let token = creator.expect(201, "POST", "/v2/tokens", body).await;
-        (Holder(self.world.api().clone().with("X-Auth-Token", token["token"].as_str().unwrap())), token)
+    async fn token_of(&self, creator: &ApiClient, body: Value) -> (ApiClient, Value) {
+        let token = creator.post("/v2/tokens", body).await.is(201).body;
+        (self.world.api().clone().with("X-Auth-Token", token["token"].as_str().unwrap()), token)
     }
 
-    async fn token(&self, body: Value) -> Holder {
+    async fn token(&self, body: Value) -> ApiClient {
         self.token_of(&self.admin, body).await.0
     }
 
-    /// Deletes a zone of `p1`, and waits until it is gone.
-    async fn delete_zone(&self, zone: &str) {
-        let path = format!("/v2/zones/{zone}");
-        self.admin.expect(202, "DELETE", &path, Value::Null).await;
-        let is_gone = async || Ok(self.admin.send("GET", &path, Value::Null).await.0 == 404);
-        self.world.until("the zone to be gone", is_gone).await.unwrap();
+    /// Creates a zone of `p1`, and returns its id.
+    async fn zone(&self, name: &str) -> String {
+        self.admin.create_zone(name).await.unwrap().id
     }
 
     async fn wait(&self, seconds: u64) {
@@ -71,7 +66,7 @@ impl Site {
 }
 
 /// Stores a token with exactly these roles, as an earlier release did.
-async fn static_token(world: &World, name: &str, project: &str, roles: &[&str]) -> Holder {
+async fn static_token(world: &World, name: &str, project: &str, roles: &[&str]) -> ApiClient {
     let secret = SecretToken::of(rand::random());
     let token = StaticToken {
         id: StaticTokenId::random(),
@@ -84,52 +79,15 @@ async fn static_token(world: &World, name: &str, project: &str, roles: &[&str]) 
     };
     let hash = TokenHash::of(secret.reveal());
     world.store().transact(|tx| Box::pin(static_tokens::insert(tx, &token, &hash))).await.unwrap();
-    Holder(world.api().clone().with("X-Auth-Token", secret.reveal()))
+    world.api().clone().with("X-Auth-Token", secret.reveal())
 }
 
-impl Holder {
-    fn with(&self, name: &str, value: &str) -> Self {
-        Self(self.0.clone().with(name, value))
-    }
-
-    /// Sends a request, without a body if that is null. A response that is not JSON becomes null.
-    async fn send(&self, method: &str, path: &str, body: Value) -> (u16, Value) {
-        let body = Some(&body).filter(|body| !body.is_null());
-        let reply = self.0.send(method.parse().unwrap(), path, body).await.unwrap();
-        (reply.status.as_u16(), serde_json::from_slice(&reply.body).unwrap_or_default())
-    }
-
-    async fn expect(&self, status: u16, method: &str, path: &str, body: Value) -> Value {
-        let sent = body.to_string();
-        let (got, answer) = self.send(method, path, body).await;
-        assert_eq!(got, status, "{method} {path} {sent}: {answer}");
-        answer
-    }
-
-    async fn get(&self, path: &str) -> Value {
-        self.expect(200, "GET", path, Value::Null).await
-    }
-
-    async fn status(&self, path: &str) -> u16 {
-        self.send("GET", path, Value::Null).await.0
-    }
-
-    async fn zone(&self, name: &str) -> String {
-        self.0.create_zone(name).await.unwrap().id
-    }
-
-    async fn txt(&self, zone: &str, name: &str) -> String {
-        self.0.create_recordset(zone, name, "TXT", &["\"old\""]).await.unwrap().id
-    }
+async fn txt(api: &ApiClient, zone: &str, name: &str) -> String {
+    api.create_recordset(zone, name, "TXT", &["\"old\""]).await.unwrap().id
 }
 
 fn path_of(token: &Value) -> String {
     format!("/v2/tokens/{}", token["id"].as_str().unwrap())
-}
-
-/// One field of each item of a list.
-fn column<'a>(page: &'a Value, collection: &str, field: &str) -> Vec<&'a str> {
-    page[collection].as_array().unwrap().iter().map(|item| item[field].as_str().unwrap()).collect()
 }
 
 #[test]
@@ -138,28 +96,28 @@ fn token_is_shown_once_used_named_in_the_history_and_revoked() {
         let site = Site::start().await;
         let (ci, made) = site.token_of(&site.admin, json!({"name": "ci"})).await;
         assert_eq!((&made["roles"], &made["created_by"]), (&json!(["member", "reader"]), &json!("root")));
-        let shown = site.admin.get(&path_of(&made)).await;
+        let shown = site.admin.read(&path_of(&made)).await;
         assert!(shown.get("token").is_none() && shown["last_used_at"].is_null(), "{shown}");
-        assert_eq!(site.admin.get("/v2/tokens").await["tokens"], json!([shown]));
-        site.admin.expect(409, "POST", "/v2/tokens", json!({"name": "CI"})).await;
+        assert_eq!(site.admin.read("/v2/tokens").await["tokens"], json!([shown]));
+        site.admin.post("/v2/tokens", json!({"name": "CI"})).await.is(409);
 
-        let zone = ci.zone("example.org.").await;
-        ci.txt(&zone, "a.example.org.").await;
-        let history = ci.get(&format!("/v2/zones/{zone}/changes?name=a.example.org.")).await;
-        assert_eq!(column(&history, "changes", "user_id"), ["token:ci"]);
+        let zone = ci.create_zone("example.org.").await?.id;
+        txt(&ci, &zone, "a.example.org.").await;
+        let history = ci.get(&format!("/v2/zones/{zone}/changes?name=a.example.org.")).await.is(200);
+        assert_eq!(history.column("changes", "user_id"), ["token:ci"]);
 
         let last_use = async |after| {
             site.wait(after).await;
-            ci.get("/v2/zones").await;
-            site.admin.get(&path_of(&made)).await["last_used_at"].as_str().unwrap().to_owned()
+            ci.read("/v2/zones").await;
+            site.admin.read(&path_of(&made)).await["last_used_at"].as_str().unwrap().to_owned()
         };
         let first = last_use(0).await;
         assert_eq!(last_use(200).await, first, "a read became a write");
         assert!(last_use(101).await > first);
 
-        site.admin.expect(204, "DELETE", &path_of(&made), Value::Null).await;
-        assert_eq!(ci.status("/v2/zones").await, 401);
-        site.admin.expect(404, "DELETE", &path_of(&made), Value::Null).await;
+        site.admin.delete(&path_of(&made)).await.is(204);
+        ci.get("/v2/zones").await.is(401);
+        site.admin.delete(&path_of(&made)).await.is(404);
         Ok(())
     });
 }
@@ -169,26 +127,24 @@ fn token_has_at_most_the_roles_of_its_creator() {
     run(async {
         let site = Site::start().await;
         let member = static_token(&site.world, "ada", "p1", &["member", "dns"]).await;
-        let refused =
-            member.expect(403, "POST", "/v2/tokens", json!({"name": "a", "roles": ["admin"]})).await;
-        assert!(refused["message"].as_str().unwrap().contains("the role admin"), "{refused}");
-        assert_eq!(member.status("/v2/zones").await, 403, "an earlier token gained a role");
+        let refused = member.post("/v2/tokens", json!({"name": "a", "roles": ["admin"]})).await;
+        refused.is(403).says("the role admin");
+        assert_eq!(member.get("/v2/zones").await.status, 403, "an earlier token gained a role");
 
         let (new, made) = site.token_of(&member, json!({"name": "a", "roles": ["member", "dns"]})).await;
         assert_eq!(made["roles"], json!(["member", "dns", "reader"]));
         assert!(made["warnings"][0].as_str().unwrap().contains("the role dns"), "{made}");
-        assert_eq!(new.get("/v2/session").await["roles"], made["roles"]);
-        new.get("/v2/zones").await;
+        assert_eq!(new.read("/v2/session").await["roles"], made["roles"]);
+        new.read("/v2/zones").await;
 
         let (admin, made) = site.token_of(&site.admin, json!({"name": "b", "roles": ["admin"]})).await;
         assert_eq!((&made["roles"], made.get("warnings")), (&json!(["admin", "member", "reader"]), None));
-        let refused = admin.expect(403, "POST", "/v2/tokens", json!({"name": "c"})).await;
-        assert!(refused["message"].as_str().unwrap().contains("cannot make tokens"), "{refused}");
+        admin.post("/v2/tokens", json!({"name": "c"})).await.is(403).says("cannot make tokens");
 
         let reader = static_token(&site.world, "bob", "p1", &["reader"]).await;
-        assert_eq!(column(&reader.get("/v2/tokens").await, "tokens", "name").len(), 2);
-        reader.expect(403, "POST", "/v2/tokens", json!({"name": "c"})).await;
-        reader.expect(403, "DELETE", &path_of(&made), Value::Null).await;
+        assert_eq!(reader.get("/v2/tokens").await.is(200).column("tokens", "name").len(), 2);
+        reader.post("/v2/tokens", json!({"name": "c"})).await.is(403);
+        reader.delete(&path_of(&made)).await.is(403);
         Ok(())
     });
 }
@@ -200,9 +156,9 @@ fn only_members_and_admins_make_tokens() {
         for (role, status) in [("dns", 403), ("reader", 403), ("member", 201), ("admin", 201)] {
             let (caller, body) =
                 (static_token(&site.world, role, "p1", &[role]).await, json!({ "name": role }));
-            caller.expect(status, "POST", "/v2/tokens", body.clone()).await;
+            caller.post("/v2/tokens", &body).await.is(status);
             let elsewhere = if role == "admin" { 201 } else { 403 };
-            caller.with("X-Auth-Sudo-Project-ID", "p2").expect(elsewhere, "POST", "/v2/tokens", body).await;
+            caller.clone().with("X-Auth-Sudo-Project-ID", "p2").post("/v2/tokens", &body).await.is(elsewhere);
         }
         Ok(())
     });
@@ -218,12 +174,12 @@ fn notifications_describe_a_token_without_its_secret() {
         })
         .await;
         site.wait(60).await;
-        let zone = site.admin.zone("example.org.").await;
+        let zone = site.zone("example.org.").await;
         let rules = json!([{"zone_id": zone, "names": ["a.*"], "types": ["TXT"]}]);
         let (ci, made) = site.token_of(&site.admin, json!({"name": "ci", "rules": rules})).await;
-        ci.txt(&zone, "a.example.org.").await;
-        site.admin.expect(409, "POST", "/v2/tokens", json!({"name": "ci"})).await;
-        site.admin.expect(204, "DELETE", &path_of(&made), Value::Null).await;
+        txt(&ci, &zone, "a.example.org.").await;
+        site.admin.post("/v2/tokens", json!({"name": "ci"})).await.is(409);
+        site.admin.delete(&path_of(&made)).await.is(204);
 
         let (secret, mut events) = (made["token"].as_str().unwrap(), Vec::new());
         for entry in site.world.store().read(|tx| Box::pin(outbox::first(tx, "info", 1000))).await? {
@@ -251,21 +207,21 @@ fn tokens_belong_to_a_project_and_admins_find_them_by_creator() {
         site.token(json!({"name": "ci"})).await;
         let (_, theirs) = site.token_of(&other, json!({"name": "ci"})).await;
         for method in ["GET", "DELETE"] {
-            site.admin.expect(404, method, &path_of(&theirs), Value::Null).await;
+            site.admin.request(method, &path_of(&theirs), None).await.is(404);
         }
-        assert_eq!(site.admin.get("/v2/tokens").await["metadata"]["total_count"], 1);
+        assert_eq!(site.admin.read("/v2/tokens").await["metadata"]["total_count"], 1);
 
-        let sudo = site.admin.with("X-Auth-Sudo-Project-ID", "p2");
+        let sudo = site.admin.clone().with("X-Auth-Sudo-Project-ID", "p2");
         let (colleague, _) = site.token_of(&sudo, json!({"name": "colleague"})).await;
-        assert_eq!(colleague.get("/v2/session").await["project_id"], "p2");
+        assert_eq!(colleague.read("/v2/session").await["project_id"], "p2");
 
-        let all = site.admin.with("X-Auth-All-Projects", "true");
-        let found = all.get("/v2/tokens?created_by=p2-member").await;
-        assert_eq!(column(&found, "tokens", "id"), [theirs["id"].as_str().unwrap()]);
-        all.expect(204, "DELETE", &path_of(&theirs), Value::Null).await;
+        let all = site.admin.clone().with("X-Auth-All-Projects", "true");
+        let found = all.get("/v2/tokens?created_by=p2-member").await.is(200);
+        assert_eq!(found.column("tokens", "id"), [theirs["id"].as_str().unwrap()]);
+        all.delete(&path_of(&theirs)).await.is(204);
         // Seeing a zone as an admin does not give it to the token's project.
-        let rules = json!([{"zone_id": other.zone("other.example.").await}]);
-        all.expect(404, "POST", "/v2/tokens", json!({"name": "x", "rules": rules})).await;
+        let rules = json!([{"zone_id": other.create_zone("other.example.").await?.id}]);
+        all.post("/v2/tokens", json!({"name": "x", "rules": rules})).await.is(404);
         Ok(())
     });
 }
@@ -275,22 +231,22 @@ fn expiry_is_limited_and_leaves_no_lasting_key() {
     run(async {
         let site =
             Site::with(|settings| settings.tokens.max_lifetime = Some(Duration::from_secs(3600))).await;
-        let keys = format!("/v2/zones/{}/update_keys", site.admin.zone("example.org.").await);
+        let keys = format!("/v2/zones/{}/update_keys", site.zone("example.org.").await);
         for end in ["2025-12-31T23:00:00", "2026-01-01T02:00:00Z"] {
-            site.admin.expect(400, "POST", "/v2/tokens", json!({"name": "a", "expires_at": end})).await;
+            site.admin.post("/v2/tokens", json!({"name": "a", "expires_at": end})).await.is(400);
         }
         let (_, made) = site.token_of(&site.admin, json!({"name": "a"})).await;
         assert!(made["expires_at"].as_str().unwrap().starts_with("2026-01-01T01:00"), "{made}");
 
         let body = json!({"name": "b", "expires_at": "2026-01-01T01:10:00+01:00"});
         let (short, made) = site.token_of(&site.admin, body).await;
-        short.expect(403, "POST", &keys, json!({"name": "k"})).await;
-        let key = site.admin.expect(201, "POST", &keys, json!({"name": "k"})).await;
-        let second = format!("/v2/zones/{}/update_keys", short.zone("example.net.").await);
-        short.expect(403, "POST", &second, json!({"name": "k", "same_as": key["id"]})).await;
+        short.post(&keys, json!({"name": "k"})).await.is(403);
+        let key = site.admin.post(&keys, json!({"name": "k"})).await.is(201);
+        let second = format!("/v2/zones/{}/update_keys", short.create_zone("example.net.").await?.id);
+        short.post(&second, json!({"name": "k", "same_as": key["id"]})).await.is(403);
         site.wait(601).await;
-        assert_eq!(short.status("/v2/zones").await, 401);
-        assert_eq!(site.admin.get(&path_of(&made)).await["expires_at"], "2026-01-01T00:10:00.000000");
+        short.get("/v2/zones").await.is(401);
+        assert_eq!(site.admin.read(&path_of(&made)).await["expires_at"], "2026-01-01T00:10:00.000000");
         Ok(())
     });
 }
@@ -301,7 +257,7 @@ fn bad_fields_are_named_and_limits_apply() {
         let site =
             Site::with(|settings| (settings.tokens.max_per_project, settings.tokens.max_rules) = (1, 2))
                 .await;
-        let zone = site.admin.zone("example.org.").await;
+        let zone = site.zone("example.org.").await;
         let rule = json!({"zone_id": zone});
         for (status, field, value, cause) in [
             (400, "name", json!(" a"), "name must not"),
@@ -321,12 +277,11 @@ fn bad_fields_are_named_and_limits_apply() {
         ] {
             let mut body = json!({"name": "a"});
             body[field] = value;
-            let refused = site.admin.expect(status, "POST", "/v2/tokens", body).await;
-            let message = refused["message"].as_str().unwrap();
-            assert!(message.contains(cause) && !message.contains("ValueError"), "{cause}: {refused}");
+            let refused = site.admin.post("/v2/tokens", &body).await.is(status).says(cause);
+            assert!(!refused["message"].to_string().contains("ValueError"), "{refused:?}");
         }
         site.token(json!({"name": "a"})).await;
-        site.admin.expect(413, "POST", "/v2/tokens", json!({"name": "b"})).await;
+        site.admin.post("/v2/tokens", json!({"name": "b"})).await.is(413);
         Ok(())
     });
 }
@@ -345,11 +300,11 @@ fn sign_in_tokens_make_tokens_take_no_place_and_are_purged() {
             now.plus(Duration::from_secs(60)).into(),
         ];
         site.world.store().transact(|tx| tx.query(insert.into(), arguments.clone())).await?;
-        let ada = Holder(site.world.api().clone().with("X-Auth-Token", &secret));
+        let ada = site.world.api().clone().with("X-Auth-Token", &secret);
         let (_, made) = site.token_of(&ada, json!({"name": "ada"})).await;
         assert_eq!(made["created_by"], "ada");
         let count = async |query| {
-            site.admin.get(&format!("/v2/tokens{query}")).await["metadata"]["total_count"].clone()
+            site.admin.read(&format!("/v2/tokens{query}")).await["metadata"]["total_count"].clone()
         };
         assert_eq!((count("").await, count("?kind=sign_in").await), (json!(1), json!(1)));
         site.wait(200).await;
@@ -362,12 +317,9 @@ fn sign_in_tokens_make_tokens_take_no_place_and_are_purged() {
 fn api_that_would_ignore_a_token_makes_none() {
     run(async {
         let world = World::start(Spec::held()).await?;
-        let anyone = Holder(world.api().clone());
-        assert_eq!(
-            anyone.expect(409, "POST", "/v2/tokens", json!({"name": "a"})).await["type"],
-            "tokens_disabled"
-        );
-        assert_eq!(anyone.get("/v2/session").await["permissions"]["create_token"], false);
+        let anyone = world.api();
+        anyone.post("/v2/tokens", json!({"name": "a"})).await.refused(409, "tokens_disabled");
+        assert_eq!(anyone.read("/v2/session").await["permissions"]["create_token"], false);
         Ok(())
     });
 }

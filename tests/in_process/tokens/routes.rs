@@ -2,10 +2,13 @@
 //!
 //! An operation that [`WITHIN_RULES`] does not list must be refused, so a new route is covered without a change here.
 
-use ordain::testing::run;
+use ordain::testing::{ApiClient, run};
 use serde_json::{Value, json};
 
-use super::{Holder, Site};
+use super::{Site, txt};
+use crate::support::client::Client as _;
+use crate::support::reply::Reply;
+use crate::support::zones::remove;
 
 const NAME: &str = "_acme-challenge.own.example.";
 /// Operations outside these paths must require a token.
@@ -66,12 +69,12 @@ fn operations(document: &Value) -> Vec<Operation> {
 }
 
 impl Place {
-    async fn new(owner: &Holder, zone: &str) -> Self {
-        let (name, zone) = (format!("_acme-challenge.{zone}"), owner.zone(zone).await);
-        Self { recordset: owner.txt(&zone, &name).await, name, zone }
+    async fn new(owner: &ApiClient, zone: &str) -> Self {
+        let (name, zone) = (format!("_acme-challenge.{zone}"), owner.create_zone(zone).await.unwrap().id);
+        Self { recordset: txt(owner, &zone, &name).await, name, zone }
     }
 
-    async fn call(&self, caller: &Holder, operation: &Operation) -> (u16, Value) {
+    async fn call(&self, caller: &ApiClient, operation: &Operation) -> Reply {
         let segment = |segment: &str| match segment {
             "{zone_id}" => self.zone.clone(),
             "{recordset_id}" => self.recordset.clone(),
@@ -97,7 +100,8 @@ impl Place {
             "createImport" => self.file(),
             _ => operation.example.clone(),
         };
-        caller.send(&operation.method, &path.join("/"), body).await
+        let body = if body.is_null() { String::new() } else { body.to_string() };
+        caller.upload(&operation.method, &path.join("/"), "application/json", body).await
     }
 
     fn origin(&self) -> &str {
@@ -121,11 +125,11 @@ impl Place {
 /// Everything that the admin's lists show, once it has settled.
 async fn state(site: &Site) -> Vec<Value> {
     site.wait(60).await;
-    let (all, mut pages) = (site.admin.with("X-Auth-All-Projects", "true"), Vec::new());
+    let (all, mut pages) = (site.admin.clone().with("X-Auth-All-Projects", "true"), Vec::new());
     for path in
         ["zones", "recordsets", "deleted_zones", "zones/tasks/exports", "zones/tasks/transfer_requests"]
     {
-        pages.push(all.get(&format!("/v2/{path}?limit=max")).await);
+        pages.push(all.read(&format!("/v2/{path}?limit=max")).await);
     }
     pages
 }
@@ -145,7 +149,7 @@ fn only_the_intended_operations_succeed() {
         let one_name = token("one-name", json!({"zone_id": own.zone, "names": [NAME]})).await;
         let read_only = token("read-only", json!({"zone_id": own.zone, "types": []})).await;
         let orphan = token("orphan", json!({"zone_id": gone.zone})).await;
-        site.delete_zone(&gone.zone).await;
+        remove(&site.world, &site.admin, &gone.zone).await?;
         let successor = Place::new(&site.admin, "gone.example.").await;
         let operations = operations(site.world.api().document());
         assert!(
@@ -159,7 +163,7 @@ fn only_the_intended_operations_succeed() {
             for operation in &operations {
                 let Operation { id, path, .. } = operation;
                 let expected = WITHIN_RULES.iter().find(|(open, _)| open == id).map(|(_, all)| all[column]);
-                let (status, answer) = place.call(caller, operation).await;
+                let Reply { status, body: answer, .. } = place.call(caller, operation).await;
                 assert_eq!(status, expected.unwrap_or(403), "{id}, token {column}: {answer}");
                 assert!(
                     expected.is_some() || answer.to_string().contains("A token with rules"),
@@ -172,10 +176,10 @@ fn only_the_intended_operations_succeed() {
                         "token {column}: {answer}"
                     );
                     let by_id = format!("{path}?zone_id={}", hidden.zone);
-                    caller.expect(404, "POST", &by_id, hidden.file()).await;
+                    caller.post(&by_id, hidden.file()).await.is(404);
                 }
                 for other in [&hidden, &foreign, &successor] {
-                    let (status, elsewhere) = other.call(caller, operation).await;
+                    let Reply { status, body: elsewhere, .. } = other.call(caller, operation).await;
                     let wanted = expected.map_or(403, |usual| if path.contains('{') { 404 } else { usual });
                     assert_eq!(status, wanted, "{id} in {}, token {column}: {elsewhere}", other.name);
                     assert!(!other.appears_in(&elsewhere), "{id} shows {}: {elsewhere}", other.name);
@@ -204,7 +208,7 @@ fn reader_without_rules_changes_nothing() {
         let before = state(&site).await;
         let mut unrefused = Vec::new();
         for operation in &operations(site.world.api().document()) {
-            let (status, answer) = own.call(&reader, operation).await;
+            let Reply { status, body: answer, .. } = own.call(&reader, operation).await;
             let only_reads = operation.method == "GET" || operation.id == "planZoneFile";
             // These look for their object first, and the test has none.
             let is_missing = status == 404
@@ -212,7 +216,7 @@ fn reader_without_rules_changes_nothing() {
             if !only_reads && !is_missing && status != 403 {
                 unrefused.push(format!("{}: {status} {answer}", operation.id));
             }
-            let (_, elsewhere) = foreign.call(&reader, operation).await;
+            let elsewhere = foreign.call(&reader, operation).await.body;
             for answer in [answer, elsewhere] {
                 assert!(!foreign.appears_in(&answer), "{}: {answer}", operation.id);
             }
@@ -227,7 +231,7 @@ fn reader_without_rules_changes_nothing() {
 fn request_flags_are_refused() {
     run(async {
         let site = Site::start().await;
-        let zone = site.admin.zone("example.org.").await;
+        let zone = site.zone("example.org.").await;
         let admin = site.token(json!({"name": "a", "roles": ["admin"], "rules": [{"zone_id": zone}]})).await;
         for (header, value) in [
             ("X-Auth-All-Projects", "true"),
@@ -235,10 +239,10 @@ fn request_flags_are_refused() {
             ("X-Designate-Edit-Managed-Records", "true"),
             ("X-Designate-Hard-Delete", "true"),
         ] {
-            assert_eq!(admin.with(header, value).status("/v2/zones").await, 403, "{header}");
+            admin.clone().with(header, value).get("/v2/zones").await.is(403);
         }
-        assert_eq!(admin.status("/v2/zones?all_projects=true").await, 403);
-        assert_eq!(admin.status("/v2/zones").await, 200);
+        admin.get("/v2/zones?all_projects=true").await.is(403);
+        admin.get("/v2/zones").await.is(200);
         Ok(())
     });
 }

@@ -4,7 +4,6 @@ mod refusals;
 
 use std::time::Duration;
 
-use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::pools::apply::{Options, apply};
 use ordain::config::NotificationDriver;
@@ -12,44 +11,15 @@ use ordain::config::files::pool_file;
 use ordain::domain::dns::name::Name;
 use ordain::domain::dns::serial::Serial;
 use ordain::store::repo::outbox;
-use ordain::testing::{ApiClient, Failure, ServerBehaviour, Spec, World, run};
-use serde_json::{Value, json};
+use ordain::testing::{Failure, ServerBehaviour, Spec, World, run};
+use serde_json::json;
+
+use crate::support::client::Client as _;
+use crate::support::zones::{accept, remove, try_undelete, undelete};
 
 const ORIGIN: &str = "example.org.";
 const WWW: &str = "www.example.org.";
 const SETTLE: Duration = Duration::from_secs(60);
-
-async fn get(api: &ApiClient, path: &str) -> Result<Value, Failure> {
-    Ok(api.json(Method::GET, path, None).await?.1)
-}
-
-/// Posts a request that must succeed.
-async fn post(api: &ApiClient, path: &str, body: Value) -> Result<Value, Failure> {
-    let (status, answer) = api.json(Method::POST, path, Some(&body)).await?;
-    assert!(status < 300, "{path}: {status} {answer}");
-    Ok(answer)
-}
-
-async fn try_undelete(api: &ApiClient, zone: &str) -> Result<(u16, Value), Failure> {
-    api.json(Method::POST, &format!("/v2/zones/{zone}/tasks/undelete"), None).await
-}
-
-/// Undeletes a zone and waits for its name servers.
-pub(crate) async fn undelete(world: &World, zone: &str) -> Result<(), Failure> {
-    let (status, answer) = try_undelete(world.api(), zone).await?;
-    assert_eq!(
-        (status, &answer["id"], &answer["status"]),
-        (202, &json!(zone), &json!("PENDING")),
-        "{answer}"
-    );
-    world.zone_becomes(zone, "ACTIVE").await
-}
-
-/// Deletes a zone and waits until it is gone.
-pub(crate) async fn delete(world: &World, zone: &str) -> Result<(), Failure> {
-    world.api().delete_zone(zone).await?;
-    world.zone_vanishes(zone).await
-}
 
 /// Creates [`ORIGIN`] with an address at [`WWW`].
 async fn create(world: &World) -> Result<String, Failure> {
@@ -89,9 +59,9 @@ fn zone_returns_with_its_records_and_history_under_a_newer_serial() {
         let (path, first) = (format!("/v2/zones/{zone}"), serial(&world, 1).unwrap());
         // The deletion overtakes this change.
         let last = api.create_recordset(&zone, "last.example.org.", "A", &["192.0.2.2"]).await?;
-        delete(&world, &zone).await?;
+        remove(&world, world.api(), &zone).await?;
         assert_eq!(serial(&world, 1), None);
-        let listed = get(api, "/v2/deleted_zones?name=EXAMPLE.*").await?;
+        let listed = api.read("/v2/deleted_zones?name=EXAMPLE.*").await;
         assert_eq!(
             (&listed["zones"][0]["id"], &listed["metadata"]["total_count"]),
             (&json!(zone), &json!(1))
@@ -105,17 +75,17 @@ fn zone_returns_with_its_records_and_history_under_a_newer_serial() {
             assert!(serial(&world, server).unwrap().is_newer_than(last_serial));
         }
         assert_eq!(api.recordset(&zone, &last.id).await?.status, "ACTIVE");
-        assert_eq!(get(api, "/v2/deleted_zones").await?["zones"], json!([]));
-        assert_eq!(get(api, "/v2/zones").await?["metadata"]["total_count"], 1);
-        assert_eq!(get(api, "/v2/recordsets").await?["metadata"]["total_count"], 4);
-        let change = get(api, &format!("{path}/changes?sort_dir=desc")).await?["changes"][0].take();
+        assert_eq!(api.read("/v2/deleted_zones").await["zones"], json!([]));
+        assert_eq!(api.read("/v2/zones").await["metadata"]["total_count"], 1);
+        assert_eq!(api.read("/v2/recordsets").await["metadata"]["total_count"], 4);
+        let change = api.read(&format!("{path}/changes?sort_dir=desc")).await["changes"][0].take();
         assert_eq!(change["serial"], serial(&world, 1).unwrap().number());
         assert!(change["request_id"].is_string(), "{change}");
         let events = world.store().read(|tx| Box::pin(outbox::first(tx, "info", 1000))).await?;
         let last_of = |kind| events.iter().rposition(|event| event.body.contains(kind)).unwrap();
         assert!(last_of("dns.zone.create") > last_of("dns.zone.delete"));
 
-        post(api, &format!("{path}/tasks/rollback"), json!({"serial": first.number()})).await?;
+        api.post(&format!("{path}/tasks/rollback"), json!({"serial": first.number()})).await.succeeds();
         world.zone_becomes(&zone, "ACTIVE").await?;
         assert_eq!(served(&world, 1, &last.name, RecordType::A), [""; 0]);
         Ok(())
@@ -150,18 +120,18 @@ fn serial_passes_that_of_a_later_zone_of_the_name() {
     run(async {
         let world = World::start(Spec::all_in_one().nameservers(1)).await?;
         let (api, zone) = (world.api(), create(&world).await?);
-        delete(&world, &zone).await?;
+        remove(&world, world.api(), &zone).await?;
         let file = "$ORIGIN example.org.\n$TTL 60\n@ SOA ns a.example.org. 2026010100 1 2 3 4\n@ NS ns.example.\n\
                     www A 192.0.2.9\n";
-        post(api, "/v2/zones/tasks/imports", json!({"zonefile": file})).await?;
+        api.post("/v2/zones/tasks/imports", json!({"zonefile": file})).await.succeeds();
         world.advance(SETTLE).await;
-        let other = get(api, "/v2/zones").await?["zones"][0]["id"].take();
+        let other = api.read("/v2/zones").await["zones"][0]["id"].take();
         // The name server keeps an abandoned zone.
         let abandon = format!("/v2/zones/{}/tasks/abandon", other.as_str().unwrap());
-        assert_eq!(api.json(Method::POST, &abandon, None).await?.0, 204);
+        api.post_empty(&abandon).await.is(204);
         assert_eq!(served(&world, 1, WWW, RecordType::A), ["192.0.2.9"]);
 
-        assert_eq!(try_undelete(api, &zone).await?.1["serial"], 2_026_010_101);
+        assert_eq!(try_undelete(api, &zone).await["serial"], 2_026_010_101);
         world.zone_becomes(&zone, "ACTIVE").await?;
         assert_eq!(served(&world, 1, WWW, RecordType::A), ["192.0.2.1"]);
         Ok(())
@@ -173,7 +143,7 @@ fn zone_gets_the_current_ns_records_catalog_and_neighbours() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let (api, zone) = (world.api(), world.api().create_zone("mid.example.org.").await?.id);
-        delete(&world, &zone).await?;
+        remove(&world, world.api(), &zone).await?;
         let pool = "[{name: default, ns_records: [{hostname: ns.new.example., priority: 1}], \
                     catalog_zone: {catalog_zone_fqdn: cat.example.}}]";
         update_pools(&world, pool).await?;
@@ -188,7 +158,7 @@ fn zone_gets_the_current_ns_records_catalog_and_neighbours() {
         let member = format!("{zone}.zones.cat.example.");
         assert_eq!(world.resolve(&member, RecordType::PTR).await?, ["mid.example.org."]);
         assert!(api.delete_zone(&zone).await.unwrap_err().to_string().contains("zone_has_sub_zone"));
-        delete(&world, &child).await?;
+        remove(&world, world.api(), &child).await?;
         assert!(api.delete_zone(&parent).await.unwrap_err().to_string().contains("zone_has_sub_zone"));
         Ok(())
     });
@@ -206,12 +176,12 @@ fn secondary_zone_is_served_only_after_a_new_transfer() {
         let master = world.master("192.0.2.10")?;
         master.serve(ORIGIN, &file(5))?;
         let new = json!({"name": ORIGIN, "type": "SECONDARY", "masters": ["192.0.2.10"]});
-        let zone = post(world.api(), "/v2/zones", new).await?["id"].as_str().unwrap().to_owned();
+        let zone = world.api().post("/v2/zones", &new).await.succeeds().id();
         world.zone_becomes(&zone, "ACTIVE").await?;
-        delete(&world, &zone).await?;
+        remove(&world, world.api(), &zone).await?;
 
         master.serve(ORIGIN, &file(6))?;
-        assert_eq!(try_undelete(world.api(), &zone).await?.0, 202);
+        try_undelete(world.api(), &zone).await.is(202);
         let is_served = async || {
             let found = world.resolve(WWW, RecordType::A).await?;
             assert_ne!(found, ["192.0.2.5"]);
@@ -228,25 +198,24 @@ fn secondary_zone_is_served_only_after_a_new_transfer() {
 fn other_projects_keep_no_access() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
-        let (api, guest, zone) = (world.api(), world.api().clone().member_of("guest"), create(&world).await?);
+        let (api, guest, zone) = (world.api(), world.member_of("guest"), create(&world).await?);
         let path = format!("/v2/zones/{zone}");
-        post(api, &format!("{path}/shares"), json!({"target_project_id": "guest"})).await?;
-        post(api, &format!("{path}/update_keys"), json!({"name": "certbot"})).await?;
-        let offer = post(api, &format!("{path}/tasks/transfer_requests"), json!({})).await?;
+        api.post(&format!("{path}/shares"), json!({"target_project_id": "guest"})).await.succeeds();
+        api.post(&format!("{path}/update_keys"), json!({"name": "certbot"})).await.succeeds();
+        let offer = api.post(&format!("{path}/tasks/transfer_requests"), json!({})).await.succeeds();
         let set = guest.create_recordset(&zone, "guest.example.org.", "A", &["192.0.2.3"]).await?;
         api.clone().with("X-Designate-Delete-Shares", "true").delete_zone(&zone).await?;
         world.zone_vanishes(&zone).await?;
-        assert_eq!(get(&guest, "/v2/deleted_zones").await?["zones"], json!([]));
-        assert_eq!(try_undelete(&guest, &zone).await?.0, 404);
+        assert_eq!(guest.read("/v2/deleted_zones").await["zones"], json!([]));
+        try_undelete(&guest, &zone).await.is(404);
 
         undelete(&world, &zone).await?;
         assert_eq!(world.resolve(&set.name, RecordType::A).await?, ["192.0.2.3"]);
         assert_eq!(api.recordset(&zone, &set.id).await?.rest["project_id"], "noauth-project");
-        assert_eq!(get(&guest, &path).await?["code"], 404);
-        assert_eq!(get(&guest, "/v2/recordsets").await?["metadata"]["total_count"], 0);
-        assert_eq!(get(api, &format!("{path}/update_keys")).await?["update_keys"], json!([]));
-        let accept = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
-        assert_eq!(guest.json(Method::POST, "/v2/zones/tasks/transfer_accepts", Some(&accept)).await?.0, 404);
+        guest.get(&path).await.is(404).has("code", 404);
+        assert_eq!(guest.read("/v2/recordsets").await["metadata"]["total_count"], 0);
+        assert_eq!(api.read(&format!("{path}/update_keys")).await["update_keys"], json!([]));
+        accept(&guest, &offer.body).await.is(404);
         Ok(())
     });
 }
@@ -256,11 +225,11 @@ fn list_continues_after_an_undeleted_marker() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         for name in ["c.example.", "a.example.", "b.example."] {
-            delete(&world, &world.api().create_zone(name).await?.id).await?;
+            remove(&world, world.api(), &world.api().create_zone(name).await?.id).await?;
         }
         let (mut names, mut marker) = (Vec::new(), String::new());
         loop {
-            let page = get(world.api(), &format!("/v2/deleted_zones?limit=1{marker}")).await?;
+            let page = world.api().read(&format!("/v2/deleted_zones?limit=1{marker}")).await;
             let Some(id) = page["zones"][0]["id"].as_str() else { break };
             undelete(&world, id).await?;
             names.push(page["zones"][0]["name"].clone());

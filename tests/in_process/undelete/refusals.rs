@@ -2,25 +2,20 @@
 
 use std::time::Duration;
 
-use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use ordain::domain::ids::ZoneId;
 use ordain::store::repo::{recordsets, zones};
-use ordain::testing::{ApiClient, Failure, Spec, World, run};
+use ordain::testing::{Failure, Spec, World, run};
 use serde_json::json;
 
-use super::{ORIGIN, SETTLE, WWW, create, delete, get, post, try_undelete, undelete, update_pools};
+use super::{ORIGIN, SETTLE, WWW, create, update_pools};
+use crate::support::client::Client as _;
+use crate::support::zones::{remove, try_undelete, undelete};
 
 /// Asserts that the zone's own project is refused, with `cause` in the answer.
 async fn refused(world: &World, zone: &str, status: u16, cause: &str) -> Result<(), Failure> {
-    let (got, answer) = try_undelete(&world.api().clone().member_of("noauth-project"), zone).await?;
-    assert!(got == status && answer.to_string().contains(cause), "{cause}: {got} {answer}");
+    try_undelete(&world.member_of("noauth-project"), zone).await.is(status).mentions(cause);
     assert_eq!(world.resolve(WWW, RecordType::A).await?, [""; 0], "{cause}");
-    Ok(())
-}
-
-async fn remove(api: &ApiClient, path: &str) -> Result<(), Failure> {
-    assert_eq!(api.json(Method::DELETE, path, None).await?.0, 204, "{path}");
     Ok(())
 }
 
@@ -28,10 +23,10 @@ async fn remove(api: &ApiClient, path: &str) -> Result<(), Failure> {
 fn name_must_still_be_available() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
-        let (api, other) = (world.api(), world.api().clone().member_of("other"));
+        let (api, other) = (world.api(), world.member_of("other"));
         let zone = api.create_zone("mid.example.org.").await?.id;
         refused(&world, &zone, 409, "zone_not_deleted").await?;
-        delete(&world, &zone).await?;
+        remove(&world, world.api(), &zone).await?;
         for (owner, name, status, cause) in [
             (api, "mid.example.org.", 409, "Duplicate Zone"),
             (&other, "mid.example.org.", 409, "another project"),
@@ -47,13 +42,13 @@ fn name_must_still_be_available() {
             ("/v2/blacklists", json!({"pattern": "^mid"}), "Blacklisted"),
             ("/v2/tlds", json!({"name": "net"}), "Invalid TLD"),
         ] {
-            let rule = post(api, path, body).await?;
+            let rule = api.post(path, &body).await.succeeds();
             refused(&world, &zone, 400, cause).await?;
-            remove(api, &format!("{path}/{}", rule["id"].as_str().unwrap())).await?;
+            api.delete(&format!("{path}/{}", rule.id())).await.is(204);
         }
-        assert_eq!(try_undelete(&other, &zone).await?.0, 404);
+        try_undelete(&other, &zone).await.is(404);
         let admin = api.clone().caller("operator", "admin").with("X-Auth-All-Projects", "true");
-        assert_eq!(try_undelete(&admin, &zone).await?.1["project_id"], "noauth-project");
+        assert_eq!(try_undelete(&admin, &zone).await["project_id"], "noauth-project");
         Ok(())
     });
 }
@@ -65,16 +60,16 @@ fn quotas_and_the_minimum_ttl_apply() {
         let (api, zone, quotas) = (world.api(), create(&world).await?, "/v2/quotas/noauth-project");
         api.create_recordset(&zone, ORIGIN, "A", &["192.0.2.1", "192.0.2.2"]).await?;
         api.update_zone(&zone, &json!({"ttl": 30})).await?;
-        delete(&world, &zone).await?;
+        remove(&world, world.api(), &zone).await?;
         refused(&world, &zone, 400, "invalid_ttl").await?;
         for (quota, needed) in
             [("zones", 1), ("zone_recordsets", 4), ("zone_records", 3), ("recordset_records", 2)]
         {
-            api.json(Method::PATCH, quotas, Some(&json!({quota: needed - 1}))).await?;
-            let (status, answer) = try_undelete(api, &zone).await?;
+            api.patch(quotas, json!({quota: needed - 1})).await;
+            let refusal = try_undelete(api, &zone).await.is(413);
             let start = format!("Quota exceeded for {quota}. The limit is {} ", needed - 1);
-            assert!(status == 413 && answer["message"].as_str().unwrap().starts_with(&start), "{answer}");
-            api.json(Method::PATCH, quotas, Some(&json!({quota: needed}))).await?;
+            assert!(refusal["message"].as_str().unwrap().starts_with(&start), "{refusal:?}");
+            api.patch(quotas, json!({quota: needed})).await;
         }
         undelete(&world, &zone).await?;
         // A zone that is being deleted does not count twice.
@@ -89,15 +84,15 @@ fn pool_must_still_be_usable() {
         let world = World::start(Spec::all_in_one()).await?;
         let (api, zone) = (world.api(), create(&world).await?);
         let pool = json!({"name": "other", "ns_records": [{"hostname": "ns.other.example.", "priority": 1}]});
-        let pool = post(api, "/v2/pools", pool).await?["id"].take();
+        let pool = api.post("/v2/pools", &pool).await.succeeds().id();
         let key = json!({"name": "k", "algorithm": "hmac-sha256", "secret": "c2VjcmV0", "scope": "POOL", "resource_id": pool});
-        let key = post(api, "/v2/tsigkeys", key).await?["id"].take();
-        post(api, &format!("/v2/zones/{zone}/tasks/pool_move"), json!({"pool_id": pool})).await?;
-        delete(&world, &zone).await?;
+        let key = api.post("/v2/tsigkeys", &key).await.succeeds().id();
+        api.post(&format!("/v2/zones/{zone}/tasks/pool_move"), json!({"pool_id": pool})).await.succeeds();
+        remove(&world, world.api(), &zone).await?;
         world.advance(SETTLE).await;
-        remove(api, &format!("/v2/tsigkeys/{}", key.as_str().unwrap())).await?;
+        api.delete(&format!("/v2/tsigkeys/{key}")).await.is(204);
         refused(&world, &zone, 400, "no TSIG key").await?;
-        remove(api, &format!("/v2/pools/{}", pool.as_str().unwrap())).await?;
+        api.delete(&format!("/v2/pools/{pool}")).await.is(204);
         refused(&world, &zone, 404, "no_valid_pool_found").await
     });
 }
@@ -109,8 +104,8 @@ fn masters_must_still_be_allowed() {
         let world =
             World::start(Spec::all_in_one().with_settings(|all| all.masters.allow_masters = allowed)).await?;
         let new = json!({"name": ORIGIN, "type": "SECONDARY", "masters": ["192.0.2.10"]});
-        let zone = post(world.api(), "/v2/zones", new).await?["id"].as_str().unwrap().to_owned();
-        delete(&world, &zone).await?;
+        let zone = world.api().post("/v2/zones", &new).await.succeeds().id();
+        remove(&world, world.api(), &zone).await?;
         // A world cannot change its settings, so the stored master changes instead.
         let sql = "UPDATE zones SET masters = replace(masters, '192.0.2.10', '198.51.100.1')";
         world.store().transact(|tx| tx.execute(sql.into(), Vec::new())).await?;
@@ -130,22 +125,22 @@ fn zone_is_lost_once_its_purge_begins() {
             0,
             "a live zone is left alone"
         );
-        delete(&world, &zone).await?;
+        remove(&world, world.api(), &zone).await?;
         assert_eq!(store.transact(|tx| Box::pin(zones::empty(tx, id, 1))).await?, 1);
         refused(&world, &zone, 404, "zone_not_found").await?;
-        assert_eq!(get(api, "/v2/deleted_zones").await?["zones"], json!([]));
+        assert_eq!(api.read("/v2/deleted_zones").await["zones"], json!([]));
 
         // The purge of release 0.2.0 only deletes rows.
         let zone = create(&world).await?;
         let set = api.create_recordset(&zone, ORIGIN, "TXT", &["x"]).await?.id.parse()?;
-        delete(&world, &zone).await?;
+        remove(&world, world.api(), &zone).await?;
         store.transact(|tx| Box::pin(recordsets::delete(tx, set))).await?;
         refused(&world, &zone, 404, "zone_not_found").await?;
 
         let zone = create(&world).await?;
-        delete(&world, &zone).await?;
+        remove(&world, world.api(), &zone).await?;
         let world = world.crash_for(Duration::from_secs(8 * 86_400)).await?;
-        let is_purged = async || Ok(get(world.api(), "/v2/deleted_zones").await?["zones"] == json!([]));
+        let is_purged = async || Ok(world.api().read("/v2/deleted_zones").await["zones"] == json!([]));
         world.advance(SETTLE).await;
         world.until("the purge", is_purged).await?;
         refused(&world, &zone, 404, "zone_not_found").await
@@ -163,15 +158,15 @@ fn catalogs_and_unfinished_imports_are_not_found() {
             (ZoneId::random(), ordain::domain::dns::name::Name::parse("import.example.")?);
         let (hidden, now) = (&hidden, world.clock().now());
         store.transact(|tx| Box::pin(zones::hide(tx, hidden, now))).await?;
-        assert_eq!(try_undelete(&admin, &hidden.id.to_string()).await?.0, 404);
+        try_undelete(&admin, &hidden.id.to_string()).await.is(404);
         store.transact(|tx| Box::pin(zones::discard(tx, hidden.id, now))).await?;
-        assert_eq!(try_undelete(&admin, &hidden.id.to_string()).await?.0, 404);
+        try_undelete(&admin, &hidden.id.to_string()).await.is(404);
 
         update_pools(&world, "[{name: default, catalog_zone: {catalog_zone_fqdn: cat.example.}}]").await?;
-        let catalog = get(&admin, "/v2/zones?type=CATALOG").await?["zones"][0]["id"].take();
+        let catalog = admin.read("/v2/zones?type=CATALOG").await["zones"][0]["id"].take();
         assert!(ordain::actors::central::pools::catalog::remove(store, hidden.pool_id, now).await?);
-        assert_eq!(try_undelete(&admin, catalog.as_str().unwrap()).await?.0, 404);
-        assert_eq!(get(&admin, "/v2/deleted_zones").await?["zones"], json!([]));
+        try_undelete(&admin, catalog.as_str().unwrap()).await.is(404);
+        assert_eq!(admin.read("/v2/deleted_zones").await["zones"], json!([]));
         Ok(())
     });
 }

@@ -6,7 +6,8 @@ use rand::Rng as _;
 use rand::seq::IndexedRandom as _;
 
 use super::Model;
-use crate::dnssec::family::{Hosted, delete, upsert};
+use crate::dnssec::family::Hosted;
+use crate::support::changes::{delete, upsert};
 
 pub(super) const TARGETS: [&str; 2] = ["one.example.net.", "two.example.net."];
 

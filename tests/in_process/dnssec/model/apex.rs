@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use ordain::testing::Failure;
 use rand::Rng as _;
@@ -10,7 +9,8 @@ use rand::seq::IndexedRandom as _;
 use serde_json::json;
 
 use super::Model;
-use crate::dnssec::family::{Hosted, SERVERS, send};
+use crate::dnssec::family::{Hosted, SERVERS};
+use crate::support::client::Client as _;
 
 /// What was set for one zone.
 #[derive(Debug, Clone, Default)]
@@ -27,7 +27,7 @@ impl Model {
         let extra: Vec<&str> = hosts.into_iter().filter(|_| self.rng.random()).collect();
         self.log.push(format!("  {extra:?}"));
         let path = format!("/v2/zones/{}/ns", zone.id);
-        let is_done = send(&self.family.admin(), Method::PUT, &path, json!({ "extra": extra })).await.is_ok();
+        let is_done = self.family.admin().put(&path, json!({ "extra": extra })).await.outcome().is_ok();
         if is_done {
             self.apexes.entry(zone.id.clone()).or_default().extra = extra;
         }
@@ -39,7 +39,7 @@ impl Model {
         let minimum = *[0, 1, 3600].choose(&mut self.rng).unwrap();
         let timers = json!({"refresh": 5, "retry": 5, "expire": expire, "minimum": minimum});
         self.log.push(format!("  {timers}"));
-        let is_done = self.family.call(zone, Method::PATCH, "/soa", timers).await.is_ok();
+        let is_done = self.family.owner(zone).patch("/soa", &timers).await.outcome().is_ok();
         if is_done {
             self.apexes.entry(zone.id.clone()).or_default().timers = Some(format!(" 5 5 {expire} {minimum}"));
         }

@@ -6,8 +6,9 @@ use ordain::testing::Failure;
 use serde_json::Value;
 
 use super::Model;
-use crate::dnssec::family::{Hosted, SERVERS, delete, is_below, offered, parent_of, upsert};
+use crate::dnssec::family::{Hosted, SERVERS, is_below, offered, parent_of};
 use crate::dnssec::validator::Verdict;
+use crate::support::changes::{delete, upsert};
 
 /// Advice leads to more advice, for example when a rollover ends and the next one starts.
 const MAX_ROUNDS: usize = 12;
@@ -150,7 +151,7 @@ impl Model {
                 return Ok(true);
             }
             None if wanted.is_empty() => (delete(name, "DS"), true),
-            None => (upsert(name, "DS", &wanted), true),
+            None => (upsert(name, "DS", &Vec::from_iter(wanted.iter().map(String::as_str))), true),
         };
         self.log.push(format!("    in {}: {change}", parent.name));
         self.family.change(parent, &[change]).await.map_err(|why| format!("the owner is refused: {why}"))?;

@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use actix_web::http::Method;
 use ordain::store::{Mode, backup_sqlite};
 use ordain::testing::Failure;
 use rand::Rng as _;
@@ -14,7 +13,8 @@ use tokio::time::sleep;
 
 use super::aliases::TARGETS;
 use super::{Model, NAMES};
-use crate::dnssec::family::{Hosted, TOP, is_below, parent_of, send};
+use crate::dnssec::family::{Hosted, TOP, is_below, parent_of};
+use crate::support::client::{Client as _, Scope as _};
 
 const SECOND: Duration = Duration::from_secs(1);
 const DAY: Duration = Duration::from_secs(86_400);
@@ -97,7 +97,7 @@ impl Model {
             Operation::DeleteZone => family.delete(zone).await,
             Operation::AbandonZone => {
                 let path = format!("/v2/zones/{}/tasks/abandon", zone.id);
-                send(&family.admin(), Method::POST, &path, Value::Null).await
+                family.admin().post_empty(&path).await.outcome()
             }
             Operation::UndeleteZone => return Ok(self.undelete_zone().await),
             Operation::ChangeRecordset => return self.change_recordset(zone).await,
@@ -114,9 +114,8 @@ impl Model {
             Operation::Rollback => return self.roll_back(zone).await,
             Operation::ExportAndImport => return self.export_and_import(zone).await,
             Operation::Share => {
-                family
-                    .call(zone, Method::POST, "/shares", json!({"target_project_id": zone.other_project()}))
-                    .await
+                let share = json!({"target_project_id": zone.other_project()});
+                family.owner(zone).post("/shares", share).await.outcome()
             }
             Operation::Transfer => {
                 let done = family.transfer(zone).await;
@@ -129,16 +128,15 @@ impl Model {
             Operation::Switch => self.switch(zone).await,
             Operation::RollOver => {
                 let body = if self.rng.random_ratio(1, 4) { json!({"role": "zsk"}) } else { json!({}) };
-                family.call(zone, Method::POST, "/dnssec/rollover", body).await
+                family.owner(zone).post("/dnssec/rollover", &body).await.outcome()
             }
             Operation::ExtraKeys => {
                 let keys = Vec::from_iter(
                     self.rng.random::<bool>().then(|| format!("256 3 13 {}==", "A".repeat(86))),
                 );
                 self.log.push(format!("  {}", keys.len()));
-                family
-                    .call(zone, Method::PUT, "/dnssec", json!({"enabled": true, "extra_dnskeys": keys}))
-                    .await
+                let options = json!({"enabled": true, "extra_dnskeys": keys});
+                family.owner(zone).put("/dnssec", options).await.outcome()
             }
             Operation::ExtraNs => return Ok(self.set_extra_ns(zone).await),
             Operation::SoaTimers => return Ok(self.set_timers(zone).await),
@@ -172,14 +170,7 @@ impl Model {
         let gone: Vec<&Hosted> = self.history.iter().filter(is_free).collect();
         let Some(zone) = gone.choose(&mut self.rng).copied().or_else(|| zones.last()) else { return false };
         self.log.push(format!("  {}", zone.name));
-        send(
-            &self.family.admin(),
-            Method::POST,
-            &format!("/v2/zones/{}/tasks/undelete", zone.id),
-            Value::Null,
-        )
-        .await
-        .is_ok()
+        self.family.admin().in_zone(&zone.id).post_empty("/tasks/undelete").await.outcome().is_ok()
     }
 
     async fn switch(&mut self, zone: &Hosted) -> Result<Value, Value> {
@@ -194,7 +185,7 @@ impl Model {
             }
         }
         self.log.push(format!("  {body}"));
-        self.family.call(zone, Method::PUT, "/dnssec", body).await
+        self.family.owner(zone).put("/dnssec", &body).await.outcome()
     }
 
     async fn roll_back(&mut self, zone: &Hosted) -> Result<bool, Failure> {

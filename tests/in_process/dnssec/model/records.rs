@@ -1,23 +1,20 @@
 //! Random changes of recordsets, mostly at the names of zones, by single calls, change sets and dynamic updates.
 
-use std::time::Duration;
-
-use actix_web::http::Method;
-use ordain::actors::central::api::Central;
-use ordain::actors::central::api::updates::ApplyUpdate;
 use ordain::domain::dns::name::Name;
 use ordain::domain::dns::ttl::Ttl;
 use ordain::domain::dns::zonefile::read_stored;
 use ordain::domain::zone::recordset::Recordset;
-use ordain::domain::zone::update::{Operation, Update};
+use ordain::domain::zone::update::Operation;
 use ordain::testing::Failure;
-use ordain::transport::Cx;
 use rand::Rng as _;
 use rand::seq::IndexedRandom as _;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{Model, NAMES};
-use crate::dnssec::family::{Hosted, SERVERS, delete, id, is_below, send, upsert};
+use crate::dnssec::family::{Hosted, SERVERS, is_below};
+use crate::support::changes::{delete, upsert};
+use crate::support::client::Client as _;
+use crate::support::zones::dynamic_update;
 
 /// A recordset with its one record, or with `None` to delete it.
 #[derive(Debug)]
@@ -62,9 +59,9 @@ impl Model {
         let Edit { name, kind, data } = self.edit(zone, &sets);
         let old = sets.iter().find(|set| set.name.as_str() == name && set.kind.to_string() == kind);
         let (method, body) = match (old, data) {
-            (_, None) => (Method::DELETE, Value::Null),
-            (Some(_), Some(data)) => (Method::PUT, json!({"records": [data]})),
-            (None, Some(data)) => (Method::POST, json!({"name": name, "type": kind, "records": [data]})),
+            (_, None) => ("DELETE", None),
+            (Some(_), Some(data)) => ("PUT", Some(json!({"records": [data]}))),
+            (None, Some(data)) => ("POST", Some(json!({"name": name, "type": kind, "records": [data]}))),
         };
         let path = format!(
             "/v2/zones/{}/recordsets{}",
@@ -72,14 +69,14 @@ impl Model {
             old.map_or(String::new(), |set| format!("/{}", set.id))
         );
         let project = if self.rng.random_ratio(1, 4) { zone.other_project() } else { &zone.project };
-        Ok(send(&self.family.member(project), method, &path, body).await.is_ok())
+        Ok(self.family.member(project).request(method, &path, body.as_ref()).await.outcome().is_ok())
     }
 
     pub(super) async fn change_set(&mut self, zone: &Hosted) -> Result<bool, Failure> {
         let (sets, mut changes) = (self.recordsets(zone).await?, Vec::new());
         for _ in 0..self.rng.random_range(1..=2) {
             let Edit { name, kind, data } = self.edit(zone, &sets);
-            changes.push(data.map_or_else(|| delete(&name, &kind), |data| upsert(&name, &kind, &[data])));
+            changes.push(data.map_or_else(|| delete(&name, &kind), |data| upsert(&name, &kind, &[&data])));
         }
         Ok(self.family.change(zone, &changes).await.is_ok())
     }
@@ -88,7 +85,7 @@ impl Model {
     pub(super) async fn dynamic_update(&mut self, zone: &Hosted) -> Result<bool, Failure> {
         let sets = self.recordsets(zone).await?;
         let key = json!({"name": format!("key{}", self.log.len())});
-        let Ok(key) = self.family.call(zone, Method::POST, "/update_keys", key).await else {
+        let Ok(key) = self.family.owner(zone).post("/update_keys", &key).await.outcome() else {
             return Ok(false);
         };
         let Edit { name, kind, data } = self.edit(zone, &sets);
@@ -97,9 +94,6 @@ impl Model {
         if let Some(data) = data {
             operations.push((name, Operation::Add(Ttl::from_wire(2), read_stored(kind, &data)?)));
         }
-        let update = Update { prerequisites: Vec::new(), operations };
-        let message = ApplyUpdate { zone_id: zone.id.parse()?, key: id(&key).parse()?, update };
-        let cx = Cx::system(Duration::from_secs(60));
-        Ok(self.family.world().service::<Central>().call(&cx, message).await?.is_none())
+        Ok(dynamic_update(self.family.world(), &zone.id, key["id"].as_str().unwrap(), operations).await)
     }
 }

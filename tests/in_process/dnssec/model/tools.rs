@@ -1,6 +1,5 @@
 //! Changes of recordsets by `ordain zone apply` and by clients of the PowerDNS API.
 
-use actix_web::http::Method;
 use ordain::domain::zone::recordset::Recordset;
 use ordain::testing::Failure;
 use rand::Rng as _;
@@ -10,7 +9,8 @@ use serde_json::json;
 use super::Model;
 use super::aliases::TARGETS;
 use super::records::Edit;
-use crate::dnssec::family::{Hosted, TTL, send};
+use crate::dnssec::family::{Hosted, TTL};
+use crate::support::client::Client as _;
 use crate::support::powerdns::{ZONES, delete, replace, with};
 
 impl Edit {
@@ -59,7 +59,7 @@ impl Model {
         };
         let body = json!({"rrsets": Vec::from_iter(edits.iter().map(rrset))});
         let path = format!("{ZONES}/{}", zone.name);
-        if send(&self.family.member(&zone.project), Method::PATCH, &path, body).await.is_err() {
+        if self.family.member(&zone.project).patch(&path, &body).await.outcome().is_err() {
             return Ok(false);
         }
         self.check_edits(zone, &edits).await.map(|()| true)
@@ -79,15 +79,15 @@ impl Model {
         }
         let (owner, file) = (self.family.member(&zone.project), json!({"zonefile": lines.join("\n") + "\n"}));
         let path = format!("/v2/zones/tasks/plan?zone_id={}&other_projects=true", zone.id);
-        let Ok(mut plan) = send(&owner, Method::POST, &path, file.clone()).await else { return Ok(false) };
+        let Ok(mut plan) = owner.post(&path, &file).await.outcome() else { return Ok(false) };
         let changeset = plan["changeset"].take();
         self.log.push(format!("  {} {}", plan["differences"], plan["errors"]));
         if changeset.is_null()
-            || self.family.call(zone, Method::POST, "/changesets", changeset).await.is_err()
+            || self.family.owner(zone).post("/changesets", &changeset).await.outcome().is_err()
         {
             return Ok(false);
         }
-        let again = send(&owner, Method::POST, &path, file).await.map_err(|why| why.to_string())?;
+        let again = owner.post(&path, &file).await.outcome().map_err(|why| why.to_string())?;
         if again["differences"] != json!([]) {
             return Err(format!("an applied file still differs: {again}").into());
         }
