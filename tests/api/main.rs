@@ -1,12 +1,16 @@
-//! REST API tests, by resource. Each test runs on every transport: typed in process, through the codec, and over a real
-//! RabbitMQ.
+//! REST API tests, by resource. A test in `on_every_wire!` runs on every transport: typed in process, through the codec,
+//! and over a real RabbitMQ. A plain `#[test]` runs once, on the paused clock.
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "tests may panic")]
 
 mod admin;
+mod alias;
 mod changes;
 mod changesets;
+mod dname;
+mod dnssec;
 mod exports;
+mod extra_ns;
 mod faults;
 mod gophercloud;
 mod history;
@@ -14,6 +18,8 @@ mod import_reports;
 mod journal;
 mod large_requests;
 mod names;
+mod nameserver_status;
+mod one_label_zones;
 mod openapi;
 mod origins;
 mod paging;
@@ -23,9 +29,13 @@ mod protocol;
 mod recordsets;
 mod secondaries;
 mod shares;
+mod soa;
 mod standard_forms;
+mod status;
 mod support;
+mod tokens;
 mod transfers;
+mod undelete;
 mod update_keys;
 mod validation;
 mod zone_tasks;

@@ -1,9 +1,10 @@
 //! `/v2/zones/{zone_id}/shares`: sharing zones with other projects.
 
-use ordain::testing::Wire;
+use ordain::testing::{Spec, Wire, World, run};
 use serde_json::json;
 
-use crate::support::client::Client as _;
+use crate::support::client::{Client as _, Scope as _};
+use crate::support::zones::{add, callers, create};
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
@@ -187,5 +188,24 @@ fn new_owner_ends_a_share_that_is_in_use(wire: &Wire) {
         assert_eq!(guest.get("/v2/zones").await.column("zones", "id"), [below.as_str()]);
         assert_eq!(guest.get("/v2/recordsets?type=MX").await.body["metadata"], json!({"total_count": 0}));
         assert_eq!(two.get("/v2/recordsets?type=MX").await.column("recordsets", "project_id"), ["p2"]);
+    });
+}
+
+#[test]
+fn refusal_in_a_shared_zone_says_what_a_share_allows() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (owner, guest) = (callers(&world).0, world.member_of("p2"));
+        let zone = create(&world, &owner, "example.org.").await?;
+        owner.in_zone(&zone).post("/shares", json!({"target_project_id": "p2"})).await.is(201);
+        let id = add(&owner, &zone, "example.org.", "A", "192.0.2.1").await;
+        let (set, cause) = (format!("/v2/zones/{zone}/recordsets/{id}"), "only shared with your project");
+        guest.put(&set, json!({"ttl": 60})).await.is(403).mentions(cause);
+        let changes = json!({"changes": [{"op": "delete", "id": id}]});
+        guest.in_zone(&zone).post("/changesets", &changes).await.is(403).mentions(cause);
+        guest.in_zone(&zone).patch("/soa", json!({})).await.is(403).mentions("rule update_zone_soa");
+        let reader = world.api().clone().caller("p1", "reader");
+        assert_eq!(reader.delete(&set).await.is(403).body.get("message"), None);
+        Ok(())
     });
 }

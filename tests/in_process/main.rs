@@ -2,12 +2,9 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "tests may panic")]
 
 mod alias;
-mod apex;
 mod batches;
 mod catalogs;
 mod chaos;
-mod details;
-mod dname;
 mod dnssec;
 mod engine;
 mod http_listener;
@@ -19,20 +16,15 @@ mod ns_addresses;
 mod outbox;
 mod policy_matrix;
 mod pools;
-mod powerdns_api;
-mod propagation_status;
 mod read_back;
 mod repair;
 mod secondary;
 mod services;
 mod sink;
-mod status;
 mod store_sqlite;
 #[path = "../support/mod.rs"]
 mod support;
-mod tokens;
 mod transport_suite;
-mod undelete;
 mod wire_frames;
 mod wire_shapes;
 mod world;

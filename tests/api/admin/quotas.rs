@@ -1,10 +1,11 @@
-//! `/v2/quotas`: per-project quotas.
+//! `/v2/quotas` and `/v2/quota_usage`: per-project quotas.
 
 use ordain::config::QuotaDriver;
-use ordain::testing::Wire;
+use ordain::testing::{Spec, Wire, World, run};
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;
+use crate::support::zones::{add, callers, create};
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
@@ -142,4 +143,54 @@ fn noop_driver_enforces_configured_quotas(wire: &Wire) {
 
 fn value(detail: &str) -> String {
     format!("Provided object is not valid. Got a ValueError error with message {detail}")
+}
+
+#[test]
+fn quota_usage_is_what_the_limits_are_compared_with() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (owner, admin) = callers(&world);
+        assert_eq!(
+            owner.read("/v2/quota_usage").await["zone_records"],
+            json!({"limit": 500, "used": 0, "zone": null})
+        );
+        create(&world, &world.member_of("p2"), "example.com.").await?;
+        create(&world, &owner, "a.example.").await?;
+        let zone = create(&world, &owner, "example.org.").await?;
+        add(&owner, &zone, "example.org.", "A", "192.0.2.1").await;
+        let usage = owner.read("/v2/quota_usage/p1").await;
+        let used =
+            ["zones", "zone_recordsets", "zone_records", "api_export_size"].map(|name| &usage[name]["used"]);
+        assert_eq!(used, [2, 3, 1, 3]);
+        assert_eq!(usage["zone_records"]["zone"]["name"], "example.org.");
+
+        let limits = json!({"zones": 2, "zone_records": 1, "recordset_records": 1, "api_export_size": 2});
+        admin.patch("/v2/quotas/p1", &limits).await.is(200);
+        let set = json!({"name": "example.org.", "type": "TXT", "records": ["a", "b"]});
+        for (path, body, start) in [
+            (
+                "/v2/zones".to_owned(),
+                json!({"name": "b.example.", "email": "a@example.org"}),
+                "zones. The limit is 2 zones per project.",
+            ),
+            (
+                format!("/v2/zones/{zone}/recordsets"),
+                set,
+                "zone_records, recordset_records. The limit is 1 records per zone and 1 records per recordset.",
+            ),
+            (
+                format!("/v2/zones/{zone}/tasks/export"),
+                Value::Null,
+                "api_export_size. The limit is 2 recordsets per export.",
+            ),
+        ] {
+            let reply = owner.request("POST", &path, Some(&body).filter(|body| !body.is_null())).await;
+            let message = format!(
+                "Quota exceeded for {start} An administrator can raise a project's quota with `ordain quota set`, \
+                 or the default in [central.quotas]."
+            );
+            reply.refused_saying(413, "over_quota", &message);
+        }
+        Ok(())
+    });
 }

@@ -1,5 +1,6 @@
 //! The PowerDNS API where it meets the rest of Ordain. `tests/bind9/powerdns_api` compares it with PowerDNS.
 
+mod by_name;
 mod rrsets;
 mod zones;
 

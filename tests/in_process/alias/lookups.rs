@@ -5,7 +5,7 @@ use std::time::Duration;
 use ordain::testing::{RecordType, ResponseCode, ServerBehaviour, run};
 use serde_json::json;
 
-use super::{APEX, ROUND, Site, TARGET, TTL, WWW};
+use crate::support::alias::{APEX, ROUND, Site, TARGET, TTL, WWW};
 use crate::support::changes::{delete, upsert};
 use crate::support::client::Client as _;
 

@@ -94,31 +94,6 @@ fn ds_is_offered_only_after_all_servers_and_caches_have_the_signed_zone() {
 }
 
 #[test]
-fn bad_requests_name_their_cause() {
-    run(async {
-        let world = World::start(Spec::all_in_one()).await?;
-        let (api, label) = (world.api(), "a".repeat(55));
-        let long = api.create_zone(&format!("{label}.{label}.{label}.{label}.org.")).await?.id;
-        let secondary = json!({"name": "s.example.", "type": "SECONDARY", "masters": ["192.0.2.1"]});
-        let secondary = api.post("/v2/zones", &secondary).await.id();
-        for (zone, path, body, code, cause) in [
-            (long.as_str(), "", json!({"denial": "nsec"}), 400, "enabled"),
-            (&long, "", json!({"enabled": "yes"}), 400, "true or false"),
-            (&long, "", json!({"enabled": true, "denial": "nsec5"}), 400, "nsec, nsec3"),
-            (&long, "", json!({"enabled": true, "denial": "nsec3"}), 400, "no room for NSEC3"),
-            (&long, "/rollover", Value::Null, 409, "not signed"),
-            (&long, "/confirm", Value::Null, 409, "not signed"),
-            (&secondary, "", json!({"enabled": true}), 400, "PRIMARY"),
-        ] {
-            let method = if path.is_empty() { "PUT" } else { "POST" };
-            let reply = api.in_zone(zone).request(method, &format!("/dnssec{path}"), Some(&body)).await;
-            reply.is(code).mentions(cause);
-        }
-        Ok(())
-    });
-}
-
-#[test]
 fn hosted_children_are_delegated_while_they_exist() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;

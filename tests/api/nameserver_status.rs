@@ -2,13 +2,19 @@
 
 use std::time::Duration;
 
+use ordain::actors::central::api::Central;
+use ordain::actors::central::api::propagation::{GetPropagation, PropagationStatus};
 use ordain::actors::central::pools::recheck::recheck;
+use ordain::deployment::ServiceKind;
+use ordain::domain::dns::serial::Serial;
+use ordain::domain::zone::status::Status;
 use ordain::store::repo::pools;
 use ordain::testing::{ApiClient, ServerBehaviour, Spec, World, run};
+use ordain::transport::Fake;
 use serde_json::{Value, json};
 
 use crate::support::client::{Client as _, Scope as _};
-use crate::support::zones::apply_pools;
+use crate::support::zones::{add, apply_pools, callers, create, settled};
 
 async fn status(client: &ApiClient, zone: &str) -> Value {
     client.in_zone(zone).read("/nameservers/status").await
@@ -146,4 +152,65 @@ fn recheck_heals_a_zone_in_error_within_seconds() {
             Ok(())
         });
     }
+}
+
+#[test]
+fn name_servers_get_the_names_that_have_their_addresses() {
+    run(async {
+        let world = World::start(Spec::held()).await?;
+        let (owner, _) = callers(&world);
+        let zone = owner.create_zone("example.org.").await?.id;
+        let names = async || {
+            let status = owner.in_zone(&zone).read("/nameservers/status").await;
+            let pair = |server: &Value| (server["host"].as_str().unwrap().to_owned(), server["name"].clone());
+            Value::Object(status["nameservers"].as_array().unwrap().iter().map(pair).collect())
+        };
+        assert_eq!(names().await, json!({"mdns.world": "ns1.world.test."}));
+        let pool = "[{name: default, ns_records: [{hostname: ns3.example.net.}, \
+                    {hostname: ns1.example.org.}, {hostname: ns2.example.org.}], \
+                    nameservers: [{host: 192.0.2.1}, {host: '2001:db8::2'}, {host: 192.0.2.3}, {host: 192.0.2.4}], \
+                    attributes: {ns_addresses_1: ns3.example.net. 192.0.2.4}}]";
+        apply_pools(&world, pool).await?;
+        add(&owner, &zone, "ns1.example.org.", "AAAA", "2001:db8:0::2").await;
+        add(&owner, &zone, "ns2.example.org.", "A", "192.0.2.1").await;
+        let wanted = json!({"192.0.2.1": "ns2.example.org.", "2001:db8::2": "ns1.example.org.", "192.0.2.3": null,
+                            "192.0.2.4": "ns3.example.net."});
+        assert_eq!(names().await, wanted);
+        Ok(())
+    });
+}
+
+#[test]
+fn warnings_that_cannot_be_read_fail_the_request() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (owner, _) = callers(&world);
+        let zone = create(&world, &owner, "example.org.").await?;
+        settled(&world, &zone).await?;
+        // Of this route's messages, only the one for warnings reads recordsets.
+        let hide = "ALTER TABLE recordsets RENAME TO hidden";
+        world.store().transact(|tx| tx.execute(hide.into(), Vec::new())).await?;
+        let reply = owner.in_zone(&zone).get("/nameservers/status").await;
+        assert!(reply.status >= 500, "{reply:?}");
+        Ok(())
+    });
+}
+
+#[test]
+fn central_of_an_earlier_release_still_answers_for_the_status() {
+    run(async {
+        let world = World::start(Spec::all_in_one().services(&[ServiceKind::Api])).await?;
+        let old = Fake::<Central>::on(|_: GetPropagation| {
+            Ok(PropagationStatus {
+                status: Status::Active,
+                serial: Serial::new(7),
+                reason: None,
+                nameservers: Vec::new(),
+            })
+        });
+        let _mounted = old.mount(&*world.deployment().transport()).await?;
+        let path = "/v2/zones/5f1e9c54-8f0a-4e65-8a6f-0b9d8d7c6b5a/nameservers/status";
+        assert_eq!(world.api().read(path).await["serial"], 7);
+        Ok(())
+    });
 }

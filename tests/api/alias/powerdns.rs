@@ -3,7 +3,7 @@
 use ordain::testing::{ServerBehaviour, run};
 use serde_json::{Value, json};
 
-use super::{APEX, ROUND, Site, TARGET};
+use crate::support::alias::{APEX, ROUND, Site, TARGET};
 use crate::support::client::Client as _;
 use crate::support::powerdns::{contents, delete, replace};
 

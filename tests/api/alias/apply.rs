@@ -3,7 +3,7 @@
 use ordain::testing::{RecordType, ServerBehaviour, run};
 use serde_json::{Value, json};
 
-use super::{APEX, ROUND, Site, WWW};
+use crate::support::alias::{APEX, ROUND, Site, WWW};
 use crate::support::client::Client as _;
 
 const PLAIN: &str = "@ A 198.51.100.1\n@ AAAA 2001:db8::9\nwww TXT plain\n";

@@ -7,7 +7,7 @@ use ordain::domain::zone::update::Operation;
 use ordain::testing::{RecordType, ServerBehaviour, run};
 use serde_json::{Value, json};
 
-use super::{APEX, ROUND, Site, TARGET, WWW};
+use crate::support::alias::{APEX, ROUND, Site, TARGET, WWW};
 use crate::support::changes::{delete, upsert};
 use crate::support::client::Client as _;
 use crate::support::zones::{IMPORTS, addition, dynamic_update, export, finished, transfer};

@@ -1,4 +1,4 @@
-//! Undeleting zones: what name servers serve afterwards. Signed zones are in `dnssec/undelete.rs`.
+//! Undeleting zones: what name servers serve afterwards. Signed zones are in `tests/in_process/dnssec/undelete.rs`.
 
 mod refusals;
 

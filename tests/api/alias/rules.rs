@@ -3,7 +3,7 @@
 use ordain::testing::{RecordType, ResponseCode, Spec, World, run};
 use serde_json::json;
 
-use super::{APEX, Site, TARGET, WWW};
+use crate::support::alias::{APEX, Site, TARGET, WWW};
 use crate::support::changes::{delete, upsert};
 use crate::support::client::Client as _;
 use crate::support::zones::transfer;

@@ -1,0 +1,6 @@
+//! ALIAS records, with a fake resolver. `tests/in_process/alias` tests their lookups over time.
+
+mod apply;
+mod features;
+mod powerdns;
+mod rules;
