@@ -16,13 +16,13 @@ on_every_wire!(
 );
 
 /// A running deployment with one zone and an API client.
-struct Scene {
+struct ActiveZone {
     world: World,
     api: ApiClient,
     zone: String,
 }
 
-impl Scene {
+impl ActiveZone {
     async fn start(wire: &Wire) -> Result<Self, Failure> {
         let world = World::start(Spec::all_in_one().over(wire)).await?;
         let api = world.api().clone();
@@ -61,7 +61,7 @@ impl Scene {
 
 fn history_records_who_changed_what(wire: &Wire) {
     let outcome: Result<(), Failure> = wire.run(async {
-        let scene = Scene::start(wire).await?;
+        let scene = ActiveZone::start(wire).await?;
         let (api, zone) = (&scene.api, &scene.zone);
         let first = scene.serial().await?;
         let a = api.create_recordset(zone, "a.example.org.", "A", &["192.0.2.1"]).await?;
@@ -143,7 +143,7 @@ fn history_records_who_changed_what(wire: &Wire) {
 
 fn zone_rolls_back_to_serial(wire: &Wire) {
     let outcome: Result<(), Failure> = wire.run(async {
-        let scene = Scene::start(wire).await?;
+        let scene = ActiveZone::start(wire).await?;
         let (api, zone) = (&scene.api, &scene.zone);
         let a = api.create_recordset(zone, "a.example.org.", "A", &["192.0.2.1"]).await?;
         api.create_recordset(zone, "b.example.org.", "A", &["192.0.2.2"]).await?;
@@ -225,7 +225,7 @@ fn zone_rolls_back_to_serial(wire: &Wire) {
 
 fn rollback_past_journal_is_rejected(wire: &Wire) {
     let outcome: Result<(), Failure> = wire.run(async {
-        let scene = Scene::start(wire).await?;
+        let scene = ActiveZone::start(wire).await?;
         let (api, zone) = (&scene.api, &scene.zone);
         let first = scene.serial().await?;
         scene.roll_back(json!({"serial": 7})).await.refused(409, "serial_unreachable");
@@ -274,7 +274,7 @@ fn rollback_past_journal_is_rejected(wire: &Wire) {
 
 fn large_changes_are_read_in_pages(wire: &Wire) {
     wire.run(async {
-        let scene = Scene::start(wire).await.unwrap();
+        let scene = ActiveZone::start(wire).await.unwrap();
         let upsert = |at: u32, ttl: u32, text: &str| {
             json!({"op": "upsert", "name": format!("{at}.example.org."), "type": "TXT", "ttl": ttl, "records": [text]})
         };

@@ -24,7 +24,7 @@ const CACHE_TIME: Duration = Duration::from_secs(5);
 const SETTINGS: &str = "dnssec.margin = \"2s\"\ndnssec.parent_ds_ttl = \"3s\"\n";
 
 /// The signed parent in one Ordain, the child's new home in another, and a resolver that trusts the parent.
-struct Scene {
+struct ZoneMove {
     registry: Server,
     parent: String,
     home: Server,
@@ -41,7 +41,7 @@ impl Drop for Stop<'_> {
     }
 }
 
-impl Scene {
+impl ZoneMove {
     fn start(old: &NameServer, ds: &str) -> Self {
         let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let [registry, home] =
@@ -133,7 +133,7 @@ fn import_from_bind(zsk_bits: u32) {
     let config = format!("zone \"{CHILD}\" {{ type primary; file \"{file}\"; notify no; }};\n");
     let mut old = NameServer::start_with(Product::Bind, free_port().port(), false, &config);
     let old_ds = output("dnssec-dsfromkey", &format!("-2 {ksk}.key"));
-    let scene = Scene::start(&old, &old_ds);
+    let scene = ZoneMove::start(&old, &old_ds);
 
     let forgotten = scene.command(&["import", &file, "--key", &ksk]).unwrap_err();
     assert!(forgotten.contains("imports failed"), "{forgotten}");
@@ -200,7 +200,7 @@ fn zone_of_knot_moves_in_by_extra_keys() {
     let old_zsk = old_keys(2).into_iter().find(|key| key.starts_with("256")).unwrap();
     let old_ds = old.shell(&format!("keymgr -c /etc/knot/knot.conf {CHILD} ds"));
     let old_ds = old_ds.lines().find(|line| line.contains(" 13 2 ")).unwrap();
-    let scene = Scene::start(&old, old_ds);
+    let scene = ZoneMove::start(&old, old_ds);
 
     scene.validating(|| {
         scene.command(&["import", &file, "--extra-dnskey", &old_zsk, "--wait"]).unwrap();

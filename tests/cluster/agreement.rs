@@ -23,7 +23,7 @@ use crate::support::wait::{eventually, until};
 const ZONE: &str = "example.org.";
 
 /// A correct deployment with one zone.
-struct Site {
+struct SplitServices {
     front: Part,
     central: Part,
     mdns: Part,
@@ -98,7 +98,7 @@ impl Plan {
     }
 }
 
-impl Site {
+impl SplitServices {
     async fn start(central_settings: &str) -> Self {
         let (folder, database) = (tempfile::tempdir().unwrap(), Postgres::shared().database().await);
         let plan = Plan { folder, prefix: unique_prefix(), database, api: free_port(), dns: free_port() };
@@ -148,7 +148,7 @@ fn assert_doctor_names(part: &Part, services: &str, cause: &str) {
 
 #[tokio::test]
 async fn processes_on_a_stray_database_or_a_copy_wait_even_while_the_right_central_restarts() {
-    let Site { front: _front, mut central, mut mdns, plan } = Site::start("").await;
+    let SplitServices { front: _front, mut central, mut mdns, plan } = SplitServices::start("").await;
     stop(&mut central);
     stop(&mut mdns);
     let name = plan.database.rsplit('/').next().unwrap().split('?').next().unwrap();
@@ -191,7 +191,7 @@ async fn processes_on_a_stray_database_or_a_copy_wait_even_while_the_right_centr
 
 #[tokio::test]
 async fn stray_central_that_started_first_is_named_and_replaced_by_stopping_it() {
-    let Site { front: _front, mut central, mut mdns, plan } = Site::start("").await;
+    let SplitServices { front: _front, mut central, mut mdns, plan } = SplitServices::start("").await;
     stop(&mut central);
     let mut stray = plan.start_on(&plan.stray_database("a"), "stray", "central", "");
     stray.until_ready();
@@ -212,7 +212,7 @@ async fn stray_central_that_started_first_is_named_and_replaced_by_stopping_it()
 
 #[tokio::test]
 async fn strays_that_started_without_the_broker_stop_serving_once_they_reach_it() {
-    let site = Site::start("").await;
+    let site = SplitServices::start("").await;
     let (plan, wire) = (&site.plan, Wire::to(Rabbit::shared().address()));
     wire.cut();
     let broker = format!("amqp://guest:guest@{}/%2f", wire.address());
@@ -243,7 +243,7 @@ async fn strays_that_started_without_the_broker_stop_serving_once_they_reach_it(
 
 #[tokio::test]
 async fn other_clock_policy_and_coordinator_are_findings_and_nothing_goes_down() {
-    let site = Site::start("").await;
+    let site = SplitServices::start("").await;
     let (plan, folder) = (&site.plan, site.plan.folder.path());
     std::fs::write(folder.join("clock"), "+600\n").unwrap();
     std::fs::write(folder.join("policy.yaml"), "create_tld: '!'\n").unwrap();
@@ -283,7 +283,7 @@ async fn other_clock_policy_and_coordinator_are_findings_and_nothing_goes_down()
 
 #[tokio::test]
 async fn outdated_pool_file_does_not_undo_a_newer_one() {
-    let mut site = Site::start("").await;
+    let mut site = SplitServices::start("").await;
     let plan = &site.plan;
     let mut second = plan.start("central2", "central", &plan.pool_file("central2", "old.example.org."));
     second.until_ready();
@@ -328,7 +328,7 @@ async fn outdated_pool_file_does_not_undo_a_newer_one() {
 #[tokio::test]
 async fn central_with_another_secrets_key_waits_and_is_a_finding() {
     let key = |letter: &str| format!("secrets.keys = [\"one:{}=\"]", letter.repeat(42) + "A");
-    let site = Site::start(&key("A")).await;
+    let site = SplitServices::start(&key("A")).await;
     let plan = &site.plan;
     let tsig = json!({"name": "key", "algorithm": "hmac-sha256", "secret": "c2VjcmV0", "scope": "POOL",
         "resource_id": plan.api.get("/v2/pools")["pools"][0]["id"]});

@@ -31,13 +31,13 @@ fn without_worker() -> Spec {
 }
 
 /// A world with a zone and an update key.
-struct Scene {
+struct UpdatableZone {
     world: World,
     zone: String,
     key: Value,
 }
 
-impl Scene {
+impl UpdatableZone {
     async fn start(spec: Spec, is_signed: bool) -> Result<Self, Failure> {
         let world = World::start(spec).await?;
         let zone = world.api().create_zone(ZONE).await?.id;
@@ -90,7 +90,7 @@ impl Scene {
 #[test]
 fn large_updates_are_all_applied_and_share_no_transaction() {
     run(async {
-        let scene = Scene::start(without_worker(), false).await?;
+        let scene = UpdatableZone::start(without_worker(), false).await?;
         scene.add("first.example.org.").await?;
         let serial = async || scene.world.api().zone(&scene.zone).await.unwrap().serial;
         let before = serial().await;
@@ -111,7 +111,7 @@ fn large_updates_are_all_applied_and_share_no_transaction() {
 fn update_is_served_when_it_is_answered_even_without_a_worker() {
     for is_signed in [false, true] {
         run(async {
-            let scene = Scene::start(without_worker(), is_signed).await?;
+            let scene = UpdatableZone::start(without_worker(), is_signed).await?;
             let add = async |number| {
                 let name = format!("n{number}.{ZONE}");
                 scene.add(&name).await?;
@@ -140,7 +140,7 @@ fn update_is_served_when_it_is_answered_even_without_a_worker() {
 fn signed_query_sees_an_update_that_another_server_took() {
     run(async {
         let spec = without_worker().configured(|config| config.mdns.follow_interval = Duration::from_secs(4));
-        let scene = Scene::start(spec, false).await?;
+        let scene = UpdatableZone::start(spec, false).await?;
         let name = "www.example.org.";
         let add = Operation::Add(Ttl::from_wire(60), RData::parse("TXT".parse()?, "text")?);
         let update = Update { prerequisites: Vec::new(), operations: vec![(Name::parse(name)?, add)] };
@@ -157,7 +157,7 @@ fn signed_query_sees_an_update_that_another_server_took() {
 fn update_that_cannot_be_published_is_answered_after_the_wait() {
     run(async {
         // After a restore, only a worker can find out which serials are safe.
-        let scene = Scene::start(without_worker(), false).await?;
+        let scene = UpdatableZone::start(without_worker(), false).await?;
         let restore = "UPDATE database_identity SET identity = 'backup'";
         assert_eq!(scene.world.store().transact(|tx| tx.execute(restore.into(), Vec::new())).await?, 1);
         let started = Instant::now();
@@ -173,7 +173,7 @@ fn update_that_cannot_be_published_is_answered_after_the_wait() {
 #[test]
 fn first_update_after_a_restore_is_served_above_the_lost_serials() {
     run(async {
-        let scene = Scene::start(Spec::all_in_one().nameservers(1), false).await?;
+        let scene = UpdatableZone::start(Spec::all_in_one().nameservers(1), false).await?;
         let before = scene.world.nameserver(1).serial(&Name::parse(ZONE)?).unwrap().number();
         let restore = "UPDATE database_identity SET identity = 'backup'";
         scene.world.store().transact(|tx| tx.execute(restore.into(), Vec::new())).await?;
@@ -189,7 +189,7 @@ fn first_update_after_a_restore_is_served_above_the_lost_serials() {
 fn name_servers_follow_a_stream_of_updates_once_per_batch_window() {
     for (is_signed, with_api) in [(false, false), (false, true), (true, true)] {
         run(async {
-            let scene = Scene::start(Spec::all_in_one().nameservers(1), is_signed).await?;
+            let scene = UpdatableZone::start(Spec::all_in_one().nameservers(1), is_signed).await?;
             let (server, zone) = (scene.world.nameserver(1), Name::parse(ZONE)?);
             let (started, notified) = (Instant::now(), server.notified().len());
             let name = |number: u32| format!("n{number}.{ZONE}");

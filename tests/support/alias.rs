@@ -19,13 +19,13 @@ pub(crate) const TTL: u32 = 60;
 pub(crate) const ROUND: Duration = Duration::from_secs(80);
 
 /// A world with the zone [`APEX`], in which [`TARGET`] has the address 192.0.2.1.
-pub(crate) struct Site {
+pub(crate) struct AliasZone {
     pub(crate) world: World,
     /// The zone's id.
     pub(crate) zone: String,
 }
 
-impl Site {
+impl AliasZone {
     pub(crate) async fn start() -> Self {
         Self::with(|_| ()).await
     }

@@ -3,13 +3,13 @@
 use ordain::testing::{RecordType, ServerBehaviour, run};
 use serde_json::{Value, json};
 
-use crate::support::alias::{APEX, ROUND, Site, WWW};
+use crate::support::alias::{APEX, AliasZone, ROUND, WWW};
 use crate::support::client::Client as _;
 
 const PLAIN: &str = "@ A 198.51.100.1\n@ AAAA 2001:db8::9\nwww TXT plain\n";
 const ALIASED: &str = "@ ALIAS app.example.net.\nwww TXT aliased\nnew TXT added\n";
 
-impl Site {
+impl AliasZone {
     /// The change set that makes the zone equal to a file with these records, or null.
     async fn plan(&self, records: &str) -> Value {
         let file = format!("$ORIGIN {APEX}\n$TTL 300\n@ SOA ns admin 1 3600 600 86400 300\n{records}");
@@ -29,7 +29,7 @@ impl Site {
 #[test]
 fn file_swaps_addresses_and_an_alias_without_a_gap() {
     run(async {
-        let site = Site::start().await;
+        let site = AliasZone::start().await;
         site.apply(PLAIN).await;
         site.world.resolver().behave(ServerBehaviour::Failing);
         site.apply(ALIASED).await;
@@ -52,7 +52,7 @@ fn file_swaps_addresses_and_an_alias_without_a_gap() {
 #[test]
 fn rollback_undoes_an_applied_file() {
     run(async {
-        let site = Site::start().await;
+        let site = AliasZone::start().await;
         let plain = site.apply(PLAIN).await;
         let text = site.world.resolve(WWW, RecordType::TXT).await?;
         site.apply(ALIASED).await;

@@ -7,12 +7,12 @@ use ordain::domain::zone::update::Operation;
 use ordain::testing::{RecordType, ServerBehaviour, run};
 use serde_json::{Value, json};
 
-use crate::support::alias::{APEX, ROUND, Site, TARGET, WWW};
+use crate::support::alias::{APEX, AliasZone, ROUND, TARGET, WWW};
 use crate::support::changes::{delete, upsert};
 use crate::support::client::Client as _;
 use crate::support::zones::{IMPORTS, addition, dynamic_update, export, finished, transfer};
 
-impl Site {
+impl AliasZone {
     /// Imports a file, and returns the finished task.
     pub(super) async fn import(&self, file: &str) -> Value {
         let task = self.world.api().upload("POST", IMPORTS, "text/dns", file).await.id();
@@ -28,7 +28,7 @@ impl Site {
 #[test]
 fn rollback_restores_the_alias_or_the_users_records_but_no_old_addresses() {
     run(async {
-        let site = Site::start().await;
+        let site = AliasZone::start().await;
         let plain = site.change(&[upsert(APEX, "A", &["198.51.100.1"])]).await;
         site.change(&[delete(APEX, "A"), upsert(APEX, "ALIAS", &[TARGET])]).await;
         site.becomes(APEX, "resolved").await;
@@ -58,7 +58,7 @@ fn rollback_restores_the_alias_or_the_users_records_but_no_old_addresses() {
 #[test]
 fn export_has_the_addresses_and_its_import_has_the_alias() {
     run(async {
-        let mut site = Site::with(|settings| settings.central.quotas.recordset_records = 1).await;
+        let mut site = AliasZone::with(|settings| settings.central.quotas.recordset_records = 1).await;
         site.target(&["192.0.2.1", "192.0.2.2", "2001:db8::1"]);
         site.alias(APEX, TARGET).await;
         let file = export(&site.world, site.world.api(), &site.zone).await?;
@@ -97,7 +97,7 @@ fn export_has_the_addresses_and_its_import_has_the_alias() {
 #[test]
 fn import_names_the_line_of_a_bad_alias() {
     run(async {
-        let site = Site::start().await;
+        let site = AliasZone::start().await;
         for (lines, error) in [
             (
                 "@ ALIAS a.example.\n@ ALIAS b.example.",
@@ -118,7 +118,7 @@ fn import_names_the_line_of_a_bad_alias() {
 #[test]
 fn dynamic_updates_change_neither_the_alias_nor_its_addresses() {
     run(async {
-        let site = Site::start().await;
+        let site = AliasZone::start().await;
         let bare = "bare.example.org.";
         site.change(&[upsert(bare, "ALIAS", &["nowhere.example.net."])]).await;
         let serial = site.alias(WWW, TARGET).await;
@@ -145,7 +145,7 @@ fn dynamic_updates_change_neither_the_alias_nor_its_addresses() {
 #[test]
 fn addresses_belong_to_the_project_of_their_alias() {
     run(async {
-        let site = Site::start().await;
+        let site = AliasZone::start().await;
         let [guest, buyer] = ["p2", "p3"].map(|project| site.world.member_of(project));
         let share = site.api().post("/shares", json!({"target_project_id": "p2"})).await.id();
         let alias = guest.create_recordset(&site.zone, WWW, "ALIAS", &[TARGET]).await?;

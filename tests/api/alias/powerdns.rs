@@ -3,13 +3,13 @@
 use ordain::testing::{ServerBehaviour, run};
 use serde_json::{Value, json};
 
-use crate::support::alias::{APEX, ROUND, Site, TARGET};
+use crate::support::alias::{APEX, AliasZone, ROUND, TARGET};
 use crate::support::client::Client as _;
 use crate::support::powerdns::{contents, delete, replace};
 
 const ZONE: &str = "/api/v1/servers/localhost/zones/example.org.";
 
-impl Site {
+impl AliasZone {
     async fn with_powerdns() -> Self {
         Self::with(|settings| settings.powerdns.enabled = true).await
     }
@@ -39,7 +39,7 @@ impl Site {
 #[test]
 fn addresses_are_served_but_can_be_neither_read_nor_written() {
     run(async {
-        let site = Site::with_powerdns().await;
+        let site = AliasZone::with_powerdns().await;
         site.target(&["192.0.2.1", "2001:db8::1"]);
         site.patch(&[replace(APEX, "ALIAS", &[TARGET])]).await;
         site.becomes(APEX, "resolved").await;
@@ -65,7 +65,7 @@ fn addresses_are_served_but_can_be_neither_read_nor_written() {
 fn one_patch_switches_between_addresses_and_an_alias_and_a_lone_replace_destroys_neither() {
     for is_deletion_first in [true, false] {
         run(async {
-            let site = Site::with_powerdns().await;
+            let site = AliasZone::with_powerdns().await;
             let (address, alias) = (replace(APEX, "A", &["198.51.100.1"]), replace(APEX, "ALIAS", &[TARGET]));
             let switch = |old: &str, new: &Value| match is_deletion_first {
                 true => [delete(APEX, old), new.clone()],

@@ -3,7 +3,7 @@
 use ordain::testing::{RecordType, ResponseCode, Spec, World, run};
 use serde_json::json;
 
-use crate::support::alias::{APEX, Site, TARGET, WWW};
+use crate::support::alias::{APEX, AliasZone, TARGET, WWW};
 use crate::support::changes::{delete, upsert};
 use crate::support::client::Client as _;
 use crate::support::zones::transfer;
@@ -12,7 +12,7 @@ use crate::support::zones::transfer;
 fn alias_is_refused_until_resolvers_are_set() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
-        let site = Site { zone: world.api().create_zone(APEX).await?.id, world };
+        let site = AliasZone { zone: world.api().create_zone(APEX).await?.id, world };
         site.refuses(&[upsert(APEX, "ALIAS", &[TARGET])], "[alias] resolvers").await;
         let file = format!("$ORIGIN example.com.\n@ 60 SOA a. b. 1 1 1 1 1\n@ 60 ALIAS {TARGET}\n");
         let message = site.import(&file).await["message"].to_string();
@@ -24,7 +24,7 @@ fn alias_is_refused_until_resolvers_are_set() {
 #[test]
 fn single_calls_and_change_sets_name_the_broken_rule() {
     run(async {
-        let site = Site::start().await;
+        let site = AliasZone::start().await;
         let name = |label: &str| format!("{label}.{APEX}");
         site.change(&[
             upsert(&name("a"), "A", &["192.0.2.9"]),
@@ -73,7 +73,7 @@ fn single_calls_and_change_sets_name_the_broken_rule() {
 #[test]
 fn later_delegation_shows_on_the_alias_and_a_dname_can_replace_it() {
     run(async {
-        let site = Site::start().await;
+        let site = AliasZone::start().await;
         let name = "x.www.example.org.";
         site.alias(name, TARGET).await;
         site.change(&[upsert(WWW, "NS", &["ns.example.net."])]).await;
@@ -89,7 +89,7 @@ fn later_delegation_shows_on_the_alias_and_a_dname_can_replace_it() {
 #[test]
 fn alias_without_addresses_leaves_no_trace_in_dns() {
     run(async {
-        let site = Site::start().await;
+        let site = AliasZone::start().await;
         site.api().put("/dnssec", json!({"enabled": true})).await.succeeds();
         site.change(&[upsert(WWW, "ALIAS", &["nowhere.example.net."])]).await;
         site.becomes(WWW, "failing").await;
@@ -106,7 +106,7 @@ fn alias_without_addresses_leaves_no_trace_in_dns() {
 #[test]
 fn quotas_do_not_limit_addresses_and_aliases_have_a_limit_of_their_own() {
     run(async {
-        let site = Site::with(|settings| {
+        let site = AliasZone::with(|settings| {
             settings.alias.max_per_project = 1;
             let quotas = &mut settings.central.quotas;
             (quotas.zone_recordsets, quotas.zone_records, quotas.recordset_records) = (3, 1, 1);

@@ -6,12 +6,12 @@ use ordain::store::Mode;
 use ordain::testing::run;
 use serde_json::json;
 
-use super::{APEX, GUEST, OWNER, Set, Shared, body, changeset, data};
+use super::{APEX, GUEST, OWNER, Set, SharedZone, body, changeset, data};
 use crate::support::client::Client as _;
 
 const HOSTS: usize = 1001;
 
-impl Shared {
+impl SharedZone {
     /// Adds a recordset in one of the ways to write, and returns true if that is accepted.
     async fn add(&self, way: &str, set: Set) -> bool {
         let status = match way {
@@ -38,7 +38,7 @@ impl Shared {
 #[test]
 fn every_way_to_write_finds_the_names_below_a_dname() {
     run(async {
-        let zone = Shared::with_hosts(&[("x.y.old.", "A")], HOSTS).await?;
+        let zone = SharedZone::with_hosts(&[("x.y.old.", "A")], HOSTS).await?;
         let ways = [
             ("recordsets", "a."),
             ("changesets", "b."),
@@ -61,7 +61,7 @@ fn every_way_to_write_finds_the_names_below_a_dname() {
 #[test]
 fn name_that_is_added_after_the_scan_conflicts_too() {
     run(async {
-        let zone = Shared::with_hosts(&[], HOSTS).await?;
+        let zone = SharedZone::with_hosts(&[], HOSTS).await?;
         let store = zone.world.store();
         for (dname, below, is_trimmed) in [("a.", "x.a.", false), ("b.", "x.b.", true)] {
             // The write connection goes to each in turn: the DNAME's first attempt, a pause in which it scans, the
@@ -97,7 +97,7 @@ fn name_that_is_added_after_the_scan_conflicts_too() {
 #[test]
 fn large_update_is_checked_against_its_key_and_the_dnames_above_its_names() {
     run(async {
-        let mut zone = Shared::start(&[("old.", "DNAME")]).await?;
+        let mut zone = SharedZone::start(&[("old.", "DNAME")]).await?;
         let key = json!({"name": "narrow", "names": ["a.*"], "types": ["A"]});
         zone.key = zone.api(OWNER).post("/update_keys", key).await.id();
         let with_last = |last: Set| {
@@ -126,7 +126,7 @@ fn large_update_is_checked_against_its_key_and_the_dnames_above_its_names() {
 #[test]
 fn warnings_of_a_large_zone_are_a_search() {
     run(async {
-        let zone = Shared::start(&[("old.", "DNAME"), ("www.old.", "A")]).await?;
+        let zone = SharedZone::start(&[("old.", "DNAME"), ("www.old.", "A")]).await?;
         let path = zone.path(("old.", "DNAME")).await;
         let sql = "UPDATE zones SET recordset_count = 5001";
         zone.world.store().transact(|tx| tx.execute(sql.into(), Vec::new())).await?;

@@ -40,7 +40,7 @@ fn changeset(edits: &[(Set, bool)]) -> Value {
 }
 
 /// An imported zone that has an update key and is shared with [`GUEST`].
-struct Shared {
+struct SharedZone {
     world: World,
     id: String,
     key: String,
@@ -48,7 +48,7 @@ struct Shared {
     import: Value,
 }
 
-impl Shared {
+impl SharedZone {
     async fn start(sets: &[Set]) -> Result<Self, Failure> {
         Self::with_hosts(sets, 0).await
     }
@@ -107,7 +107,7 @@ fn writes_in_one_transaction_see_each_other() {
         // The first request may run alone, so it is a harmless one.
         let sets: Vec<Set> = [("first.", "A")].into_iter().chain(pairs.into_iter().flatten()).collect();
         for way in ["recordsets", "changesets", "update"] {
-            let zone = Shared::start(&[]).await?;
+            let zone = SharedZone::start(&[]).await?;
             let write = async |set: &Set| match way {
                 "recordsets" => zone.api(OWNER).post("/recordsets", body(*set)).await.status < 300,
                 "changesets" => {
@@ -125,7 +125,7 @@ fn writes_in_one_transaction_see_each_other() {
 #[test]
 fn empty_recordsets_conflict_once_they_get_records() {
     run(async {
-        let zone = Shared::start(&[("old.", "DNAME"), ("www.new.", "A")]).await?;
+        let zone = SharedZone::start(&[("old.", "DNAME"), ("www.new.", "A")]).await?;
         for (set, message) in [
             (("www.old.", "A"), "No records may be below the DNAME record at old.example.org."),
             (("old.", "NS"), "DNAME and NS records may share a name only at the zone apex"),
@@ -147,7 +147,8 @@ fn empty_recordsets_conflict_once_they_get_records() {
 fn stored_conflicts_have_warnings() {
     run(async {
         let zone =
-            Shared::start(&[("www.old.", "A"), ("old.", "DNAME"), ("sub.", "NS"), ("sub.", "DNAME")]).await?;
+            SharedZone::start(&[("www.old.", "A"), ("old.", "DNAME"), ("sub.", "NS"), ("sub.", "DNAME")])
+                .await?;
         let below =
             "www.old.example.org. A is not served, because it is below the DNAME record at old.example.org.";
         let beside = "sub.example.org. DNAME is not served, because NS records delegate that name";
@@ -166,7 +167,7 @@ fn stored_conflicts_have_warnings() {
 #[test]
 fn guest_cannot_hide_a_child_zone_of_another_project() {
     run(async {
-        let zone = Shared::start(&[]).await?;
+        let zone = SharedZone::start(&[]).await?;
         zone.world.member_of(OWNER).create_zone("kid.a.example.org.").await?;
         for (set, status) in [
             (("kid.a.", "NS"), 403),

@@ -8,7 +8,7 @@ use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::json;
 
-use super::{APEX, GUEST, OWNER, Set, Shared, body, changeset};
+use super::{APEX, GUEST, OWNER, Set, SharedZone, body, changeset};
 use crate::support::client::Client as _;
 
 const LABELS: [&str; 8] = ["", "a.", "ba.", "b.a.", "c.a.", "c.b.a.", "d.", "e.f.d."];
@@ -65,7 +65,7 @@ fn random_edits(rng: &mut StdRng, state: &State, project: &str, count: usize) ->
     edits.into_iter().collect()
 }
 
-async fn single(zone: &Shared, project: &str, (set, adds): (Set, bool), exists: bool) -> bool {
+async fn single(zone: &SharedZone, project: &str, (set, adds): (Set, bool), exists: bool) -> bool {
     if !exists {
         return zone.api(project).post("/recordsets", body(set)).await.status < 300;
     }
@@ -77,7 +77,7 @@ async fn single(zone: &Shared, project: &str, (set, adds): (Set, bool), exists: 
 async fn run_seed(seed: u64, outcomes: &mut BTreeMap<(&'static str, bool), usize>) -> Result<(), Failure> {
     let mut rng = StdRng::seed_from_u64(seed);
     let mut state: State = (0..6).map(|_| (random_set(&mut rng), OWNER)).collect();
-    let zone = Shared::start(&Vec::from_iter(state.keys().copied())).await?;
+    let zone = SharedZone::start(&Vec::from_iter(state.keys().copied())).await?;
     let mut history = Vec::new();
     for step in 0..60 {
         let is_active = async || Ok(zone.api(OWNER).read("/nameservers/status").await["status"] == "ACTIVE");

@@ -15,7 +15,7 @@ use ordain::store::Store;
 use ordain::testing::run;
 use ordain::transport::{Cx, FaultCode, InProcess, OnceKey, Parcel, Want, frame};
 
-use super::{Site, txt};
+use super::{TokenWorld, txt};
 use crate::support::central::{member, rig};
 
 /// An admin of `p1` whose token has one rule.
@@ -33,7 +33,7 @@ fn context(caller: Identity) -> Cx {
 #[test]
 fn other_messages_and_flags_are_refused() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let (zone, central) = (site.zone("example.org.").await, site.world.service::<Central>());
         let (id, mut caller) = (zone.parse()?, caller("a", &zone, "*"));
         let cx = context(caller.clone());
@@ -69,7 +69,7 @@ fn central_that_a_program_mounts_has_the_gate_too() {
 #[test]
 fn stored_reply_goes_only_to_the_token_that_earned_it() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let (zone, other) = (site.zone("example.org.").await, site.zone("example.net.").await);
         let (id, central) =
             (txt(&site.admin, &zone, "a.example.org.").await.parse()?, site.world.service::<Central>());
@@ -88,7 +88,7 @@ fn stored_reply_goes_only_to_the_token_that_earned_it() {
 #[test]
 fn revoked_token_that_an_api_still_accepts_makes_no_key() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let zone_id = site.zone("example.org.").await.parse()?;
         let roles = vec![String::from("admin"), format!("\u{1f}token {}", uuid::Uuid::new_v4())];
         let cx = context(Identity { project: Some(ProjectId::new("p1")), roles, ..Identity::default() });

@@ -19,12 +19,12 @@ use serde_json::{Value, json};
 use crate::support::client::Client as _;
 
 /// A deployment that requires tokens, with an admin of the project `p1`.
-struct Site {
+struct TokenWorld {
     world: World,
     admin: ApiClient,
 }
 
-impl Site {
+impl TokenWorld {
     async fn start() -> Self {
         Self::with(|_| ()).await
     }
@@ -93,7 +93,7 @@ fn path_of(token: &Value) -> String {
 #[test]
 fn token_is_shown_once_used_named_in_the_history_and_revoked() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let (ci, made) = site.token_of(&site.admin, json!({"name": "ci"})).await;
         assert_eq!((&made["roles"], &made["created_by"]), (&json!(["member", "reader"]), &json!("root")));
         let shown = site.admin.read(&path_of(&made)).await;
@@ -125,7 +125,7 @@ fn token_is_shown_once_used_named_in_the_history_and_revoked() {
 #[test]
 fn token_has_at_most_the_roles_of_its_creator() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let member = static_token(&site.world, "ada", "p1", &["member", "dns"]).await;
         let refused = member.post("/v2/tokens", json!({"name": "a", "roles": ["admin"]})).await;
         refused.is(403).says("the role admin");
@@ -152,7 +152,7 @@ fn token_has_at_most_the_roles_of_its_creator() {
 #[test]
 fn only_members_and_admins_make_tokens() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         for (role, status) in [("dns", 403), ("reader", 403), ("member", 201), ("admin", 201)] {
             let (caller, body) =
                 (static_token(&site.world, role, "p1", &[role]).await, json!({ "name": role }));
@@ -167,7 +167,7 @@ fn only_members_and_admins_make_tokens() {
 #[test]
 fn notifications_describe_a_token_without_its_secret() {
     run(async {
-        let site = Site::with(|settings| {
+        let site = TokenWorld::with(|settings| {
             settings.notifications.driver = NotificationDriver::Log;
             // They stay in the outbox.
             settings.notifications.interval = Duration::from_secs(1_000_000);
@@ -202,7 +202,7 @@ fn notifications_describe_a_token_without_its_secret() {
 #[test]
 fn tokens_belong_to_a_project_and_admins_find_them_by_creator() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let other = site.member_of("p2").await;
         site.token(json!({"name": "ci"})).await;
         let (_, theirs) = site.token_of(&other, json!({"name": "ci"})).await;
@@ -230,7 +230,7 @@ fn tokens_belong_to_a_project_and_admins_find_them_by_creator() {
 fn expiry_is_limited_and_leaves_no_lasting_key() {
     run(async {
         let site =
-            Site::with(|settings| settings.tokens.max_lifetime = Some(Duration::from_secs(3600))).await;
+            TokenWorld::with(|settings| settings.tokens.max_lifetime = Some(Duration::from_secs(3600))).await;
         let keys = format!("/v2/zones/{}/update_keys", site.zone("example.org.").await);
         for end in ["2025-12-31T23:00:00", "2026-01-01T02:00:00Z"] {
             site.admin.post("/v2/tokens", json!({"name": "a", "expires_at": end})).await.is(400);
@@ -254,9 +254,10 @@ fn expiry_is_limited_and_leaves_no_lasting_key() {
 #[test]
 fn bad_fields_are_named_and_limits_apply() {
     run(async {
-        let site =
-            Site::with(|settings| (settings.tokens.max_per_project, settings.tokens.max_rules) = (1, 2))
-                .await;
+        let site = TokenWorld::with(|settings| {
+            (settings.tokens.max_per_project, settings.tokens.max_rules) = (1, 2);
+        })
+        .await;
         let zone = site.zone("example.org.").await;
         let rule = json!({"zone_id": zone});
         for (status, field, value, cause) in [
@@ -289,7 +290,7 @@ fn bad_fields_are_named_and_limits_apply() {
 #[test]
 fn sign_in_tokens_make_tokens_take_no_place_and_are_purged() {
     run(async {
-        let site = Site::with(|settings| settings.tokens.max_per_project = 1).await;
+        let site = TokenWorld::with(|settings| settings.tokens.max_per_project = 1).await;
         let (secret, now) = (format!("ordain_api_{}", "a".repeat(43)), site.world.clock().now());
         let insert = "INSERT INTO api_tokens (id, hash, is_sign_in, project_id, name, roles, created_at, expires_at) \
                       VALUES ($1, $2, 1, 'p1', 'ada', '[\"member\"]', $3, $4)";

@@ -5,7 +5,7 @@
 use ordain::testing::{ApiClient, run};
 use serde_json::{Value, json};
 
-use super::{Site, txt};
+use super::{TokenWorld, txt};
 use crate::support::client::Client as _;
 use crate::support::reply::Reply;
 use crate::support::zones::remove;
@@ -123,7 +123,7 @@ impl Place {
 }
 
 /// Everything that the admin's lists show, once it has settled.
-async fn state(site: &Site) -> Vec<Value> {
+async fn state(site: &TokenWorld) -> Vec<Value> {
     site.wait(60).await;
     let (all, mut pages) = (site.admin.clone().with("X-Auth-All-Projects", "true"), Vec::new());
     for path in
@@ -137,7 +137,7 @@ async fn state(site: &Site) -> Vec<Value> {
 #[test]
 fn only_the_intended_operations_succeed() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let own = Place::new(&site.admin, "own.example.").await;
         let gone = Place::new(&site.admin, "gone.example.").await;
         let hidden = Place::new(&site.admin, "hidden.example.").await;
@@ -201,7 +201,7 @@ fn only_the_intended_operations_succeed() {
 #[test]
 fn reader_without_rules_changes_nothing() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let own = Place::new(&site.admin, "own.example.").await;
         let foreign = Place::new(&site.member_of("p2").await, "foreign.example.").await;
         let reader = site.token(json!({"name": "reader", "roles": ["reader"]})).await;
@@ -230,7 +230,7 @@ fn reader_without_rules_changes_nothing() {
 #[test]
 fn request_flags_are_refused() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let zone = site.zone("example.org.").await;
         let admin = site.token(json!({"name": "a", "roles": ["admin"], "rules": [{"zone_id": zone}]})).await;
         for (header, value) in [

@@ -4,14 +4,14 @@ use hickory_proto::rr::RecordType;
 use ordain::testing::{ApiClient, run};
 use serde_json::{Value, json};
 
-use super::{Site, txt};
+use super::{TokenWorld, txt};
 use crate::support::changes::upsert;
 use crate::support::client::{Client as _, Scope as _};
 use crate::support::zones::{apply_pools, remove, transfer};
 
 const CHALLENGE: &str = "_acme-challenge.example.org.";
 
-async fn certbot(site: &Site, creator: &ApiClient, zone: &str) -> ApiClient {
+async fn certbot(site: &TokenWorld, creator: &ApiClient, zone: &str) -> ApiClient {
     let rules = json!([{"zone_id": zone, "names": ["_acme-challenge.*"], "types": ["TXT"]}]);
     site.token_of(creator, json!({"name": "certbot", "rules": rules})).await.0
 }
@@ -25,7 +25,7 @@ async fn challenge(holder: &ApiClient, zone: &str) -> u16 {
 #[test]
 fn stored_name_and_type_decide_every_write() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let zone = site.zone("example.org.").await;
         let (sets, changesets) =
             (format!("/v2/zones/{zone}/recordsets"), format!("/v2/zones/{zone}/changesets"));
@@ -83,7 +83,7 @@ fn stored_name_and_type_decide_every_write() {
 #[test]
 fn concurrent_changes_are_each_judged_by_their_own_token() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let zone = site.zone("example.org.").await;
         let (token, sets) =
             (certbot(&site, &site.admin, &zone).await, format!("/v2/zones/{zone}/recordsets"));
@@ -102,7 +102,7 @@ fn concurrent_changes_are_each_judged_by_their_own_token() {
 #[test]
 fn rules_never_widen_roles_or_shares() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let (zone, guest) = (site.zone("example.org.").await, site.member_of("p2").await);
         let reader =
             site.token(json!({"name": "r", "roles": ["reader"], "rules": [{"zone_id": zone}]})).await;
@@ -129,7 +129,7 @@ fn rules_never_widen_roles_or_shares() {
 #[test]
 fn rule_follows_the_id_of_its_zone() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let zone = site.zone("example.org.").await;
         let token = certbot(&site, &site.admin, &zone).await;
         let sees_nothing = async || {
@@ -170,7 +170,7 @@ fn rule_follows_the_id_of_its_zone() {
 fn rule_follows_its_zone_to_another_pool() {
     const POOL: &str = "11111111-2222-3333-4444-555555555555";
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let pool = format!(
             "[{{ name: other, id: {POOL}, ns_records: [{{ hostname: ns.other.test. }}], \
              nameservers: [{{ host: mdns.world }}], targets: [{{ type: native, options: {{ host: mdns.world }} }}] }}]"
@@ -202,7 +202,7 @@ fn rule_follows_its_zone_to_another_pool() {
 #[test]
 fn session_reports_what_the_caller_may_do() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let (open, shut) = (site.zone("open.example.").await, site.zone("shut.example.").await);
         let allowed = async |holder: &ApiClient, query: &str| {
             let session = holder.read(&format!("/v2/session{query}")).await;
@@ -246,7 +246,8 @@ fn session_reports_what_the_caller_may_do() {
 #[test]
 fn alias_needs_its_own_type_and_not_those_of_its_addresses() {
     run(async {
-        let site = Site::with(|settings| settings.alias.resolvers = vec![([127, 0, 0, 1], 53).into()]).await;
+        let site =
+            TokenWorld::with(|settings| settings.alias.resolvers = vec![([127, 0, 0, 1], 53).into()]).await;
         let zone = site.zone("example.org.").await;
         let (sets, alias) = (
             format!("/v2/zones/{zone}/recordsets"),

@@ -5,7 +5,7 @@ use ordain::store::{Mode, Tx};
 use ordain::testing::{ApiClient, run};
 use serde_json::{Value, json};
 
-use super::{Site, txt};
+use super::{TokenWorld, txt};
 use crate::support::client::Client as _;
 
 fn upsert(name: &str) -> Value {
@@ -15,7 +15,7 @@ fn upsert(name: &str) -> Value {
 #[test]
 fn rules_decide_each_item_of_a_large_change_set() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let zone = site.zone("example.org.").await;
         let rule = |rule: usize| {
             let names = Vec::from_iter((0..64).map(|pattern| format!("r{rule}-p{pattern}-*")));
@@ -37,7 +37,7 @@ fn rules_decide_each_item_of_a_large_change_set() {
 }
 
 /// Opens a write transaction. It also blocks the reads of a database in memory, so both tokens are looked up just before.
-async fn block_writes(site: &Site, other: &ApiClient) -> Box<dyn Tx> {
+async fn block_writes(site: &TokenWorld, other: &ApiClient) -> Box<dyn Tx> {
     site.wait(6).await;
     for holder in [&site.admin, other] {
         holder.read("/v2/zones").await;
@@ -48,7 +48,7 @@ async fn block_writes(site: &Site, other: &ApiClient) -> Box<dyn Tx> {
 #[test]
 fn other_project_waits_for_at_most_two_large_writes() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let other = site.member_of("p2").await;
         let neighbour = other.create_zone("example.net.").await?.id;
         let mut zones = Vec::new();
@@ -83,7 +83,7 @@ fn other_project_waits_for_at_most_two_large_writes() {
 #[test]
 fn waiting_large_writes_leave_central_to_other_projects() {
     run(async {
-        let site = Site::start().await;
+        let site = TokenWorld::start().await;
         let other = site.member_of("p2").await;
         let neighbour = other.create_zone("example.net.").await?.id;
         let mut requests = Vec::new();

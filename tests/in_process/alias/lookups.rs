@@ -5,14 +5,14 @@ use std::time::Duration;
 use ordain::testing::{RecordType, ResponseCode, ServerBehaviour, run};
 use serde_json::json;
 
-use crate::support::alias::{APEX, ROUND, Site, TARGET, TTL, WWW};
+use crate::support::alias::{APEX, AliasZone, ROUND, TARGET, TTL, WWW};
 use crate::support::changes::{delete, upsert};
 use crate::support::client::Client as _;
 
 #[test]
 fn addresses_follow_the_target_with_the_ttl_of_the_alias() {
     run(async {
-        let site = Site::start().await;
+        let site = AliasZone::start().await;
         site.world.resolver().set("lb.example.net.", 3000, &["192.0.2.2", "192.0.2.1", "2001:db8::1"])?;
         site.target(&["lb.example.net."]);
         let serial = site.alias(APEX, TARGET).await;
@@ -46,7 +46,7 @@ fn addresses_follow_the_target_with_the_ttl_of_the_alias() {
 #[test]
 fn failed_lookups_keep_the_addresses_and_leave_the_zone_alone() {
     run(async {
-        let site = Site::start().await;
+        let site = AliasZone::start().await;
         site.alias(APEX, TARGET).await;
         for (behaviour, cause) in [
             (ServerBehaviour::Silent, "no resolver answered"),
@@ -73,7 +73,7 @@ fn failed_lookups_keep_the_addresses_and_leave_the_zone_alone() {
 #[test]
 fn vanished_target_loses_its_addresses_late_and_the_apex_stays() {
     run(async {
-        let site = Site::start().await;
+        let site = AliasZone::start().await;
         site.alias(APEX, TARGET).await;
         site.target(&[]);
         assert_eq!(site.becomes(APEX, "failing").await["error"], "The target has no addresses");
@@ -89,7 +89,7 @@ fn vanished_target_loses_its_addresses_late_and_the_apex_stays() {
 #[test]
 fn replaced_addresses_stay_until_the_target_has_some() {
     run(async {
-        let site = Site::start().await;
+        let site = AliasZone::start().await;
         site.change(&[upsert(APEX, "A", &["198.51.100.1"]), upsert(APEX, "AAAA", &["2001:db8::9"])]).await;
         let swap = [delete(APEX, "A"), upsert(APEX, "ALIAS", &["typo.example.net."]), delete(APEX, "AAAA")];
         site.change(&swap).await;
@@ -110,7 +110,7 @@ fn replaced_addresses_stay_until_the_target_has_some() {
 #[test]
 fn late_result_for_an_old_target_is_dropped() {
     run(async {
-        let site = Site::start().await;
+        let site = AliasZone::start().await;
         site.world.resolver().set("new.example.net.", TTL, &["192.0.2.2"])?;
         site.world.resolver().behave(ServerBehaviour::Silent);
         site.change(&[upsert(APEX, "ALIAS", &[TARGET])]).await;
@@ -131,7 +131,7 @@ fn late_result_for_an_old_target_is_dropped() {
 fn late_addresses_of_an_old_target_are_never_published() {
     run(async {
         // The lookup times out at the first resolver, and then succeeds at the second.
-        let site = Site::with(|settings| settings.alias.resolvers.extend_from_within(..)).await;
+        let site = AliasZone::with(|settings| settings.alias.resolvers.extend_from_within(..)).await;
         let resolver = site.world.resolver();
         resolver.set("new.example.net.", TTL, &["192.0.2.2"])?;
         resolver.behave(ServerBehaviour::Silent);
@@ -157,7 +157,7 @@ fn late_addresses_of_an_old_target_are_never_published() {
 #[test]
 fn target_that_always_changes_cannot_flood_the_journal() {
     run(async {
-        let site = Site::start().await;
+        let site = AliasZone::start().await;
         site.alias(APEX, TARGET).await;
         for second in 0..3600 / 15 {
             site.world.resolver().set(TARGET, 0, &[&format!("10.0.0.{second}")])?;
@@ -175,7 +175,7 @@ fn target_that_always_changes_cannot_flood_the_journal() {
 #[test]
 fn loops_do_not_keep_old_addresses_alive() {
     run(async {
-        let site = Site::with(|settings| settings.central.default_ttl = TTL).await;
+        let site = AliasZone::with(|settings| settings.central.default_ttl = TTL).await;
         let [a, b, cname, wild] = ["a", "b", "cname", "*.w"].map(|label| format!("{label}.{APEX}"));
         for name in [&a, &b, &cname, &wild] {
             site.alias(name, TARGET).await;
@@ -200,7 +200,7 @@ fn loops_do_not_keep_old_addresses_alive() {
 #[test]
 fn clock_that_was_ahead_does_not_stop_the_lookups() {
     run(async {
-        let mut site = Site::start().await;
+        let mut site = AliasZone::start().await;
         site.alias(APEX, TARGET).await;
         let now = site.world.clock().now();
         site.world = site.world.crash_and_set_clock(now.plus(Duration::from_secs(400 * 86_400))).await?;

@@ -15,7 +15,7 @@ use std::path::Path;
 
 use ordain::testing::Failure;
 use ordain::transport::run_threaded;
-use scene::Scene;
+use scene::PolicyWorld;
 use table::{Operation, Relation};
 
 /// The kinds of caller: name, roles, and token scope or privileged header.
@@ -47,7 +47,7 @@ fn path() -> std::path::PathBuf {
 }
 
 /// The status codes of one operation, in the order of [`CALLERS`].
-async fn codes(scene: &mut Scene, operation: &Operation, relation: Relation) -> Vec<String> {
+async fn codes(scene: &mut PolicyWorld, operation: &Operation, relation: Relation) -> Vec<String> {
     let mut codes = Vec::new();
     for (_, roles, switch) in CALLERS {
         codes.push(scene.play(operation, relation, roles, switch).await);
@@ -61,7 +61,7 @@ fn permissions_match_table() {
     let played: Result<(), Failure> = run_threaded(async {
         let text = std::fs::read_to_string(path()).unwrap();
         let folder = tempfile::tempdir().unwrap();
-        let mut scene = Scene::start(folder.path()).await;
+        let mut scene = PolicyWorld::start(folder.path()).await;
         let mut found: BTreeMap<(usize, Relation), Vec<String>> = BTreeMap::new();
         let operations = table::parse(&text);
         let missing: Vec<String> = scene.served().difference(&table::kinds(&operations)).cloned().collect();

@@ -23,7 +23,7 @@ const PUBLIC_PATHS: [&str; 4] = ["/", "/console", "/healthcheck", "/openapi.json
 const OWNER_ONLY: [&str; 7] = ["zone", "recordset", "share", "task", "accept", "fip", "token"];
 
 /// A deployment with a held worker, so zones do not change in the background.
-pub(crate) struct Scene {
+pub(crate) struct PolicyWorld {
     world: World,
     neutron: Neutron,
     made: usize,
@@ -55,7 +55,7 @@ impl Props {
     }
 }
 
-impl Scene {
+impl PolicyWorld {
     pub(crate) async fn start(folder: &Path) -> Self {
         let neutron = Neutron::start(folder);
         let roomy = |config: &mut Config| {

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{MAIN, NEW, SECRET, STRAY, Site, assert_has, signed_zone, tsig_key};
+use super::{MAIN, NEW, SECRET, STRAY, SealedDatabase, assert_has, signed_zone, tsig_key};
 use crate::support::client::Client as _;
 use crate::support::dnssec::{transfer, verify};
 use crate::support::server::Server;
@@ -13,7 +13,7 @@ fn add_record(server: &Server, zone: &str, name: &str) {
     server.post(&format!("{zone}/recordsets"), &set).is(202);
 }
 
-async fn stranded_keys_are_recovered(site: Site) {
+async fn stranded_keys_are_recovered(site: SealedDatabase) {
     let server = site.serve(&[MAIN]);
     let [good, stranded, deleted] =
         ["example.org.", "example.net.", "example.com."].map(|name| signed_zone(&server, name));
@@ -55,12 +55,12 @@ async fn stranded_keys_are_recovered(site: Site) {
 
 #[tokio::test]
 async fn dnssec_keys_under_two_keys_of_one_name_are_recovered() {
-    stranded_keys_are_recovered(Site::new(None)).await;
+    stranded_keys_are_recovered(SealedDatabase::new(None)).await;
 }
 
 #[tokio::test]
 async fn pool_update_never_replaces_an_encrypted_secret_with_plain_text() {
-    let site = Site::new(None);
+    let site = SealedDatabase::new(None);
     let file = site.folder.path().join("pools.yaml");
     let update = format!("pool update --file {}", file.display());
     let pools = "- name: default\n  description: one\n  ns_records: [{hostname: ns.example.org.}]\n  targets:\n  \
@@ -91,7 +91,7 @@ async fn pool_update_never_replaces_an_encrypted_secret_with_plain_text() {
 
 #[tokio::test]
 async fn text_that_resembles_a_placeholder_is_encrypted() {
-    let site = Site::new(None);
+    let site = SealedDatabase::new(None);
     let (server, text) = (site.serve(&[MAIN]), "lost:1:sealed:1:zz:text");
     let key = tsig_key(&server, &create_zone(&server, "example.org."), text);
     assert_eq!(server.read(&key)["secret"], text);
@@ -103,7 +103,7 @@ async fn text_that_resembles_a_placeholder_is_encrypted() {
 
 #[test]
 fn lost_key_can_be_forgotten_and_found_again() {
-    let site = Site::new(None);
+    let site = SealedDatabase::new(None);
     let server = site.serve(&[MAIN]);
     let key = tsig_key(&server, &create_zone(&server, "example.org."), SECRET);
     drop(server);
@@ -126,7 +126,7 @@ fn lost_key_can_be_forgotten_and_found_again() {
 
 #[tokio::test]
 async fn pending_import_survives_a_rotation() {
-    let site = Site::new(None);
+    let site = SealedDatabase::new(None);
     let server = site.serve(&[MAIN]);
     site.sql("CREATE TRIGGER no_lease BEFORE UPDATE ON tasks BEGIN SELECT RAISE(IGNORE); END").await;
     let file = "$ORIGIN example.org.\n$TTL 300\n@ SOA ns1 admin 7 3600 600 86400 300\nwww A 192.0.2.1\n";
@@ -145,11 +145,11 @@ async fn pending_import_survives_a_rotation() {
 }
 
 mod postgres {
-    use super::{Site, stranded_keys_are_recovered};
+    use super::{SealedDatabase, stranded_keys_are_recovered};
     use crate::support::postgres::Postgres;
 
     #[tokio::test]
     async fn dnssec_keys_under_two_keys_of_one_name_are_recovered() {
-        stranded_keys_are_recovered(Site::new(Some(Postgres::shared().database().await))).await;
+        stranded_keys_are_recovered(SealedDatabase::new(Some(Postgres::shared().database().await))).await;
     }
 }

@@ -36,14 +36,14 @@ fn setting(keys: Keys<'_>) -> String {
 }
 
 /// One database, and processes with any keys on it.
-struct Site {
+struct SealedDatabase {
     folder: tempfile::TempDir,
     url: String,
     api: SocketAddr,
     dns: SocketAddr,
 }
 
-impl Site {
+impl SealedDatabase {
     /// `url` defaults to SQLite.
     fn new(url: Option<String>) -> Self {
         let folder = tempfile::tempdir().unwrap();

@@ -4,9 +4,9 @@ use futures::future::join_all;
 use ordain::store::Store;
 use ordain::store::repo::admin::secrets::seal_all;
 
-use super::{MAIN, NEW, STRAY, Site, vault};
+use super::{MAIN, NEW, STRAY, SealedDatabase, vault};
 
-async fn race(site: Site) {
+async fn race(site: SealedDatabase) {
     let mut stores = Vec::new();
     for key in [MAIN, STRAY, NEW] {
         stores.push(Store::open(&site.url).await.unwrap().with_vault(vault(&[key])));
@@ -23,15 +23,15 @@ async fn race(site: Site) {
 
 #[tokio::test]
 async fn one_key_is_recorded() {
-    race(Site::new(None)).await;
+    race(SealedDatabase::new(None)).await;
 }
 
 mod postgres {
-    use super::{Site, race};
+    use super::{SealedDatabase, race};
     use crate::support::postgres::Postgres;
 
     #[tokio::test]
     async fn one_key_is_recorded() {
-        race(Site::new(Some(Postgres::shared().database().await))).await;
+        race(SealedDatabase::new(Some(Postgres::shared().database().await))).await;
     }
 }

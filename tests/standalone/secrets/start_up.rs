@@ -2,14 +2,14 @@
 
 use hickory_proto::rr::RecordType;
 
-use super::{MAIN, NEW, SECRET, STRAY, Site, assert_has, signed_zone, tsig_key};
+use super::{MAIN, NEW, SECRET, STRAY, SealedDatabase, assert_has, signed_zone, tsig_key};
 use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::update::create_zone;
 
 #[test]
 fn central_with_other_keys_waits_even_before_the_first_secret() {
-    let site = Site::new(None);
+    let site = SealedDatabase::new(None);
     let _server = site.serve(&[MAIN]);
     assert_has(&site.held_back("central", &[STRAY]), &["the key main in [secrets] keys is not"]);
     assert_has(&site.held_back("central", &[NEW]), &["has none of the keys", "(main)"]);
@@ -18,7 +18,7 @@ fn central_with_other_keys_waits_even_before_the_first_secret() {
 
 #[tokio::test]
 async fn wrong_key_is_not_recorded_for_the_secrets_of_an_earlier_release() {
-    let site = Site::new(None);
+    let site = SealedDatabase::new(None);
     signed_zone(&site.serve(&[MAIN]), "example.org.");
     site.make_earlier().await;
     assert_has(&site.held_back("central", &[STRAY]), &["the key main in [secrets] keys opens none"]);
@@ -33,7 +33,7 @@ async fn wrong_key_is_not_recorded_for_the_secrets_of_an_earlier_release() {
 
 #[tokio::test]
 async fn secret_of_a_long_gone_key_does_not_stop_an_upgrade() {
-    let site = Site::new(None);
+    let site = SealedDatabase::new(None);
     let server = site.serve(&[MAIN]);
     for name in ["example.org.", "example.net."] {
         signed_zone(&server, name);
@@ -47,7 +47,7 @@ async fn secret_of_a_long_gone_key_does_not_stop_an_upgrade() {
 
 #[tokio::test]
 async fn mdns_needs_keys_only_for_tsig_secrets() {
-    let site = Site::new(None);
+    let site = SealedDatabase::new(None);
     let server = site.serve(&[MAIN]);
     let (zone, dns) = (signed_zone(&server, "example.org."), server.dns());
     drop(server);
@@ -63,7 +63,7 @@ async fn mdns_needs_keys_only_for_tsig_secrets() {
 
 #[test]
 fn keys_rotate_process_by_process() {
-    let site = Site::new(None);
+    let site = SealedDatabase::new(None);
     let mut server = site.serve(&[MAIN]);
     let key = tsig_key(&server, &create_zone(&server, "example.org."), SECRET);
     for (step, keys) in [&[MAIN, NEW][..], &[NEW, MAIN], &[NEW]].into_iter().enumerate() {
@@ -84,7 +84,7 @@ fn keys_rotate_process_by_process() {
 
 #[test]
 fn running_central_that_is_left_behind_reports_it_and_stores_no_secret() {
-    let site = Site::new(None);
+    let site = SealedDatabase::new(None);
     let mut central = site.start("central", "api,central", &[]);
     central.until_ready();
     let server = site.serve(&[]);

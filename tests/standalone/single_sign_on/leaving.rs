@@ -4,14 +4,14 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use super::{Site, token};
+use super::{SignOnServer, token};
 use crate::support::client::Client as _;
 use crate::support::oidc::Provider;
 use crate::support::part::program;
 use crate::support::ports::free_port;
 use crate::support::tokens::Holder;
 
-fn sign_in(site: &Site, provider: &Provider, subject: &str, name: &str) -> Holder {
+fn sign_in(site: &SignOnServer, provider: &Provider, subject: &str, name: &str) -> Holder {
     let claims = json!({"sub": subject, "preferred_username": name});
     provider.script(json!({"id_token": claims, "userinfo": claims}));
     Holder { api: site.server.api(), secret: token(&site.sign_in(provider, None)) }
@@ -36,7 +36,7 @@ fn key(holder: &Holder, zone: &str, body: &Value) -> Value {
 #[test]
 fn tokens_and_keys_are_revoked_by_their_creators_name() {
     let provider = Provider::start(free_port(), None);
-    let site = Site::start(&provider.issuer, "");
+    let site = SignOnServer::start(&provider.issuer, "");
     let admin = Holder::of_static(site.server.api(), site.config().as_ref(), "ops", "admin");
     let (ada, bob) = (sign_in(&site, &provider, "u-1", "ada"), sign_in(&site, &provider, "u-2", "bob"));
     let id = format!("{}#u-1", provider.issuer);
@@ -76,7 +76,7 @@ fn tokens_and_keys_are_revoked_by_their_creators_name() {
 #[test]
 fn name_of_two_users_revokes_nothing_and_own_sign_in_goes_last() {
     let provider = Provider::start(free_port(), None);
-    let site = Site::start(&provider.issuer, "");
+    let site = SignOnServer::start(&provider.issuer, "");
     let [first, own, last, other] =
         ["u-1", "u-1", "u-1", "u-2"].map(|subject| sign_in(&site, &provider, subject, "ada"));
     let refusal = run(&own, 1, "token revoke --sign-ins --created-by ada");

@@ -25,14 +25,14 @@ const START: &str = "/console/login/oidc/start";
 const FINISH: &str = "/console/login/oidc/finish";
 const CHECK: &str = "single sign-on";
 
-struct Site {
+struct SignOnServer {
     server: Server,
     folder: TempDir,
     /// Each request comes from another address, so that the rate limit does not apply.
     clients: Cell<u8>,
 }
 
-impl Site {
+impl SignOnServer {
     fn start(issuer: &str, settings: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let settings = format!(
@@ -103,7 +103,7 @@ fn token(answer: &Reply) -> String {
 #[test]
 fn sign_in_gives_a_token_that_sign_out_revokes() {
     let provider = Provider::start(free_port(), None);
-    let site = Site::start(&provider.issuer, "auth.oidc.client_secret = \"hunter:2 %\"");
+    let site = SignOnServer::start(&provider.issuer, "auth.oidc.client_secret = \"hunter:2 %\"");
     assert_eq!(site.server.read("/console/login"), json!({"strategy": "token", "oidc": true}));
     let started = site.browser().post_empty(START).body;
     let url = started["url"].as_str().unwrap();
@@ -142,7 +142,7 @@ fn sign_in_gives_a_token_that_sign_out_revokes() {
     for token in [first.as_str(), &first, &operator, made] {
         site.user(token).delete("/console/login").is(204);
     }
-    let statuses = |site: &Site| {
+    let statuses = |site: &SignOnServer| {
         [first.as_str(), &second, &operator, made].map(|token| site.user(token).get("/v2/zones").status)
     };
     assert_eq!(statuses(&site), [401, 200, 200, 200]);
@@ -160,7 +160,7 @@ fn sign_in_gives_a_token_that_sign_out_revokes() {
 #[test]
 fn wrong_answers_are_refused_with_their_cause() {
     let provider = Provider::start(free_port(), None);
-    let site = Site::start(&provider.issuer, "");
+    let site = SignOnServer::start(&provider.issuer, "");
     let no_groups = json!({"groups": null});
     for (script, status, text) in [
         (json!({"id_token": {"iss": "https://other.example"}}), 401, "has the issuer"),
@@ -203,7 +203,7 @@ fn client_secret_is_sent_by_the_configured_method_and_never_quoted() {
     let provider = Provider::start(free_port(), None);
     let settings =
         "auth.oidc.client_secret = \"s&t\"\nauth.oidc.token_endpoint_auth_method = \"client_secret_post\"";
-    let site = Site::start(&provider.issuer, settings);
+    let site = SignOnServer::start(&provider.issuer, settings);
     let both = ["client_secret_basic", "client_secret_post"];
     provider.script(json!({"discovery": {"token_endpoint_auth_methods_supported": both}}));
     token(&site.sign_in(&provider, None));
@@ -224,7 +224,7 @@ fn client_secret_is_sent_by_the_configured_method_and_never_quoted() {
 #[test]
 fn groups_decide_the_projects_and_roles() {
     let provider = Provider::start(free_port(), None);
-    let site = Site::start(&provider.issuer, "auth.oidc.groups_claim = \"realm_access.roles\"");
+    let site = SignOnServer::start(&provider.issuer, "auth.oidc.groups_claim = \"realm_access.roles\"");
     let groups = |names: &[&str]| json!({"realm_access": {"roles": names}});
     let (id_token, userinfo) = (groups(&["dns-web-shop-reader"]), groups(&["operators"]));
     provider.script(json!({"id_token": id_token, "userinfo": userinfo}));
@@ -256,7 +256,7 @@ fn groups_decide_the_projects_and_roles() {
 #[test]
 fn token_expires_after_its_lifetime() {
     let provider = Provider::start(free_port(), None);
-    let site = Site::start(&provider.issuer, "auth.oidc.token_lifetime = \"5s\"");
+    let site = SignOnServer::start(&provider.issuer, "auth.oidc.token_lifetime = \"5s\"");
     let token = token(&site.sign_in(&provider, None));
     site.user(&token).get("/v2/zones").is(200);
     until("the token expires", || site.user(&token).get("/v2/zones").status == 401);
@@ -265,7 +265,7 @@ fn token_expires_after_its_lifetime() {
 #[test]
 fn maintenance_mode_admits_only_its_role() {
     let provider = Provider::start(free_port(), None);
-    let site = Site::start(&provider.issuer, "api.maintenance_mode = true");
+    let site = SignOnServer::start(&provider.issuer, "api.maintenance_mode = true");
     provider.script(json!({"userinfo": {"groups": ["operators"]}}));
     site.sign_in(&provider, Some("web")).is(503);
     token(&site.sign_in(&provider, Some("ops")));
@@ -276,12 +276,12 @@ fn https_provider_is_verified_against_the_ca_file() {
     let (folder, at) = (tempfile::tempdir().unwrap(), free_port());
     certificates(folder.path(), at);
     let provider = Provider::start(at, Some(folder.path()));
-    let distrusting = Site::start(&provider.issuer, "");
+    let distrusting = SignOnServer::start(&provider.issuer, "");
     distrusting.browser().post_empty(START).is(503).mentions("identity_unavailable");
     distrusting.doctor().finds(CHECK, "certificate", "ca_file");
 
     let ca_file = folder.path().join("ca.pem");
-    let site = Site::start(
+    let site = SignOnServer::start(
         &provider.issuer,
         &format!("auth.oidc.client_secret = \"s&t\"\nauth.oidc.ca_file = {ca_file:?}"),
     );
@@ -298,7 +298,7 @@ fn https_provider_is_verified_against_the_ca_file() {
 #[test]
 fn api_starts_and_tokens_work_while_the_provider_is_down() {
     let at = free_port();
-    let site = Site::start(&format!("http://{at}/staff/"), "");
+    let site = SignOnServer::start(&format!("http://{at}/staff/"), "");
     site.user(&site.operator_token()).get("/v2/zones").is(200);
     site.server.get("/console/login").is(200);
     site.browser().post_empty(START).is(503).mentions("identity_unavailable");

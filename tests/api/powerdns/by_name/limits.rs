@@ -4,11 +4,11 @@ use ordain::store::Mode;
 use ordain::testing::{Failure, run};
 use serde_json::{Value, json};
 
-use super::{ORIGIN, Site, WWW, ZONE, patch, records};
+use super::{ORIGIN, TwoPools, WWW, ZONE, patch, records};
 use crate::support::client::Client as _;
 use crate::support::powerdns::{ZONES, contents, replace, with};
 
-impl Site {
+impl TwoPools {
     async fn execute(&self, sql: &str) -> Result<(), Failure> {
         self.world.store().transact(|tx| tx.execute(sql.to_owned().into(), Vec::new())).await?;
         Ok(())
@@ -41,7 +41,7 @@ impl Site {
 #[test]
 fn request_beyond_a_limit_changes_nothing() {
     run(async {
-        let site = Site::with(|settings| settings.central.max_changeset_items = 2).await?;
+        let site = TwoPools::with(|settings| settings.central.max_changeset_items = 2).await?;
         let admin = &site.admin;
         let sets = |zone: &str| {
             ["www", "a", "b"].map(|label| replace(&format!("{label}.{zone}"), "A", &["192.0.2.1"]))
@@ -63,7 +63,7 @@ fn request_beyond_a_limit_changes_nothing() {
 #[test]
 fn recordset_beyond_a_dns_message_is_refused_before_the_transaction() {
     run(async {
-        let site = Site::with(|_| ()).await?;
+        let site = TwoPools::with(|_| ()).await?;
         let name = "_acme-challenge.example.org.";
         let contents = Vec::from_iter((0..38_000).map(|n| format!("\"{n}\"")));
         let contents = Vec::from_iter(contents.iter().map(String::as_str));
@@ -96,7 +96,7 @@ fn recordset_beyond_a_dns_message_is_refused_before_the_transaction() {
 #[test]
 fn zone_that_is_too_large_to_read_whole_is_read_by_name() {
     run(async {
-        let site = Site::with(|_| ()).await?;
+        let site = TwoPools::with(|_| ()).await?;
         patch(&site.admin, &[replace(WWW, "A", &["192.0.2.1"])]).await.is(204);
         site.execute("UPDATE zones SET recordset_count = 100000").await?;
         assert_eq!(records(&site.admin, WWW, "A").await, ["192.0.2.1"]);
@@ -117,7 +117,7 @@ fn zone_that_is_too_large_to_read_whole_is_read_by_name() {
 #[test]
 fn list_is_complete_or_refused() {
     run(async {
-        let site = Site::with(|_| ()).await?;
+        let site = TwoPools::with(|_| ()).await?;
         site.copy_zone(2, 20_000).await?;
         assert_eq!(site.admin.read(ZONES).await.as_array().unwrap().len(), 20_000);
         site.copy_zone(20_001, 20_001).await?;

@@ -18,7 +18,7 @@ const OTHER_POOL: &str = "11111111-2222-3333-4444-555555555555";
 const OTHER_NS: &str = "ns.other.test.";
 
 /// A world that requires tokens, with a second pool, and with the zone [`ORIGIN`] of `p1` in the default pool.
-struct Site {
+struct TwoPools {
     world: World,
     /// An admin of `p1`.
     admin: ApiClient,
@@ -38,7 +38,7 @@ async fn records(api: &ApiClient, name: &str, kind: &str) -> Vec<String> {
     contents(&rrset(&api.read(ZONE).await, name, kind)["records"])
 }
 
-impl Site {
+impl TwoPools {
     async fn with(change: impl FnOnce(&mut Settings)) -> Result<Self, Failure> {
         let spec = Spec::all_in_one().with_settings(|settings| {
             settings.auth.strategy = AuthStrategy::Token;
@@ -91,7 +91,7 @@ impl Site {
 #[test]
 fn transferred_zone_is_the_new_owners_alone() {
     run(async {
-        let site = Site::with(|_| ()).await?;
+        let site = TwoPools::with(|_| ()).await?;
         let tool = site.limited_to(&[&site.zone]).await;
         let seller = holder(&site.world, &site.world.create_token("p1", "member,reader").await?);
         let buyer = holder(&site.world, &site.world.create_token("p2", "member,reader").await?);
@@ -117,7 +117,7 @@ fn transferred_zone_is_the_new_owners_alone() {
 #[test]
 fn moved_zone_keeps_its_tokens_and_has_the_new_pools_name_servers() {
     run(async {
-        let site = Site::with(|_| ()).await?;
+        let site = TwoPools::with(|_| ()).await?;
         let (admin, tool) = (&site.admin, site.limited_to(&[&site.zone]).await);
         let mut old_ns = rrset(&admin.read(ZONE).await, ORIGIN, "NS");
         old_ns["changetype"] = json!("REPLACE");
@@ -139,7 +139,7 @@ fn moved_zone_keeps_its_tokens_and_has_the_new_pools_name_servers() {
 #[test]
 fn rules_of_a_token_choose_between_pools() {
     run(async {
-        let site = Site::with(|_| ()).await?;
+        let site = TwoPools::with(|_| ()).await?;
         let other = site.namesake().await;
         let (inside, both) = (site.limited_to(&[&other]).await, site.limited_to(&[&other, &site.zone]).await);
         patch(&inside, &[replace(WWW, "A", &["10.0.0.1"])]).await.is(204);
@@ -157,7 +157,7 @@ fn rules_of_a_token_choose_between_pools() {
 #[test]
 fn shared_zone_does_not_take_the_place_of_the_callers_own() {
     run(async {
-        let site = Site::with(|_| ()).await?;
+        let site = TwoPools::with(|_| ()).await?;
         let (admin, inner) = (&site.admin, site.namesake().await);
         let buyer = holder(&site.world, &site.world.create_token("p2", "member,reader").await?);
         transfer(admin, &buyer, &inner).await.is(201);
@@ -174,7 +174,7 @@ fn shared_zone_does_not_take_the_place_of_the_callers_own() {
 #[test]
 fn name_in_two_pools_is_not_deleted() {
     run(async {
-        let site = Site::with(|_| ()).await?;
+        let site = TwoPools::with(|_| ()).await?;
         let (admin, other) = (&site.admin, site.namesake().await);
         admin.delete(ZONE).await.is(422).says("exists in 2 pools");
         // Rules choose a zone, but never allow its deletion.
@@ -193,7 +193,7 @@ fn name_in_two_pools_is_not_deleted() {
 #[test]
 fn plan_for_a_name_in_two_pools_needs_the_id_of_the_zone() {
     run(async {
-        let site = Site::with(|_| ()).await?;
+        let site = TwoPools::with(|_| ()).await?;
         let (admin, other, plans) = (&site.admin, site.namesake().await, "/v2/zones/tasks/plan");
         let file = "$ORIGIN example.org.\n@ 300 SOA ns admin 1 3600 600 86400 300\nwww 300 A 10.0.0.1\n";
         let body = json!({ "zonefile": file });

@@ -2,13 +2,13 @@
 
 use std::net::UdpSocket;
 
-use super::site::{BROKER_PASSWORD, DATABASE_PASSWORD, SERVICES, Site, run};
+use super::cluster::{BROKER_PASSWORD, DATABASE_PASSWORD, ExampleCluster, SERVICES, run};
 use crate::support::ports::free_port;
 use crate::support::wait::until;
 
 #[test]
 fn doctor_names_each_mistake_and_changes_nothing() {
-    let mut site = Site::prepare();
+    let mut site = ExampleCluster::prepare();
     site.start();
     for service in SERVICES {
         site.until_clean(service);
@@ -30,7 +30,7 @@ fn doctor_names_each_mistake_and_changes_nothing() {
 }
 
 /// What a process that had started would have left in the broker, the database, the name servers or the Raft cluster.
-fn state(site: &Site) -> Vec<String> {
+fn state(site: &ExampleCluster) -> Vec<String> {
     let mut state = site.broker_objects();
     state.extend([
         site.sql("SELECT name, serial, status FROM zones ORDER BY name"),
@@ -49,7 +49,7 @@ fn state(site: &Site) -> Vec<String> {
     state
 }
 
-fn broker_mistakes(site: &Site) {
+fn broker_mistakes(site: &ExampleCluster) {
     let at = site.rabbit.address();
     let good = format!("amqp://ordain:{BROKER_PASSWORD}@{at}/ordain");
     let with = |url: &str| site.doctor("api", &[("TRANSPORT__AMQP__URLS", &format!("{good},{url}"))]);
@@ -82,7 +82,7 @@ fn broker_mistakes(site: &Site) {
     }
 }
 
-fn database_mistakes(site: &Site) {
+fn database_mistakes(site: &ExampleCluster) {
     let good = site.database_url();
     let with = |service, url: &str| site.doctor(service, &[("DATABASE__URL", url)]);
     with("central", &good.replace(DATABASE_PASSWORD, "wrong")).finds(
@@ -107,7 +107,7 @@ fn database_mistakes(site: &Site) {
     assert!(!site.path("stray").exists());
 }
 
-fn configuration_mistakes(site: &Site) {
+fn configuration_mistakes(site: &ExampleCluster) {
     site.doctor("api", &[("TRANSPORT__KIND", "in-process")]).finds("layout", "central", "kind = \"amqp\"");
     site.doctor("producer", &[("COORDINATOR__KIND", "solo")]).finds("layout", "alone", "kind = \"raft\"");
     site.doctor("producer", &[("COORDINATOR__RAFT__SECRET", "not the secret of the others")]).finds(
@@ -129,7 +129,7 @@ fn configuration_mistakes(site: &Site) {
     );
 }
 
-fn key_file_mistakes(site: &Site) {
+fn key_file_mistakes(site: &ExampleCluster) {
     let file = site.path("ns1.key");
     std::fs::copy(site.binds[1].key_file(), &file).unwrap();
     site.doctor("worker", &[]).finds("control channel", "wrong key", "rndc_key_file");
@@ -142,7 +142,7 @@ fn key_file_mistakes(site: &Site) {
     std::fs::copy(site.binds[0].key_file(), &file).unwrap();
 }
 
-fn pool_mistakes(site: &Site) {
+fn pool_mistakes(site: &ExampleCluster) {
     let apply = |text: &str| {
         std::fs::write(site.path("pools.yaml"), text).unwrap();
         run(&mut site.ordain("central", &["pool", "update"]));

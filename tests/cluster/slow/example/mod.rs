@@ -1,18 +1,18 @@
 //! `examples/split` is highly available, and `ordain doctor` finds nothing in it but the mistakes that are made.
 
+mod cluster;
 mod mistakes;
-mod site;
 
 use hickory_proto::rr::RecordType;
 use ordain::domain::dns::host_port::HostPort;
 
-use self::site::{SERVICES, Site, run};
+use self::cluster::{ExampleCluster, SERVICES, run};
 use crate::support::dns::answer;
 use crate::support::metrics::Scrape;
 use crate::support::wait::until;
 
 /// Waits until each of these producers has shards, and together they have each shard once.
-fn until_shards_are_split(site: &Site, producers: &[usize]) {
+fn until_shards_are_split(site: &ExampleCluster, producers: &[usize]) {
     until("the producers to split the shards", || {
         let scrape = |number: &usize| Scrape::of(site.parts[&("producer", *number)].health());
         let shards: Vec<f64> =
@@ -23,7 +23,7 @@ fn until_shards_are_split(site: &Site, producers: &[usize]) {
 
 #[test]
 fn split_example_serves_zones_and_survives_lost_processes() {
-    let mut site = Site::prepare();
+    let mut site = ExampleCluster::prepare();
 
     // Before the first start there is nothing but the missing central to find, and nothing is created.
     let (objects, files) = (site.broker_objects(), site.folder.path().read_dir().unwrap().count());

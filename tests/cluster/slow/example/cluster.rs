@@ -24,7 +24,7 @@ pub(super) const BROKER_PASSWORD: &str = "broker-3f9c";
 pub(super) const DATABASE_PASSWORD: &str = "database-71ae";
 pub(super) const SERVICES: [&str; 6] = ["api", "central", "mdns", "worker", "producer", "sink"];
 
-pub(super) struct Site {
+pub(super) struct ExampleCluster {
     /// By service and number.
     pub(super) parts: BTreeMap<(&'static str, usize), Part>,
     pub(super) binds: Vec<Bind>,
@@ -55,7 +55,7 @@ fn list(items: impl IntoIterator<Item: ToString>) -> String {
     items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(",")
 }
 
-impl Site {
+impl ExampleCluster {
     /// Starts the servers and runs the example's scripts, but starts no service.
     pub(super) fn prepare() -> Self {
         let (rabbit, postgres) = (Rabbit::start(), Postgres::start(&["fsync=off"]));
