@@ -333,10 +333,8 @@ fn quotas_apply_to_net_result(wire: &Wire) {
         // Deleting one recordset and creating another stays within the quota.
         let exchange = json!([{"op": "delete", "name": "a.example.org.", "type": "A"}, create("c.example.org.", &["192.0.2.1", "192.0.2.2"])]);
         apply(&member, &zone, json!({"changes": exchange})).await.is(202);
-        member
-            .post(&format!("/v2/zones/{zone}/recordsets"), json!({"name": "d.example.org.", "type": "A"}))
-            .await
-            .refused(413, "over_quota");
+        let body = json!({"name": "d.example.org.", "type": "A"});
+        member.post(&format!("/v2/zones/{zone}/recordsets"), body).await.refused(413, "over_quota");
     });
 }
 

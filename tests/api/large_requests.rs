@@ -42,8 +42,7 @@ fn zone_has_at_most_hundred_attributes(wire: &Wire) {
             let attributes: Map<_, _> = (0..count).map(|key| (key.to_string(), json!("v"))).collect();
             json!({"name": "example.org.", "email": "a@example.org", "attributes": attributes})
         };
-        let got = rig.member().post("/v2/zones", zone(101)).await;
-        assert!(got.status == 400 && got.text.contains("at most 100 attributes"), "{}", got.text);
+        rig.member().post("/v2/zones", zone(101)).await.is(400).mentions("at most 100 attributes");
         rig.member().post("/v2/zones", zone(100)).await.is(202);
     });
 }

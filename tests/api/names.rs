@@ -46,8 +46,7 @@ fn admin_manages_tlds(wire: &Wire) {
             "invalid_zone_name",
             "Invalid TLD",
         );
-        let gone = admin.delete(&path).await;
-        assert_eq!((gone.status, gone.text.as_str()), (204, ""));
+        assert_eq!(admin.delete(&path).await.is(204).text, "");
         admin.get(&path).await.refused_saying(404, "tld_not_found", "Could not find Tld");
         rig.member().zone("a.co.uk.").await;
     });

@@ -121,8 +121,7 @@ fn version_list_is_public(wire: &Wire) {
 fn health_check_honours_accept_header(wire: &Wire) {
     wire.run(async {
         let front = FakedApi::on(wire).await;
-        let plain = front.get("/healthcheck").await;
-        assert_eq!((plain.status, plain.text.as_str()), (200, "OK"));
+        assert_eq!(front.get("/healthcheck").await.is(200).text, "OK");
         let json = front.request_raw("GET", "/healthcheck", &[("Accept", "application/json")], "").await;
         assert_eq!(json.body, json!({"detailed": false, "reasons": ["OK"]}));
         front.request("HEAD", "/healthcheck", None).await.is(204);

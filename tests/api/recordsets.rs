@@ -162,10 +162,8 @@ fn recordset_is_found_only_in_its_zone(wire: &Wire) {
         let path = format!("/v2/zones/{one}/recordsets/{id}");
         other.get(&path).await.refused(404, "zone_not_found");
         other.put(&path, json!({"ttl": 1})).await.refused(404, "zone_not_found");
-        other
-            .post(&format!("/v2/zones/{one}/recordsets"), a("x.one.org."))
-            .await
-            .refused(404, "zone_not_found");
+        let body = a("x.one.org.");
+        other.post(&format!("/v2/zones/{one}/recordsets"), body).await.refused(404, "zone_not_found");
         other.with("X-Auth-All-Projects", "true").get(&path).await.is(200);
 
         let moved = member.get(&format!("/v2/recordsets/{id}")).await;

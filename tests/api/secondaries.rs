@@ -37,8 +37,7 @@ fn secondary_zone_requests_schedule_refresh(wire: &Wire) {
 
         rig.wait(100).await;
         let path = &format!("/v2/zones/{zone}/tasks/xfr");
-        let got = member.post_empty(path).await;
-        assert_eq!((got.status, got.text.as_str()), (202, "\"\""));
+        assert_eq!(member.post_empty(path).await.is(202).text, "\"\"");
         wait_for_refreshes(2).await;
         assert_eq!(refresh(&rig, &zone).await, due(rig.now(), true), "a pending forced refresh stays forced");
         // The body is ignored.

@@ -50,8 +50,7 @@ fn zone_is_shared_and_unshared(wire: &Wire) {
         member.delete(&one).await.refused(400, "shared_zone_has_recordsets");
         let sets = other.get("/v2/recordsets").await.column("recordsets", "id");
         other.delete(&format!("/v2/zones/{zone}/recordsets/{}", sets[0])).await;
-        let gone = member.delete(&one).await;
-        assert_eq!((gone.status, gone.text.as_str()), (204, ""));
+        assert_eq!(member.delete(&one).await.is(204).text, "");
         member.get(&one).await.refused_saying(404, "shared_zone_not_found", "Could not find SharedZone");
         other.get(&format!("/v2/zones/{zone}")).await.refused(404, "zone_not_found");
         member.delete(&format!("/v2/zones/{zone}")).await.is(202);
@@ -74,10 +73,8 @@ fn share_access_is_limited_to_its_projects(wire: &Wire) {
         two.post(&shares, json!({"target_project_id": "p4"})).await.refused(403, "forbidden");
         two.get(&format!("{shares}?target_project_id=p3")).await.refused(403, "forbidden");
         rig.of("p1", "reader").get(&shares).await.refused(403, "forbidden");
-        rig.of("p1", "reader")
-            .post(&shares, json!({"target_project_id": "p4"}))
-            .await
-            .refused(403, "forbidden");
+        let body = json!({"target_project_id": "p4"});
+        rig.of("p1", "reader").post(&shares, body).await.refused(403, "forbidden");
         let outsider = rig.of("p9", "member,reader");
         assert_eq!(outsider.get(&shares).await.body["shared_zones"], json!([]));
         outsider.get(&format!("{shares}/{with_two}")).await.refused(404, "shared_zone_not_found");

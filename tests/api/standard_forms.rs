@@ -120,16 +120,12 @@ fn refusals_of_the_functional_tests_name_their_rule(wire: &Wire) {
         member.post(&path, set("a", "CNAME", &["a.", "b."])).await.refused(400, "bad_request");
         member.post(&path, set("a", "DNAME", &["a.", "b."])).await.refused(400, "invalid_object");
         for name in ["___", "a&b!", "word", ".a", ""] {
-            member
-                .post("/v2/zones", json!({"name": name, "email": "a@b.c"}))
-                .await
-                .refused(400, "invalid_object");
+            let body = json!({"name": name, "email": "a@b.c"});
+            member.post("/v2/zones", body).await.refused(400, "invalid_object");
         }
         for email in ["a#example.org", "42", "___", "", "*&^$"] {
-            member
-                .post("/v2/zones", json!({"name": "a.b.", "email": email}))
-                .await
-                .refused(400, "invalid_object");
+            let body = json!({"name": "a.b.", "email": email});
+            member.post("/v2/zones", body).await.refused(400, "invalid_object");
         }
         let file = "$ORIGIN @@\n@@ 60 SOA ns.@@ dns.@@ 1 1 1 1 1\n";
         assert_eq!(imported(&rig, &member, file).await["status"], "ERROR");

@@ -219,8 +219,7 @@ fn request_is_updated_and_deleted(wire: &Wire) {
         two.delete(&path).await.refused(403, "forbidden");
         three.delete(&path).await.refused(404, "zone_transfer_request_not_found");
         rig.of("p1", "reader").delete(&path).await.refused(403, "forbidden");
-        let gone = one.delete(&path).await;
-        assert_eq!((gone.status, gone.text.as_str()), (204, ""));
+        assert_eq!(one.delete(&path).await.is(204).text, "");
         one.delete(&path).await.refused(404, "zone_transfer_request_not_found");
         // The request for a deleted zone is hidden but can still be deleted.
         let made = offer(&one, &zone, json!({"target_project_id": "p2"})).await;

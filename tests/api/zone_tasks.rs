@@ -80,8 +80,7 @@ fn abandon_removes_zone_immediately(wire: &Wire) {
         admin.post_empty(&format!("/v2/zones/{below}/tasks/abandon")).await.is(204);
         member.post(&format!("/v2/zones/{zone}/shares"), json!({"target_project_id": "p2"})).await.is(201);
         admin.post_empty(&path).await.refused(400, "zone_is_shared");
-        let gone = admin.with("X-Designate-Delete-Shares", "true").post_empty(&path).await;
-        assert_eq!((gone.status, gone.text.as_str()), (204, ""));
+        assert_eq!(admin.with("X-Designate-Delete-Shares", "true").post_empty(&path).await.is(204).text, "");
         member.get(&format!("/v2/zones/{zone}")).await.refused(404, "zone_not_found");
         // The name can be reused.
         member.zone("example.org.").await;
@@ -152,8 +151,7 @@ fn import_creates_zone_from_file(wire: &Wire) {
         assert_eq!(list.column("imports", "id"), [id.as_str()]);
         assert_eq!(list.body["metadata"], json!({"total_count": 1}));
         assert_eq!(member.get(&format!("{IMPORTS}?zone_id=x")).await.body["imports"], json!([]));
-        let gone = member.delete(&format!("{IMPORTS}/{id}")).await;
-        assert_eq!((gone.status, gone.text.as_str()), (204, ""));
+        assert_eq!(member.delete(&format!("{IMPORTS}/{id}")).await.is(204).text, "");
         let message = "Could not find ZoneImport";
         member.get(&format!("{IMPORTS}/{id}")).await.refused_saying(404, "zone_import_not_found", message);
         assert_eq!(
@@ -168,10 +166,8 @@ fn json_import_sets_attributes(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
-        let got = member
-            .post(IMPORTS, json!({"zonefile": FILE, "attributes": {"tier": 1}, "colour": "red"}))
-            .await
-            .is(202);
+        let body = json!({"zonefile": FILE, "attributes": {"tier": 1}, "colour": "red"});
+        let got = member.post(IMPORTS, body).await.is(202);
         let done = over(&rig, &member, &format!("{IMPORTS}/{}", got.id())).await;
         let zone = member.get(&format!("/v2/zones/{}", done["zone_id"].as_str().unwrap())).await;
         zone.has("attributes", json!({"tier": "1"}));

@@ -58,8 +58,7 @@ fn create_returns_full_pending_zone(wire: &Wire) {
         assert_eq!((got.status, &got.text), (202, &text));
         assert_eq!(got.header("Location"), Some(format!("http://dns.example/v2/zones/{id}").as_str()));
         rig.worker().answered::<PublishZone>(1).await;
-        let shown = rig.member().get(&format!("/v2/zones/{id}")).await;
-        assert_eq!((shown.status, &shown.text), (200, &text));
+        assert_eq!(rig.member().get(&format!("/v2/zones/{id}")).await.is(200).text, text);
         rig.report(&id, Outcome::Propagated).await;
         rig.member().get(&format!("/v2/zones/{id}")).await.has("status", "ACTIVE").has("action", "NONE");
     });
@@ -179,8 +178,7 @@ fn unknown_and_foreign_zones_return_404(wire: &Wire) {
         }
         for header in ["X-Auth-All-Projects", "X-Auth-Sudo-Project-ID"] {
             let value = if header.contains("Sudo") { "p1" } else { "true" };
-            let got = rig.of("p2", "admin").with(header, value).get(&own).await;
-            assert_eq!(got.status, 200, "{header}");
+            rig.of("p2", "admin").with(header, value).get(&own).await.is(200);
         }
     });
 }
@@ -194,8 +192,7 @@ fn access_depends_on_role(wire: &Wire) {
             let caller = rig.of("p1", roles);
             let expected = if roles.is_empty() { 403 } else { 200 };
             for path in [path.as_str(), "/v2/zones", &format!("{path}/nameservers")] {
-                let got = caller.get(path).await;
-                assert_eq!(got.status, expected, "{roles} {path}");
+                caller.get(path).await.is(expected);
             }
             for got in [caller.post("/v2/zones", zone_body("other.org.")).await, caller.delete(&path).await] {
                 let got = got.refused(403, "forbidden");
@@ -203,10 +200,8 @@ fn access_depends_on_role(wire: &Wire) {
             }
             caller.patch(&path, json!({"ttl": 5})).await.refused(403, "forbidden");
         }
-        rig.of("", "admin")
-            .post("/v2/zones", zone_body("other.org."))
-            .await
-            .refused(401, "missing_project_id");
+        let body = zone_body("other.org.");
+        rig.of("", "admin").post("/v2/zones", body).await.refused(401, "missing_project_id");
         let catalog = json!({"name": "c.org.", "type": "CATALOG", "email": "a@example.org"});
         let got = rig.admin().post("/v2/zones", catalog).await.refused(403, "forbidden");
         assert!(got.body["message"].is_string());

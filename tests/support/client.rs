@@ -38,9 +38,9 @@ pub(crate) trait Client {
         method: &str,
         path: &str,
         headers: &[(&str, &str)],
-        body: impl Into<Vec<u8>>,
+        body: impl AsRef<[u8]>,
     ) -> Self::Sent<Reply> {
-        self.exchange(Request::new(method, path, body.into()).with(headers), |reply| reply)
+        self.exchange(Request::new(method, path, body.as_ref().to_vec()).with(headers), |reply| reply)
     }
 
     /// Sends a JSON body, or neither a body nor a content type.
@@ -51,7 +51,7 @@ pub(crate) trait Client {
         }
     }
 
-    fn upload(&self, method: &str, path: &str, media: &str, body: impl Into<Vec<u8>>) -> Self::Sent<Reply> {
+    fn upload(&self, method: &str, path: &str, media: &str, body: impl AsRef<[u8]>) -> Self::Sent<Reply> {
         self.request_raw(method, path, &[("Content-Type", media)], body)
     }
 

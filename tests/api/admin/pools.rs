@@ -51,8 +51,7 @@ fn admin_manages_pools(wire: &Wire) {
         let changed = admin.patch(&path, json!({"name": "silver", "description": null})).await;
         let changed = changed.is(202).has("name", "silver").has("description", Value::Null);
         assert_eq!(changed.body["ns_records"], expected["ns_records"]);
-        let gone = admin.delete(&path).await;
-        assert_eq!((gone.status, gone.text.as_str()), (204, ""));
+        assert_eq!(admin.delete(&path).await.is(204).text, "");
         admin.get(&path).await.refused_saying(404, "pool_not_found", "Could not find Pool");
         let told = rig.told().await;
         let events: Vec<_> = told.iter().map(|(event, _)| event.as_str()).collect();
@@ -138,8 +137,7 @@ fn zone_moves_to_another_pool(wire: &Wire) {
         let path = format!("/v2/zones/{zone}/tasks/pool_move");
         admin.post(&path, json!({"pool_id": pool})).await.refused(400, "bad_request");
         key(&rig, &pool).await;
-        let moved = admin.post(&path, json!({"pool_id": pool})).await;
-        assert_eq!((moved.status, moved.text.as_str()), (202, "\"\""));
+        assert_eq!(admin.post(&path, json!({"pool_id": pool})).await.is(202).text, "\"\"");
         member.get(&format!("/v2/zones/{zone}")).await.has("pool_id", json!(pool)).has("status", "PENDING");
         let sets = member.get(&format!("/v2/zones/{zone}/recordsets?type=NS")).await;
         assert_eq!(sets.body["recordsets"][0]["records"], json!(["ns1.other.net."]));

@@ -28,8 +28,7 @@ fn quotas_are_shown_set_and_reset(wire: &Wire) {
         let rig = Rig::on(wire).await;
         let (member, admin) = (rig.member(), rig.admin());
         for path in ["/v2/quotas", "/v2/quotas/p1"] {
-            let got = member.get(path).await;
-            assert_eq!((got.status, &got.body), (200, &defaults()));
+            assert_eq!(member.get(path).await.is(200).body, defaults());
         }
         let mut expected = defaults();
         expected["zones"] = json!(1);
@@ -45,8 +44,7 @@ fn quotas_are_shown_set_and_reset(wire: &Wire) {
         admin.patch("/v2/quotas/p1", json!({"zones": -1, "zone_recordsets": 1})).await;
         member.post("/v2/zones", second).await.over_quota("zone_recordsets");
         assert_eq!(rig.of("p2", "reader").get("/v2/quotas").await.body, defaults());
-        let reset = admin.delete("/v2/quotas/p1").await;
-        assert_eq!((reset.status, reset.text.as_str()), (204, ""));
+        assert_eq!(admin.delete("/v2/quotas/p1").await.is(204).text, "");
         assert_eq!(member.get("/v2/quotas").await.body, defaults());
     });
 }

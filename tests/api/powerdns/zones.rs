@@ -37,11 +37,8 @@ fn creation_is_atomic_and_fields_are_echoed(wire: &Wire) {
         let address = replace(WWW, "A", &["192.0.2.1"]);
         let conflict = zone(&[address.clone(), replace(WWW, "CNAME", &["host.example.net."])]);
         member.post(ZONES, conflict).await.is(422).says("RRset www.example.org. IN CNAME");
-        member
-            .post(ZONES, zone(&[replace(ORIGIN, "NS", &["ns.example.com."])]))
-            .await
-            .is(422)
-            .says("ns1.example.net.");
+        let body = zone(&[replace(ORIGIN, "NS", &["ns.example.com."])]);
+        member.post(ZONES, body).await.is(422).says("ns1.example.net.");
         assert_eq!(native(member).await, json!([]));
 
         let soa = replace(ORIGIN, "SOA", &["ns.example.com. a.example.com. 1 2 3 4 5"]);
@@ -56,10 +53,8 @@ fn creation_is_atomic_and_fields_are_echoed(wire: &Wire) {
             json!(["id", "kind", "account", "catalog", "soa_edit_api"].map(|field| &zone[field]))
         };
         assert_eq!(echoed().await, json!([ORIGIN, "Master", "team", "catalog.example.", "DEFAULT"]));
-        member
-            .put(ZONE, json!({"kind": "Native", "soa_edit_api": "", "masters": [], "dnssec": false}))
-            .await
-            .is(204);
+        let body = json!({"kind": "Native", "soa_edit_api": "", "masters": [], "dnssec": false});
+        member.put(ZONE, body).await.is(204);
         assert_eq!(echoed().await, json!([ORIGIN, "Native", "team", "catalog.example.", null]));
     });
 }
@@ -161,9 +156,8 @@ fn zone_can_be_replaced_without_a_pause_and_signed_from_the_start() {
         member.post(ZONES, json!({"name": ORIGIN, "kind": "Master", "account": "old"})).await.is(201);
         member.delete(ZONE).await.is(204);
         let rrsets = [replace(WWW, "A", &["192.0.2.1"])];
-        let created = member
-            .post(ZONES, json!({"name": ORIGIN, "kind": "Native", "dnssec": true, "rrsets": rrsets}))
-            .await;
+        let body = json!({"name": ORIGIN, "kind": "Native", "dnssec": true, "rrsets": rrsets});
+        let created = member.post(ZONES, body).await;
         let created = created.is(201);
         assert_eq!(json!([created.body["account"], created.body["dnssec"]]), json!(["", true]));
         until_active(&rig, native(member).await[0]["id"].as_str().unwrap()).await;

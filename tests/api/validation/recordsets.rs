@@ -277,16 +277,16 @@ fn owner_name_rules_depend_on_type(wire: &Wire) {
             match kind {
                 "NS" | "SRV" => wildcard.refused_explaining(400, "invalid_object", "name is invalid"),
                 "TLSA" => wildcard.refused(400, "bad_request"),
-                _ => assert_eq!(wildcard.status, 202, "{kind}: {}", wildcard.text),
-            }
+                _ => wildcard.is(202),
+            };
             let apex = rig.member().post(&path, at("example.org.")).await;
             match kind {
                 "CNAME" => apex.refused(400, "invalid_recordset_location"),
                 "SRV" => apex.refused_explaining(400, "invalid_object", "name is invalid"),
                 "TLSA" => apex.refused(400, "bad_request"),
                 "NS" => apex.refused_saying(409, "duplicate_recordset", "Duplicate RecordSet"),
-                _ => assert_eq!(apex.status, 202, "{kind}: {}", apex.text),
-            }
+                _ => apex.is(202),
+            };
         }
         for name in ["_65536._tcp", "_000443._tcp", "443._tcp", "_443.tcp", "_443._t1"] {
             rig.member().post(&path, body("TLSA", name, &json!([]))).await.refused(400, "bad_request");

@@ -132,10 +132,8 @@ fn invalid_fields_return_exact_messages(wire: &Wire) {
             let got = rig.member().post("/v2/zones", primary(&odd)).await.refused(400, "invalid_object");
             assert!(got.body["message"].as_str().unwrap().starts_with("Provided object is not valid. Got a"));
         }
-        rig.member()
-            .patch(&format!("/v2/zones/{id}"), json!({"ttl": null}))
-            .await
-            .refused(400, "invalid_object");
+        let body = json!({"ttl": null});
+        rig.member().patch(&format!("/v2/zones/{id}"), body).await.refused(400, "invalid_object");
     });
 }
 
@@ -248,17 +246,13 @@ fn tlds_and_blacklists_apply_only_to_new_zones(wire: &Wire) {
         rig.admin().post("/v2/tlds", json!({"name": "org"})).await.is(201);
         rig.admin().post("/v2/blacklists", json!({"pattern": "bad"})).await.is(201);
         member.post("/v2/zones", primary(&json!({"name": "a.com."}))).await.refused(400, "invalid_zone_name");
-        member
-            .post("/v2/zones", primary(&json!({"name": "a.bad.org."})))
-            .await
-            .refused(400, "invalid_zone_name");
+        let body = primary(&json!({"name": "a.bad.org."}));
+        member.post("/v2/zones", body).await.refused(400, "invalid_zone_name");
         member.patch(&format!("/v2/zones/{id}"), json!({"ttl": 60})).await.is(202);
         member.recordset(&id, "bad.bad.example.com.", "A", &["192.0.2.1"]).await;
         // The blacklist is case-insensitive.
-        member
-            .post("/v2/zones", primary(&json!({"name": "BAD.org."})))
-            .await
-            .refused(400, "invalid_zone_name");
+        let body = primary(&json!({"name": "BAD.org."}));
+        member.post("/v2/zones", body).await.refused(400, "invalid_zone_name");
     });
 }
 
@@ -270,24 +264,16 @@ fn nesting_rules_apply_to_admins_too(wire: &Wire) {
         one.zone("sub.example.org.").await;
         let theirs = two.zone("deep.example.net.").await;
         for caller in [two, two.with("X-Auth-All-Projects", "true")] {
-            caller
-                .post("/v2/zones", primary(&json!({"name": "x.example.org."})))
-                .await
-                .refused(403, "illegal_child");
-            caller
-                .post("/v2/zones", primary(&json!({"name": "Org.", "email": "a@b"})))
-                .await
-                .refused(400, "invalid_zone_name");
+            let body = primary(&json!({"name": "x.example.org."}));
+            caller.post("/v2/zones", body).await.refused(403, "illegal_child");
+            let body = primary(&json!({"name": "Org.", "email": "a@b"}));
+            caller.post("/v2/zones", body).await.refused(400, "invalid_zone_name");
         }
         let admin = rig.admin().with("X-Auth-All-Projects", "true");
-        admin
-            .post("/v2/zones", primary(&json!({"name": "example.net."})))
-            .await
-            .refused(403, "illegal_parent");
-        admin
-            .post("/v2/zones", primary(&json!({"name": "a.DEEP.example.net."})))
-            .await
-            .refused(403, "illegal_child");
+        let body = primary(&json!({"name": "example.net."}));
+        admin.post("/v2/zones", body).await.refused(403, "illegal_parent");
+        let body = primary(&json!({"name": "a.DEEP.example.net."}));
+        admin.post("/v2/zones", body).await.refused(403, "illegal_child");
         two.zone("a.deep.example.net.").await;
         two.get(&format!("/v2/zones/{theirs}")).await.is(200);
     });
