@@ -9,8 +9,9 @@ use ordain::transport::Cx;
 use serde_json::json;
 
 use crate::support::client::Client as _;
+use crate::support::zones::finished;
 use crate::support::{Rig, on_every_wire};
-use crate::zone_tasks::{EXPORTS, imported, over};
+use crate::zone_tasks::{EXPORTS, imported};
 
 on_every_wire!(export_is_consistent_while_zone_changes);
 
@@ -30,7 +31,7 @@ fn export_is_consistent_while_zone_changes(wire: &Wire) {
         let file = format!("$ORIGIN example.org.\n$TTL 300\n@ IN SOA ns.a. host.a. 1 2 3 4 5\n{lines}");
         let zone = imported(&rig, &member, &file).await["zone_id"].as_str().unwrap().to_owned();
         let export = member.post_empty(&format!("/v2/zones/{zone}/tasks/export")).await.id();
-        over(&rig, &member, &format!("{EXPORTS}/{export}")).await;
+        finished(&rig.world, &member, &format!("{EXPORTS}/{export}")).await.unwrap();
         let whole = member.get(&format!("{EXPORTS}/{export}/export")).await.text;
         assert_eq!(whole.lines().filter(|line| line.contains(" TXT ")).count(), 3000);
 

@@ -5,8 +5,8 @@ use ordain::testing::Wire;
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;
+use crate::support::zones::finished;
 use crate::support::{Rig, on_every_wire};
-use crate::zone_tasks::over;
 
 on_every_wire!(task_lists_errors_and_warnings, encodings_and_large_files_are_imported);
 
@@ -16,7 +16,7 @@ const APEX: &str =
 
 async fn import(rig: &Rig, name: &str, file: &[u8]) -> Value {
     let got = rig.member().upload("POST", &format!("{IMPORTS}?name={name}"), "text/dns", file).await.is(202);
-    over(rig, &rig.member(), &format!("{IMPORTS}/{}", got.id())).await
+    finished(&rig.world, &rig.member(), &format!("{IMPORTS}/{}", got.id())).await.unwrap()
 }
 
 fn task_lists_errors_and_warnings(wire: &Wire) {

@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 
 use crate::support::client::Client as _;
 use crate::support::reply::Reply;
+use crate::support::zones::finished;
 use crate::support::{Caller, Rig, on_every_wire};
 
 on_every_wire!(
@@ -52,17 +53,9 @@ async fn import(caller: &Caller<'_>, file: &str) -> Reply {
     caller.upload("POST", IMPORTS, "text/dns", file.as_bytes()).await
 }
 
-/// Waits for the task to finish and returns it.
-pub(crate) async fn over(rig: &Rig, caller: &Caller<'_>, path: &str) -> Value {
-    let is_over = async || Ok(caller.get(path).await.body["status"] != "PENDING");
-    rig.world.until("the end of a task", is_over).await.unwrap();
-    let got = caller.get(path).await.is(200);
-    got.body
-}
-
 pub(crate) async fn imported(rig: &Rig, caller: &Caller<'_>, file: &str) -> Value {
     let got = import(caller, file).await.is(202);
-    over(rig, caller, &format!("{IMPORTS}/{}", got.id())).await
+    finished(&rig.world, caller, &format!("{IMPORTS}/{}", got.id())).await.unwrap()
 }
 
 fn abandon_removes_zone_immediately(wire: &Wire) {
@@ -104,7 +97,7 @@ fn import_creates_zone_from_file(wire: &Wire) {
                 "links": {"self": url},
             })
         );
-        let done = over(&rig, &member, &format!("{IMPORTS}/{id}")).await;
+        let done = finished(&rig.world, &member, &format!("{IMPORTS}/{id}")).await.unwrap();
         let zone = done["zone_id"].as_str().unwrap();
         // The pool's servers replace those of the file.
         let message = "line 3: the SOA record names the pool's server ns1.example.net. instead of ns.elsewhere.net. \
@@ -168,7 +161,7 @@ fn json_import_sets_attributes(wire: &Wire) {
         let member = rig.member();
         let body = json!({"zonefile": FILE, "attributes": {"tier": 1}, "colour": "red"});
         let got = member.post(IMPORTS, body).await.is(202);
-        let done = over(&rig, &member, &format!("{IMPORTS}/{}", got.id())).await;
+        let done = finished(&rig.world, &member, &format!("{IMPORTS}/{}", got.id())).await.unwrap();
         let zone = member.get(&format!("/v2/zones/{}", done["zone_id"].as_str().unwrap())).await;
         zone.has("attributes", json!({"tier": "1"}));
     });
@@ -264,7 +257,7 @@ fn export_returns_zone_file(wire: &Wire) {
             })
         );
         let path = format!("{EXPORTS}/{id}");
-        let done = over(&rig, &member, &path).await;
+        let done = finished(&rig.world, &member, &path).await.unwrap();
         assert_eq!((&done["status"], &done["message"]), (&json!("COMPLETE"), &Value::Null));
         assert_eq!(done["location"], json!(format!("designate://v2/zones/tasks/exports/{id}/export")));
         assert_eq!(done["links"], json!({"self": url, "export": format!("{url}/export")}));
@@ -301,7 +294,7 @@ fn exported_zone_can_be_imported(wire: &Wire) {
         let zone = imported(&rig, &member, FILE).await["zone_id"].as_str().unwrap().to_owned();
         let made = member.post_empty(&format!("/v2/zones/{zone}/tasks/export")).await;
         let path = format!("{EXPORTS}/{}", made.id());
-        over(&rig, &member, &path).await;
+        finished(&rig.world, &member, &path).await.unwrap();
         let file = member.get(&format!("{path}/export")).await.text;
         admin.post_empty(&format!("/v2/zones/{zone}/tasks/abandon")).await;
         let again = imported(&rig, &member, &file).await;
@@ -331,7 +324,7 @@ fn tasks_are_scoped_to_project(wire: &Wire) {
         let done = imported(&rig, &one, FILE).await;
         let (zone, import) = (done["zone_id"].as_str().unwrap(), done["id"].as_str().unwrap());
         let export = one.post_empty(&format!("/v2/zones/{zone}/tasks/export")).await.id();
-        over(&rig, &one, &format!("{EXPORTS}/{export}")).await;
+        finished(&rig.world, &one, &format!("{EXPORTS}/{export}")).await.unwrap();
         two.get(&format!("{IMPORTS}/{import}")).await.refused(404, "zone_import_not_found");
         two.delete(&format!("{IMPORTS}/{import}")).await.refused(404, "zone_import_not_found");
         two.get(&format!("{EXPORTS}/{export}")).await.refused(404, "zone_export_not_found");
@@ -421,7 +414,7 @@ fn tasks_emit_notifications(wire: &Wire) {
         let done = imported(&rig, &member, FILE).await;
         let zone = done["zone_id"].as_str().unwrap();
         let export = member.post_empty(&format!("/v2/zones/{zone}/tasks/export")).await.id();
-        over(&rig, &member, &format!("{EXPORTS}/{export}")).await;
+        finished(&rig.world, &member, &format!("{EXPORTS}/{export}")).await.unwrap();
         member.delete(&format!("{EXPORTS}/{export}")).await;
         member.delete(&format!("{IMPORTS}/{}", done["id"].as_str().unwrap())).await;
         let told = rig.told().await;

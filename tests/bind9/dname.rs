@@ -35,9 +35,7 @@ fn postgres() -> String {
 fn import(server: &Server, name: &str, records: &str, denial: &str) -> String {
     let file =
         format!("$ORIGIN {name}\n$TTL 300\n@ SOA ns.example.net. admin 1 3600 600 86400 60\n{records}\n");
-    let task = server.post("/v2/zones/tasks/imports", json!({ "zonefile": file })).is(202).body;
-    let task =
-        server.until_status(&format!("/v2/zones/tasks/imports/{}", task["id"].as_str().unwrap()), "COMPLETE");
+    let task = server.import(&file);
     assert!(task["message"].as_str().unwrap().contains("is not served"), "{task}");
     let zone = format!("/v2/zones/{}", task["zone_id"].as_str().unwrap());
     if !denial.is_empty() {

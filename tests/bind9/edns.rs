@@ -116,9 +116,7 @@ fn nsid_and_expire_come_with_answers_and_transfers() {
     // Large enough for the cache of packed messages, which must not keep a request's options.
     let hosts: String = (0..2500).map(|n| format!("host{n} A 192.0.2.1\n")).collect();
     let file = format!("$ORIGIN large.example.\n$TTL 300\n@ SOA ns.a. host.a. 1 2 3 86400 5\n{hosts}");
-    let imports = "/v2/zones/tasks/imports";
-    let import = server.post(imports, json!({"zonefile": file})).is(202).body;
-    let import = server.until_status(&format!("{imports}/{}", import["id"].as_str().unwrap()), "COMPLETE");
+    let import = server.import(&file);
     server.until_status(&format!("/v2/zones/{}", import["zone_id"].as_str().unwrap()), "ACTIVE");
     let serial = &server.read(&fixture.zone)["serial"];
     for (query, has_nsid, has_expire) in [

@@ -224,25 +224,20 @@ fn transferred(server: &Server, folder: &Path, zone: &str) -> BTreeSet<String> {
 fn import_transfer_and_export_equal_named_compilezone() {
     let folder = tempfile::tempdir().unwrap();
     let (server, folder) = (Server::dev(folder.path()), folder.path());
-    let finished = |path: &str, task: serde_json::Value| {
-        let task = server
-            .until(&format!("{path}/{}", task["id"].as_str().unwrap()), |_, t| t["status"] != "PENDING");
-        assert_eq!(task["status"], "COMPLETE", "{task}");
-        task
-    };
     for seed in seeds() {
         let zone = format!("seed{seed}.example.");
         let text = zone_file(seed, &zone);
         let (expected, context) = (compiled(folder, &zone, &text), format!("seed {seed}:\n{text}"));
-        let import = server.post(&format!("{IMPORTS}?name={zone}"), json!({"zonefile": text})).is(202).body;
-        let path = format!("/v2/zones/{}", finished(IMPORTS, import)["zone_id"].as_str().unwrap());
+        let import = server.post(&format!("{IMPORTS}?name={zone}"), json!({"zonefile": text})).is(202).id();
+        let import = server.until_complete(&format!("{IMPORTS}/{import}"));
+        let path = format!("/v2/zones/{}", import["zone_id"].as_str().unwrap());
         server.until_status(&path, "ACTIVE");
         assert_same(&transferred(&server, folder, &zone), &expected, &context);
 
-        let exports = "/v2/zones/tasks/exports";
-        let export = finished(exports, server.post_empty(&format!("{path}/tasks/export")).is(202).body);
-        let file = format!("{exports}/{}/export", export["id"].as_str().unwrap());
-        let file = server.get(&file).text;
+        let export = server.post_empty(&format!("{path}/tasks/export")).is(202).id();
+        let export = format!("/v2/zones/tasks/exports/{export}");
+        server.until_complete(&export);
+        let file = server.get(&format!("{export}/export")).text;
         assert_same(&compiled(folder, &zone, &file), &expected, &context);
 
         // A client can send back whatever it has read.

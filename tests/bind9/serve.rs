@@ -107,9 +107,7 @@ async fn change_to_large_zone_uses_ixfr() {
     let server = Server::serve(folder.path(), settings, |mdns| pool(&binds, mdns));
     let hosts: String = (0..5000).map(|n| format!("host{n} A 10.0.{}.{}\n", n / 256, n % 256)).collect();
     let file = format!("$ORIGIN large.example.\n$TTL 300\n@ SOA ns.a. host.a. 1 2 3 4 5\n{hosts}");
-    let imports = "/v2/zones/tasks/imports";
-    let import = server.post(imports, json!({"zonefile": file})).is(202).body;
-    let import = server.until_status(&format!("{imports}/{}", import["id"].as_str().unwrap()), "COMPLETE");
+    let import = server.import(&file);
     let zone = format!("/v2/zones/{}", import["zone_id"].as_str().unwrap());
     server.until_status(&zone, "ACTIVE");
 

@@ -119,11 +119,6 @@ impl SplitServices {
     }
 }
 
-fn stop(part: &mut Part) {
-    part.terminate();
-    assert!(part.until_ended().success(), "{}", part.log());
-}
-
 async fn ns_set(at: SocketAddr) -> Result<Vec<String>, ResponseCode> {
     answer(&HostPort::new(at.ip().to_string(), at.port()), ZONE, RecordType::NS, false).await
 }
@@ -149,8 +144,8 @@ fn assert_doctor_names(part: &Part, services: &str, cause: &str) {
 #[tokio::test]
 async fn processes_on_a_stray_database_or_a_copy_wait_even_while_the_right_central_restarts() {
     let SplitServices { front: _front, mut central, mut mdns, plan } = SplitServices::start("").await;
-    stop(&mut central);
-    stop(&mut mdns);
+    central.stop();
+    mdns.stop();
     let name = plan.database.rsplit('/').next().unwrap().split('?').next().unwrap();
     let copying = format!("CREATE DATABASE {name}_copy TEMPLATE {name}");
     Postgres::shared().client("postgres").await.batch_execute(&copying).await.unwrap();
@@ -178,7 +173,7 @@ async fn processes_on_a_stray_database_or_a_copy_wait_even_while_the_right_centr
     assert_doctor_names(&strays[0].0, "central", "another database");
     assert_doctor_names(&strays[2].0, "central", "a separate copy");
 
-    stop(&mut central);
+    central.stop();
     mdns.until_wants(|health| health.contains("central"));
     plan.api.get("/v2/zones").is(503);
     central.start_again();
@@ -192,7 +187,7 @@ async fn processes_on_a_stray_database_or_a_copy_wait_even_while_the_right_centr
 #[tokio::test]
 async fn stray_central_that_started_first_is_named_and_replaced_by_stopping_it() {
     let SplitServices { front: _front, mut central, mut mdns, plan } = SplitServices::start("").await;
-    stop(&mut central);
+    central.stop();
     let mut stray = plan.start_on(&plan.stray_database("a"), "stray", "central", "");
     stray.until_ready();
     central.start_again();
@@ -203,7 +198,7 @@ async fn stray_central_that_started_first_is_named_and_replaced_by_stopping_it()
     assert!(ns_set(plan.dns).await.is_ok(), "a stray central must not take DNS down");
     plan.until_finding("health", "stop the central on stray");
 
-    stop(&mut stray);
+    stray.stop();
     central.until_ready();
     mdns.until_ready();
     until("the API to find central", || plan.api.get("/v2/zones")["zones"].is_array());
@@ -268,7 +263,7 @@ async fn other_clock_policy_and_coordinator_are_findings_and_nothing_goes_down()
     // Heartbeats that either central has stored carry the same clock.
     let mut seen = std::collections::BTreeSet::new();
     until("a dozen further heartbeats", || {
-        let list = plan.get("/v2/service_statuses?limit=max");
+        let list = plan.api.get("/v2/service_statuses?limit=max");
         for row in list["service_statuses"].as_array().unwrap() {
             assert_ne!(row["status"], "DOWN", "{row}");
             seen.insert(row["heartbeated_at"].as_str().unwrap().parse::<jiff::civil::DateTime>().unwrap());
@@ -277,7 +272,7 @@ async fn other_clock_policy_and_coordinator_are_findings_and_nothing_goes_down()
     });
     assert!(seen.last().unwrap().duration_since(*seen.first().unwrap()).as_secs() < 300, "{seen:?}");
 
-    others.iter_mut().for_each(stop);
+    others.iter_mut().for_each(Part::stop);
     plan.until_no_findings().await;
 }
 
@@ -293,7 +288,7 @@ async fn outdated_pool_file_does_not_undo_a_newer_one() {
     plan.until_finding("pool file", "on central2");
 
     // A deployment tool copies the old file again, which gives it the latest time.
-    stop(&mut second);
+    second.stop();
     plan.pool_file("central2", "old.example.org.");
     second.start_again();
     second.until_ready();
@@ -304,7 +299,7 @@ async fn outdated_pool_file_does_not_undo_a_newer_one() {
     assert_doctor_names(&second, "central", "outdated definition");
 
     // Going back is deliberate on a host that had the current file.
-    stop(&mut site.central);
+    site.central.stop();
     plan.pool_file("central1", "old.example.org.");
     site.central.start_again();
     until_ns_set(plan.dns, "old.example.org.").await;
@@ -318,7 +313,7 @@ async fn outdated_pool_file_does_not_undo_a_newer_one() {
     assert!(
         update.arg("--file").arg(plan.folder.path().join("other.yaml")).output().unwrap().status.success()
     );
-    stop(&mut second);
+    second.stop();
     second.start_again();
     second.until_ready();
     assert_eq!(plan.api.get("/v2/pools")["pools"][0]["ns_records"][0]["hostname"], "third.example.org.");

@@ -13,11 +13,6 @@ use crate::support::wait::until_async;
 
 const SERVFAIL: u8 = 2;
 
-fn stop(part: &mut Part) {
-    part.terminate();
-    assert!(part.until_ended().success(), "{}", part.log());
-}
-
 #[tokio::test]
 async fn separate_mdns_follows_the_brakes_of_the_api() {
     let (folder, api, dns) = (tempfile::tempdir().unwrap(), free_port(), free_port());
@@ -46,10 +41,10 @@ async fn separate_mdns_follows_the_brakes_of_the_api() {
     };
     assert_eq!(update().await, 0);
 
-    stop(&mut front);
+    front.stop();
     let mut front = start("paused", "api", "api.maintenance_mode = true");
     until_async("updates to pause", async || update().await == SERVFAIL).await;
-    stop(&mut back);
+    back.stop();
     back.start_again();
     back.until_ready();
     assert_eq!(update().await, SERVFAIL, "a restarted mdns is paused from its first update on");

@@ -160,8 +160,7 @@ pub(crate) async fn replace_one_by_one(first: String) {
     for replaced in 0..3 {
         let asked = (replaced + 1) % 3;
         let before = seats(&status(&parts[asked]).unwrap(), "producer");
-        parts[replaced].terminate();
-        assert!(parts[replaced].until_ended().success(), "{}", parts[replaced].log());
+        parts[replaced].stop();
         parts[replaced].set_program(program());
         parts[replaced].start_again();
         let (_, epoch) = until(&parts[asked], "the replacement to join", |members| members.len() == 3);

@@ -140,8 +140,7 @@ async fn services_wait_for_dependencies_in_any_start_order() {
     let zone = until_some("a zone to be accepted", || create(second_api, "example.net."));
     until_active(api, &zone);
     for mut part in on_database.into_iter().chain(callers) {
-        part.terminate();
-        assert!(part.until_ended().success(), "{}", part.log());
+        part.stop();
     }
 }
 

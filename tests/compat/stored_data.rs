@@ -300,8 +300,7 @@ fn strings(list: &Value) -> Vec<&str> {
 }
 
 fn stop(mut server: Part) {
-    server.terminate();
-    assert!(server.until_ended().success(), "{}", server.log());
+    server.stop();
 }
 
 #[tokio::test]

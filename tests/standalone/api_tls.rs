@@ -85,8 +85,7 @@ fn api_speaks_only_tls_and_reloads_its_certificate() {
     part.signal("-HUP");
     until(&part, || client("new", &["zone", "list"]).is_ok());
 
-    part.terminate();
-    assert!(part.until_ended().success(), "{}", part.log());
+    part.stop();
 }
 
 #[test]
@@ -115,6 +114,5 @@ fn client_trusts_a_self_signed_certificate_that_is_its_ca_file() {
         |name: &str| run(&["zone", "list", "--url", &url, "--ca-file", folder.join(name).to_str().unwrap()]);
     until(&part, || list("cert.pem").is_ok());
     assert!(list("other.pem").unwrap_err().contains("certificate"));
-    part.terminate();
-    assert!(part.until_ended().success(), "{}", part.log());
+    part.stop();
 }

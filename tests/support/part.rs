@@ -164,6 +164,13 @@ impl Part {
         self.until_wants(|wants| wants == "OK");
     }
 
+    /// Sends SIGTERM, and asserts a successful exit.
+    #[track_caller]
+    pub(crate) fn stop(&mut self) {
+        self.terminate();
+        assert!(self.until_ended().success(), "{}", self.log());
+    }
+
     /// Waits until the process exits.
     pub(crate) fn until_ended(&mut self) -> ExitStatus {
         let deadline = Instant::now() + LIMIT;

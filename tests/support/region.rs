@@ -377,11 +377,9 @@ impl Region {
     /// Shuts all processes down gracefully and appends the recorded durations to `ORDAIN_PRODUCERS_REPORT`, if set.
     pub(crate) fn end(mut self) {
         for part in &mut self.parts {
-            part.terminate();
-            assert!(part.until_ended().success(), "{}", part.log());
+            part.stop();
         }
-        self.base.terminate();
-        assert!(self.base.until_ended().success(), "{}", self.base.log());
+        self.base.stop();
         if let Some(path) = std::env::var_os("ORDAIN_PRODUCERS_REPORT") {
             write_report(Path::new(&path), &self.report);
         }

@@ -10,7 +10,7 @@ use std::thread;
 use std::time::Duration;
 
 use ordain::domain::dns::host_port::HostPort;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::client::{Client, Request};
@@ -18,6 +18,7 @@ use super::part::program;
 use super::ports::free_port;
 use super::reply::Reply;
 use super::wait::LIMIT;
+use super::zones::IMPORTS;
 
 /// Poll interval.
 const PAUSE: Duration = Duration::from_millis(2);
@@ -188,6 +189,21 @@ impl Server {
     /// Polls a resource until its `status` field equals `status`.
     pub(crate) fn until_status(&self, path: &str, status: &str) -> Value {
         self.until(path, |_, answer| answer["status"] == status)
+    }
+
+    /// Waits for the import or export at `path`, which must complete, and returns it.
+    #[track_caller]
+    pub(crate) fn until_complete(&self, path: &str) -> Value {
+        let task = self.until(path, |_, task| task["status"] != "PENDING");
+        assert_eq!(task["status"], "COMPLETE", "{task}");
+        task
+    }
+
+    /// Imports a zone file, and returns the completed task.
+    #[track_caller]
+    pub(crate) fn import(&self, file: &str) -> Value {
+        let task = self.post(IMPORTS, json!({ "zonefile": file })).is(202).id();
+        self.until_complete(&format!("{IMPORTS}/{task}"))
     }
 }
 

@@ -14,7 +14,7 @@ use ordain::testing::{ApiClient, Failure, World};
 use ordain::transport::Cx;
 use serde_json::{Value, json};
 
-use super::client::{Client as _, Scope as _};
+use super::client::{Client, Pending, Scope as _};
 use super::reply::Reply;
 
 pub(crate) const IMPORTS: &str = "/v2/zones/tasks/imports";
@@ -62,7 +62,11 @@ pub(crate) async fn undelete(world: &World, zone: &str) -> Result<(), Failure> {
 }
 
 /// Waits for the import or export at `path`, and returns it.
-pub(crate) async fn finished(world: &World, api: &ApiClient, path: &str) -> Result<Value, Failure> {
+pub(crate) async fn finished(
+    world: &World,
+    api: &impl Client<Sent<Value> = Pending<Value>>,
+    path: &str,
+) -> Result<Value, Failure> {
     world.until(path, async || Ok(api.read(path).await["status"] != "PENDING")).await?;
     Ok(api.read(path).await)
 }

@@ -5,14 +5,6 @@ use serde_json::{Value, json};
 use super::generator::long_name;
 use super::{NOERROR, Pair, assert_same, content, lines, serve};
 use crate::support::client::Client as _;
-use crate::support::server::Server;
-
-fn finished(server: &Server, tasks: &str, task: &Value) -> (String, Value) {
-    let path = format!("/v2/zones/tasks/{tasks}/{}", task["id"].as_str().unwrap());
-    let task = server.until(&path, |_, task| task["status"] != "PENDING");
-    assert_eq!(task["status"], "COMPLETE", "{task}");
-    (path, task)
-}
 
 pub(super) fn check(pair: &Pair) {
     let Pair { server, zone, .. } = pair;
@@ -21,13 +13,13 @@ pub(super) fn check(pair: &Pair) {
     let (expected, serial) =
         (content(server.dns().port), server.until_status(zone, "ACTIVE")["serial"].clone());
 
-    let (export, _) =
-        finished(server, "exports", &server.post_empty(&format!("{zone}/tasks/export")).is(202).body);
+    let export = server.post_empty(&format!("{zone}/tasks/export")).is(202).id();
+    let export = format!("/v2/zones/tasks/exports/{export}");
+    server.until_complete(&export);
     let file = server.get(&format!("{export}/export")).text;
     let folder = tempfile::tempdir().unwrap();
     let other = serve(folder.path());
-    let import = other.post("/v2/zones/tasks/imports", json!({"zonefile": file})).is(202).body;
-    let (_, import) = finished(&other, "imports", &import);
+    let import = other.import(&file);
     other.until_status(&format!("/v2/zones/{}", import["zone_id"].as_str().unwrap()), "ACTIVE");
     assert_same(&content(other.dns().port), &expected, "export and import");
 

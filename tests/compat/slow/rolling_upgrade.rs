@@ -89,8 +89,7 @@ impl Fleet {
 
     fn replace(&mut self, index: usize) {
         let part = &mut self.parts[index];
-        part.terminate();
-        assert!(part.until_ended().success(), "{}", part.log());
+        part.stop();
         part.set_program(program());
         part.start_again();
         part.until_ready();

@@ -79,8 +79,7 @@ async fn refuses_new_tokens(release: Release) {
     });
     Holder { api: old_api, ..cached.clone() }.get("/v2/zones").is(401);
 
-    new_central.terminate();
-    assert!(new_central.until_ended().success(), "{}", new_central.log());
+    new_central.stop();
     // The api still has the first token, so the old central gets the request itself.
     let refused = cached.delete(&format!("{other}/recordsets/{zone}")).is(503);
     refused.has("message", "A central of an earlier release refused this token");

@@ -1,7 +1,6 @@
 //! Serials on the name servers, and `--verify`. Another Ordain stands in for the name server and for the old mdns.
 
 use super::{Move, SERIAL, assert_lines};
-use crate::support::client::Client as _;
 use crate::support::server::Server;
 
 /// Ahead of the database, and of the clock until 2087.
@@ -12,10 +11,7 @@ fn import(server: &Server, zone: &str, serial: u64, records: &str) {
         "$ORIGIN {zone}\n$TTL 3600\n@ SOA ns1.ordain.test. admin.example.org. {serial} 3500 600 86400 300\n\
          @ NS ns1.ordain.test.\n{records}"
     );
-    let body = serde_json::json!({"zonefile": file});
-    let task = server.post("/v2/zones/tasks/imports", &body).body;
-    let task =
-        server.until_status(&format!("/v2/zones/tasks/imports/{}", task["id"].as_str().unwrap()), "COMPLETE");
+    let task = server.import(&file);
     server.until_status(&format!("/v2/zones/{}", task["zone_id"].as_str().unwrap()), "ACTIVE");
 }
 

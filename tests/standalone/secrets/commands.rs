@@ -138,8 +138,7 @@ async fn pending_import_survives_a_rotation() {
 
     let server = site.serve(&[NEW]);
     let path = format!("/v2/zones/tasks/imports/{}", task["id"].as_str().unwrap());
-    let done = server.until(&path, |_, task| task["status"] != "PENDING");
-    assert_eq!(done["status"], "COMPLETE", "{done}");
+    let done = server.until_complete(&path);
     let dnssec = format!("/v2/zones/{}/dnssec", done["zone_id"].as_str().unwrap());
     assert_eq!(server.read(&dnssec)["denial"], "nsec3");
 }
