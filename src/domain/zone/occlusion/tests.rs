@@ -1,4 +1,4 @@
-//! Tests of which stored recordsets are hidden. Refusals are tested through the API, in `tests/in_process/dname`.
+//! Tests of which stored recordsets are hidden. Refusals are tested through the API, in `tests/api/dname`.
 
 use super::*;
 
