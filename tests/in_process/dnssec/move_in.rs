@@ -200,7 +200,7 @@ fn extra_keys_pause_rollovers_and_cds() {
         assert_eq!((&shown["keys"], &shown["next_step"]["waits_for"]), (&keys, &json!("owner")));
         assert_eq!(world.resolve(ZONE, RecordType::DNSKEY).await?.len(), 3);
         assert!(world.resolve(ZONE, RecordType::CDS).await?.is_empty());
-        world.api().in_zone(&zone).post("/dnssec/rollover", json!({})).await.is(409);
+        world.api().in_zone(&zone).upload("POST", "/dnssec/rollover", "application/json", "").await.is(409);
         sign(&world, &zone, json!({"key_scheme": "single"})).await.is(400);
 
         sign(&world, &zone, json!({"extra_dnskeys": []})).await;
