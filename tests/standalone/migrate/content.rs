@@ -26,15 +26,7 @@ fn assert_fields(found: &Value, expected: &Value) {
 async fn until(server: &Server, path: &str, wanted: impl Fn(u16, &str) -> bool) {
     eventually(async || {
         let reply = alpha(server).get(path);
-        if wanted(reply.status, &reply.text) {
-            Ok(())
-        } else {
-            Err(format!(
-                "{reply:?}
-{}",
-                server.log()
-            ))
-        }
+        if wanted(reply.status, &reply.text) { Ok(()) } else { Err(format!("{reply:?}\n{}", server.log())) }
     })
     .await;
 }
