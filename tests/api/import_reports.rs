@@ -5,12 +5,11 @@ use ordain::testing::Wire;
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;
-use crate::support::zones::finished;
+use crate::support::zones::{IMPORTS, finished};
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(task_lists_errors_and_warnings, encodings_and_large_files_are_imported);
 
-const IMPORTS: &str = "/v2/zones/tasks/imports";
 const APEX: &str =
     "@ 300 SOA ns1.example.net. dns 5 7000 800 90000 120\n NS ns1.example.net.\n NS ns2.example.net.\n";
 

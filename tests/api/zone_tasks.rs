@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use crate::support::client::Client as _;
 use crate::support::reply::Reply;
-use crate::support::zones::finished;
+use crate::support::zones::{IMPORTS, finished};
 use crate::support::{Caller, Rig, on_every_wire};
 
 on_every_wire!(
@@ -36,7 +36,6 @@ on_every_wire!(
     invalid_task_routes_are_rejected,
 );
 
-const IMPORTS: &str = "/v2/zones/tasks/imports";
 pub(crate) const EXPORTS: &str = "/v2/zones/tasks/exports";
 const UNKNOWN: &str = "11111111-2222-4333-8444-555555555555";
 

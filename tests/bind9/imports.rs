@@ -14,8 +14,8 @@ use serde_json::json;
 
 use crate::support::client::Client as _;
 use crate::support::server::{Server, run};
+use crate::support::zones::IMPORTS;
 
-const IMPORTS: &str = "/v2/zones/tasks/imports";
 /// The name server of the default pool, so that the import replaces nothing.
 const SERVER: &str = "ns1.ordain.test.";
 

@@ -16,8 +16,8 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::support::client::{Client as _, Scope as _};
 use crate::support::http::plain;
 use crate::support::wait::LIMIT;
+use crate::support::zones::IMPORTS;
 
-const IMPORTS: &str = "/v2/zones/tasks/imports";
 const QUOTAS: &str = "[central.quotas]\nzone_recordsets = -1\nzone_records = -1\napi_export_size = -1\n";
 /// Number of recordsets in the imported file, enough for several batches.
 const SETS: usize = 30_000;

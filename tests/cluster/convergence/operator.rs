@@ -14,8 +14,8 @@ use serde_json::{Value, json};
 use super::draw::{self, Sets};
 use super::http::{Heard, get, send};
 use crate::support::wait::until_some;
+use crate::support::zones::IMPORTS;
 
-const IMPORTS: &str = "/v2/zones/tasks/imports";
 /// Maximum number of zones in use at a time.
 const LIVE: usize = 5;
 
