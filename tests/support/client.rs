@@ -43,7 +43,7 @@ pub(crate) trait Client {
         self.exchange(Request::new(method, path, body.as_ref().to_vec()).with(headers), |reply| reply)
     }
 
-    /// Sends a JSON body, or neither a body nor a content type.
+    /// Sends a JSON body, or none. Without a body, only a request over HTTP has a content type.
     fn request(&self, method: &str, path: &str, body: Option<&Value>) -> Self::Sent<Reply> {
         match body {
             Some(body) => self.upload(method, path, "application/json", body.to_string()),
