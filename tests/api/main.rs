@@ -1,5 +1,5 @@
-//! REST API tests, by resource. A test in `on_every_wire!` runs on every transport: typed in process, through the codec,
-//! and over a real RabbitMQ. A plain `#[test]` runs once, on the paused clock.
+//! REST API tests, by resource. A test in `on_every_wire!` runs on every transport: typed in process, through the
+//! codec, and over a real RabbitMQ. A plain `#[test]` runs once, on the paused clock.
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "tests may panic")]
 
