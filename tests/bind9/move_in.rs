@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
 use crate::support::dnssec::{ORIGIN, output, transfer, verify};
 use crate::support::nameserver::{NameServer, Product};
 use crate::support::ports::free_port;
@@ -23,7 +24,7 @@ const CACHE_TIME: Duration = Duration::from_secs(5);
 const SETTINGS: &str = "dnssec.margin = \"2s\"\ndnssec.parent_ds_ttl = \"3s\"\n";
 
 /// The signed parent in one Ordain, the child's new home in another, and a resolver that trusts the parent.
-struct Scene {
+struct ZoneMove {
     registry: Server,
     parent: String,
     home: Server,
@@ -40,17 +41,16 @@ impl Drop for Stop<'_> {
     }
 }
 
-impl Scene {
+impl ZoneMove {
     fn start(old: &NameServer, ds: &str) -> Self {
         let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let [registry, home] =
             folders.each_ref().map(|folder| Server::serve_natively(folder.path(), SETTINGS));
         let parent = create_zone(&registry, ORIGIN);
-        registry.expect(202, "PATCH", &parent, Some(&json!({"ttl": 3})));
+        registry.patch(&parent, json!({"ttl": 3})).is(202);
         let servers = json!({"name": CHILD, "type": "NS", "records": ["ns1.example.net."]});
-        registry.expect(202, "POST", &format!("{parent}/recordsets"), Some(&servers));
-        let status =
-            registry.expect(200, "PUT", &format!("{parent}/dnssec"), Some(&json!({"enabled": true})));
+        registry.post(&format!("{parent}/recordsets"), &servers).is(202);
+        let status = registry.put(&format!("{parent}/dnssec"), json!({"enabled": true})).is(200).body;
         let anchor = format!("{ORIGIN} DNSKEY {}", status["keys"][0]["dnskey"].as_str().unwrap());
         let unbound = Unbound::start(registry.dns().port, &anchor, &[ORIGIN]);
         unbound.delegate(CHILD, old.dns().port);
@@ -63,7 +63,7 @@ impl Scene {
     fn register(&self, lines: &[&str]) {
         let records: Vec<_> = lines.iter().map(|line| line.split_once("DS").unwrap().1.trim()).collect();
         let changes = json!({"changes": [{"op": "upsert", "name": CHILD, "type": "DS", "records": records}]});
-        self.registry.expect(202, "POST", &format!("{}/changesets", self.parent), Some(&changes));
+        self.registry.post(&format!("{}/changesets", self.parent), &changes).is(202);
         self.registry.until_status(&self.parent, "ACTIVE");
     }
 
@@ -94,7 +94,7 @@ impl Scene {
     }
 
     fn zone(&self) -> String {
-        let zones = self.home.expect(200, "GET", "/v2/zones", None);
+        let zones = self.home.read("/v2/zones");
         format!("/v2/zones/{}", zones["zones"][0]["id"].as_str().unwrap())
     }
 
@@ -133,7 +133,7 @@ fn import_from_bind(zsk_bits: u32) {
     let config = format!("zone \"{CHILD}\" {{ type primary; file \"{file}\"; notify no; }};\n");
     let mut old = NameServer::start_with(Product::Bind, free_port().port(), false, &config);
     let old_ds = output("dnssec-dsfromkey", &format!("-2 {ksk}.key"));
-    let scene = Scene::start(&old, &old_ds);
+    let scene = ZoneMove::start(&old, &old_ds);
 
     let forgotten = scene.command(&["import", &file, "--key", &ksk]).unwrap_err();
     assert!(forgotten.contains("imports failed"), "{forgotten}");
@@ -200,7 +200,7 @@ fn zone_of_knot_moves_in_by_extra_keys() {
     let old_zsk = old_keys(2).into_iter().find(|key| key.starts_with("256")).unwrap();
     let old_ds = old.shell(&format!("keymgr -c /etc/knot/knot.conf {CHILD} ds"));
     let old_ds = old_ds.lines().find(|line| line.contains(" 13 2 ")).unwrap();
-    let scene = Scene::start(&old, old_ds);
+    let scene = ZoneMove::start(&old, old_ds);
 
     scene.validating(|| {
         scene.command(&["import", &file, "--extra-dnskey", &old_zsk, "--wait"]).unwrap();

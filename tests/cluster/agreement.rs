@@ -6,11 +6,11 @@ use std::process::Command;
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RecordType;
 use ordain::domain::dns::host_port::HostPort;
-use serde_json::{Value, json};
+use serde_json::json;
 use tempfile::TempDir;
 
+use crate::support::client::Client as _;
 use crate::support::dns::answer;
-use crate::support::http::ask;
 use crate::support::metrics::Scrape;
 use crate::support::netns::other_time;
 use crate::support::part::{Part, Surroundings, program};
@@ -23,7 +23,7 @@ use crate::support::wait::{eventually, until};
 const ZONE: &str = "example.org.";
 
 /// A correct deployment with one zone.
-struct Site {
+struct SplitServices {
     front: Part,
     central: Part,
     mdns: Part,
@@ -73,13 +73,9 @@ impl Plan {
         format!("pools.file = \"{}\"", file.display())
     }
 
-    fn get(&self, path: &str) -> Value {
-        ask(self.api, "GET", path, &[], "").unwrap().json()
-    }
-
     fn assert_lists_are_right(&self) {
         for _ in 0..12 {
-            let list = self.get("/v2/zones");
+            let list = self.api.get("/v2/zones").body;
             assert_eq!(list["metadata"]["total_count"], 1, "{list}");
         }
     }
@@ -87,7 +83,7 @@ impl Plan {
     /// Waits until a finding of `check` contains `text`.
     fn until_finding(&self, check: &str, text: &str) {
         until(&format!("a finding with {text}"), || {
-            let body = self.get("/v2/status/findings");
+            let body = self.api.get("/v2/status/findings").body;
             let mut findings = body["findings"].as_array().into_iter().flatten();
             findings.any(|one| one["check"] == check && one["problem"].as_str().unwrap().contains(text))
         });
@@ -95,14 +91,14 @@ impl Plan {
 
     async fn until_no_findings(&self) {
         eventually(async || {
-            let body = self.get("/v2/status/findings");
+            let body = self.api.get("/v2/status/findings").body;
             if body["findings"] == json!([]) { Ok(()) } else { Err(body.to_string()) }
         })
         .await;
     }
 }
 
-impl Site {
+impl SplitServices {
     async fn start(central_settings: &str) -> Self {
         let (folder, database) = (tempfile::tempdir().unwrap(), Postgres::shared().database().await);
         let plan = Plan { folder, prefix: unique_prefix(), database, api: free_port(), dns: free_port() };
@@ -115,17 +111,12 @@ impl Site {
         let mut front = plan.start("front", "api,worker,producer", &listen);
         mdns.until_ready();
         front.until_ready();
-        let zone = json!({"name": ZONE, "email": "admin@example.org"}).to_string();
-        assert_eq!(ask(plan.api, "POST", "/v2/zones", &[], &zone).unwrap().status, 202);
-        until("the zone to be ACTIVE", || plan.get("/v2/zones")["zones"][0]["status"] == "ACTIVE");
+        let zone = json!({"name": ZONE, "email": "admin@example.org"});
+        plan.api.post("/v2/zones", &zone).is(202);
+        until("the zone to be ACTIVE", || plan.api.get("/v2/zones")["zones"][0]["status"] == "ACTIVE");
         plan.until_no_findings().await;
         Self { front, central, mdns, plan }
     }
-}
-
-fn stop(part: &mut Part) {
-    part.terminate();
-    assert!(part.until_ended().success(), "{}", part.log());
 }
 
 async fn ns_set(at: SocketAddr) -> Result<Vec<String>, ResponseCode> {
@@ -152,9 +143,9 @@ fn assert_doctor_names(part: &Part, services: &str, cause: &str) {
 
 #[tokio::test]
 async fn processes_on_a_stray_database_or_a_copy_wait_even_while_the_right_central_restarts() {
-    let Site { front: _front, mut central, mut mdns, plan } = Site::start("").await;
-    stop(&mut central);
-    stop(&mut mdns);
+    let SplitServices { front: _front, mut central, mut mdns, plan } = SplitServices::start("").await;
+    central.stop();
+    mdns.stop();
     let name = plan.database.rsplit('/').next().unwrap().split('?').next().unwrap();
     let copying = format!("CREATE DATABASE {name}_copy TEMPLATE {name}");
     Postgres::shared().client("postgres").await.batch_execute(&copying).await.unwrap();
@@ -182,12 +173,12 @@ async fn processes_on_a_stray_database_or_a_copy_wait_even_while_the_right_centr
     assert_doctor_names(&strays[0].0, "central", "another database");
     assert_doctor_names(&strays[2].0, "central", "a separate copy");
 
-    stop(&mut central);
+    central.stop();
     mdns.until_wants(|health| health.contains("central"));
-    assert_eq!(ask(plan.api, "GET", "/v2/zones", &[], "").unwrap().status, 503);
+    plan.api.get("/v2/zones").is(503);
     central.start_again();
     central.until_ready();
-    until("the API to find central", || plan.get("/v2/zones")["zones"].is_array());
+    until("the API to find central", || plan.api.get("/v2/zones")["zones"].is_array());
     plan.assert_lists_are_right();
     drop(strays);
     plan.until_no_findings().await;
@@ -195,8 +186,8 @@ async fn processes_on_a_stray_database_or_a_copy_wait_even_while_the_right_centr
 
 #[tokio::test]
 async fn stray_central_that_started_first_is_named_and_replaced_by_stopping_it() {
-    let Site { front: _front, mut central, mut mdns, plan } = Site::start("").await;
-    stop(&mut central);
+    let SplitServices { front: _front, mut central, mut mdns, plan } = SplitServices::start("").await;
+    central.stop();
     let mut stray = plan.start_on(&plan.stray_database("a"), "stray", "central", "");
     stray.until_ready();
     central.start_again();
@@ -207,16 +198,16 @@ async fn stray_central_that_started_first_is_named_and_replaced_by_stopping_it()
     assert!(ns_set(plan.dns).await.is_ok(), "a stray central must not take DNS down");
     plan.until_finding("health", "stop the central on stray");
 
-    stop(&mut stray);
+    stray.stop();
     central.until_ready();
     mdns.until_ready();
-    until("the API to find central", || plan.get("/v2/zones")["zones"].is_array());
+    until("the API to find central", || plan.api.get("/v2/zones")["zones"].is_array());
     plan.assert_lists_are_right();
 }
 
 #[tokio::test]
 async fn strays_that_started_without_the_broker_stop_serving_once_they_reach_it() {
-    let site = Site::start("").await;
+    let site = SplitServices::start("").await;
     let (plan, wire) = (&site.plan, Wire::to(Rabbit::shared().address()));
     wire.cut();
     let broker = format!("amqp://guest:guest@{}/%2f", wire.address());
@@ -239,7 +230,7 @@ async fn strays_that_started_without_the_broker_stop_serving_once_they_reach_it(
     }
     assert_eq!(ns_set(dns).await, Err(ResponseCode::ServFail));
     until("the stray to be listed", || {
-        plan.get("/v2/service_statuses?hostname=a")["service_statuses"][0]["status"] == "WARNING"
+        plan.api.get("/v2/service_statuses?hostname=a")["service_statuses"][0]["status"] == "WARNING"
     });
     plan.assert_lists_are_right();
     assert_eq!(site.central.wants().as_deref(), Some("OK"));
@@ -247,7 +238,7 @@ async fn strays_that_started_without_the_broker_stop_serving_once_they_reach_it(
 
 #[tokio::test]
 async fn other_clock_policy_and_coordinator_are_findings_and_nothing_goes_down() {
-    let site = Site::start("").await;
+    let site = SplitServices::start("").await;
     let (plan, folder) = (&site.plan, site.plan.folder.path());
     std::fs::write(folder.join("clock"), "+600\n").unwrap();
     std::fs::write(folder.join("policy.yaml"), "create_tld: '!'\n").unwrap();
@@ -272,7 +263,7 @@ async fn other_clock_policy_and_coordinator_are_findings_and_nothing_goes_down()
     // Heartbeats that either central has stored carry the same clock.
     let mut seen = std::collections::BTreeSet::new();
     until("a dozen further heartbeats", || {
-        let list = plan.get("/v2/service_statuses?limit=max");
+        let list = plan.api.get("/v2/service_statuses?limit=max");
         for row in list["service_statuses"].as_array().unwrap() {
             assert_ne!(row["status"], "DOWN", "{row}");
             seen.insert(row["heartbeated_at"].as_str().unwrap().parse::<jiff::civil::DateTime>().unwrap());
@@ -281,13 +272,13 @@ async fn other_clock_policy_and_coordinator_are_findings_and_nothing_goes_down()
     });
     assert!(seen.last().unwrap().duration_since(*seen.first().unwrap()).as_secs() < 300, "{seen:?}");
 
-    others.iter_mut().for_each(stop);
+    others.iter_mut().for_each(Part::stop);
     plan.until_no_findings().await;
 }
 
 #[tokio::test]
 async fn outdated_pool_file_does_not_undo_a_newer_one() {
-    let mut site = Site::start("").await;
+    let mut site = SplitServices::start("").await;
     let plan = &site.plan;
     let mut second = plan.start("central2", "central", &plan.pool_file("central2", "old.example.org."));
     second.until_ready();
@@ -297,18 +288,18 @@ async fn outdated_pool_file_does_not_undo_a_newer_one() {
     plan.until_finding("pool file", "on central2");
 
     // A deployment tool copies the old file again, which gives it the latest time.
-    stop(&mut second);
+    second.stop();
     plan.pool_file("central2", "old.example.org.");
     second.start_again();
     second.until_ready();
     assert!(second.log().contains("pool left unchanged"), "{}", second.log());
-    assert_eq!(plan.get("/v2/pools")["pools"][0]["ns_records"][0]["hostname"], "new.example.org.");
+    assert_eq!(plan.api.get("/v2/pools")["pools"][0]["ns_records"][0]["hostname"], "new.example.org.");
     assert_eq!(ns_set(plan.dns).await.unwrap(), ["new.example.org."]);
     plan.until_finding("pool file", "on central2");
     assert_doctor_names(&second, "central", "outdated definition");
 
     // Going back is deliberate on a host that had the current file.
-    stop(&mut site.central);
+    site.central.stop();
     plan.pool_file("central1", "old.example.org.");
     site.central.start_again();
     until_ns_set(plan.dns, "old.example.org.").await;
@@ -322,27 +313,27 @@ async fn outdated_pool_file_does_not_undo_a_newer_one() {
     assert!(
         update.arg("--file").arg(plan.folder.path().join("other.yaml")).output().unwrap().status.success()
     );
-    stop(&mut second);
+    second.stop();
     second.start_again();
     second.until_ready();
-    assert_eq!(plan.get("/v2/pools")["pools"][0]["ns_records"][0]["hostname"], "third.example.org.");
+    assert_eq!(plan.api.get("/v2/pools")["pools"][0]["ns_records"][0]["hostname"], "third.example.org.");
     until_ns_set(plan.dns, "third.example.org.").await;
 }
 
 #[tokio::test]
 async fn central_with_another_secrets_key_waits_and_is_a_finding() {
     let key = |letter: &str| format!("secrets.keys = [\"one:{}=\"]", letter.repeat(42) + "A");
-    let site = Site::start(&key("A")).await;
+    let site = SplitServices::start(&key("A")).await;
     let plan = &site.plan;
     let tsig = json!({"name": "key", "algorithm": "hmac-sha256", "secret": "c2VjcmV0", "scope": "POOL",
-        "resource_id": plan.get("/v2/pools")["pools"][0]["id"]});
-    assert_eq!(ask(plan.api, "POST", "/v2/tsigkeys", &[], &tsig.to_string()).unwrap().status, 201);
+        "resource_id": plan.api.get("/v2/pools")["pools"][0]["id"]});
+    plan.api.post("/v2/tsigkeys", &tsig).is(201);
     let mut second = plan.start("central2", "central", &key("B"));
     second.until_wants(|health| health.contains("[secrets] keys"));
     plan.until_finding("health", "[secrets] keys");
     assert_doctor_names(&second, "central", "[secrets] keys");
     for _ in 0..12 {
-        assert_eq!(plan.get("/v2/tsigkeys")["tsigkeys"][0]["secret"], "c2VjcmV0");
+        assert_eq!(plan.api.get("/v2/tsigkeys")["tsigkeys"][0]["secret"], "c2VjcmV0");
     }
     assert!(!second.log().contains("mounted") && site.mdns.wants().as_deref() == Some("OK"));
 }

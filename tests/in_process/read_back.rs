@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix_web::http::Method;
 use hickory_proto::op::{Message, Query, ResponseCode};
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::api::Central;
@@ -21,6 +20,7 @@ use ordain::transport::Cx;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use crate::support::client::{Client as _, Scope as _};
 use crate::support::update::{IN, txt};
 
 const ZONE: &str = "example.org.";
@@ -31,35 +31,29 @@ fn without_worker() -> Spec {
 }
 
 /// A world with a zone and an update key.
-struct Scene {
+struct UpdatableZone {
     world: World,
     zone: String,
     key: Value,
 }
 
-impl Scene {
+impl UpdatableZone {
     async fn start(spec: Spec, is_signed: bool) -> Result<Self, Failure> {
         let world = World::start(spec).await?;
         let zone = world.api().create_zone(ZONE).await?.id;
         let mut scene = Self { world, zone, key: Value::Null };
-        scene.key = scene.call(Method::POST, "update_keys", json!({"name": "k"})).await?;
+        let api = scene.world.api().in_zone(&scene.zone);
+        scene.key = api.post("/update_keys", json!({"name": "k"})).await.succeeds().body;
         if is_signed {
-            scene.call(Method::PUT, "dnssec", json!({"enabled": true})).await?;
+            api.put("/dnssec", json!({"enabled": true})).await.succeeds();
         }
         scene.world.advance(Duration::from_secs(5)).await;
         Ok(scene)
     }
 
-    async fn call(&self, method: Method, path: &str, body: Value) -> Result<Value, Failure> {
-        let path = format!("/v2/zones/{}/{path}", self.zone);
-        let (status, reply) = self.world.api().json(method, &path, Some(&body)).await?;
-        assert!(status < 300, "{reply}");
-        Ok(reply)
-    }
-
-    async fn add_through_api(&self, name: &str) -> Result<Value, Failure> {
+    async fn add_through_api(&self, name: &str) {
         let set = json!({"name": name, "type": "TXT", "ttl": 60, "records": ["\"text\""]});
-        self.call(Method::POST, "recordsets", set).await
+        self.world.api().in_zone(&self.zone).post("/recordsets", set).await.succeeds();
     }
 
     /// Signs a request with the key and returns the first response.
@@ -96,7 +90,7 @@ impl Scene {
 #[test]
 fn large_updates_are_all_applied_and_share_no_transaction() {
     run(async {
-        let scene = Scene::start(without_worker(), false).await?;
+        let scene = UpdatableZone::start(without_worker(), false).await?;
         scene.add("first.example.org.").await?;
         let serial = async || scene.world.api().zone(&scene.zone).await.unwrap().serial;
         let before = serial().await;
@@ -117,7 +111,7 @@ fn large_updates_are_all_applied_and_share_no_transaction() {
 fn update_is_served_when_it_is_answered_even_without_a_worker() {
     for is_signed in [false, true] {
         run(async {
-            let scene = Scene::start(without_worker(), is_signed).await?;
+            let scene = UpdatableZone::start(without_worker(), is_signed).await?;
             let add = async |number| {
                 let name = format!("n{number}.{ZONE}");
                 scene.add(&name).await?;
@@ -133,7 +127,7 @@ fn update_is_served_when_it_is_answered_even_without_a_worker() {
             futures::future::try_join_all((3..40).map(add)).await?;
 
             // This update changes nothing, because the record waits for a worker already.
-            scene.add_through_api("www.example.org.").await?;
+            scene.add_through_api("www.example.org.").await;
             assert!(!scene.is_served("www.example.org.").await?);
             scene.add("www.example.org.").await?;
             assert!(scene.is_served("www.example.org.").await?);
@@ -146,7 +140,7 @@ fn update_is_served_when_it_is_answered_even_without_a_worker() {
 fn signed_query_sees_an_update_that_another_server_took() {
     run(async {
         let spec = without_worker().configured(|config| config.mdns.follow_interval = Duration::from_secs(4));
-        let scene = Scene::start(spec, false).await?;
+        let scene = UpdatableZone::start(spec, false).await?;
         let name = "www.example.org.";
         let add = Operation::Add(Ttl::from_wire(60), RData::parse("TXT".parse()?, "text")?);
         let update = Update { prerequisites: Vec::new(), operations: vec![(Name::parse(name)?, add)] };
@@ -163,7 +157,7 @@ fn signed_query_sees_an_update_that_another_server_took() {
 fn update_that_cannot_be_published_is_answered_after_the_wait() {
     run(async {
         // After a restore, only a worker can find out which serials are safe.
-        let scene = Scene::start(without_worker(), false).await?;
+        let scene = UpdatableZone::start(without_worker(), false).await?;
         let restore = "UPDATE database_identity SET identity = 'backup'";
         assert_eq!(scene.world.store().transact(|tx| tx.execute(restore.into(), Vec::new())).await?, 1);
         let started = Instant::now();
@@ -171,7 +165,7 @@ fn update_that_cannot_be_published_is_answered_after_the_wait() {
         assert!((1500..1600).contains(&started.elapsed().as_millis()), "{:?}", started.elapsed());
         assert!(!scene.is_served("www.example.org.").await?);
         let path = format!("/v2/zones/{}/recordsets?type=TXT", scene.zone);
-        assert_eq!(scene.world.api().json(Method::GET, &path, None).await?.1["metadata"]["total_count"], 1);
+        assert_eq!(scene.world.api().get(&path).await["metadata"]["total_count"], 1);
         Ok(())
     });
 }
@@ -179,7 +173,7 @@ fn update_that_cannot_be_published_is_answered_after_the_wait() {
 #[test]
 fn first_update_after_a_restore_is_served_above_the_lost_serials() {
     run(async {
-        let scene = Scene::start(Spec::all_in_one().nameservers(1), false).await?;
+        let scene = UpdatableZone::start(Spec::all_in_one().nameservers(1), false).await?;
         let before = scene.world.nameserver(1).serial(&Name::parse(ZONE)?).unwrap().number();
         let restore = "UPDATE database_identity SET identity = 'backup'";
         scene.world.store().transact(|tx| tx.execute(restore.into(), Vec::new())).await?;
@@ -195,7 +189,7 @@ fn first_update_after_a_restore_is_served_above_the_lost_serials() {
 fn name_servers_follow_a_stream_of_updates_once_per_batch_window() {
     for (is_signed, with_api) in [(false, false), (false, true), (true, true)] {
         run(async {
-            let scene = Scene::start(Spec::all_in_one().nameservers(1), is_signed).await?;
+            let scene = UpdatableZone::start(Spec::all_in_one().nameservers(1), is_signed).await?;
             let (server, zone) = (scene.world.nameserver(1), Name::parse(ZONE)?);
             let (started, notified) = (Instant::now(), server.notified().len());
             let name = |number: u32| format!("n{number}.{ZONE}");
@@ -206,7 +200,7 @@ fn name_servers_follow_a_stream_of_updates_once_per_batch_window() {
                 scene.add(&name(number)).await?;
                 if with_api {
                     // The zone always has an unpublished change and a recent version.
-                    scene.add_through_api(&format!("api{number}.{ZONE}")).await?;
+                    scene.add_through_api(&format!("api{number}.{ZONE}")).await;
                 }
                 // No update falls on the very microsecond of a claim.
                 scene.world.advance(Duration::from_millis(11)).await;

@@ -7,9 +7,11 @@
     reason = "tests may panic, and each test binary uses only some helpers"
 )]
 
-pub(crate) mod asking;
+pub(crate) mod alias;
 pub(crate) mod bind;
 pub(crate) mod central;
+pub(crate) mod changes;
+pub(crate) mod client;
 pub(crate) mod collector;
 pub(crate) mod designate;
 pub(crate) mod dns;
@@ -37,6 +39,7 @@ pub(crate) mod proxy;
 pub(crate) mod rabbitmq;
 pub(crate) mod region;
 pub(crate) mod releases;
+pub(crate) mod reply;
 pub(crate) mod server;
 pub(crate) mod signals;
 pub(crate) mod tokens;
@@ -45,3 +48,4 @@ pub(crate) mod update;
 pub(crate) mod version_1;
 pub(crate) mod wait;
 pub(crate) mod works;
+pub(crate) mod zones;

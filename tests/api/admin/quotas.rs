@@ -1,9 +1,11 @@
-//! `/v2/quotas`: per-project quotas.
+//! `/v2/quotas` and `/v2/quota_usage`: per-project quotas.
 
 use ordain::config::QuotaDriver;
-use ordain::testing::Wire;
+use ordain::testing::{Spec, Wire, World, run};
 use serde_json::{Value, json};
 
+use crate::support::client::Client as _;
+use crate::support::zones::{add, callers, create};
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
@@ -26,8 +28,7 @@ fn quotas_are_shown_set_and_reset(wire: &Wire) {
         let rig = Rig::on(wire).await;
         let (member, admin) = (rig.member(), rig.admin());
         for path in ["/v2/quotas", "/v2/quotas/p1"] {
-            let got = member.get(path).await;
-            assert_eq!((got.status, &got.body), (200, &defaults()));
+            assert_eq!(member.get(path).await.is(200).body, defaults());
         }
         let mut expected = defaults();
         expected["zones"] = json!(1);
@@ -38,15 +39,12 @@ fn quotas_are_shown_set_and_reset(wire: &Wire) {
         assert_eq!(member.get("/v2/limits").await.body["max_zones"], json!(1));
         member.zone("a.example.").await;
         let second = json!({"name": "b.example.", "email": "a@b.org"});
-        let got = member.post("/v2/zones", second.clone()).await;
-        got.over_quota("zones");
+        member.post("/v2/zones", second.clone()).await.over_quota("zones");
         // A new zone already has two recordsets (SOA and NS).
         admin.patch("/v2/quotas/p1", json!({"zones": -1, "zone_recordsets": 1})).await;
-        let got = member.post("/v2/zones", second).await;
-        got.over_quota("zone_recordsets");
+        member.post("/v2/zones", second).await.over_quota("zone_recordsets");
         assert_eq!(rig.of("p2", "reader").get("/v2/quotas").await.body, defaults());
-        let reset = admin.delete("/v2/quotas/p1").await;
-        assert_eq!((reset.status, reset.text.as_str()), (204, ""));
+        assert_eq!(admin.delete("/v2/quotas/p1").await.is(204).text, "");
         assert_eq!(member.get("/v2/quotas").await.body, defaults());
     });
 }
@@ -63,7 +61,7 @@ fn quota_access_is_scoped_by_role_and_project(wire: &Wire) {
         // Even an admin needs the all-projects or sudo header to access another project.
         admin.get("/v2/quotas/p2").await.refused(403, "forbidden");
         admin.patch("/v2/quotas/p2", body()).await.refused(403, "forbidden");
-        assert_eq!(admin.with(ALL.0, ALL.1).patch("/v2/quotas/p2", body()).await.status, 200);
+        admin.with(ALL.0, ALL.1).patch("/v2/quotas/p2", body()).await.is(200);
         assert_eq!(admin.with(ALL.0, ALL.1).get("/v2/quotas/p2").await.body["zones"], json!(3));
         let sudo = admin.with("X-Auth-Sudo-Project-ID", "p2");
         assert_eq!(sudo.get("/v2/quotas/p2").await.body["zones"], json!(3));
@@ -74,7 +72,7 @@ fn quota_access_is_scoped_by_role_and_project(wire: &Wire) {
         let unscoped = rig.of("", "admin");
         unscoped.get("/v2/quotas").await.refused(401, "missing_project_id");
         unscoped.patch("/v2/quotas/p2", body()).await.refused(401, "missing_project_id");
-        assert_eq!(unscoped.with(ALL.0, ALL.1).patch("/v2/quotas/p2", body()).await.status, 200);
+        unscoped.with(ALL.0, ALL.1).patch("/v2/quotas/p2", body()).await.is(200);
     });
 }
 
@@ -116,8 +114,7 @@ fn invalid_quotas_are_rejected(wire: &Wire) {
             ("PUT", "/v2/quotas/p1"),
             ("POST", "/v2/quotas"),
         ] {
-            let got = admin.send(method, path, Some(json!({}))).await;
-            got.refused(405, "method_not_allowed");
+            admin.request(method, path, Some(&json!({}))).await.refused(405, "method_not_allowed");
         }
     });
 }
@@ -144,4 +141,54 @@ fn noop_driver_enforces_configured_quotas(wire: &Wire) {
 
 fn value(detail: &str) -> String {
     format!("Provided object is not valid. Got a ValueError error with message {detail}")
+}
+
+#[test]
+fn quota_usage_is_what_the_limits_are_compared_with() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (owner, admin) = callers(&world);
+        assert_eq!(
+            owner.read("/v2/quota_usage").await["zone_records"],
+            json!({"limit": 500, "used": 0, "zone": null})
+        );
+        create(&world, &world.member_of("p2"), "example.com.").await?;
+        create(&world, &owner, "a.example.").await?;
+        let zone = create(&world, &owner, "example.org.").await?;
+        add(&owner, &zone, "example.org.", "A", "192.0.2.1").await;
+        let usage = owner.read("/v2/quota_usage/p1").await;
+        let used =
+            ["zones", "zone_recordsets", "zone_records", "api_export_size"].map(|name| &usage[name]["used"]);
+        assert_eq!(used, [2, 3, 1, 3]);
+        assert_eq!(usage["zone_records"]["zone"]["name"], "example.org.");
+
+        let limits = json!({"zones": 2, "zone_records": 1, "recordset_records": 1, "api_export_size": 2});
+        admin.patch("/v2/quotas/p1", &limits).await.is(200);
+        let set = json!({"name": "example.org.", "type": "TXT", "records": ["a", "b"]});
+        for (path, body, start) in [
+            (
+                "/v2/zones".to_owned(),
+                json!({"name": "b.example.", "email": "a@example.org"}),
+                "zones. The limit is 2 zones per project.",
+            ),
+            (
+                format!("/v2/zones/{zone}/recordsets"),
+                set,
+                "zone_records, recordset_records. The limit is 1 records per zone and 1 records per recordset.",
+            ),
+            (
+                format!("/v2/zones/{zone}/tasks/export"),
+                Value::Null,
+                "api_export_size. The limit is 2 recordsets per export.",
+            ),
+        ] {
+            let reply = owner.request("POST", &path, Some(&body).filter(|body| !body.is_null())).await;
+            let message = format!(
+                "Quota exceeded for {start} An administrator can raise a project's quota with `ordain quota set`, \
+                 or the default in [central.quotas]."
+            );
+            reply.refused_saying(413, "over_quota", &message);
+        }
+        Ok(())
+    });
 }
