@@ -10,7 +10,7 @@ use ordain::testing::{ApiClient, Failure, Spec, World, run};
 use serde_json::{Value, json};
 
 use crate::support::client::{Client as _, Scope as _, Scoped};
-use crate::support::zones::{addition, dynamic_update, import};
+use crate::support::zones::{addition, dynamic_update, import, transfer};
 
 const APEX: &str = "example.org.";
 const OWNER: &str = "p1";
@@ -168,12 +168,16 @@ fn stored_conflicts_have_warnings() {
 fn guest_cannot_hide_a_child_zone_of_another_project() {
     run(async {
         let zone = SharedZone::start(&[]).await?;
-        zone.world.member_of(OWNER).create_zone("kid.a.example.org.").await?;
+        let [owner, guest] = [OWNER, GUEST].map(|project| zone.world.member_of(project));
+        owner.create_zone("kid.a.example.org.").await?;
+        // Only the owner can create a zone below its own, so the guest gets its child zone by a transfer.
+        transfer(&owner, &guest, &owner.create_zone("kid.b.example.org.").await?.id).await.is(201);
         for (set, status) in [
             (("kid.a.", "NS"), 403),
             (("a.", "NS"), 403),
             (("a.", "DNAME"), 403),
             (("", "DNAME"), 403),
+            (("kid.b.", "NS"), 202),
             (("b.", "NS"), 202),
         ] {
             zone.api(GUEST).post("/recordsets", body(set)).await.is(status);
