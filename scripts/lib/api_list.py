@@ -10,6 +10,9 @@ other one. An item with several paths is described at one of them, and the other
 
 Signatures name our types without a path, or by a public one if two have the same name, so moving a private module
 changes nothing. rustdoc knows a dependency's type only by the path of its definition, which may be private.
+
+The list does not show feature gates, whether a returned future is Send, the order of variants, the values of constants,
+or the traits of a type that no path exports.
 """
 
 import os
