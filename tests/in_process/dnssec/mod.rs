@@ -192,6 +192,33 @@ fn large_zone_is_renewed_in_slices() {
     });
 }
 
+/// Signing such a change by itself would take more memory than signing the whole zone, which renews every signature.
+#[test]
+fn delegation_above_many_nsec3_labels_signs_the_whole_zone() {
+    run(async {
+        let world = World::start(Spec::all_in_one().nameservers(1)).await?;
+        let zone = world.api().create_zone("example.org.").await?.id;
+        let set = |name: String| json!({"op": "create", "name": name, "type": "TXT", "records": ["x"]});
+        // The names share their labels, so that few signatures are needed.
+        let deep = (0..50).map(|n| format!("h{n}.{}many.example.org.", "a.".repeat(100)));
+        let names = deep.chain(["www", "a.few"].map(|name| format!("{name}.example.org.")));
+        let changes = json!({"changes": names.map(set).collect::<Vec<_>>()});
+        world.api().in_zone(&zone).post("/changesets", &changes).await.is(202);
+        world.api().in_zone(&zone).put("/dnssec", json!({"enabled": true, "denial": "nsec3"})).await.is(200);
+        world.zone_becomes(&zone, "ACTIVE").await?;
+        let signature = || world.nameserver(1).resolve("www.example.org.", RecordType::RRSIG);
+        let first = signature()?;
+
+        for (cut, is_whole) in [("few.example.org.", false), ("many.example.org.", true)] {
+            world.advance(SETTLE).await;
+            world.api().create_recordset(&zone, cut, "NS", &["ns.elsewhere.example."]).await?;
+            world.zone_becomes(&zone, "ACTIVE").await?;
+            assert_eq!(signature()? != first, is_whole, "{cut}");
+        }
+        Ok(())
+    });
+}
+
 #[test]
 fn three_weeks_of_rollovers_and_crashes_stay_valid() {
     timeline::simulate(21, 2);
