@@ -49,7 +49,7 @@ export function singleSignOnTests() {
       await complete(page, { Name: 'certbot', Zone: 'example.org', 'May change': 'acme' }, 'Create token');
       const token = await page.getByRole('dialog').locator('pre').innerText();
       await click(page, 'Done');
-      await shows(page, `by ${server.issuer}#ada`);
+      await shows(page, `by ada (${server.issuer}#ada)`);
 
       const write = (name) => status(server, token, `${zone}/recordsets`, { name: `${name}.example.org.`, type: 'TXT', records: ['"proof"'] });
       assert.deepEqual([await write('_acme-challenge'), await write('www')], [202, 403]);
