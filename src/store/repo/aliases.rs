@@ -79,7 +79,8 @@ pub(crate) async fn save(tx: &mut dyn Tx, id: RecordsetId, state: &State) -> Res
 }
 
 /// Returns up to `limit` aliases in these shards that are due by `now` or after `horizon`. Projects take turns.
-/// Within one, aliases whose last lookup failed come last, and otherwise the most overdue come first.
+/// Within one, aliases whose last lookup failed come last, and otherwise the most overdue come first. The aliases of a
+/// zone that are due together stay together, because they often share a target and so a lookup.
 pub(crate) async fn due(
     tx: &mut dyn Tx,
     ranges: &[RangeInclusive<Shard>],
@@ -89,12 +90,13 @@ pub(crate) async fn due(
     let mut query = Query::new(
         "SELECT c.recordset_id, c.revision, c.failures, c.name_key, \
          (SELECT r.records FROM recordsets r WHERE r.id = c.recordset_id) AS records FROM (SELECT d.*, \
-         row_number() OVER (PARTITION BY d.project_id ORDER BY d.failures > 0, d.due_at, d.recordset_id) AS turn FROM (",
+         row_number() OVER (PARTITION BY d.project_id ORDER BY d.failures > 0, d.due_at, d.zone_id, d.name_key) \
+         AS turn FROM (",
     );
     for (before, comparison, time) in [("", " <= ", now), (" UNION ALL ", " > ", horizon)] {
         query
             .push(before)
-            .push("SELECT a.recordset_id, a.revision, a.failures, a.name_key, a.due_at, z.project_id FROM ");
+            .push("SELECT a.recordset_id, a.revision, a.failures, a.zone_id, a.name_key, a.due_at, z.project_id FROM ");
         query.push(LIVE).push(" AND a.due_at").push(comparison).bind(time);
         shards::and_in(&mut query, "a.shard", ranges);
     }

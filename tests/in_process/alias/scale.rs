@@ -73,5 +73,5 @@ pub(crate) fn unchanged_targets_cause_no_serial(aliases: usize, hours: u32) {
 
 #[test]
 fn few_aliases_with_unchanged_targets_cause_no_serial() {
-    unchanged_targets_cause_no_serial(200, 3);
+    unchanged_targets_cause_no_serial(800, 3);
 }
