@@ -1,7 +1,7 @@
 //! Measures calls over the AMQP transport against bare lapin with the same guarantees: direct reply-to, publisher
 //! confirms, mandatory, and acknowledgement after the reply.
 //!
-//! `cargo run --release --example bench_amqp -- BROKER_URL [ours|bare] [CALLERS...]` prints the median throughput and
+//! `cargo run --profile dist --example bench_amqp -- BROKER_URL [ours|bare] [CALLERS...]` prints the median throughput and
 //! latency. The two sides alternate every second, so that machine noise affects both alike.
 
 use std::collections::HashMap;

@@ -1,6 +1,6 @@
 //! Measures the name server: queries from memory, and zone transfers over loopback.
 //!
-//! `cargo run --release --example bench_dns [NAMES]`; the zone has 100000 names by default.
+//! `cargo run --profile dist --example bench_dns [NAMES]`; the zone has 100000 names by default.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
