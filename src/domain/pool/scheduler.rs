@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 
 #[doc(hidden)]
 pub use crate::compat::names::Wish;
+use crate::domain::dnssec;
 use crate::domain::ids::PoolId;
+use crate::domain::zone::serial_check::OWN_SERIALS_ATTRIBUTE;
 
 /// The zone attribute that selects a pool explicitly.
 pub const POOL_ID: &str = "pool_id";
@@ -115,15 +117,19 @@ pub fn choose(
 }
 
 /// Returns true if the pool has no attributes, or has all of the zone's attributes other than `pool_id`. The
-/// attributes that sign new zones and list addresses do not count.
+/// attributes that are settings of the pool, such as `sign_new_zones`, do not count.
 #[must_use]
 pub fn suits(pool: &BTreeMap<String, String>, wanted: &BTreeMap<String, String>) -> bool {
-    pool.keys()
-        .all(|key| key == crate::domain::dnssec::POOL_ATTRIBUTE || super::ns_addresses::is_attribute(key))
+    pool.keys().all(|key| is_setting(key))
         || wanted
             .iter()
             .filter(|(key, _)| key.as_str() != POOL_ID)
             .all(|(key, value)| pool.get(key).is_some_and(|has| equal(has, value)))
+}
+
+fn is_setting(attribute: &str) -> bool {
+    [dnssec::POOL_ATTRIBUTE, OWN_SERIALS_ATTRIBUTE].contains(&attribute)
+        || super::ns_addresses::is_attribute(attribute)
 }
 
 /// Compares two values as strings, or as booleans if both parse as one.
@@ -220,5 +226,13 @@ mod tests {
         assert_eq!(drawn, [0, 1, 2, 3, 0, 1, 2, 3]);
         assert_eq!(chosen(&[PoolIdAttribute, Random], &[(POOL_ID, "x")], true, 5), Err(Undecided::NoPool));
         assert_eq!(chosen(&[Random, Fallback], &[], false, 3), Ok(3));
+    }
+
+    #[test]
+    fn settings_among_the_attributes_do_not_restrict_a_pool() {
+        let one = |key: &str| BTreeMap::from([(key.to_owned(), String::from("true"))]);
+        for (attribute, expected) in [("own_serials", true), ("sign_new_zones", true), ("internal", false)] {
+            assert_eq!(suits(&one(attribute), &one("gold")), expected, "{attribute}");
+        }
     }
 }

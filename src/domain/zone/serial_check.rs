@@ -15,7 +15,7 @@ use crate::domain::pool::threshold::Answer;
 use crate::domain::time::Timestamp;
 
 /// The pool attribute that declares servers which count their own serials, as an inline signer does.
-const OWN_SERIALS_ATTRIBUTE: &str = "own_serials";
+pub(crate) const OWN_SERIALS_ATTRIBUTE: &str = "own_serials";
 /// Serials that are skipped for lost versions that no answering server has.
 const GAP: u32 = 1000;
 /// Keeps a floor comparable with the current serial. A server that is further ahead is reached in two steps.
