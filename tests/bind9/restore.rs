@@ -163,3 +163,13 @@ fn verify_finds_and_repairs_other_records_and_unknown_zones() {
         (true, "1 zone shows no difference, 0 differ, 0 not compared\n".into())
     );
 }
+
+#[test]
+fn verify_accepts_an_nsec3_zone_on_powerdns() {
+    let cloud = Deployment::start(|mdns| vec![NameServer::start(Product::PowerDns, mdns)]);
+    let zone = create_zone(&cloud.ordain, "example.org.");
+    cloud.ordain.patch(&zone, json!({"ttl": 600})).is(202);
+    cloud.ordain.put(&format!("{zone}/dnssec"), json!({"enabled": true, "denial": "nsec3"})).is(200);
+    cloud.settle(&zone, false);
+    assert!(cloud.command(&["pool", "verify"]).contains("1 zone shows no difference"));
+}

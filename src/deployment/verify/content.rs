@@ -8,12 +8,12 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::{RData, lower_names};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
+use crate::domain::dnssec::{NSEC3PARAM, RRSIG};
 use crate::domain::ids::ZoneId;
 use crate::store::repo::published::{self, PublishedSet};
 use crate::store::{StoreError, Tx};
 
 const PAGE_SIZE: u32 = 1000;
-const RRSIG: u16 = 46;
 
 /// One version of a zone.
 #[derive(Debug)]
@@ -68,8 +68,10 @@ impl Content {
         lower_names(kind.number(), &mut wire);
         let data =
             RData::from_wire(kind, &wire).map_or_else(|_| format!("{wire:02x?}"), |data| data.to_string());
-        // The signatures of a name have several TTLs, each of which is also part of its data.
-        let ttl = if kind.number() == RRSIG { String::new() } else { format!(" {ttl}") };
+        // The signatures of a name have several TTLs, each of which is also part of its data. PowerDNS gives NSEC3PARAM
+        // a TTL of its own, and no resolver uses that record.
+        let ttl =
+            if [RRSIG, NSEC3PARAM].contains(&kind.number()) { String::new() } else { format!(" {ttl}") };
         self.records.insert(format!("{}{ttl} {kind} {data}", name.key()));
     }
 
