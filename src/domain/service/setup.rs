@@ -48,10 +48,10 @@ pub(crate) fn digest(text: &str) -> String {
     digest
 }
 
-/// Replaces the sender's time by its offset from `now`.
-pub(crate) fn compare_clock(capabilities: &mut BTreeMap<String, String>, now: Timestamp) {
-    let sent = capabilities.remove(CLOCK).and_then(|micros| micros.parse().ok());
-    if let Some(seconds) = sent.and_then(|sent| clock_offset(Timestamp::from_micros(sent), now)) {
+/// Replaces the sender's time by its offset from `now`. Reading `now` took the time `waited`, which is no offset.
+pub(crate) fn compare_clock(capabilities: &mut BTreeMap<String, String>, now: Timestamp, waited: Duration) {
+    let sent = capabilities.remove(CLOCK).and_then(|micros| micros.parse().ok()).map(Timestamp::from_micros);
+    if let Some(seconds) = sent.and_then(|sent| clock_offset(sent, sent.clamp(now.minus(waited), now))) {
         capabilities.insert(CLOCK_OFFSET.to_owned(), seconds.to_string());
     }
 }
@@ -201,9 +201,20 @@ mod tests {
 
     #[test]
     fn clock_offset_is_kept_only_beyond_the_tolerance() {
-        for (seconds, expected) in [(1000, None), (991, None), (1600, Some("600")), (400, Some("-600"))] {
+        for (seconds, waited, expected) in [
+            (1000, 0, None),
+            (991, 0, None),
+            (1600, 0, Some("600")),
+            (400, 0, Some("-600")),
+            (985, 15, None),
+            (400, 15, Some("-585")),
+        ] {
             let mut capabilities = BTreeMap::from([(CLOCK.to_owned(), format!("{seconds}000000"))]);
-            compare_clock(&mut capabilities, Timestamp::from_micros(1_000_000_000));
+            compare_clock(
+                &mut capabilities,
+                Timestamp::from_micros(1_000_000_000),
+                Duration::from_secs(waited),
+            );
             assert_eq!(capabilities.into_values().next().as_deref(), expected);
         }
     }

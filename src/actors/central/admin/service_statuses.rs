@@ -4,6 +4,8 @@
 
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use crate::actors::central::api::services::{
     FindServiceStatuses, GetServiceStatus, Heartbeat, SweepServiceStatuses,
 };
@@ -36,9 +38,10 @@ impl CentralService {
 impl Handle<Heartbeat> for CentralService {
     async fn handle(&self, cx: &Cx, m: Heartbeat) -> Result<(), Fault> {
         self.allow(cx, Rule::UpdateServiceStatus, &Target::default())?;
+        let asked = Instant::now();
         let now = self.database_time().await?;
         let mut capabilities = m.capabilities;
-        setup::compare_clock(&mut capabilities, now);
+        setup::compare_clock(&mut capabilities, now, asked.elapsed());
         let beat = ServiceStatus {
             id: ServiceStatusId::random(),
             service_name: m.service_name,
