@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RecordType;
+use ordain::actors::worker::api::{RefreshZone, Worker};
 use ordain::config::NotificationDriver;
 use ordain::deployment::ServiceKind;
 use ordain::domain::dns::name::Name;
@@ -14,6 +15,7 @@ use ordain::store::StoreError;
 use ordain::store::repo::refreshes::{self, Refresh};
 use ordain::store::repo::{outbox, zones};
 use ordain::testing::{Failure, ServerBehaviour, Spec, World, run};
+use ordain::transport::Fake;
 use serde_json::{Value, json};
 
 use crate::support::client::{Client as _, Scope as _};
@@ -195,6 +197,27 @@ fn refresh_writes_only_changed_recordsets() {
         let twice = |word: &str| [format!("dns.zone.{word}"), format!("dns.domain.{word}")];
         let all = [twice("create"), twice("update"), twice("update")].concat();
         assert!(events.len() >= 2 && all.ends_with(&events), "{events:?}");
+        Ok(())
+    });
+}
+
+#[test]
+fn notify_is_kept_until_a_worker_accepts_it() {
+    run(async {
+        let world = World::start(Spec::all_in_one().services(&[
+            ServiceKind::Api,
+            ServiceKind::Central,
+            ServiceKind::Mdns,
+        ]))
+        .await?;
+        create(&world, &[MASTER]).await?;
+        assert_eq!(world.notify(ORIGIN, MASTER.parse()?, Some(6)).await?, ResponseCode::NoError);
+        world.advance(Duration::from_secs(20)).await;
+
+        let worker =
+            Fake::<Worker>::on(|_: RefreshZone| Ok(())).mount(&*world.deployment().transport()).await?;
+        world.advance(Duration::from_secs(120)).await;
+        assert_eq!(worker.count::<RefreshZone>(), 1);
         Ok(())
     });
 }

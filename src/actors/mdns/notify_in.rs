@@ -17,7 +17,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tokio::time::error::Elapsed;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::actors::worker::api::{RefreshZone, Worker};
 use crate::dns::authority::zone_table::Catalog;
@@ -29,9 +29,10 @@ use crate::domain::ids::ZoneId;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::{refreshes, zones};
 use crate::store::{Store, StoreError};
+use crate::sync::backoff::{Backoff, jitter};
 use crate::sync::spawn::spawn_boxed;
 use crate::sync::turns::{Turn, Turns};
-use crate::transport::{Cx, ServiceRef};
+use crate::transport::{Cx, Fault, ServiceRef};
 
 /// Concurrent database reads: for one sender, and in all.
 const READS_PER_SENDER: usize = 2;
@@ -42,6 +43,9 @@ const MAX_LOOKUPS: usize = 64;
 /// Applies to database reads, to resolving a master's host name, and to the wait for that.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_DEBOUNCED_ZONES: usize = 100_000;
+/// How long a NOTIFY is kept while no worker accepts it.
+const FORWARD_TIME: Duration = Duration::from_secs(3600);
+const FORWARD_DELAYS: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 const RPC_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Zones with an open debounce window, each with the sender of the latest deferred NOTIFY.
@@ -94,8 +98,9 @@ impl NotifyHandler {
             from_master = true;
             let is_known = zone.transferred_at.is_some()
                 && serial.is_some_and(|serial| !serial.is_newer_than(zone.serial));
-            if !is_known || self.needs_refresh(zone.id, from).await {
-                self.request_refresh(zone.id, master);
+            let is_wanted = !is_known || self.needs_refresh(zone.id, from).await;
+            if is_wanted && !self.request_refresh(zone.id, master) {
+                return Rcode::ServFail;
             }
         }
         match (any, from_master) {
@@ -143,16 +148,16 @@ impl NotifyHandler {
         }
     }
 
-    /// Requests a refresh now, or at the end of the zone's open window.
-    fn request_refresh(&self, zone: ZoneId, from: HostPort) {
+    /// Requests a refresh now, or at the end of the zone's open window. Returns false if too many zones are waiting.
+    fn request_refresh(&self, zone: ZoneId, from: HostPort) -> bool {
         {
             let mut debounced = self.debounced.lock();
             if let Some(later) = debounced.get_mut(&zone) {
                 *later = Some(from);
-                return;
+                return true;
             }
             if debounced.len() >= MAX_DEBOUNCED_ZONES {
-                return;
+                return false;
             }
             debounced.insert(zone, None);
         }
@@ -163,6 +168,7 @@ impl NotifyHandler {
             zone,
             from,
         ));
+        true
     }
 }
 
@@ -176,9 +182,7 @@ async fn debounce_refreshes(
 ) {
     let mut next = Some(from);
     while let Some(from) = next {
-        if let Err(fault) =
-            worker.cast(&Cx::system(RPC_TIMEOUT), RefreshZone { zone, from: Some(from) }).await
-        {
+        if let Err(fault) = forward(&worker, RefreshZone { zone, from: Some(from) }).await {
             tracing::info!(%zone, %fault, "failed to forward NOTIFY to a worker; the zone will refresh on its timer");
         }
         sleep(window).await;
@@ -186,6 +190,17 @@ async fn debounce_refreshes(
         next = debounced.get_mut(&zone).and_then(Option::take);
         if next.is_none() {
             debounced.remove(&zone);
+        }
+    }
+}
+
+/// Repeats the request until a worker has accepted it. The master does not repeat a NOTIFY that was acknowledged.
+async fn forward(worker: &ServiceRef<Worker>, request: RefreshZone) -> Result<(), Fault> {
+    let (deadline, mut backoff) = (Instant::now() + FORWARD_TIME, FORWARD_DELAYS);
+    loop {
+        match worker.call(&Cx::system(RPC_TIMEOUT), request.clone()).await {
+            Err(_) if Instant::now() < deadline => sleep(jitter(backoff.next_delay())).await,
+            result => return result,
         }
     }
 }
