@@ -29,7 +29,17 @@ impl Definition {
         {
             return false;
         }
-        applied.iter().any(|one| one.digest == self.digest) || is_older(current.modified_at)
+        let was_replaced = applied.iter().any(|one| one.digest == self.digest);
+        was_replaced && !self.is_newest_of_passing_hosts(applied, current) || is_older(current.modified_at)
+    }
+
+    /// True if every start seems to bring a new host name, as in containers: this host is new, and no host that had the
+    /// `current` definition has had another. No host could then go back to an earlier file by the rule above.
+    fn is_newest_of_passing_hosts(&self, applied: &[Self], current: &Self) -> bool {
+        let had_current =
+            |host: &str| applied.iter().any(|one| one.host == host && one.digest == current.digest);
+        let has_stayed = |one: &Self| one.digest != current.digest && had_current(&one.host);
+        !current.host.is_empty() && !applied.iter().any(|one| one.host == self.host || has_stayed(one))
     }
 }
 
@@ -59,6 +69,20 @@ mod tests {
             (file("a", "v2", 30), false),
         ] {
             assert_eq!(one.is_outdated(&applied, None), expected, "{one:?}");
+        }
+    }
+
+    #[test]
+    fn new_host_may_go_back_where_host_names_change() {
+        for (current_host, one, expected) in [
+            ("second", file("third", "v1", 30), false),
+            ("second", file("third", "v1", 10), true),
+            ("second", file("first", "v1", 30), true),
+            // `ordain pool update` applied the current definition.
+            ("", file("third", "v1", 30), true),
+        ] {
+            let applied = [file(current_host, "v2", 20), file("first", "v1", 10)];
+            assert_eq!(one.is_outdated(&applied, None), expected, "{one:?} after {current_host:?}");
         }
     }
 
