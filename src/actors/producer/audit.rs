@@ -13,7 +13,8 @@ use crate::actors::worker::api::Worker;
 use crate::actors::worker::api::audit::AuditZones;
 use crate::clock::Clock;
 use crate::config::AuditConfig;
-use crate::domain::service::audit_cursor::AuditCursor;
+use crate::domain::service::audit_cursor::{AuditCursor, has_other_shards};
+use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
 use crate::transport::{Cx, Fault, ServiceRef};
 
@@ -32,11 +33,13 @@ pub(super) struct Audit {
     state: Mutex<State>,
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 struct State {
     cursor: AuditCursor,
     /// The restore for which this producer has started a round.
     restored_at: Option<Timestamp>,
+    /// The shards that this round covers. It starts again for further ones, whose last owner may not have finished them.
+    hurried: Vec<ShardLease>,
     /// The last pass succeeded and left due shards.
     has_more: bool,
 }
@@ -49,7 +52,7 @@ impl Audit {
         config: AuditConfig,
     ) -> Self {
         let cursor = AuditCursor::new(config.interval, clock.now());
-        let state = Mutex::new(State { cursor, restored_at: None, has_more: false });
+        let state = Mutex::new(State { cursor, restored_at: None, hurried: Vec::new(), has_more: false });
         Self { ownership, worker, clock, config, state }
     }
 
@@ -71,7 +74,7 @@ impl Reconcile for Audit {
             let mut state = self.state.lock();
             state.cursor.tick(now);
             state.has_more = false;
-            *state
+            state.clone()
         };
         let work = self.ownership.begin().await;
         if work.leases().is_empty() {
@@ -81,14 +84,18 @@ impl Reconcile for Audit {
         let limit = self.config.max_rate.clamp(1, MAX_PAGE_SIZE);
         let message = AuditZones { leases, after, limit, list_interval: self.config.interval };
         let audited = self.worker.call(cx, message).await?;
+        let held = work.leases().to_vec();
         drop(work);
         state.cursor.advance(audited.next);
         if audited.restored_at != state.restored_at {
             state.restored_at = audited.restored_at;
-            if audited.restored_at.is_some_and(|at| now.since(at) < RECENT_RESTORE) {
-                state.cursor.hurry();
-            }
+            state.hurried.clear();
         }
+        let is_recent = audited.restored_at.is_some_and(|at| now.since(at) < RECENT_RESTORE);
+        if is_recent && has_other_shards(&held, &state.hurried) {
+            state.cursor.hurry();
+        }
+        state.hurried = held;
         state.has_more = state.cursor.is_behind();
         *self.state.lock() = state;
         sleep_until(started + Duration::from_secs(1) * audited.zones / self.config.max_rate.max(1)).await;

@@ -75,6 +75,13 @@ impl AuditCursor {
     }
 }
 
+/// True if `held` has a shard that none of `before` has.
+pub(crate) fn has_other_shards(held: &[ShardLease], before: &[ShardLease]) -> bool {
+    let was_held =
+        |shard: u16| before.iter().any(|one| (one.first.number()..=one.last.number()).contains(&shard));
+    held != before && !held.iter().flat_map(|one| one.first.number()..=one.last.number()).all(was_held)
+}
+
 fn shards_until(period: Duration, now: Timestamp) -> u128 {
     (u128::from(now.millis()) * SHARDS).checked_div(period.as_millis()).unwrap_or(0)
 }
@@ -123,6 +130,13 @@ mod tests {
         assert!(!off.is_behind() && off.page(&[lease(0, 4095)]).0.is_empty());
         off.hurry();
         assert_eq!(drain(&mut off, &[lease(0, 4095)]).len(), 4096);
+    }
+
+    #[test]
+    fn only_gained_shards_count_as_others() {
+        let before = [lease(0, 99), lease(100, 199)];
+        assert!(!has_other_shards(&before, &before) && !has_other_shards(&[lease(50, 150)], &before));
+        assert!(has_other_shards(&[lease(150, 200)], &before) && has_other_shards(&before, &[]));
     }
 
     #[test]
