@@ -6,6 +6,7 @@ use super::target::{needs_schema, open_for_bulk, refused, running_services};
 use crate::clock::Clock;
 use crate::config::{Config, DatabaseUrl, PostgresUrl};
 use crate::store::bulk::BulkLoad;
+use crate::store::repo::identity;
 use crate::store::{Mode, Store, StoreError, copy};
 
 /// Copies every table from the database of `config` to the one at `url`, and creates or completes its schema.
@@ -64,5 +65,8 @@ pub async fn to_postgres(
         copied(table.name, table.copy(&mut *from, &mut *to).await?);
     }
     load.end(&mut *to).await?;
-    Ok(to.commit().await?)
+    to.commit().await?;
+    from.rollback().await;
+    // The source is the way back. By then the name servers will have versions that it lacks.
+    Ok(source.transact(|tx| Box::pin(identity::mark_as_backup(tx))).await?)
 }

@@ -127,6 +127,9 @@ mod postgres {
         assert!(copy("sqlite:other.db").unwrap_err().contains("expected postgresql://"));
         assert!(copy(&url).unwrap().contains(" 5000 quotas\n"));
         assert!(copy(&url).unwrap_err().contains("it is not empty"));
+        let mark =
+            sqlite.query_row("SELECT identity FROM database_identity", [], |row| row.get::<_, String>(0));
+        assert_eq!(mark.unwrap(), "backup", "going back to the file must count as a restore");
 
         let (client, connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls).await.unwrap();
         tokio::spawn(connection);

@@ -70,3 +70,8 @@ pub(crate) async fn record(tx: &mut dyn Tx, identity: &Identity, now: Timestamp)
     let restored_at = if identity.is_restored() { Some(now) } else { identity.restored_at };
     Ok(tx.run(sql, args![identity.actual.as_str(), restored_at]).await? > 0)
 }
+
+/// Marks a SQLite database that is left behind, so that its next start counts as a restore.
+pub(crate) async fn mark_as_backup(tx: &mut dyn Tx) -> Result<(), StoreError> {
+    tx.run(MARK_AS_BACKUP, args![]).await.map(drop)
+}
