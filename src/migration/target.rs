@@ -198,6 +198,7 @@ impl Target {
     pub(super) async fn commit(self) -> Result<(), MigrationError> {
         let Some((mut tx, load)) = self.tx else { return Ok(()) };
         load.end(&mut *tx).await?;
+        migrated::record_end(&mut *tx).await?;
         Ok(tx.commit().await?)
     }
 }

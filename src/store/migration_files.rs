@@ -52,6 +52,7 @@ const ALL: &[Files] = files![
     "V0027__powerdns_zones",
     "V0028__extra_ns",
     "V0029__creators_and_transfers",
+    "V0030__safe_repair",
 ];
 
 /// The latest schema version in this build.

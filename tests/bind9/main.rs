@@ -13,6 +13,7 @@ mod mdns;
 mod mistakes;
 mod move_in;
 mod nameservers;
+mod ownership;
 mod powerdns_api;
 mod presigned;
 mod records;

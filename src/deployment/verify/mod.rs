@@ -30,7 +30,7 @@ use crate::domain::zone::serial_check::{Difference, has_own_serials};
 use crate::domain::zone::status::Status;
 use crate::domain::zone::{Zone, ZoneKind, count_text};
 use crate::store::repo::admin::tsig_keys;
-use crate::store::repo::{catalogs, pools, published, serial_checks, zones};
+use crate::store::repo::{catalogs, former_sources, pools, published, serial_checks, zones};
 use crate::store::{Store, StoreError, Tx};
 
 const BATCH_SIZE: u32 = 500;
@@ -90,6 +90,7 @@ impl Verifier {
         id: PoolId,
     ) -> Result<Option<Self>, StoreError> {
         let Some(pool) = store.read(|tx| Box::pin(pools::get(tx, id))).await? else { return Ok(None) };
+        let pool = store.read(|tx| Box::pin(former_sources::adopted_by(tx, pool))).await?;
         let has_catalog = store.read(|tx| Box::pin(catalogs::of_pool(tx, id))).await?.is_some();
         let mut servers = Vec::new();
         for known in &pool.nameservers {
@@ -311,7 +312,7 @@ impl Verifier {
         for target in self.pool.targets.iter().filter(|target| target.driver != "native") {
             let subject = format!("{} target {}", target.driver, target.notify_at());
             let listed = async {
-                let backend = self.dependencies.backends.build_in_pool(target, self.has_catalog)?;
+                let backend = self.dependencies.backends.build_guarded(target, self.has_catalog)?;
                 Ok::<_, BackendError>((backend.list_zones().await?, backend))
             };
             match listed.await {

@@ -8,6 +8,7 @@ pub(crate) mod definition;
 pub(crate) mod designate;
 pub(crate) mod ns_addresses;
 pub(crate) mod options;
+pub(crate) mod ownership;
 pub mod scheduler;
 pub(crate) mod survey;
 pub mod threshold;

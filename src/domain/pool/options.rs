@@ -5,7 +5,7 @@
 use super::Target;
 
 /// The options of every target.
-const COMMON: [&str; 4] = ["host", "port", "use_catalog", "dnssec"];
+const COMMON: [&str; 5] = ["host", "port", "use_catalog", "dnssec", super::ownership::ADOPT_OPTION];
 /// The options of every driver that uses a REST API.
 const REST: [&str; 2] = ["timeout", "api_ca_cert"];
 

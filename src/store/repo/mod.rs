@@ -25,6 +25,7 @@ pub(crate) mod delegations;
 pub mod differences;
 pub(crate) mod dnssec;
 pub mod fences;
+pub(crate) mod former_sources;
 pub mod history;
 pub mod idempotency;
 pub(crate) mod identity;

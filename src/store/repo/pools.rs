@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use super::admin::secrets::{self, Options};
 use super::list::{List, everything};
 use super::zones::hold_pools;
-use super::{BoundQuery, QueryResults, pool_work};
+use super::{BoundQuery, QueryResults, former_sources, pool_work};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::soa;
 use crate::domain::ids::{PoolId, TargetId};
@@ -125,6 +125,9 @@ pub async fn put(tx: &mut dyn Tx, pool: &Pool, now: Timestamp) -> Result<Pool, S
     if ns_set_changed(&old, &desired) {
         // Block zone creation, so that the rollout cannot miss a new zone with the old NS set.
         hold_pools(tx).await?;
+    }
+    if targets_changed(&old, &desired) {
+        former_sources::remember(tx, &old).await?;
     }
     table::update(tx, &mut desired, now).await?;
     let options = sealed_options(tx, &desired).await?;

@@ -17,6 +17,7 @@ rpcs! { @visibility pub(crate), Central;
     "audit_find_zones"   FindAuditZones   => AuditPage,   repeatable;
     "audit_repair_zones" RepairZones      => Vec<ZoneId>, repeatable;
     "audit_find_unknown" FindUnknownZones => Vec<Name>,   repeatable;
+    "is_migrated"        IsMigrated       => bool,        repeatable;
     "renew_serial"       RenewSerial      => (),          repeatable, key = zone;
 }
 
@@ -79,3 +80,7 @@ pub(crate) struct RenewSerial {
     /// What the name servers answered for the zone, if they were asked.
     pub answers: Vec<Answer>,
 }
+
+/// Returns true if the zone came from Designate, whose copies of it on the name servers are now Ordain's.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct IsMigrated(pub ZoneId);

@@ -9,7 +9,7 @@ use super::restore;
 use super::serials::{examine, quiet_time, republish};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::audit::{
-    AuditPage, FindAuditZones, FindUnknownZones, RenewSerial, RepairZones,
+    AuditPage, FindAuditZones, FindUnknownZones, IsMigrated, RenewSerial, RepairZones,
 };
 use crate::actors::central::api::signing::RepairSignatures;
 use crate::actors::central::error::CentralError;
@@ -24,9 +24,10 @@ use crate::domain::zone::ZoneKind;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::serial_check::furthest_ahead;
 use crate::domain::zone::status::Status;
+use crate::store::repo::admin::migrated;
 use crate::store::repo::dnssec::{self, State};
 use crate::store::repo::nameserver_states;
-use crate::store::repo::{catalogs, fences, pools, published, serial_checks, zones};
+use crate::store::repo::{catalogs, fences, former_sources, pools, published, serial_checks, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -69,7 +70,10 @@ async fn read_page(
     let mut page = AuditPage { zones, signed, next, pools: Vec::new(), restored_at };
     for id in pools::ids(tx).await? {
         match pools::get(tx, id).await {
-            Ok(Some(pool)) => page.pools.push((pool, catalogs::of_pool(tx, id).await?)),
+            Ok(Some(pool)) => {
+                let pool = former_sources::adopted_by(tx, pool).await?;
+                page.pools.push((pool, catalogs::of_pool(tx, id).await?));
+            }
             Ok(None) => {}
             Err(error) if error.may_pass() => return Err(error),
             // For example a secret that cannot be decrypted, which must not stop the audit of other pools.
@@ -141,6 +145,14 @@ impl Handle<FindUnknownZones> for CentralService {
         expect_worker(cx)?;
         let unknown = self.store.read(|tx| Box::pin(published::unknown(tx, &m.0)));
         Ok(unknown.await.map_err(CentralError::Store)?)
+    }
+}
+
+impl Handle<IsMigrated> for CentralService {
+    async fn handle(&self, cx: &Cx, IsMigrated(zone): IsMigrated) -> Result<bool, Fault> {
+        expect_worker(cx)?;
+        let found = self.store.read(|tx| Box::pin(migrated::has_zone(tx, zone)));
+        Ok(found.await.map_err(CentralError::Store)?)
     }
 }
 

@@ -32,7 +32,7 @@ use crate::domain::zone::serial_check::SerialCheck;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::catalogs::{self, Membership};
 use crate::store::repo::publishing::{self, Loaded, PublishContext, Signing};
-use crate::store::repo::{claims, pools};
+use crate::store::repo::{claims, former_sources, pools};
 use crate::store::{StoreError, Tx};
 
 /// The pool cache is cleared when it is full.
@@ -221,6 +221,7 @@ impl ZoneWork {
             return Ok(cached);
         }
         let Some(pool) = pools::get(tx, id).await? else { return Ok(None) };
+        let pool = former_sources::adopted_by(tx, pool).await?;
         let pool = Arc::new(CachedPool { pool, catalog: catalogs::of_pool(tx, id).await? });
         let mut cache = self.pools.lock();
         if cache.len() >= MAX_CACHED_POOLS {

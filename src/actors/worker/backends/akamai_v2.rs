@@ -16,6 +16,7 @@ use serde_json::{Map, Value, json};
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::guard::Guard;
 use super::options::{Options, addresses, same_set, secret_header};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Effect, ZoneSpec};
@@ -23,6 +24,7 @@ use crate::clock::Clock;
 use crate::config::Password;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::Target;
+use crate::domain::pool::ownership::Evidence;
 use crate::remote::http::encoded;
 
 /// A deletion is a job, whose status is polled this often and this many times per attempt.
@@ -42,6 +44,7 @@ pub(super) struct AkamaiV2 {
     masters: Vec<HostPort>,
     /// The key's name, algorithm and secret.
     tsig: Option<(String, String, Password)>,
+    guard: Guard,
 }
 
 #[derive(Deserialize)]
@@ -83,6 +86,7 @@ impl AkamaiV2 {
             access_token: secret("akamai_access_token")?,
             contract: format!("?contractId={}{group}", encoded(options.required("akamai_contract_id")?)),
             masters: options.masters()?,
+            guard: Guard::new(target),
             tsig: key
                 .map(|[name, algorithm, secret]| (name.into(), algorithm.into(), secret.to_owned().into())),
         })
@@ -124,6 +128,13 @@ impl AkamaiV2 {
         }
     }
 
+    /// Returns a conflict unless the zone is Ordain's.
+    async fn expect_own(&self, zone: &ZoneSpec, found: &Zone) -> Result<(), BackendError> {
+        let masters: Vec<SocketAddr> = found.masters.iter().map(|ip| (*ip, HostPort::DNS).into()).collect();
+        let is_marked = found.others.get("comment").and_then(Value::as_str) == Some(&comment(zone));
+        self.guard.check_masters(zone, &masters, Evidence { is_marked, ..Evidence::default() }).await
+    }
+
     /// Starts a deletion. Akamai's safety checks keep a zone that still gets queries, and not every account may skip them.
     async fn start_deletion(&self, zone: &ZoneSpec) -> Result<DeleteJob, BackendError> {
         let body = json!({ "zones": [zone.relative_name()] });
@@ -146,9 +157,12 @@ impl Backend for AkamaiV2 {
             Some(found) if same_set(&found.masters, &masters) && found.tsig_key == key => {
                 return Ok(Effect::Unchanged);
             }
-            Some(found) => (Method::PUT, path_of(zone), found.others),
+            Some(found) => {
+                self.expect_own(zone, &found).await?;
+                (Method::PUT, path_of(zone), found.others)
+            }
             None => {
-                let comment = ("comment".into(), format!("Ordain zone {}", zone.id).into());
+                let comment = ("comment".into(), comment(zone).into());
                 (Method::POST, self.contract.clone(), Map::from_iter([comment]))
             }
         };
@@ -172,9 +186,8 @@ impl Backend for AkamaiV2 {
     }
 
     async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
-        if self.secondary(zone).await?.is_none() {
-            return Ok(Effect::Unchanged);
-        }
+        let Some(found) = self.secondary(zone).await? else { return Ok(Effect::Unchanged) };
+        self.expect_own(zone, &found).await?;
         let path = format!("/delete-requests/{}", encoded(&self.start_deletion(zone).await?.request_id));
         for _ in 0..DELETE_POLLS {
             let job: DeleteJob = self.send(Method::GET, &path, None).await?.json()?;
@@ -197,4 +210,8 @@ impl Backend for AkamaiV2 {
 
 fn path_of(zone: &ZoneSpec) -> String {
     format!("/{}", encoded(&zone.relative_name()))
+}
+
+fn comment(zone: &ZoneSpec) -> String {
+    format!("Ordain zone {}", zone.id)
 }

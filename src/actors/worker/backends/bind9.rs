@@ -5,6 +5,7 @@
 //!
 //! Invariants:
 //! - An existing zone is modified only if its masters differ, and never if it is not a secondary zone.
+//! - A modified zone keeps its file. With another one, BIND shows the new masters but goes on using the old ones.
 //! - Commands contain only text that cannot escape its quoting.
 
 use std::net::SocketAddr;
@@ -14,6 +15,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use rand::seq::SliceRandom as _;
 
+use super::guard::Guard;
 use super::options::{Options, addresses, boolean, invalid, same_set};
 use super::rndc::{Key, KeySource, Reply, RndcClient, RndcConfig, RndcError, SessionError, syntax};
 use super::{Backend, BackendError, Effect, ZoneSpec};
@@ -21,6 +23,7 @@ use crate::clock::Clock;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::pool::Target;
+use crate::domain::pool::ownership::Evidence;
 use crate::domain::rng;
 
 const DEFAULT_KEY_FILE: &str = "/etc/bind/rndc.key";
@@ -35,6 +38,7 @@ pub struct Bind9 {
     masters: Vec<HostPort>,
     view: Option<String>,
     clean: bool,
+    guard: Guard,
 }
 
 impl Bind9 {
@@ -73,6 +77,7 @@ impl Bind9 {
             client: RndcClient::new(config, clock),
             control,
             key_source,
+            guard: Guard::new(target),
             masters,
             view,
             clean: option("clean_zonefile").and_then(boolean).unwrap_or(false),
@@ -107,58 +112,85 @@ impl Bind9 {
     async fn masters(&self) -> Result<Vec<SocketAddr>, BackendError> {
         addresses(&self.masters).await
     }
-}
 
-#[async_trait]
-impl Backend for Bind9 {
-    async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
-        let zone_arg = self.zone_arg(zone)?;
-        let mut masters = self.masters().await?;
-        let shown = self.run(&format!("showzone {zone_arg}")).await?;
-        let verb = match ReplyKind::of(&shown) {
+    /// Returns the zone's settings if it exists, or a conflict if it is not a secondary zone.
+    async fn secondary(&self, zone: &ZoneSpec) -> Result<Option<ZoneConfig>, BackendError> {
+        let shown = self.run(&format!("showzone {}", self.zone_arg(zone)?)).await?;
+        match ReplyKind::of(&shown) {
             ReplyKind::Done => match ZoneConfig::read(shown.text.as_deref().unwrap_or_default()) {
-                Some(shown) if !shown.is_secondary => {
-                    return Err(BackendError::not_secondary(zone));
-                }
-                Some(shown) if same_set(&shown.masters, &masters) => {
-                    return Ok(Effect::Unchanged);
-                }
-                _ => "modzone",
+                Some(shown) if !shown.is_secondary => Err(BackendError::not_secondary(zone)),
+                // Settings that cannot be read are no evidence that the zone is ours.
+                shown => Ok(Some(shown.unwrap_or_default())),
             },
-            ReplyKind::NoSuchZone => "addzone",
-            outcome => return Err(outcome.error(&shown)),
-        };
-        masters.shuffle(&mut rng::here());
-        let reply =
-            self.run(&format!("{verb} {zone_arg} {}", body(zone, self.view.as_deref(), &masters)?)).await?;
+            ReplyKind::NoSuchZone => Ok(None),
+            outcome => Err(outcome.error(&shown)),
+        }
+    }
+
+    /// Returns a conflict unless the zone is Ordain's.
+    async fn expect_own(&self, zone: &ZoneSpec, shown: &ZoneConfig) -> Result<(), BackendError> {
+        // Designate names its files in the same way.
+        let is_marked = shown.file.as_ref().is_some_and(|file| file.contains(&zone.id.to_string()));
+        let mut evidence = Evidence { is_marked, ..Evidence::default() };
+        if self.guard.is_on && !is_marked {
+            // BIND does not say this of a zone that it has not loaded. Then the masters decide alone.
+            let status = self.run(&format!("zonestatus {}", self.zone_arg(zone)?)).await?;
+            evidence.is_configured =
+                status.text.is_some_and(|text| text.contains("reconfigurable via modzone: no"));
+        }
+        self.guard.check_masters(zone, &shown.masters, evidence).await
+    }
+
+    /// Gives a zone that is Ordain's these masters.
+    async fn modify(
+        &self,
+        zone: &ZoneSpec,
+        shown: &ZoneConfig,
+        masters: &[SocketAddr],
+    ) -> Result<Effect, BackendError> {
+        self.expect_own(zone, shown).await?;
+        self.configure("modzone", zone, &body(masters, shown.file.as_deref())?).await
+    }
+
+    async fn configure(&self, verb: &str, zone: &ZoneSpec, body: &str) -> Result<Effect, BackendError> {
+        let reply = self.run(&format!("{verb} {} {body}", self.zone_arg(zone)?)).await?;
         match ReplyKind::of(&reply) {
             ReplyKind::Done | ReplyKind::Exists => Ok(Effect::Changed),
             outcome => Err(outcome.error(&reply)),
         }
     }
+}
+
+#[async_trait]
+impl Backend for Bind9 {
+    async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        let mut masters = self.masters().await?;
+        masters.shuffle(&mut rng::here());
+        match self.secondary(zone).await? {
+            Some(shown) if same_set(&shown.masters, &masters) => Ok(Effect::Unchanged),
+            Some(shown) => self.modify(zone, &shown, &masters).await,
+            None => {
+                let file = file_name(zone, self.view.as_deref())?;
+                self.configure("addzone", zone, &body(&masters, Some(&file))?).await
+            }
+        }
+    }
 
     async fn turn_from(&self, zone: &ZoneSpec, silent: &[HostPort]) -> Result<Effect, BackendError> {
         let silent = addresses(silent).await?;
-        let zone_arg = self.zone_arg(zone)?;
-        let shown = self.run(&format!("showzone {zone_arg}")).await?;
-        let outcome = ReplyKind::of(&shown);
-        let mut masters = match ZoneConfig::read(shown.text.as_deref().unwrap_or_default()) {
-            Some(shown) if outcome == ReplyKind::Done && shown.is_secondary => shown.masters,
+        let shown = match self.secondary(zone).await {
+            Ok(Some(shown)) => shown,
             // A missing or misconfigured zone is left to `ensure_zone`.
-            _ => return Ok(Effect::Unchanged),
+            Ok(None) | Err(BackendError::Conflict { .. }) => return Ok(Effect::Unchanged),
+            Err(error) => return Err(error),
         };
-        let first_master = masters.first().copied();
+        let mut masters = shown.masters.clone();
         masters.sort_by_key(|master| silent.contains(master));
-        if masters.first().copied() == first_master {
+        if masters.first() == shown.masters.first() {
             return Ok(Effect::Unchanged);
         }
         // `modzone` makes BIND abandon its pending query to the unresponsive master.
-        let reply =
-            self.run(&format!("modzone {zone_arg} {}", body(zone, self.view.as_deref(), &masters)?)).await?;
-        match ReplyKind::of(&reply) {
-            ReplyKind::Done => Ok(Effect::Changed),
-            outcome => Err(outcome.error(&reply)),
-        }
+        self.modify(zone, &shown, &masters).await
     }
 
     async fn retransfer(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
@@ -183,18 +215,9 @@ impl Backend for Bind9 {
     }
 
     async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError> {
+        let Some(shown) = self.secondary(zone).await? else { return Ok(Effect::Unchanged) };
+        self.expect_own(zone, &shown).await?;
         let zone_arg = self.zone_arg(zone)?;
-        let shown = self.run(&format!("showzone {zone_arg}")).await?;
-        match ReplyKind::of(&shown) {
-            ReplyKind::Done => {
-                let shown = ZoneConfig::read(shown.text.as_deref().unwrap_or_default());
-                if shown.is_some_and(|shown| !shown.is_secondary) {
-                    return Err(BackendError::not_secondary(zone));
-                }
-            }
-            ReplyKind::NoSuchZone => return Ok(Effect::Unchanged),
-            outcome => return Err(outcome.error(&shown)),
-        }
         let clean = if self.clean || hard_delete { "-clean " } else { "" };
         let reply = self.run(&format!("delzone {clean}{zone_arg}")).await?;
         match ReplyKind::of(&reply) {
@@ -241,10 +264,12 @@ impl ReplyKind {
 }
 
 /// Parsed output of `showzone`.
+#[derive(Default)]
 struct ZoneConfig {
     is_secondary: bool,
-    /// In the order BIND queries them.
+    /// In the order BIND queries them, without named lists of masters.
     masters: Vec<SocketAddr>,
+    file: Option<String>,
 }
 
 impl ZoneConfig {
@@ -253,18 +278,21 @@ impl ZoneConfig {
         let statements = syntax::parse(text).ok()?;
         let zone =
             statements.iter().find(|statement| statement.words.first().is_some_and(|word| word == "zone"))?;
-        let mut shown = Self { is_secondary: false, masters: Vec::new() };
+        let mut shown = Self::default();
         for setting in zone.inner().ok()? {
             let words: Vec<&str> = setting.words.iter().map(String::as_str).collect();
             match words.as_slice() {
                 ["type", kind] => shown.is_secondary = matches!(*kind, "slave" | "secondary"),
+                ["file", file] => shown.file = Some((*file).to_owned()),
                 ["masters" | "primaries", rest @ ..] => {
                     let default = port_of(rest).unwrap_or(HostPort::DNS);
                     for master in setting.inner().ok()? {
                         let words: Vec<&str> = master.words.iter().map(String::as_str).collect();
                         let (address, rest) = words.split_first()?;
                         let port = port_of(rest).unwrap_or(default);
-                        shown.masters.push(SocketAddr::new(address.parse().ok()?, port));
+                        shown
+                            .masters
+                            .extend(address.parse().ok().map(|address| SocketAddr::new(address, port)));
                     }
                 }
                 _ => {}
@@ -279,19 +307,27 @@ fn port_of(words: &[&str]) -> Option<u16> {
     words.get(at + 1)?.parse().ok()
 }
 
-/// Builds the zone clause. Each view gets its own zone file.
-fn body(zone: &ZoneSpec, view: Option<&str>, masters: &[SocketAddr]) -> Result<String, BackendError> {
+/// Builds the zone clause.
+fn body(masters: &[SocketAddr], file: Option<&str>) -> Result<String, BackendError> {
     let masters: Vec<String> =
         masters.iter().map(|master| format!("{} port {};", master.ip(), master.port())).collect();
+    let file = match file {
+        Some(file) if file.contains(|c: char| matches!(c, '"' | '\\') || c.is_control()) => {
+            return Err(invalid("name of the zone's file on the server", file));
+        }
+        Some(file) => format!("file \"{file}\"; "),
+        None => String::new(),
+    };
+    Ok(format!("{{ type slave; masters {{ {}}}; {file}}};", masters.join(" ")))
+}
+
+/// The file of a new zone. Each view gets its own.
+fn file_name(zone: &ZoneSpec, view: Option<&str>) -> Result<String, BackendError> {
     let name = quoted(&zone.name)?.trim_matches('"').replace('/', "_");
     let view = view.map_or_else(String::new, |view| format!(".{view}"));
     // File names are limited to 255 octets, and the id alone is unique.
     let part = if name.len() + view.len() <= 200 { format!("{name}.") } else { String::new() };
-    Ok(format!(
-        "{{ type slave; masters {{ {}}}; file \"slave.{part}{}{view}\"; }};",
-        masters.join(" "),
-        zone.id
-    ))
+    Ok(format!("slave.{part}{}{view}", zone.id))
 }
 
 /// Formats a zone name for BIND's parser: no trailing dot, and quoted if it is not a valid bare word.

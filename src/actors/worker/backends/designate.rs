@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
+use super::guard::Guard;
 use super::options::{Options, same_set};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Effect, ZoneSpec};
@@ -25,6 +26,7 @@ pub(super) struct Designate {
     client: RestClient,
     access: Access,
     masters: Vec<HostPort>,
+    guard: Guard,
 }
 
 #[derive(Debug)]
@@ -84,7 +86,12 @@ impl Designate {
             let (region, keystone) = (text("region_name"), OnceCell::new());
             Access::Password(Box::new(Login { config, options: ids, clock, endpoint, region, keystone }))
         };
-        Ok(Self { client: RestClient::new(options)?, access, masters: options.masters()? })
+        Ok(Self {
+            client: RestClient::new(options)?,
+            access,
+            masters: options.masters()?,
+            guard: Guard::new(target),
+        })
     }
 
     /// Returns the API's address and a token other than `expired`.
@@ -152,6 +159,7 @@ impl Backend for Designate {
                 if same_set(&stored, &self.masters) {
                     return Ok(Effect::Unchanged);
                 }
+                self.guard.check_sources(zone, &found.masters)?;
                 let body = json!({ "masters": masters });
                 self.send(Method::PATCH, &format!("/{}", encoded(&found.id)), Some(&body)).await?
             }
@@ -185,6 +193,7 @@ impl Backend for Designate {
     async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
         match self.secondary(zone).await? {
             Some(found) if found.action != "DELETE" => {
+                self.guard.check_sources(zone, &found.masters)?;
                 self.send(Method::DELETE, &format!("/{}", encoded(&found.id)), None).await?.deleted()
             }
             _ => Ok(Effect::Unchanged),

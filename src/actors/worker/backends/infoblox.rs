@@ -23,6 +23,7 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use self::name::WapiName;
+use super::guard::Guard;
 use super::options::{Options, boolean, secret_header};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Effect, ZoneSpec};
@@ -47,6 +48,7 @@ pub(super) struct Infoblox {
     project_view_prefixes: Vec<String>,
     network_view: String,
     ns_group: String,
+    guard: Guard,
     /// The number of changes so far, and how many of them a restart has covered.
     changes: AtomicU64,
     restarted_after: Mutex<u64>,
@@ -107,6 +109,7 @@ impl Infoblox {
             project_view_prefixes,
             network_view: options.get("network_view").unwrap_or("default").to_owned(),
             ns_group: options.required("ns_group")?.to_owned(),
+            guard: Guard::new(target),
             changes: AtomicU64::new(0),
             restarted_after: Mutex::new(0),
             is_restart_denied: AtomicBool::new(false),
@@ -136,8 +139,8 @@ impl Infoblox {
         self.send(Method::GET, query, None).await?.json()
     }
 
-    /// Returns the zone's copies in the target's views: those in its group, or else a secondary zone of another group.
-    /// Any other zone of this name is a conflict.
+    /// Returns the zone's copies in the target's views: those in its group, or else a secondary zone of a group that the
+    /// target adopts from. Any other zone of this name is a conflict.
     async fn secondaries(&self, zone: &ZoneSpec, name: &WapiName) -> Result<Vec<Object>, BackendError> {
         let fields = "view,ns_group,primary_type,prefix";
         let mut found =
@@ -157,7 +160,10 @@ impl Infoblox {
             return Ok(ours);
         }
         match (others.into_iter().next(), renamed.first()) {
-            (Some(found), _) if found.primary_type == "External" => Ok(vec![found]),
+            (Some(found), _) if found.primary_type == "External" => {
+                self.guard.check_sources(zone, std::slice::from_ref(&found.ns_group))?;
+                Ok(vec![found])
+            }
             (Some(_), _) => Err(BackendError::not_secondary(zone)),
             (None, Some(found)) => Err(BackendError::Conflict {
                 name: zone.name.clone(),

@@ -3,6 +3,7 @@
 //! Invariants:
 //! - Every call is idempotent and completes within a bounded time.
 //! - No driver deletes a zone in order to recreate it.
+//! - A guarded driver changes and removes only the zones that are Ordain's (`guard.rs`).
 //! - An error states whether a retry can succeed.
 
 mod akamai_v2;
@@ -12,6 +13,7 @@ mod designate;
 mod fake;
 #[cfg(feature = "testing")]
 mod fake_server;
+mod guard;
 mod infoblox;
 mod native;
 mod ns1;
@@ -36,6 +38,7 @@ pub use self::bind9::Bind9;
 pub use self::fake::{FakeBackend, Script};
 pub use self::native::Native;
 use crate::clock::Clock;
+use crate::config::files::pool_file::BUILT_IN_DRIVERS;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{ProjectId, ZoneId};
@@ -273,6 +276,19 @@ impl Backends {
         self.build(target)
     }
 
+    /// Like [`Self::build_in_pool`], but a built-in driver leaves the zones alone that are not Ordain's.
+    pub(crate) fn build_guarded(
+        &self,
+        target: &Target,
+        has_catalog: bool,
+    ) -> Result<Arc<dyn Backend>, BackendError> {
+        let mut target = target.clone();
+        if BUILT_IN_DRIVERS.contains(&target.driver.as_str()) {
+            target.options.insert(guard::GUARD_OPTION.to_owned(), true.to_string());
+        }
+        self.build_in_pool(&target, has_catalog)
+    }
+
     /// Builds the driver for a target, without connecting.
     ///
     /// # Errors
@@ -319,7 +335,7 @@ mod tests {
     #[test]
     fn drivers_are_looked_up_by_name() {
         let backends = Backends::standard(Clock::system());
-        assert_eq!(backends.names(), crate::config::files::pool_file::BUILT_IN_DRIVERS);
+        assert_eq!(backends.names(), BUILT_IN_DRIVERS);
         assert!(backends.build(&target("native", &[])).is_ok());
         let error = backends.build(&target("bind8", &[])).unwrap_err();
         assert_eq!(error.to_string(), "target is misconfigured: there is no driver \"bind8\"");

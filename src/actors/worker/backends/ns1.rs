@@ -11,12 +11,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use super::guard::Guard;
 use super::options::{Options, addresses, same_set};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Effect, ZoneSpec};
 use crate::config::Password;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::Target;
+use crate::domain::pool::ownership::Evidence;
 use crate::remote::http::encoded;
 
 #[derive(Debug)]
@@ -27,6 +29,7 @@ pub(super) struct Ns1 {
     masters: Vec<HostPort>,
     tsig: Tsig,
     tsig_secret: Option<Password>,
+    guard: Guard,
 }
 
 #[derive(Deserialize)]
@@ -77,6 +80,7 @@ impl Ns1 {
             origin: options.url("api_endpoint")?.0,
             token: options.secret_header("api_token")?,
             masters: options.masters()?,
+            guard: Guard::new(target),
             tsig: Tsig {
                 enabled: key.is_some(),
                 name: key.map(|[name, ..]| name.to_owned()),
@@ -117,7 +121,10 @@ impl Backend for Ns1 {
                 return Ok(Effect::Unchanged);
             }
             // In this API, PUT creates and POST updates.
-            Some(_) => Method::POST,
+            Some(found) => {
+                self.guard.check_masters(zone, &found.masters(), Evidence::default()).await?;
+                Method::POST
+            }
             None => Method::PUT,
         };
         let (first, others) =
@@ -150,9 +157,8 @@ impl Backend for Ns1 {
     }
 
     async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
-        if self.secondary(zone).await?.is_none() {
-            return Ok(Effect::Unchanged);
-        }
+        let Some(found) = self.secondary(zone).await? else { return Ok(Effect::Unchanged) };
+        self.guard.check_masters(zone, &found.masters(), Evidence::default()).await?;
         self.send(Method::DELETE, zone, None).await?.deleted()
     }
 }

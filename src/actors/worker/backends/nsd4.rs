@@ -18,10 +18,12 @@ use tokio::net::TcpStream;
 use tokio::sync::OnceCell;
 use tokio_rustls::TlsConnector;
 
+use super::guard::Guard;
 use super::options::{Options, invalid};
 use super::{Backend, BackendError, Effect, ZoneSpec};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
+use crate::domain::pool::ownership::DEFAULT_NSD_PATTERN;
 use crate::domain::pool::{NSD_CONTROL_PORT, Target};
 use crate::remote::tls::ClientTls;
 
@@ -35,6 +37,7 @@ pub(super) struct Nsd4 {
     at: HostPort,
     server_name: ServerName<'static>,
     pattern: String,
+    guard: Guard,
     timeout: Duration,
     ca_file: PathBuf,
     cert_file: PathBuf,
@@ -48,7 +51,7 @@ impl Nsd4 {
         let options = Options(target);
         let host = options.get("host").unwrap_or("127.0.0.1");
         let port = options.port("control_port")?.or(options.port("port")?).unwrap_or(NSD_CONTROL_PORT);
-        let pattern = options.get("pattern").unwrap_or("slave");
+        let pattern = options.get("pattern").unwrap_or(DEFAULT_NSD_PATTERN);
         if !is_one_word(pattern) {
             return Err(invalid("pattern", pattern));
         }
@@ -59,6 +62,7 @@ impl Nsd4 {
             at: HostPort::new(host, port),
             server_name: ServerName::try_from(host.to_owned()).map_err(|_| invalid("host", host))?,
             pattern: pattern.to_owned(),
+            guard: Guard::new(target),
             timeout: options.timeout("timeout")?,
             ca_file: file("ca_certs", "/etc/nsd/nsd_server.pem"),
             cert_file: file("certfile", "/etc/nsd/nsd_control.pem"),
@@ -131,7 +135,11 @@ impl Backend for Nsd4 {
         }
         match self.pattern_of(zone).await? {
             Some(pattern) if pattern == self.pattern => Ok(Effect::Unchanged),
-            _ => self.change(&format!("changezone {arguments}")).await,
+            Some(pattern) => {
+                self.guard.check_sources(zone, &[pattern])?;
+                self.change(&format!("changezone {arguments}")).await
+            }
+            None => Err(BackendError::refused("the zone was removed while it was being added")),
         }
     }
 
@@ -165,9 +173,8 @@ impl Backend for Nsd4 {
     }
 
     async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
-        if self.pattern_of(zone).await?.is_none() {
-            return Ok(Effect::Unchanged);
-        }
+        let Some(pattern) = self.pattern_of(zone).await? else { return Ok(Effect::Unchanged) };
+        self.guard.check_sources(zone, &[pattern])?;
         self.change(&format!("delzone {}", argument(zone)?)).await
     }
 }

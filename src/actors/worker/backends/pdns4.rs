@@ -2,6 +2,8 @@
 //!
 //! Invariant: a zone of another kind is never changed or deleted.
 
+use std::net::SocketAddr;
+
 use async_trait::async_trait;
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, StatusCode};
@@ -9,12 +11,14 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use super::guard::Guard;
 use super::options::{Options, addresses, same_set};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Effect, ZoneSpec};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::pool::Target;
+use crate::domain::pool::ownership::Evidence;
 
 #[derive(Debug)]
 pub(super) struct Pdns4 {
@@ -24,6 +28,7 @@ pub(super) struct Pdns4 {
     masters: Vec<HostPort>,
     /// The id of the key, stored in PowerDNS, that signs its transfer requests.
     tsig_key: Option<String>,
+    guard: Guard,
 }
 
 #[derive(Deserialize)]
@@ -35,6 +40,9 @@ struct Zone {
     masters: Vec<String>,
     #[serde(default)]
     slave_tsig_key_ids: Vec<String>,
+    /// Free text, in which the driver keeps the id of Ordain's zone.
+    #[serde(default)]
+    account: Option<String>,
 }
 
 impl Zone {
@@ -52,6 +60,7 @@ impl Pdns4 {
             zones_url: format!("{origin}/api/v1/servers/localhost/zones"),
             token: options.secret_header("api_token")?,
             masters: options.masters()?,
+            guard: Guard::new(target),
             tsig_key: options.get("tsigkey_name").map(|name| object_id(&name.to_ascii_lowercase())),
         })
     }
@@ -79,6 +88,17 @@ impl Pdns4 {
             found => Ok(found),
         }
     }
+
+    /// Returns a conflict unless the zone is Ordain's.
+    async fn expect_own(&self, zone: &ZoneSpec, found: &Zone) -> Result<(), BackendError> {
+        let address = |text: &String| {
+            let HostPort { host, port } = text.parse().ok()?;
+            Some(SocketAddr::new(host.parse().ok()?, port))
+        };
+        let masters: Vec<SocketAddr> = found.masters.iter().filter_map(address).collect();
+        let is_marked = found.account == Some(zone.id.to_string());
+        self.guard.check_masters(zone, &masters, Evidence { is_marked, ..Evidence::default() }).await
+    }
 }
 
 #[async_trait]
@@ -86,16 +106,24 @@ impl Backend for Pdns4 {
     async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
         let masters = self.printed_masters().await?;
         let (keys, path) = (self.tsig_key.as_slice(), path_of(zone));
-        let wanted = json!({ "name": zone.name.key(), "kind": "Slave", "masters": masters, "slave_tsig_key_ids": keys });
+        let wanted = |account: &str| {
+            json!({
+                "name": zone.name.key(), "kind": "Slave", "masters": masters, "slave_tsig_key_ids": keys,
+                "account": account,
+            })
+        };
+        let mark = zone.id.to_string();
         // Most zones are new, so try that first. Versions before 4.2 answer 422 if the zone exists.
-        let mut response = self.send(Method::POST, "", Some(&wanted)).await?;
+        let mut response = self.send(Method::POST, "", Some(&wanted(&mark))).await?;
         if (response.is(StatusCode::CONFLICT) || response.is(StatusCode::UNPROCESSABLE_ENTITY))
             && let Some(found) = self.secondary(zone).await?
         {
             if same_set(&found.masters, &masters) && same_set(&found.slave_tsig_key_ids, keys) {
                 return Ok(Effect::Unchanged);
             }
-            response = self.send(Method::PUT, &path, Some(&wanted)).await?;
+            self.expect_own(zone, &found).await?;
+            let account = found.account.filter(|account| !account.is_empty()).unwrap_or(mark);
+            response = self.send(Method::PUT, &path, Some(&wanted(&account))).await?;
         }
         response.success()?;
         // Only saves time: the NOTIFY that follows, or the server's next cycle, starts the transfer too.
@@ -134,9 +162,8 @@ impl Backend for Pdns4 {
     }
 
     async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
-        if self.secondary(zone).await?.is_none() {
-            return Ok(Effect::Unchanged);
-        }
+        let Some(found) = self.secondary(zone).await? else { return Ok(Effect::Unchanged) };
+        self.expect_own(zone, &found).await?;
         self.send(Method::DELETE, &path_of(zone), None).await?.deleted()
     }
 }

@@ -9,7 +9,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -20,6 +20,7 @@ use super::options::Options;
 use super::{Backend, BackendError, Backends, Effect, ZoneSpec, follows_catalog};
 use crate::actors::central::api::work::PoolVersion;
 use crate::domain::ids::{PoolId, ZoneId};
+use crate::domain::pool::ownership::{self, ANY_SOURCE};
 use crate::domain::pool::{Pool, Target};
 
 /// Per target. The set is cleared when it is full.
@@ -57,6 +58,8 @@ pub(crate) struct BoundTarget {
     pub(crate) target: Target,
     /// An error if the target is misconfigured.
     pub(crate) backend: Result<Arc<dyn Backend>, BackendError>,
+    /// The source of [`Self::adopter`], and the driver once it is needed.
+    adopter: (Backends, OnceLock<Option<Arc<dyn Backend>>>),
     /// The server learns its zones from the pool's catalog zone.
     pub(crate) follows_catalog: bool,
     /// One permit per call to the driver.
@@ -68,16 +71,28 @@ pub(crate) struct BoundTarget {
 
 impl BoundTarget {
     fn new(target: &Target, has_catalog: bool, backends: &Backends) -> Self {
-        let backend = backends.build_in_pool(target, has_catalog);
+        let backend = backends.build_guarded(target, has_catalog);
         let limit = backend.as_ref().ok().and_then(|backend| backend.max_concurrent_calls());
         Self {
             target: target.clone(),
             backend,
+            adopter: (backends.clone(), OnceLock::new()),
             calls: Semaphore::new(limit.unwrap_or(usize::MAX).clamp(1, Semaphore::MAX_PERMITS)),
             follows_catalog: has_catalog && follows_catalog(target) == Ok(true),
             pushed: Mutex::default(),
             succeeded_at: Mutex::default(),
         }
+    }
+
+    /// A driver that also takes over zones from other masters.
+    pub(crate) fn adopter(&self) -> Option<&Arc<dyn Backend>> {
+        let (backends, built) = &self.adopter;
+        let build = || {
+            let mut target = self.target.clone();
+            ownership::adopt(&mut target, [ANY_SOURCE]);
+            backends.build_guarded(&target, self.follows_catalog).ok()
+        };
+        built.get_or_init(build).as_ref()
     }
 
     /// Returns true if the zone is known to be configured correctly on this target.

@@ -344,7 +344,8 @@ impl Propagation {
         if let Some(bound) = self.bound_pool.targets.get(at) {
             self.observer.pushed(&bound.target, self.pushed_at, outcome);
         }
-        let is_foreign = self.removes() && matches!(outcome, Err(BackendError::Conflict { .. }));
+        let is_conflict = matches!(outcome, Err(BackendError::Conflict { .. }));
+        let is_foreign = self.removes() && is_conflict;
         if let Some(progress) = self.targets.get_mut(at) {
             *progress = if outcome.is_ok() || is_foreign { Progress::Done } else { Progress::Failed };
         }
@@ -353,9 +354,11 @@ impl Propagation {
             self.unreachable |= before.is_some();
         }
         self.resume_polls();
-        if is_foreign {
+        // The serial of someone else's zone must neither confirm ours nor raise it.
+        if is_conflict {
             self.mark_foreign(at);
-        } else if outcome.is_err() {
+        }
+        if outcome.is_err() && !is_foreign {
             return;
         }
         if let Some(bound) = self.bound_pool.targets.get(at)

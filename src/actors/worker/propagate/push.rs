@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::context::PropagationContext;
 use super::orphans::OrphanGuard;
 use super::removal::Removal;
-use crate::actors::central::api::audit::RenewSerial;
+use crate::actors::central::api::audit::{IsMigrated, RenewSerial};
 use crate::actors::central::api::work::{Found, Lookup};
 use crate::actors::worker::backends::pool_cache::BoundTarget;
 use crate::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
@@ -48,7 +48,7 @@ pub(crate) async fn push(
     is_fresh: bool,
     last_error: LastError,
 ) -> Result<(), BackendError> {
-    let backend = bound.backend.as_ref().map_err(|error| {
+    let mut backend = bound.backend.as_ref().map_err(|error| {
         tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "pool target is misconfigured");
         error.clone()
     })?;
@@ -101,6 +101,13 @@ pub(crate) async fn push(
             }
             Err(error) => error,
         };
+        if matches!(error, BackendError::Conflict { .. })
+            && ctx.central.call(IsMigrated(zone.id)).await == Ok(true)
+            && let Some(adopter) = bound.adopter().filter(|adopter| !Arc::ptr_eq(adopter, backend))
+        {
+            backend = adopter;
+            continue;
+        }
         // Warn only once: an unreachable server is retried many times for every zone.
         if attempt == 1 {
             tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "failed to update pool target");

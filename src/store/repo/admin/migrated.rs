@@ -1,6 +1,6 @@
 //! The statements that only a migration from Designate needs.
 //!
-//! Invariant: the caller makes all of them in one transaction, while no service uses the database.
+//! Invariant: the caller makes all that write in one transaction, while no service uses the database.
 
 use crate::domain::dns::tsig_key::TsigKey;
 use crate::domain::ids::{PoolId, ZoneId};
@@ -125,4 +125,17 @@ pub(crate) async fn schedule_refresh(
     let sql = "INSERT INTO zone_refreshes (zone_id, shard, due_at, forced, attempts, checked_at) \
                VALUES ($1, $2, $3, $4, 0, $3)";
     tx.defer(sql, args![zone, Shard::of(zone), now, forced]).await
+}
+
+/// Records that all zones so far came from Designate.
+pub(crate) async fn record_end(tx: &mut dyn Tx) -> Result<(), StoreError> {
+    super::deployment::ensure_id(tx).await?;
+    // Designate's own times, because the clock of this host may be ahead.
+    tx.run("UPDATE deployment SET migrated_at = (SELECT MAX(created_at) FROM zones)", args![]).await.map(drop)
+}
+
+/// Returns true if the zone came from Designate.
+pub(crate) async fn has_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 AS n FROM zones z, deployment d WHERE z.id = $1 AND z.created_at <= d.migrated_at";
+    Ok(tx.row(sql, args![zone]).await?.is_some())
 }

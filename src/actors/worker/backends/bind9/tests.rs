@@ -80,7 +80,7 @@ async fn unresponsive_master_is_moved_last() {
         channel(move |command| if command.starts_with("showzone") { done(shown) } else { done("") }).await;
     let reordered = driver(&channel, &[]).turn_from(&zone("example.org."), &[silent()]).await;
     assert_eq!(reordered, Ok(Effect::Changed));
-    let file = r#"file "slave.example.org.a86dba58-0043-4cc6-a1bb-69d5e86f3ca3"; };"#;
+    let file = r#"file "f"; };"#;
     let action = "2001:db8::1 port 53; 192.0.2.1 port 5354;";
     let modified = format!("modzone example.org  {{ type slave; masters {{ {action}}}; {file}");
     assert_eq!(channel.commands(), ["showzone example.org ", &*modified]);
@@ -181,12 +181,11 @@ async fn zone_names_cannot_inject_commands() {
         quoted(&zone("0/25.2.0.192.in-addr.arpa.").name),
         Ok("\"0/25.2.0.192.in-addr.arpa\"".to_owned())
     );
-    assert!(body(&zone("0/25.example."), None, &[]).unwrap().contains("\"slave.0_25.example."));
-    assert!(body(&zone("a.example."), Some("inside"), &[]).unwrap().contains(".inside\""));
+    assert!(file_name(&zone("0/25.example."), None).unwrap().starts_with("slave.0_25.example."));
+    assert!(file_name(&zone("a.example."), Some("inside")).unwrap().ends_with(".inside"));
+    assert!(body(&[], Some("a\"; allow-update { any; }; file \"b")).is_err());
     let long = format!("{0}.{0}.{0}.{0}.", "a".repeat(62));
-    assert!(
-        body(&zone(&long), None, &[]).unwrap().contains("\"slave.a86dba58-0043-4cc6-a1bb-69d5e86f3ca3\"")
-    );
+    assert_eq!(file_name(&zone(&long), None).unwrap(), "slave.a86dba58-0043-4cc6-a1bb-69d5e86f3ca3");
     for name in ["a;b.example.", "a\\\"b.example.", "a{b.example.", "a\\032b.example.", "a\\.b.example."] {
         assert!(matches!(quoted(&zone(name).name), Err(BackendError::Misconfigured { .. })), "{name}");
     }

@@ -1,0 +1,89 @@
+//! Keeps a driver from changing or removing a zone that is not Ordain's. [`ownership`] has the rule.
+
+use std::fmt::Display;
+use std::net::SocketAddr;
+use std::slice;
+
+use super::options::addresses;
+use super::{BackendError, ZoneSpec};
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::pool::Target;
+use crate::domain::pool::ownership::{self, ADOPT_OPTION, ANY_SOURCE, Evidence, Owner};
+
+/// The option by which [`super::Backends::build_guarded`] switches the guard on. A driver that a program builds by
+/// itself takes over every secondary zone, as it always has.
+pub(super) const GUARD_OPTION: &str = "guards_other_zones";
+
+#[derive(Debug)]
+pub(super) struct Guard {
+    pub(super) is_on: bool,
+    own: Vec<String>,
+    adopted: Vec<String>,
+}
+
+impl Guard {
+    pub(super) fn new(target: &Target) -> Self {
+        Self {
+            is_on: target.options.contains_key(GUARD_OPTION),
+            own: ownership::sources(target),
+            adopted: ownership::adopted_sources(target).map(str::to_owned).collect(),
+        }
+    }
+
+    fn adopts_any(&self) -> bool {
+        !self.is_on || self.adopted.iter().any(|source| source == ANY_SOURCE)
+    }
+
+    /// Checks a zone whose sources the server shows as the target has them, such as the name of a pattern.
+    pub(super) fn check_sources(&self, zone: &ZoneSpec, found: &[String]) -> Result<(), BackendError> {
+        let is_same = |known: &String, source: &String| {
+            known == source || known.parse::<HostPort>().is_ok_and(|known| source.parse().ok() == Some(known))
+        };
+        let is_known = |source| self.own.iter().chain(&self.adopted).any(|known| is_same(known, source));
+        let has_known_source = self.adopts_any() || found.iter().any(is_known);
+        verdict(zone, Evidence { has_known_source, ..Evidence::default() }, found)
+    }
+
+    /// Checks a zone whose masters the server shows by address. `evidence` is what else the driver has seen.
+    pub(super) async fn check_masters(
+        &self,
+        zone: &ZoneSpec,
+        found: &[SocketAddr],
+        evidence: Evidence,
+    ) -> Result<(), BackendError> {
+        let has_known_source = self.adopts_any() || !evidence.is_marked && self.knows_one_of(found).await?;
+        verdict(zone, Evidence { has_known_source, ..evidence }, found)
+    }
+
+    async fn knows_one_of(&self, found: &[SocketAddr]) -> Result<bool, BackendError> {
+        for source in self.own.iter().chain(&self.adopted) {
+            let Ok(master) = source.parse::<HostPort>() else { continue };
+            match addresses(slice::from_ref(&master)).await {
+                Ok(known) if known.iter().any(|address| found.contains(address)) => return Ok(true),
+                Err(error) if self.own.contains(source) => return Err(error),
+                // The name of a former master may be gone for good.
+                _ => {}
+            }
+        }
+        Ok(false)
+    }
+}
+
+fn verdict(zone: &ZoneSpec, evidence: Evidence, sources: &[impl Display]) -> Result<(), BackendError> {
+    let reason = match evidence.owner() {
+        Owner::Ordain => return Ok(()),
+        Owner::ServerConfiguration => String::from("the server's own configuration defines it"),
+        Owner::OtherMasters => {
+            let listed: Vec<String> = sources.iter().map(ToString::to_string).collect();
+            let (named, value) = match listed.first() {
+                Some(first) => (listed.join(", "), first.as_str()),
+                None => (String::from("other masters"), ANY_SOURCE),
+            };
+            format!(
+                "it is transferred from {named}; to take such zones over, give the target the option {ADOPT_OPTION}: \
+                 \"{value}\""
+            )
+        }
+    };
+    Err(BackendError::Conflict { name: zone.name.clone(), reason })
+}

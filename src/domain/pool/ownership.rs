@@ -1,0 +1,93 @@
+//! Decides whether a secondary zone on a name server is Ordain's to change or remove.
+//!
+//! Invariant: without evidence, a zone belongs to someone else. Its name is no evidence, because any project can
+//! create a zone of any name.
+
+use super::Target;
+
+/// The option of a target that lists further [`sources`], whose zones may be taken over.
+pub(crate) const ADOPT_OPTION: &str = "adopt_from";
+/// The value of [`ADOPT_OPTION`] that stands for every source.
+pub(crate) const ANY_SOURCE: &str = "any";
+/// The pattern of an NSD target without that option.
+pub(crate) const DEFAULT_NSD_PATTERN: &str = "slave";
+
+/// What a server shows of a secondary zone.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Evidence {
+    /// The server's own configuration file defines it.
+    pub(crate) is_configured: bool,
+    /// Its settings on the server contain the id of Ordain's zone, as BIND's file name does.
+    pub(crate) is_marked: bool,
+    /// It has a source that the target has now, had earlier, or may adopt from.
+    pub(crate) has_known_source: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Owner {
+    Ordain,
+    ServerConfiguration,
+    OtherMasters,
+}
+
+impl Evidence {
+    pub(crate) const fn owner(self) -> Owner {
+        if self.is_configured {
+            Owner::ServerConfiguration
+        } else if self.is_marked || self.has_known_source {
+            Owner::Ordain
+        } else {
+            Owner::OtherMasters
+        }
+    }
+}
+
+/// True if the driver gives a zone its masters by address. The others name a setting on the server that has them.
+pub(crate) fn has_addresses(driver: &str) -> bool {
+    !matches!(driver, "nsd4" | "infoblox")
+}
+
+/// What the target's driver tells a server to transfer a zone from.
+pub(crate) fn sources(target: &Target) -> Vec<String> {
+    let option = |name: &str| target.options.get(name).filter(|text| !text.is_empty()).cloned();
+    match target.driver.as_str() {
+        "nsd4" => vec![option("pattern").unwrap_or_else(|| DEFAULT_NSD_PATTERN.to_owned())],
+        "infoblox" => option("ns_group").into_iter().collect(),
+        _ => target.masters.iter().map(ToString::to_string).collect(),
+    }
+}
+
+/// The sources in the target's [`ADOPT_OPTION`].
+pub(crate) fn adopted_sources(target: &Target) -> impl Iterator<Item = &str> {
+    let listed = target.options.get(ADOPT_OPTION).into_iter().flat_map(|text| text.split(','));
+    listed.map(str::trim).filter(|source| !source.is_empty())
+}
+
+/// Adds sources to the target's [`ADOPT_OPTION`], except those that it has anyway.
+pub(crate) fn adopt<'s>(target: &mut Target, more: impl IntoIterator<Item = &'s str>) {
+    let own = sources(target);
+    let mut listed: Vec<String> = adopted_sources(target).map(str::to_owned).collect();
+    listed.extend(more.into_iter().map(str::to_owned).filter(|source| !own.contains(source)));
+    if !listed.is_empty() {
+        target.options.insert(ADOPT_OPTION.to_owned(), listed.join(","));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn zone_is_ours_only_with_evidence_and_never_from_the_servers_configuration() {
+        for (is_configured, is_marked, has_known_source, expected) in [
+            (false, false, false, Owner::OtherMasters),
+            (false, true, false, Owner::Ordain),
+            (false, false, true, Owner::Ordain),
+            (true, false, false, Owner::ServerConfiguration),
+            (true, true, true, Owner::ServerConfiguration),
+        ] {
+            let evidence = Evidence { is_configured, is_marked, has_known_source };
+            assert_eq!(evidence.owner(), expected, "{evidence:?}");
+        }
+    }
+}

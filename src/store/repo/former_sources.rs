@@ -1,0 +1,37 @@
+//! What the targets of each pool transferred from earlier. Name servers can still have zones with these sources.
+
+use crate::domain::pool::{Pool, ownership};
+use crate::store::driver::Tx;
+use crate::store::error::StoreError;
+use crate::store::row::Row;
+use crate::store::value::args;
+
+/// Records the sources of a pool whose targets are about to change.
+pub(super) async fn remember(tx: &mut dyn Tx, pool: &Pool) -> Result<(), StoreError> {
+    let sql =
+        "INSERT INTO former_sources (pool_id, driver, source) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING";
+    for target in &pool.targets {
+        for source in ownership::sources(target) {
+            tx.run(sql, args![pool.id, target.driver.as_str(), source]).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the pool's former sources, each after the name of its driver.
+pub(crate) async fn of_pool(tx: &mut dyn Tx, pool: &Pool) -> Result<Vec<(String, String)>, StoreError> {
+    let sql = "SELECT driver, source FROM former_sources WHERE pool_id = $1 ORDER BY driver, source";
+    let read = |mut row: Row| Ok((row.text("driver")?, row.text("source")?));
+    tx.rows(sql, args![pool.id]).await?.into_iter().map(read).collect()
+}
+
+/// Returns the pool as drivers need it: each target adopts the zones of the former sources. It must not be stored.
+pub(crate) async fn adopted_by(tx: &mut dyn Tx, mut pool: Pool) -> Result<Pool, StoreError> {
+    let former = of_pool(tx, &pool).await?;
+    for target in &mut pool.targets {
+        let driver = target.driver.clone();
+        let of_driver = former.iter().filter(|(known, _)| *known == driver);
+        ownership::adopt(target, of_driver.map(|(_, source)| source.as_str()));
+    }
+    Ok(pool)
+}
