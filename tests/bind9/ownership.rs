@@ -15,6 +15,7 @@ const ZONE: &str = "corp.example.";
 const OTHER_MASTER: &str = "127.0.0.1:9";
 const OTHER_BIND_ZONE: &str = r#"{ type secondary; primaries { 127.0.0.1 port 9; }; file "corp.db"; };"#;
 const PDNSUTIL: &str = "pdnsutil --config-dir=/etc/powerdns";
+const PDNS_CONTROL: &str = "pdns_control --config-dir=/etc/powerdns";
 const NSD_CONTROL: &str = "nsd-control -c /etc/nsd/nsd.conf";
 
 fn start(product: Product, extra: &str) -> Deployment {
@@ -64,7 +65,10 @@ fn zone_of_other_masters_is_left_alone_until_the_operator_allows_adoption() {
         (
             Product::PowerDns,
             "",
-            format!("{PDNSUTIL} create-secondary-zone corp.example {OTHER_MASTER}"),
+            // The running server would notice the zone only after five minutes.
+            format!(
+                "{PDNSUTIL} create-secondary-zone corp.example {OTHER_MASTER}; {PDNS_CONTROL} rediscover"
+            ),
             OTHER_MASTER,
         ),
         (Product::Nsd, pattern, format!("{NSD_CONTROL} addzone corp.example other"), "other"),
@@ -103,4 +107,21 @@ fn zone_of_the_pools_earlier_masters_is_taken_over() {
     let zone = create_zone(&cloud.ordain, ZONE);
     cloud.settle(&zone, false);
     assert_change_arrives(&cloud, &zone);
+}
+
+#[test]
+fn wrong_masters_of_an_own_zone_are_repaired_when_the_server_lags() {
+    for product in [Product::Bind, Product::PowerDns] {
+        let cloud = start(product, "");
+        let zone = create_zone(&cloud.ordain, ZONE);
+        cloud.settle(&zone, false);
+        let file = format!("slave.{ZONE}{}", zone.rsplit('/').next().unwrap());
+        cloud.servers[0].shell(&match product {
+            Product::Bind => {
+                format!("{RNDC} modzone corp.example '{}'", OTHER_BIND_ZONE.replace("corp.db", &file))
+            }
+            _ => format!("{PDNSUTIL} change-secondary-zone-primary corp.example {OTHER_MASTER}"),
+        });
+        assert_change_arrives(&cloud, &zone);
+    }
 }

@@ -16,6 +16,8 @@ use crate::domain::time::Timestamp;
 
 /// The pool attribute that declares servers which count their own serials, as an inline signer does.
 pub(crate) const OWN_SERIALS_ATTRIBUTE: &str = "own_serials";
+/// Pool versions that a round skips. Running processes may have cached lost ones.
+pub(crate) const POOL_VERSION_GAP: u32 = 1000;
 /// Serials that are skipped for lost versions that no answering server has.
 const GAP: u32 = 1000;
 /// Keeps a floor comparable with the current serial. A server that is further ahead is reached in two steps.

@@ -12,15 +12,12 @@ use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::rng;
 use crate::domain::zone::Zone;
-use crate::domain::zone::serial_check::SerialCheck;
+use crate::domain::zone::serial_check::{POOL_VERSION_GAP, SerialCheck};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::{Value, args};
-
-/// Pool versions that a round skips. Running processes may have cached lost ones.
-const POOL_VERSION_GAP: i64 = 1000;
 
 /// The columns that [`read`] decodes, and the joins that they need on the zones `z`.
 pub(super) const COLUMNS: &str = "pc.round AS pool_round, pc.newest_zone, zc.round AS zone_round, zc.base_serial, \

@@ -22,6 +22,7 @@ use crate::actors::central::api::work::PoolVersion;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::pool::ownership::{self, ANY_SOURCE};
 use crate::domain::pool::{Pool, Target};
+use crate::domain::zone::serial_check::POOL_VERSION_GAP;
 
 /// Per target. The set is cleared when it is full.
 const MAX_PUSHED_ZONES: usize = 250_000;
@@ -189,7 +190,14 @@ impl PoolCache {
                 Arc::clone,
             )
         };
-        let targets = pool.targets.iter().map(bound).collect();
+        let targets: Vec<_> = pool.targets.iter().map(bound).collect();
+        // A restore or a recheck has begun, after which nothing is known about the servers.
+        if old
+            .as_ref()
+            .is_some_and(|old| pool.version >= old.pool.version.saturating_add(POOL_VERSION_GAP.into()))
+        {
+            targets.iter().for_each(|bound| bound.pushed.lock().clear());
+        }
         let bound_pool = Arc::new(BoundPool { pool, catalog, targets, catalog_renewal: Mutex::default() });
         if old.is_none_or(|old| old.version() <= bound_pool.version()) {
             pools.insert(bound_pool.pool.id, Arc::clone(&bound_pool));

@@ -76,6 +76,8 @@ pub(crate) struct Propagation {
     has_name_conflict: bool,
     /// The targets' pushed-zone caches were already invalidated once for this version.
     repushed: bool,
+    /// The masters of the lagging servers were already checked once.
+    has_verified: bool,
     /// Pushes to targets beyond the threshold continue until this time.
     linger_until: Instant,
     /// No deadline applies before this time, because a push has waited for a rate limit.
@@ -170,6 +172,7 @@ impl Propagation {
             unreachable: false,
             has_name_conflict: false,
             repushed: false,
+            has_verified: false,
             linger_until: deadline,
             extended_until: deadline,
             pushed_at: Instant::now(),

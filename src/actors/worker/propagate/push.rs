@@ -26,6 +26,8 @@ use crate::sync::backoff::{Backoff, jitter};
 pub(crate) enum PushAction {
     /// Add the zone, unless it is cached as pushed.
     Ensure,
+    /// Like `Ensure`, but asks the target in any case.
+    Verify,
     /// Like `Ensure`, for a zone that the target should not have yet.
     Create,
     Remove {
@@ -55,12 +57,12 @@ pub(crate) async fn push(
     let adds = !matches!(action, PushAction::Remove { .. });
     // The other drivers change nothing, so they cannot tell whether the server had the zone.
     let expects_absence = action == PushAction::Create && bound.takes_notify() && !bound.follows_catalog;
-    if adds && bound.has_pushed(zone.id) {
+    if adds && action != PushAction::Verify && bound.has_pushed(zone.id) {
         return Ok(());
     }
     let mut removal = match action {
-        PushAction::Ensure | PushAction::Create => None,
         PushAction::Remove { hard } => Some(Removal::new(zone.clone(), pool, hard)),
+        _ => None,
     };
     let config = &ctx.config;
     let limit = bound.call_timeout(config.target_timeout);
@@ -93,9 +95,10 @@ pub(crate) async fn push(
         let error = match result {
             Ok(()) => {
                 *bound.succeeded_at.lock() = Some(Instant::now());
-                match action {
-                    PushAction::Ensure | PushAction::Create => bound.remember(zone.id),
-                    PushAction::Remove { .. } => bound.forget(zone.id),
+                if adds {
+                    bound.remember(zone.id)
+                } else {
+                    bound.forget(zone.id)
                 }
                 return Ok(());
             }
