@@ -17,6 +17,7 @@ use super::{Backend, BackendError, Effect, ZoneSpec};
 use crate::clock::Clock;
 use crate::config::{Config, KeystoneConfig, KeystoneOptions};
 use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 use crate::domain::pool::Target;
 use crate::remote::http::encoded;
 use crate::remote::keystone::{Keystone, KeystoneError};
@@ -130,6 +131,11 @@ impl Designate {
         }
     }
 
+    fn has_our_masters(&self, zone: &Zone) -> bool {
+        let stored: Vec<HostPort> = zone.masters.iter().filter_map(|at| at.parse().ok()).collect();
+        same_set(&stored, &self.masters)
+    }
+
     /// Returns the project's zone of this name, or a conflict if it is not a secondary zone.
     async fn secondary(&self, zone: &ZoneSpec) -> Result<Option<Zone>, BackendError> {
         let query = format!("?name={}", encoded(zone.name.as_str()));
@@ -155,8 +161,7 @@ impl Backend for Designate {
                 return Err(BackendError::refused("an earlier zone of this name is still being deleted"));
             }
             Some(found) => {
-                let stored: Vec<HostPort> = found.masters.iter().filter_map(|at| at.parse().ok()).collect();
-                if same_set(&stored, &self.masters) {
+                if self.has_our_masters(&found) {
                     return Ok(Effect::Unchanged);
                 }
                 self.guard.check_sources(zone, &found.masters)?;
@@ -171,6 +176,22 @@ impl Backend for Designate {
         let Some(found) = self.secondary(zone).await? else { return Ok(Effect::Unchanged) };
         let path = format!("/{}/tasks/xfr", encoded(&found.id));
         self.send(Method::POST, &path, None).await?.success().map(|_| Effect::Changed)
+    }
+
+    async fn list_zones(&self) -> Result<Option<Vec<Name>>, BackendError> {
+        let (mut names, mut marker) = (Vec::new(), String::new());
+        loop {
+            let query = format!("?type=SECONDARY&limit=max{marker}");
+            let Zones { zones } = self.send(Method::GET, &query, None).await?.json()?;
+            let Some(last) = zones.last() else { return Ok(Some(names)) };
+            let next = format!("&marker={}", encoded(&last.id));
+            if next == marker {
+                return Err(BackendError::unreachable("the list of zones does not advance"));
+            }
+            marker = next;
+            let ours = zones.iter().filter(|zone| zone.action != "DELETE" && self.has_our_masters(zone));
+            names.extend(ours.filter_map(|zone| Name::parse(&zone.name).ok()));
+        }
     }
 
     /// After a NOTIFY, Designate asks the sender for the serial on port 53, whatever the port of its master.
