@@ -140,7 +140,7 @@ impl PoolCommand {
                     let zones = if recheck.retransfer {
                         recheck::retransfer(&store, pool, Clock::system().now()).await?
                     } else {
-                        recheck::recheck(&store, pool).await?
+                        recheck::recheck_at(&store, pool, Clock::system().now()).await?
                     };
                     let noun = if zones == 1 { "zone" } else { "zones" };
                     super::print_stdout(format!("{zones} {noun} scheduled for a recheck\n"))

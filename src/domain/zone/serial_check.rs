@@ -22,8 +22,10 @@ pub(crate) const POOL_VERSION_GAP: u32 = 1000;
 const GAP: u32 = 1000;
 /// Keeps a floor comparable with the current serial. A server that is further ahead is reached in two steps.
 const MAX_STEP: u32 = 1 << 30;
-/// Above the rate at which a catalog is published.
-const CATALOG_SERIALS_PER_SECOND: u64 = 20;
+/// Above the rate at which a catalog or a busy zone is published.
+const SERIALS_PER_SECOND: u64 = 20;
+/// Serials that are skipped after a backup was restored, for the gaps of the rechecks and fail-overs that it lacks.
+const BACKUP_GAP: u32 = 10 * GAP;
 /// A server that is ahead of each new serial gets no more than this many per window.
 const MAX_RAISES: u32 = 10;
 const RAISE_WINDOW: Duration = Duration::from_secs(600);
@@ -35,6 +37,8 @@ pub(crate) struct SerialCheck {
     pub(crate) round: Option<i64>,
     /// The name servers have not been asked in that round.
     pub(crate) is_due: bool,
+    /// The serials that the rounds skip in which they were not asked; see [`serials_to_skip`].
+    pub(crate) gap: u32,
     /// The next serial must be newer than this one.
     pub(crate) floor: Option<Serial>,
     /// How often the serial was raised above a server's, and since when.
@@ -57,13 +61,14 @@ impl SerialCheck {
     /// The state after the servers were asked. `ahead` is the newest serial that they have beyond `current`.
     pub(crate) fn answered(self, current: Serial, ahead: Option<Serial>) -> Self {
         let seen = ahead.map_or(0, |ahead| distance(current, ahead));
-        self.skipping(current, seen.saturating_add(GAP))
+        let gap = if self.is_due { self.gap.max(GAP) } else { GAP };
+        self.skipping(current, seen.saturating_add(gap))
     }
 
     /// The state of a catalog after a restore. Servers refuse queries for it, so all serials are skipped that can have
     /// been published in the time since `current` was.
     pub(crate) fn catalog_restored(self, current: Serial, elapsed: Duration) -> Self {
-        let serials = elapsed.as_secs().saturating_add(1).saturating_mul(CATALOG_SERIALS_PER_SECOND);
+        let serials = elapsed.as_secs().saturating_add(1).saturating_mul(SERIALS_PER_SECOND);
         self.skipping(current, u32::try_from(serials).unwrap_or(MAX_STEP))
     }
 
@@ -91,6 +96,13 @@ impl SerialCheck {
         };
         (raises.0 <= MAX_RAISES).then_some(Self { raises, ..answered })
     }
+}
+
+/// The serials that a round skips, so that a secondary that cannot be asked sees none twice. `lost` is the time since the
+/// database was last in use, in which further versions can have been published.
+pub(crate) fn serials_to_skip(is_backup: bool, lost: Duration) -> u32 {
+    let published = u32::try_from(lost.as_secs().saturating_mul(SERIALS_PER_SECOND)).unwrap_or(MAX_STEP);
+    published.saturating_add(if is_backup { BACKUP_GAP } else { GAP }).min(MAX_STEP)
 }
 
 fn distance(from: Serial, to: Serial) -> u32 {
@@ -166,6 +178,22 @@ mod tests {
         assert_eq!(SerialCheck::default().next_serial(DATE, NOW).number(), 2_026_122_602);
         assert!(!due.allows(Serial::new(2_026_200_000)));
         assert!(!due.answered(DATE, None).allows(Serial::new(2_026_122_602)));
+    }
+
+    #[test]
+    fn restore_skips_more_than_the_rechecks_and_changes_that_it_lost() {
+        let next = |is_backup, seconds| {
+            let gap = serials_to_skip(is_backup, Duration::from_secs(seconds));
+            SerialCheck { is_due: true, gap, ..SerialCheck::default() }
+                .answered(DATE, None)
+                .next_serial(DATE, NOW)
+        };
+        for (is_backup, seconds, skipped) in
+            [(false, 0, 1000), (false, 60, 2200), (true, 0, 10_000), (true, 86_400, 1_738_000)]
+        {
+            assert_eq!(next(is_backup, seconds).number(), DATE.number() + skipped + 1);
+        }
+        assert!(next(true, u64::MAX).is_newer_than(DATE));
     }
 
     #[test]

@@ -11,6 +11,8 @@ use crate::store::row::Row;
 use crate::store::value::args;
 
 const SQLITE: &str = "sqlite";
+/// Precedes the last part of PostgreSQL's identity.
+const TIMELINE: &str = ", timeline ";
 /// The statement that marks a SQLite backup.
 pub(in crate::store) const MARK_AS_BACKUP: &str = "INSERT INTO database_identity (id, identity) \
     VALUES (1, 'backup') ON CONFLICT (id) DO UPDATE SET identity = excluded.identity";
@@ -32,6 +34,14 @@ impl Identity {
     /// True if the rows come from another database. A copy of a stopped SQLite deployment has lost nothing.
     pub(crate) fn is_restored(&self) -> bool {
         self.stored.as_ref().is_some_and(|stored| *stored != self.actual && stored != SQLITE)
+    }
+
+    /// True if only PostgreSQL's timeline has changed: a standby was promoted, or recovered to a point in time.
+    pub(crate) fn is_fail_over(&self) -> bool {
+        let stored = self.stored.as_deref().and_then(|stored| stored.split_once(TIMELINE));
+        stored
+            .zip(self.actual.split_once(TIMELINE))
+            .is_some_and(|(old, new)| old.0 == new.0 && old.1 != new.1)
     }
 }
 

@@ -21,7 +21,9 @@ use crate::store::value::{Value, args};
 
 /// The columns that [`read`] decodes, and the joins that they need on the zones `z`.
 pub(super) const COLUMNS: &str = "pc.round AS pool_round, pc.newest_zone, zc.round AS zone_round, zc.base_serial, \
-     zc.floor_serial, zc.raises, zc.raises_since";
+     zc.floor_serial, zc.raises, zc.raises_since, CASE WHEN pc.round <> COALESCE(zc.round, 0) THEN \
+     (SELECT skipped FROM check_rounds WHERE round = pc.round) - \
+     COALESCE((SELECT skipped FROM check_rounds WHERE round = zc.round), 0) END AS gap";
 pub(super) const JOINS: &str =
     "LEFT JOIN pool_checks pc ON pc.pool_id = z.pool_id LEFT JOIN zone_checks zc ON zc.zone_id = z.id";
 
@@ -29,7 +31,8 @@ pub(super) fn read(zone: &Zone, row: &mut Row) -> Result<SerialCheck, StoreError
     let round = row.int_opt("pool_round")?;
     let is_covered = row.time_opt("newest_zone")?.is_some_and(|newest| zone.created_at <= newest);
     let is_due = is_covered && row.int_opt("zone_round")? != round;
-    let mut check = SerialCheck { round, is_due, ..SerialCheck::default() };
+    let gap = u32::try_from(row.int_opt("gap")?.unwrap_or(0).max(0)).unwrap_or(u32::MAX);
+    let mut check = SerialCheck { round, is_due, gap, ..SerialCheck::default() };
     if let Some(base) = row.int_opt("base_serial")? {
         let floor = Serial::new(row.number("floor_serial")?);
         check.floor = (base == i64::from(zone.serial.number())).then_some(floor);
@@ -94,19 +97,25 @@ pub(crate) async fn put(tx: &mut dyn Tx, zone: &Zone, check: SerialCheck) -> Res
     tx.defer(sql, args![zone.id, check.round, zone.serial, floor, raises, since]).await
 }
 
-/// Starts a round for a pool. Returns false if there is no such pool.
-pub(crate) async fn begin_round(tx: &mut dyn Tx, pool: PoolId) -> Result<bool, StoreError> {
-    let skip = args![POOL_VERSION_GAP, pool];
-    if tx.run("UPDATE pools SET version = version + $1 WHERE id = $2", skip.clone()).await? == 0 {
-        return Ok(false);
-    }
-    tx.run("UPDATE pool_work SET version = version + $1 WHERE pool_id = $2", skip).await?;
-    let sql = "INSERT INTO pool_checks (pool_id, round, newest_zone) \
-               VALUES ($1, $2, (SELECT COALESCE(MAX(created_at), 0) FROM zones WHERE deleted = '0')) \
-               ON CONFLICT (pool_id) DO UPDATE SET round = excluded.round, newest_zone = excluded.newest_zone";
+/// Starts a round for each of these pools that exists. Each zone's next serial skips `serials`.
+pub(crate) async fn begin_round(tx: &mut dyn Tx, pools: &[PoolId], serials: u32) -> Result<(), StoreError> {
+    let before = tx.count("SELECT COALESCE(MAX(skipped), 0) AS n FROM check_rounds", args![]).await?;
     // A counter would repeat itself after the next restore.
-    tx.run(sql, args![pool, rng::random::<i64>()]).await?;
-    Ok(true)
+    let round = rng::random::<i64>();
+    let sql = "INSERT INTO check_rounds (round, skipped) VALUES ($1, $2)";
+    tx.run(sql, args![round, before.saturating_add(serials.into())]).await?;
+    for &pool in pools {
+        let skip = args![POOL_VERSION_GAP, pool];
+        if tx.run("UPDATE pools SET version = version + $1 WHERE id = $2", skip.clone()).await? == 0 {
+            continue;
+        }
+        tx.run("UPDATE pool_work SET version = version + $1 WHERE pool_id = $2", skip).await?;
+        let sql = "INSERT INTO pool_checks (pool_id, round, newest_zone) \
+                   VALUES ($1, $2, (SELECT COALESCE(MAX(created_at), 0) FROM zones WHERE deleted = '0')) \
+                   ON CONFLICT (pool_id) DO UPDATE SET round = excluded.round, newest_zone = excluded.newest_zone";
+        tx.run(sql, args![pool, round]).await?;
+    }
+    Ok(())
 }
 
 /// Returns the latest round of each pool that has had one, in order.

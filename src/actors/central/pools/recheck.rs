@@ -3,10 +3,14 @@
 //!
 //! Invariant: records do not change.
 
+use std::time::Duration;
+
 use crate::actors::central::repair::serials::republish;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::ZoneKind;
+use crate::domain::zone::serial_check::serials_to_skip;
+use crate::store::repo::admin::statuses;
 use crate::store::repo::{refreshes, serial_checks, zones};
 use crate::store::{Store, StoreError, Tx};
 
@@ -19,7 +23,16 @@ const BATCH_SIZE: u32 = 500;
 /// # Errors
 /// If the database fails. Some zones may already be scheduled.
 pub async fn recheck(store: &Store, pool: PoolId) -> Result<u64, StoreError> {
-    schedule(store, pool, None).await
+    schedule(store, pool, None, None).await
+}
+
+/// Like [`recheck`], but new serials also skip those that can have been used since the database was last in use.
+///
+/// # Errors
+/// See [`recheck`].
+#[doc(hidden)]
+pub async fn recheck_at(store: &Store, pool: PoolId, now: Timestamp) -> Result<u64, StoreError> {
+    schedule(store, pool, Some(now), None).await
 }
 
 /// Like [`recheck`], but every primary zone also gets a new serial, which the servers transfer whole.
@@ -27,11 +40,23 @@ pub async fn recheck(store: &Store, pool: PoolId) -> Result<u64, StoreError> {
 /// # Errors
 /// See [`recheck`].
 pub async fn retransfer(store: &Store, pool: PoolId, now: Timestamp) -> Result<u64, StoreError> {
-    schedule(store, pool, Some(now)).await
+    schedule(store, pool, Some(now), Some(now)).await
 }
 
-async fn schedule(store: &Store, pool: PoolId, renew_at: Option<Timestamp>) -> Result<u64, StoreError> {
-    store.transact(|tx| Box::pin(serial_checks::begin_round(tx, pool))).await?;
+async fn schedule(
+    store: &Store,
+    pool: PoolId,
+    now: Option<Timestamp>,
+    renew_at: Option<Timestamp>,
+) -> Result<u64, StoreError> {
+    let lost = match now {
+        Some(now) => store.read(|tx| Box::pin(statuses::time_unused(tx, now))).await?,
+        None => Duration::ZERO,
+    };
+    let pools = [pool];
+    store
+        .transact(|tx| Box::pin(serial_checks::begin_round(tx, &pools, serials_to_skip(false, lost))))
+        .await?;
     let (mut after, mut due) = (None, 0);
     loop {
         let batch = store.read(|tx| Box::pin(zones::in_pool(tx, pool, after, BATCH_SIZE))).await?;

@@ -4,6 +4,8 @@
 //! published before it.
 
 use crate::domain::time::Timestamp;
+use crate::domain::zone::serial_check::serials_to_skip;
+use crate::store::repo::admin::statuses;
 use crate::store::repo::{catalogs, identity, pools, serial_checks, zones};
 use crate::store::{Store, StoreError, Tx};
 
@@ -33,9 +35,10 @@ async fn record(tx: &mut dyn Tx, now: Timestamp) -> Result<bool, StoreError> {
     if !identity::record(tx, &found, now).await? || !found.is_restored() {
         return Ok(false);
     }
+    let (pools, lost) = (pools::ids(tx).await?, statuses::time_unused(tx, now).await?);
+    serial_checks::begin_round(tx, &pools, serials_to_skip(!found.is_fail_over(), lost)).await?;
     let mut first = zones::last_published(tx, MOST_RECENT_ZONES).await?;
-    for pool in pools::ids(tx).await? {
-        serial_checks::begin_round(tx, pool).await?;
+    for pool in pools {
         first.extend(catalogs::of_pool(tx, pool).await?.map(|(id, _)| id));
     }
     zones::propagate_again(tx, &first).await?;

@@ -2,6 +2,8 @@
 //!
 //! Invariants: there is one row per service, host and instance. The first heartbeat sets its id and creation time.
 
+use std::time::Duration;
+
 use crate::domain::ids::{InstanceId, ServiceStatusId};
 use crate::domain::page::{Page, PageRequest, ServiceFilter, ServiceSortKey};
 use crate::domain::service::status::{LEASE, ServiceStatus};
@@ -27,6 +29,18 @@ pub async fn now(tx: &mut dyn Tx, own: Timestamp) -> Result<Timestamp, StoreErro
     }
     let sql = "SELECT CAST(EXTRACT(EPOCH FROM clock_timestamp()) * 1000000 AS BIGINT) AS at";
     tx.row(sql, args![]).await?.map_or(Ok(own), |mut row| row.time("at"))
+}
+
+/// Returns the time of the latest heartbeat of any instance.
+pub(crate) async fn last_heartbeat(tx: &mut dyn Tx) -> Result<Option<Timestamp>, StoreError> {
+    let row = tx.row("SELECT MAX(heartbeated_at) AS at FROM service_statuses", args![]).await?;
+    row.map_or(Ok(None), |mut row| row.time_opt("at"))
+}
+
+/// Returns the time since the latest heartbeat, or zero if there is none. `own` is this host's time.
+pub(crate) async fn time_unused(tx: &mut dyn Tx, own: Timestamp) -> Result<Duration, StoreError> {
+    let now = now(tx, own).await?;
+    Ok(last_heartbeat(tx).await?.map_or(Duration::ZERO, |at| now.since(at)))
 }
 
 /// Returns the instances that are UP or WARNING.
