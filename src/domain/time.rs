@@ -19,6 +19,11 @@ impl Timestamp {
         self.0
     }
 
+    /// The time in UTC for a message, to the second.
+    pub(crate) fn to_text(self) -> String {
+        jiff::Timestamp::from_second(self.seconds()).unwrap_or_default().to_string()
+    }
+
     /// Whole milliseconds since the epoch, or 0 for earlier times.
     #[must_use]
     pub fn millis(self) -> u64 {

@@ -32,6 +32,8 @@ use crate::actors::central::api::propagation::ReportProblems;
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::central::api::work::ClaimedZone;
 use crate::actors::mdns::api::ZonePublished;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{InstanceId, NameserverId};
 use crate::domain::pool::threshold::Answer;
 use crate::domain::zone::generation::Generation;
@@ -74,6 +76,8 @@ pub(super) struct ZoneTask {
     since: Option<Instant>,
     /// The newest generation in flight, and when to report its problems next.
     problem_check: Option<(Generation, Instant)>,
+    /// The name and the published serial of the zone in flight, unless it is being deleted.
+    published: Option<(Name, Serial)>,
     /// The problems that this task reported last.
     problems: Vec<Problem>,
     /// Central holds changes back, possibly until it has the servers' answers.
@@ -115,6 +119,7 @@ impl ZoneTask {
             propagation: None,
             since: None,
             problem_check: None,
+            published: None,
             problems: Vec::new(),
             owes_answers: false,
             spans: Vec::new(),
@@ -144,7 +149,9 @@ impl ZoneTask {
                 }
                 Event::ProblemCheck(generation) => {
                     self.problem_check = Some((generation, Instant::now() + PROBLEM_INTERVAL));
-                    self.report_problems(generation, true).await;
+                    if self.report_newer_copies().await {
+                        self.report_problems(generation, true).await;
+                    }
                 }
                 Event::Report(Some(report)) => self.report(report).await,
                 Event::Report(None) => self.propagation = None,
@@ -321,6 +328,7 @@ impl ZoneTask {
         let ctx = Arc::clone(&self.core.ctx);
         let check_at = self.problem_check.map_or_else(|| Instant::now() + PROBLEM_INTERVAL, |(_, at)| at);
         self.problem_check = Some((zone.progress.generation, check_at));
+        self.published = (!zone.progress.is_deleting()).then(|| (zone.name.clone(), zone.serial));
         if zone.progress.is_deleting() {
             let generation = zone.progress.generation;
             let started =
@@ -400,6 +408,10 @@ impl ZoneTask {
             self.core.throttle.record_latency(took);
         }
         let spans = self.observe(report, took);
+        // Without a report, recovery repeats the propagation.
+        if !self.report_newer_copies().await {
+            return;
+        }
         // First, so that a zone is never in ERROR without its reason.
         self.report_problems(generation, outcome != Outcome::Propagated).await;
         let zone_id = self.guard.zone();
@@ -407,6 +419,20 @@ impl ZoneTask {
         if let Err(fault) = self.core.central.call(&context_within(&spans), message).await {
             tracing::warn!(%zone_id, %generation, %fault, "failed to report propagation result to central");
         }
+    }
+
+    /// Reports the servers that are ahead, if there are any. Returns false if central did not get that.
+    async fn report_newer_copies(&mut self) -> bool {
+        let (Some((bound_pool, propagation)), Some((name, serial))) = (&self.propagation, &self.published)
+        else {
+            return true;
+        };
+        let (ctx, zone_id, answers) = (&self.core.ctx, self.guard.zone(), propagation.answers());
+        let copies = ctx.newer_copies(&bound_pool.pool, name, *serial, &answers).await;
+        let reported = ctx.report_newer_copies(vec![(zone_id, copies)]).await;
+        reported
+            .inspect_err(|fault| tracing::warn!(%zone_id, %fault, "failed to report a newer copy to central"))
+            .is_ok()
     }
 
     /// Reports the propagation's problems if they have changed. With `lagging`, a server that only lags has one too.

@@ -67,7 +67,8 @@ pub(in crate::cli) enum DnssecRequest {
         #[command(flatten)]
         options: Changing,
     },
-    /// State that the parent zone now has exactly the DS records that `show` prints.
+    /// State that the parent zone now has exactly the DS records that `show` prints. After a restore, this also gives
+    /// up the keys that only the name servers have.
     Confirm {
         /// The zone's name or id.
         zone: String,

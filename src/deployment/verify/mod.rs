@@ -17,16 +17,18 @@ use parking_lot::Mutex;
 use self::content::Content;
 use super::Dependencies;
 use crate::actors::central::pools::recheck;
+use crate::actors::central::repair::newer_copies;
 use crate::actors::central::repair::serials::examine;
 use crate::actors::worker::backends::{Backend, BackendError, ZoneSpec};
 use crate::config::{Config, WorkerConfig};
-use crate::dns::client::{PollAnswer, Signed, TransferLimits, poll_serial};
+use crate::dns::client::{PollAnswer, Signed, TransferLimits, poll_serial, served_keys};
 use crate::dns::tsig::{Key, SignedBy};
 use crate::domain::dns::name::Name;
+use crate::domain::dnssec::newer_copy::NewerCopy;
 use crate::domain::ids::{NameserverId, PoolId, ZoneId};
 use crate::domain::pool::threshold::Answer;
 use crate::domain::pool::{Nameserver, Pool};
-use crate::domain::zone::serial_check::{Difference, has_own_serials};
+use crate::domain::zone::serial_check::{Difference, ahead_of, has_own_serials};
 use crate::domain::zone::status::Status;
 use crate::domain::zone::{Zone, ZoneKind, count_text};
 use crate::store::repo::admin::tsig_keys;
@@ -154,6 +156,11 @@ impl Verifier {
                         differing += 1;
                         lines.iter().for_each(|line| print(line));
                         if repair {
+                            let copies = self.newer_copies(zone, &answers).await;
+                            let now = self.dependencies.clock.now();
+                            self.store
+                                .transact(|tx| Box::pin(newer_copies::record(tx, zone.id, &copies, now)))
+                                .await?;
                             self.store.transact(|tx| Box::pin(self.repair(tx, zone.id, &answers))).await?;
                         }
                     }
@@ -274,6 +281,20 @@ impl Verifier {
                 if let PollAnswer::Serial(serial) = answer { Answer::Serial(serial) } else { Answer::NoZone }
             }
         }
+    }
+
+    /// Describes the copies that are ahead of the zone, so that a repair does not replace keys that the database lacks.
+    async fn newer_copies(&self, zone: &Zone, answers: &[(NameserverId, Answer)]) -> Vec<NewerCopy> {
+        let mut copies = Vec::new();
+        for (Server { known, signer, .. }, (_, answer)) in self.servers.iter().zip(answers) {
+            let Some(serial) = ahead_of(zone.serial, *answer).filter(|_| !has_own_serials(&self.pool)) else {
+                continue;
+            };
+            let (exchange, timeout) = (self.dependencies.exchange.as_ref(), self.config.poll_timeout);
+            let keys = served_keys(exchange, (&known.at, signer.clone()), &zone.name, true, timeout).await;
+            copies.push(NewerCopy { server: known.at.clone(), is_outside: false, serial, keys });
+        }
+        copies
     }
 
     async fn repair(

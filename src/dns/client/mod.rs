@@ -22,7 +22,7 @@ pub use self::exchange::{Ask, Exchange, ExchangeError, Signed};
 pub use self::notify::{Notify, NotifyError, NotifyPolicy, notify};
 pub(crate) use self::parent::parent_ds;
 pub use self::poll::{PollAnswer, poll_serial};
-pub(crate) use self::signatures::check_served;
+pub(crate) use self::signatures::{check_served, served_keys};
 pub use self::socket::SocketExchange;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]

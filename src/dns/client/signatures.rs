@@ -16,7 +16,9 @@ use crate::dns::tsig::SignedBy;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
+use crate::domain::dnssec::newer_copy::ServedKeys;
 use crate::domain::dnssec::served::{Expected, Finding};
+use crate::domain::time::Timestamp;
 
 /// The size that resolvers ask for, which avoids fragments.
 const UDP_PAYLOAD: u16 = 1232;
@@ -69,6 +71,22 @@ pub(crate) async fn check_served(
         return Err(Finding::OtherDs);
     }
     if wanted.is_empty() { Ok(()) } else { ds.verify(&expected.data_signers, now) }
+}
+
+/// Asks `server` for a zone's DNSKEY set. Returns `None` without an authoritative answer.
+pub(crate) async fn served_keys(
+    exchange: &dyn Exchange,
+    (server, signed_by): (&HostPort, Option<SignedBy>),
+    zone: &Name,
+    tcp: bool,
+    timeout: Duration,
+) -> Option<ServedKeys> {
+    let name = wire_name(zone).ok()?;
+    let ask = Ask { message: query(&name, RecordType::DNSKEY), tcp, signed_by, timeout };
+    let keys = Answer::of(name, RecordType::DNSKEY, &exchange.exchange(server, &ask).await.ok()?).ok()?;
+    let expiry = keys.signatures.iter().map(|signature| signature.input().sig_expiration.get()).min();
+    let expires_at = expiry.map(|seconds| Timestamp::from_micros(i64::from(seconds) * 1_000_000));
+    Some(ServedKeys { dnskeys: keys.data(), expires_at })
 }
 
 fn query(name: &rr::Name, kind: RecordType) -> Message {

@@ -6,6 +6,7 @@ pub(crate) mod key;
 pub(crate) mod key_file;
 pub(crate) mod lifecycle;
 pub(crate) mod move_in;
+pub(crate) mod newer_copy;
 pub(crate) mod owner;
 mod pair;
 pub(crate) mod schedule;

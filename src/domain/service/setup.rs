@@ -13,6 +13,7 @@ use sha2::{Digest as _, Sha256};
 use super::brakes;
 use super::finding::Finding;
 use super::status::{Health, ServiceStatus};
+use crate::domain::dnssec::newer_copy;
 use crate::domain::time::Timestamp;
 
 /// The sender's time in microseconds. Central replaces it by [`CLOCK_OFFSET`].
@@ -38,8 +39,9 @@ pub(crate) const DEPLOYMENT: &str = "deployment";
 /// Above the longest time that a heartbeat normally takes.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(10);
 
-/// The checks of [`findings`].
-pub(crate) const CHECKS: [&str; 6] = ["clock", "coordinator", "health", "policy", "pool file", brakes::CHECK];
+/// The checks of a deployment's findings.
+pub(crate) const CHECKS: [&str; 7] =
+    ["clock", "coordinator", "health", "policy", "pool file", brakes::CHECK, newer_copy::CHECK];
 
 /// A short digest, for comparing settings.
 pub(crate) fn digest(text: &str) -> String {

@@ -35,8 +35,10 @@ const RAISE_WINDOW: Duration = Duration::from_secs(600);
 pub(crate) struct SerialCheck {
     /// The latest restore or recheck of the zone's pool.
     pub(crate) round: Option<i64>,
-    /// The name servers have not been asked in that round.
+    /// The name servers have not been asked in that round, or the zone is held.
     pub(crate) is_due: bool,
+    /// A name server has DNSSEC keys that the database lacks; see [`crate::domain::dnssec::newer_copy`].
+    pub(crate) is_held: bool,
     /// The serials that the rounds skip in which they were not asked; see [`serials_to_skip`].
     pub(crate) gap: u32,
     /// The next serial must be newer than this one.

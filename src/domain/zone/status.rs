@@ -152,6 +152,13 @@ impl Progress {
         Self { action, status: Status::Pending, generation: self.generation.next(), ..self }
     }
 
+    /// The state of a zone whose newest generation cannot be published. Recovery goes on trying.
+    pub(crate) fn held(self) -> Self {
+        let action = if self.action == Action::None { Action::Update } else { self.action };
+        let propagated = self.propagated.min(Generation::new(self.generation.number().saturating_sub(1)));
+        Self { action, status: Status::Error, propagated, failed: self.generation, ..self }
+    }
+
     /// The state after a delete request. Repeating the request only resets the status.
     #[must_use]
     pub fn deleting(self) -> Self {

@@ -32,6 +32,7 @@ pub(crate) mod identity;
 pub mod imports;
 pub mod journal;
 pub(crate) mod journal_usage;
+pub(crate) mod key_holds;
 pub mod nameserver_states;
 pub(crate) mod occlusion;
 pub mod outbox;

@@ -23,16 +23,18 @@ use crate::store::value::{Value, args};
 pub(super) const COLUMNS: &str = "pc.round AS pool_round, pc.newest_zone, zc.round AS zone_round, zc.base_serial, \
      zc.floor_serial, zc.raises, zc.raises_since, CASE WHEN pc.round <> COALESCE(zc.round, 0) THEN \
      (SELECT skipped FROM check_rounds WHERE round = pc.round) - \
-     COALESCE((SELECT skipped FROM check_rounds WHERE round = zc.round), 0) END AS gap";
-pub(super) const JOINS: &str =
-    "LEFT JOIN pool_checks pc ON pc.pool_id = z.pool_id LEFT JOIN zone_checks zc ON zc.zone_id = z.id";
+     COALESCE((SELECT skipped FROM check_rounds WHERE round = zc.round), 0) END AS gap, \
+     kh.zone_id IS NOT NULL AS is_held";
+pub(super) const JOINS: &str = "LEFT JOIN pool_checks pc ON pc.pool_id = z.pool_id LEFT JOIN zone_checks zc ON zc.zone_id = z.id \
+     LEFT JOIN key_holds kh ON kh.zone_id = z.id AND NOT kh.is_confirmed";
 
 pub(super) fn read(zone: &Zone, row: &mut Row) -> Result<SerialCheck, StoreError> {
     let round = row.int_opt("pool_round")?;
     let is_covered = row.time_opt("newest_zone")?.is_some_and(|newest| zone.created_at <= newest);
-    let is_due = is_covered && row.int_opt("zone_round")? != round;
+    let is_held = row.bool("is_held")?;
+    let is_due = is_held || is_covered && row.int_opt("zone_round")? != round;
     let gap = u32::try_from(row.int_opt("gap")?.unwrap_or(0).max(0)).unwrap_or(u32::MAX);
-    let mut check = SerialCheck { round, is_due, gap, ..SerialCheck::default() };
+    let mut check = SerialCheck { round, is_due, is_held, gap, ..SerialCheck::default() };
     if let Some(base) = row.int_opt("base_serial")? {
         let floor = Serial::new(row.number("floor_serial")?);
         check.floor = (base == i64::from(zone.serial.number())).then_some(floor);

@@ -15,6 +15,7 @@ use crate::domain::service::finding::Finding;
 use crate::domain::service::setup;
 use crate::domain::time::Timestamp;
 use crate::store::repo::admin::{deployment, statuses};
+use crate::store::repo::key_holds;
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -22,6 +23,8 @@ use crate::transport::{Cx, Fault, Handle};
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
 /// An instance is left out of the findings once it has missed this many heartbeats.
 const MAX_MISSED_HEARTBEATS: u32 = 3;
+/// The findings name this many of the zones whose keys a restore has lost. All of them are in ERROR.
+const MAX_HELD_ZONES: u32 = 20;
 
 /// A central's place in its deployment.
 #[derive(Debug, Clone)]
@@ -39,7 +42,11 @@ pub(crate) async fn read_findings(
     heartbeat_interval: Duration,
 ) -> Result<Vec<Finding>, StoreError> {
     let since = statuses::now(tx, now).await?.minus(heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS));
-    Ok(setup::findings(&statuses::running(tx).await?, since, &deployment::current_definitions(tx).await?))
+    let mut found =
+        setup::findings(&statuses::running(tx).await?, since, &deployment::current_definitions(tx).await?);
+    let held = key_holds::list(tx, MAX_HELD_ZONES).await?;
+    found.extend(held.iter().map(|(zone, hold)| hold.finding(zone)));
+    Ok(found)
 }
 
 impl Handle<DescribeDatabase> for CentralService {

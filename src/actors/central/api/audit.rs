@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::Central;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
+use crate::domain::dnssec::newer_copy::NewerCopy;
 use crate::domain::dnssec::served::Expected;
 use crate::domain::ids::{NameserverId, PoolId, ZoneId};
 use crate::domain::pool::Pool;
@@ -17,6 +18,7 @@ rpcs! { @visibility pub(crate), Central;
     "audit_find_zones"   FindAuditZones   => AuditPage,   repeatable;
     "audit_repair_zones" RepairZones      => Vec<ZoneId>, repeatable;
     "audit_find_unknown" FindUnknownZones => Vec<Name>,   repeatable;
+    "report_newer_copies" ReportNewerCopies => (),        repeatable;
     "is_migrated"        IsMigrated       => bool,        repeatable;
     "renew_serial"       RenewSerial      => (),          repeatable, key = zone;
 }
@@ -84,3 +86,7 @@ pub(crate) struct RenewSerial {
 /// Returns true if the zone came from Designate, whose copies of it on the name servers are now Ordain's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct IsMigrated(pub ZoneId);
+
+/// Reports the servers whose serials of these zones are newer than the worker expects, with their DNSSEC keys.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ReportNewerCopies(pub Vec<(ZoneId, Vec<NewerCopy>)>);

@@ -6,6 +6,7 @@ use crate::actors::central::api::signing::{ChangeSigning, GetSigning, Request, S
 use crate::actors::central::error::CentralError;
 use crate::actors::central::recordsets::writer::author;
 use crate::actors::central::recordsets::writes::writable;
+use crate::actors::central::repair::newer_copies;
 use crate::actors::central::zones::handlers::lock_visible;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;
@@ -17,7 +18,7 @@ use crate::domain::zone::generation::Generation;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
 use crate::store::repo::dnssec::{self, State, sources};
-use crate::store::repo::pools;
+use crate::store::repo::{key_holds, pools};
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<GetSigning> for CentralService {
@@ -103,10 +104,20 @@ impl CentralService {
         request: &Request,
     ) -> Result<(), CentralError> {
         let at = moment(zone, self.dnssec.policy(), self.clock.now());
+        let hold = key_holds::in_force(tx, zone.id).await?;
+        if let (Some(hold), Request::Confirm) = (&hold, request) {
+            let event = Some("the owner gave up the keys that the name servers have");
+            begin_version(tx, zone, event, &author(cx), at.now).await?;
+            return Ok(newer_copies::confirm(tx, zone, hold, at.now).await?);
+        }
+        // The keys that a restore has lost replace those of the backup.
+        let imports =
+            matches!(request, Request::Configure { enabled: true, choices } if !choices.keys.is_empty());
+        let replaces_keys = hold.is_some() && imports;
         let stored = dnssec::get(tx, zone.id).await?;
         let had_keys = stored.as_ref().is_some_and(|state| !state.lifecycle.keys.is_empty());
         let (state, event) = match (stored, request) {
-            (Some(mut state), _) if had_keys => {
+            (Some(mut state), _) if had_keys && !replaces_keys => {
                 let event = apply(&mut state, request, &zone.name, &at)?;
                 (state, event)
             }

@@ -19,7 +19,7 @@ use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::store::repo::dnssec::{self, Signed, State, sources};
-use crate::store::repo::zones;
+use crate::store::repo::{key_holds, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -63,8 +63,12 @@ impl CentralService {
 
     pub(super) async fn signing(&self, tx: &mut dyn Tx, zone: &Zone) -> Result<Signing, StoreError> {
         let warnings = warnings::of_zone(tx, zone).await?;
+        let held = key_holds::in_force(tx, zone.id)
+            .await?
+            .map(|hold| format!("The zone is not published: {}", hold.describe()));
         let Some(state) = dnssec::get(tx, zone.id).await? else {
-            return Ok(Signing { warnings, ..Signing::default() });
+            let status = DnssecStatus { error: held, ..DnssecStatus::default() };
+            return Ok(Signing { status, warnings, ..Signing::default() });
         };
         let State { lifecycle, signed, .. } = &state;
         let key = |(key, cohort): &(Key, Cohort)| KeyStatus {
@@ -96,7 +100,7 @@ impl CentralService {
             ds: offered.map(|key| format!("{} IN DS {}", zone.name, key.ds_text(&zone.name))).collect(),
             next_step: self.next_step(&state),
             expires_at: signed.as_ref().map(|signed| signed.expires_at),
-            error: error(&state, &zone.name, self.clock.now()),
+            error: held.or_else(|| error(&state, &zone.name, self.clock.now())),
             undelegated: sources::undelegated(tx, zone.id).await?,
         };
         Ok(Signing {

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::actors::central::repair::serials::republish;
+use crate::actors::central::repair::serials::{renew_when_asked, republish};
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::ZoneKind;
@@ -77,6 +77,7 @@ pub(crate) async fn repair(
             let Some((mut zone, check)) = serial_checks::lock(tx, *id).await? else { continue };
             match zone.kind {
                 _ if zone.progress.is_deleting() => {}
+                ZoneKind::Primary if check.is_due => renew_when_asked(tx, &mut zone, now).await?,
                 ZoneKind::Primary => {
                     let check = check.answered(zone.serial, None);
                     republish(tx, &mut zone, check, now).await?;

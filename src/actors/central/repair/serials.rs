@@ -7,6 +7,7 @@
 
 use std::time::Duration;
 
+use super::newer_copies;
 use crate::domain::ids::NameserverId;
 use crate::domain::pool::threshold::Answer;
 use crate::domain::time::Timestamp;
@@ -35,6 +36,12 @@ pub(crate) async fn examine(
 ) -> Result<Examined, StoreError> {
     if zone.progress.is_deleting() || zone.kind == ZoneKind::Catalog {
         return Ok(Examined::default());
+    }
+    if check.is_held {
+        let answers: Vec<Answer> = answers.iter().map(|(_, answer)| *answer).collect();
+        // If the hold ends, the zone has a new generation, which this report cannot confirm either.
+        let wakes = !newer_copies::stays_held(tx, zone, check, &answers, now).await?;
+        return Ok(Examined { is_ahead: true, wakes });
     }
     let mut ahead = furthest_ahead(zone.serial, answers.iter().map(|(_, answer)| *answer));
     if ahead.is_some() && pools::get(tx, zone.pool_id).await?.is_some_and(|pool| has_own_serials(&pool)) {
@@ -76,10 +83,19 @@ pub(crate) async fn republish(
     check: SerialCheck,
     now: Timestamp,
 ) -> Result<(), StoreError> {
+    renew_when_asked(tx, zone, now).await?;
+    serial_checks::put(tx, zone, check).await
+}
+
+/// Starts a generation that servers transfer whole. A zone that is due gets its serial once its servers were asked.
+pub(crate) async fn renew_when_asked(
+    tx: &mut dyn Tx,
+    zone: &mut Zone,
+    now: Timestamp,
+) -> Result<(), StoreError> {
     zone.progress = zone.progress.changed();
     zones::advance(tx, zone, now).await?;
-    versions::end_ixfr_before(tx, zone.id, zone.progress.generation).await?;
-    serial_checks::put(tx, zone, check).await
+    versions::end_ixfr_before(tx, zone.id, zone.progress.generation).await
 }
 
 /// The time since a zone was last published.

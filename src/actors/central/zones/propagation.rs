@@ -12,6 +12,7 @@ use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::repair::serials;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
+use crate::domain::dnssec::newer_copy::KeyHold;
 use crate::domain::pool::{Nameserver, Pool, designate};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::{Problem, Source};
@@ -19,7 +20,7 @@ use crate::domain::zone::status::Status;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::nameserver_states::{self, NameserverState};
 use crate::store::repo::refreshes::{self, Refresh};
-use crate::store::repo::{dnssec, pools, recordsets, serial_checks, zone_problems};
+use crate::store::repo::{dnssec, key_holds, pools, recordsets, serial_checks, zone_problems};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -99,6 +100,7 @@ struct Observations<'z> {
     problems: Vec<(Problem, Timestamp)>,
     refresh: Option<Refresh>,
     signing_error: Option<String>,
+    hold: Option<KeyHold>,
     /// What a Designate among the targets cannot store of a zone that lags.
     unstorable: Option<String>,
     with_details: bool,
@@ -127,6 +129,7 @@ impl<'z> Observations<'z> {
             problems,
             refresh,
             signing_error,
+            hold: key_holds::in_force(tx, zone.id).await?,
             unstorable,
             with_details: true,
         })
@@ -153,6 +156,9 @@ impl<'z> Observations<'z> {
     fn reason(&self) -> Option<String> {
         let status = self.zone.progress.status;
         let Some(pool) = &self.pool else { return Some("the zone's pool does not exist".into()) };
+        if let Some(hold) = self.hold.as_ref().filter(|_| !self.zone.progress.is_deleting()) {
+            return Some(hold.describe());
+        }
         if status == Status::Active {
             // A secondary zone stays ACTIVE until it expires, however its refreshes end.
             let (problem, _) = self.problems.iter().find(|(one, _)| one.source == Source::Masters)?;

@@ -23,12 +23,13 @@ use super::backends::ZoneSpec;
 use super::backends::pool_cache::BoundPool;
 use crate::actors::central::api::audit::{AuditPage, AuditedZone, FindAuditZones, RepairZones};
 use crate::dns::client::PollAnswer;
+use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dnssec::served::Expected;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::pool::Nameserver;
+use crate::domain::ids::{PoolId, TsigKeyId, ZoneId};
 use crate::domain::pool::threshold::Answer;
+use crate::domain::pool::{Nameserver, Pool};
 use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::zone::serial_check::Difference;
 use crate::transport::{Cx, Fault, Handle};
@@ -37,6 +38,8 @@ use crate::transport::{Cx, Fault, Handle};
 const CONCURRENT_POLLS: usize = 16;
 /// The time for a server's part of a page.
 const POLL_TIME: Duration = Duration::from_secs(20);
+/// The time for a secondary outside the pool, which may drop all queries, to answer one.
+const OUTSIDE_TIMEOUT: Duration = Duration::from_secs(1);
 
 type Listed = (ZoneId, Name, PoolId, Serial);
 
@@ -74,11 +77,18 @@ impl WorkerService {
     ) -> Result<(), Fault> {
         let pool = &bound.pool;
         let zones: Vec<&Listed> = page.iter().filter(|(_, _, pool_id, _)| *pool_id == pool.id).collect();
-        let by_server = join_all(pool.nameservers.iter().map(|server| self.poll_all(server, &zones))).await;
+        pool.nameservers.iter().for_each(|server| self.register_counters(server));
+        let timeout = self.core.ctx.config.poll_timeout;
+        let inside = pool.nameservers.iter().map(|server| (&server.at, server.tsigkey_id, timeout));
+        let outside =
+            pool.also_notifies.iter().map(|server| (&server.at, None, timeout.min(OUTSIDE_TIMEOUT)));
+        let polls = inside.chain(outside).map(|(at, key, timeout)| self.poll_all(at, key, timeout, &zones));
+        let by_server = join_all(polls).await;
+        self.report_newer_copies(pool, &zones, &by_server).await?;
         let (mut differing, mut to_verify) = (Vec::new(), Vec::new());
         for (at, &(id, ref name, _, serial)) in zones.into_iter().enumerate() {
-            let answer_of = |answers: &Vec<Answer>| answers.get(at).copied().unwrap_or(Answer::Unknown);
-            let answers: Vec<_> = pool.nameservers.iter().zip(by_server.iter().map(answer_of)).collect();
+            let answers = by_server.iter().map(|answers| answer_at(answers, at));
+            let answers: Vec<_> = pool.nameservers.iter().zip(answers).collect();
             let mut differs = false;
             for (server, answer) in &answers {
                 match Difference::of(pool, serial, *answer) {
@@ -120,17 +130,46 @@ impl WorkerService {
         Ok(())
     }
 
-    /// Returns a server's answers in the order of `zones`. It leaves out the last ones if the server is silent or slow.
-    async fn poll_all(&self, server: &Nameserver, zones: &[&Listed]) -> Vec<Answer> {
-        // Prometheus sees the first finding as an increase only if the counter was there before.
+    /// `by_server` has the answers of the pool's name servers, and then those of its `also_notifies`.
+    async fn report_newer_copies(
+        &self,
+        pool: &Pool,
+        zones: &[&Listed],
+        by_server: &[Vec<Answer>],
+    ) -> Result<(), Fault> {
+        let ctx = &self.core.ctx;
+        let mut searches = Vec::new();
+        for (at, (id, name, _, serial)) in zones.iter().copied().enumerate() {
+            let answers: Vec<_> = by_server.iter().map(|answers| answer_at(answers, at)).collect();
+            searches.push(async move { (*id, ctx.newer_copies(pool, name, *serial, &answers).await) });
+        }
+        while !searches.is_empty() {
+            let together = searches.split_off(searches.len().saturating_sub(CONCURRENT_POLLS));
+            ctx.report_newer_copies(join_all(together).await).await?;
+        }
+        Ok(())
+    }
+
+    /// Prometheus sees the first finding as an increase only if the counter was there before.
+    fn register_counters(&self, server: &Nameserver) {
         for outcome in
             Difference::ALL.map(Difference::as_str).into_iter().chain(["equal", "no_answer", BAD_SIGNATURES])
         {
             self.count(server, outcome, 0);
         }
+    }
+
+    /// Returns a server's answers in the order of `zones`. It leaves out the last ones if the server is silent or slow.
+    async fn poll_all(
+        &self,
+        server: &HostPort,
+        key: Option<TsigKeyId>,
+        timeout: Duration,
+        zones: &[&Listed],
+    ) -> Vec<Answer> {
         let poll = |(_, name, ..): &&Listed| {
             let (ctx, server, name) = (Arc::clone(&self.core.ctx), server.clone(), name.clone());
-            async move { ctx.poll(&server.at, server.tsigkey_id, &name).await }
+            async move { ctx.poll_within(&server, key, &name, timeout).await }
         };
         let mut polls = stream::iter(zones.iter().map(poll).collect::<Vec<_>>()).buffered(CONCURRENT_POLLS);
         let deadline = Instant::now() + POLL_TIME;
@@ -154,4 +193,8 @@ impl WorkerService {
             instruments.audited(server.at.to_string(), outcome, zones);
         }
     }
+}
+
+fn answer_at(answers: &[Answer], at: usize) -> Answer {
+    answers.get(at).copied().unwrap_or(Answer::Unknown)
 }

@@ -21,7 +21,7 @@ use crate::domain::ids::TsigKeyId;
 use crate::domain::pool::Nameserver;
 
 /// The limit for each of the up to three queries that check a signed zone.
-const MAX_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const MAX_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(crate) struct PropagationContext {
@@ -39,9 +39,19 @@ pub(crate) struct PropagationContext {
 impl PropagationContext {
     /// Queries a name server for a zone's serial, signed with the TSIG key if one is given.
     pub(crate) async fn poll(&self, server: &HostPort, key: Option<TsigKeyId>, zone: &Name) -> PollAnswer {
-        let (tcp, timeout) = (self.config.all_tcp, self.config.poll_timeout);
+        self.poll_within(server, key, zone, self.config.poll_timeout).await
+    }
+
+    /// Like [`Self::poll`], with another timeout than the configured one.
+    pub(crate) async fn poll_within(
+        &self,
+        server: &HostPort,
+        key: Option<TsigKeyId>,
+        zone: &Name,
+        timeout: Duration,
+    ) -> PollAnswer {
         match self.signers.get(key).await {
-            Ok(by) => self.poll_signed(server, by, zone, tcp, timeout).await,
+            Ok(by) => self.poll_signed(server, by, zone, self.config.all_tcp, timeout).await,
             Err(error) => {
                 tracing::warn!(%zone, server = %server.host, %error, "failed to load the TSIG key for an SOA poll");
                 PollAnswer::NoAnswer(error)

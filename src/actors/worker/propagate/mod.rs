@@ -2,6 +2,7 @@
 
 pub(crate) mod context;
 pub(crate) mod master_health;
+mod newer_copies;
 pub(crate) mod notify;
 pub(crate) mod observer;
 pub(crate) mod orphans;

@@ -1,0 +1,133 @@
+//! Acts on the versions of a zone that servers have and the database has lost: holds the zone back if its keys are lost
+//! too, and publishes above secondaries outside the pool.
+//!
+//! Invariant: a worker reports a newer copy here before it reports the answer that would make central replace it.
+
+use std::time::Duration;
+
+use super::serials::republish;
+use crate::actors::central::CentralService;
+use crate::actors::central::api::audit::ReportNewerCopies;
+use crate::actors::central::error::CentralError;
+use crate::actors::central::policy::authorize::expect_worker;
+use crate::domain::dns::serial::Serial;
+use crate::domain::dnssec::newer_copy::{KeyHold, NewerCopy};
+use crate::domain::ids::ZoneId;
+use crate::domain::pool::threshold::Answer;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::serial_check::{SerialCheck, ahead_of, furthest_ahead};
+use crate::domain::zone::{Zone, ZoneKind};
+use crate::store::repo::{dnssec, key_holds, serial_checks, zones};
+use crate::store::{StoreError, Tx};
+use crate::transport::{Cx, Fault, Handle};
+
+impl Handle<ReportNewerCopies> for CentralService {
+    async fn handle(&self, cx: &Cx, ReportNewerCopies(zones): ReportNewerCopies) -> Result<(), Fault> {
+        expect_worker(cx)?;
+        for (id, copies) in &zones {
+            let recorded = self.store.transact(|tx| Box::pin(record(tx, *id, copies, self.clock.now())));
+            if recorded.await.map_err(CentralError::Store)? {
+                self.nudge(cx, *id).await;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns true if the zone has a new generation.
+pub(crate) async fn record(
+    tx: &mut dyn Tx,
+    id: ZoneId,
+    copies: &[NewerCopy],
+    now: Timestamp,
+) -> Result<bool, StoreError> {
+    let Some((mut zone, check)) = serial_checks::lock(tx, id).await? else { return Ok(false) };
+    // A new zone replaces whatever an earlier zone of its name has left on the servers.
+    let is_new = !check.is_due && zone.progress.propagated == Generation::NEVER;
+    if zone.kind != ZoneKind::Primary || zone.progress.is_deleting() || is_new {
+        return Ok(false);
+    }
+    // Only after a restore or a recheck is a secondary outside the pool known to be ahead because of Ordain.
+    let counts = |copy: &&NewerCopy| {
+        ahead_of(zone.serial, Answer::Serial(copy.serial)).is_some() && (check.is_due || !copy.is_outside)
+    };
+    let copies: Vec<&NewerCopy> = copies.iter().filter(counts).collect();
+    let (own, stored) = (own_keys(tx, id).await?, key_holds::get(tx, id).await?);
+    let is_confirmed =
+        stored.as_ref().is_some_and(|(hold, is_confirmed)| *is_confirmed && hold.serial == zone.serial);
+    let old = stored.map(|(hold, _)| hold).filter(|_| check.is_held);
+    if let Some(copy) = copies.iter().find(|copy| !is_confirmed && copy.must_stay(&own)) {
+        let expire = Duration::from_secs(zone.timers.expire.into());
+        let hold = KeyHold::new((*copy).clone(), zone.serial, expire, old.as_ref(), now);
+        if old.is_none() {
+            tracing::warn!(zone = %zone.name, reason = hold.describe(), "zone is not published");
+        }
+        key_holds::put(tx, id, &hold, false).await?;
+        return show_as_held(tx, &mut zone, now).await.map(|()| false);
+    }
+    match old {
+        Some(old) if copies.iter().any(|copy| copy.server == old.copy.server) => {
+            key_holds::remove(tx, id).await?
+        }
+        Some(_) => return Ok(false),
+        None => {}
+    }
+    let outside = copies.iter().filter(|copy| copy.is_outside).map(|copy| Answer::Serial(copy.serial));
+    match furthest_ahead(zone.serial, outside) {
+        Some(ahead) => publish_above(tx, &mut zone, check, ahead, now).await.map(|()| true),
+        None => Ok(false),
+    }
+}
+
+/// Checks the hold of a locked zone again. Returns true if it goes on.
+pub(super) async fn stays_held(
+    tx: &mut dyn Tx,
+    zone: &mut Zone,
+    check: SerialCheck,
+    answers: &[Answer],
+    now: Timestamp,
+) -> Result<bool, StoreError> {
+    let Some(hold) = key_holds::in_force(tx, zone.id).await? else { return Ok(false) };
+    if !hold.is_over(&own_keys(tx, zone.id).await?, answers, now) {
+        return show_as_held(tx, zone, now).await.map(|()| true);
+    }
+    key_holds::remove(tx, zone.id).await?;
+    publish_above(tx, zone, check, hold.copy.serial, now).await.map(|()| false)
+}
+
+/// Lifts the hold of a locked zone on its owner's word.
+pub(crate) async fn confirm(
+    tx: &mut dyn Tx,
+    zone: &mut Zone,
+    hold: &KeyHold,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    let check = serial_checks::of_zone(tx, zone).await?;
+    key_holds::put(tx, zone.id, hold, true).await?;
+    publish_above(tx, zone, check, hold.copy.serial, now).await
+}
+
+async fn publish_above(
+    tx: &mut dyn Tx,
+    zone: &mut Zone,
+    check: SerialCheck,
+    ahead: Serial,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    tracing::warn!(zone = %zone.name, serial = %zone.serial, %ahead, "a server has a lost version; publishing above it");
+    republish(tx, zone, check.answered(zone.serial, Some(ahead)), now).await
+}
+
+/// The DNSKEY set of the zone's next version.
+async fn own_keys(tx: &mut dyn Tx, id: ZoneId) -> Result<Vec<Vec<u8>>, StoreError> {
+    Ok(dnssec::get(tx, id).await?.map(|state| state.lifecycle.dnskeys()).unwrap_or_default())
+}
+
+async fn show_as_held(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result<(), StoreError> {
+    if zone.progress == zone.progress.held() {
+        return Ok(());
+    }
+    zone.progress = zone.progress.held();
+    zones::advance(tx, zone, now).await
+}

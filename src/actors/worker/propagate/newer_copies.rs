@@ -1,0 +1,74 @@
+//! Shows central the DNSSEC keys of servers that are ahead of a zone, before it replaces their version.
+
+use futures::future::join_all;
+
+use super::context::{MAX_CHECK_TIMEOUT, PropagationContext};
+use crate::actors::central::api::audit::ReportNewerCopies;
+use crate::dns::client::served_keys;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::serial::Serial;
+use crate::domain::dnssec::newer_copy::{NewerCopy, ServedKeys};
+use crate::domain::ids::{TsigKeyId, ZoneId};
+use crate::domain::pool::Pool;
+use crate::domain::pool::threshold::Answer;
+use crate::domain::zone::serial_check::{ahead_of, has_own_serials};
+use crate::transport::{Fault, FaultCode};
+
+impl PropagationContext {
+    /// Describes the copies that are ahead of `serial`. `answers` are those of the pool's name servers, followed by
+    /// those of its `also_notifies` if they were asked.
+    pub(crate) async fn newer_copies(
+        &self,
+        pool: &Pool,
+        zone: &Name,
+        serial: Serial,
+        answers: &[Answer],
+    ) -> Vec<NewerCopy> {
+        let inside = pool.nameservers.iter().map(|server| (&server.at, server.tsigkey_id, false));
+        let outside = pool.also_notifies.iter().map(|server| (&server.at, None, true));
+        let mut copies = Vec::new();
+        for ((server, key, is_outside), answer) in inside.chain(outside).zip(answers) {
+            let Some(serial) = ahead_of(serial, *answer).filter(|_| !has_own_serials(pool)) else { continue };
+            copies.push(async move {
+                NewerCopy {
+                    server: server.clone(),
+                    is_outside,
+                    serial,
+                    keys: self.keys_of(server, key, zone).await,
+                }
+            });
+        }
+        join_all(copies).await
+    }
+
+    async fn keys_of(&self, server: &HostPort, key: Option<TsigKeyId>, zone: &Name) -> Option<ServedKeys> {
+        let by = self.signers.get(key).await.ok()?;
+        let timeout = self.config.poll_timeout.min(MAX_CHECK_TIMEOUT);
+        // Without an answer the zone is held, so a lost datagram gets a second attempt.
+        for tcp in [self.config.all_tcp, true] {
+            if let Some(keys) =
+                served_keys(self.exchange.as_ref(), (server, by.clone()), zone, tcp, timeout).await
+            {
+                return Some(keys);
+            }
+        }
+        None
+    }
+
+    /// After an error, the servers' answers must not be reported.
+    pub(crate) async fn report_newer_copies(
+        &self,
+        mut zones: Vec<(ZoneId, Vec<NewerCopy>)>,
+    ) -> Result<(), Fault> {
+        zones.retain(|(_, copies)| !copies.is_empty());
+        if zones.is_empty() {
+            return Ok(());
+        }
+        match self.central.call(ReportNewerCopies(zones)).await {
+            // A central of an earlier release holds no zone back.
+            Err(fault) if fault.code == FaultCode::UnknownSchema => Ok(()),
+            result => result,
+        }
+    }
+}

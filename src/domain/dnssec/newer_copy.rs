@@ -1,0 +1,174 @@
+//! Decides whether a name server's newer copy of a zone may be replaced, after the database has lost that version.
+//!
+//! Invariant: a copy whose keys the parent's DS records may name is not replaced by a version without those keys,
+//! unless the zone's owner says so. Ordain cannot rebuild the keys, and the copy stays valid until it expires.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::serial::Serial;
+use crate::domain::pool::threshold::Answer;
+use crate::domain::service::finding::Finding;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::serial_check::ahead_of;
+
+/// The check of a [`KeyHold::finding`].
+pub(crate) const CHECK: &str = "lost keys";
+const FIX: &str = "import those keys with `ordain zone dnssec enable`, or remove or replace the parent's DS records \
+    and run `ordain zone dnssec confirm`";
+
+/// A version of a zone that a server has and that the database may not know.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NewerCopy {
+    pub(crate) server: HostPort,
+    /// The server is one of the pool's `also_notifies`.
+    pub(crate) is_outside: bool,
+    pub(crate) serial: Serial,
+    /// `None` if the server did not answer for them.
+    pub(crate) keys: Option<ServedKeys>,
+}
+
+/// A zone's DNSKEY set on a server. It is empty if the zone is unsigned there.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ServedKeys {
+    /// The data of the records.
+    pub(crate) dnskeys: Vec<Vec<u8>>,
+    /// When the first signature of the set expires.
+    pub(crate) expires_at: Option<Timestamp>,
+}
+
+/// The reason why a zone is not published.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct KeyHold {
+    pub(crate) copy: NewerCopy,
+    /// The zone's published serial. A confirmation holds only until that changes.
+    pub(crate) serial: Serial,
+    /// The copy fails validation or expires at this time, or earlier.
+    pub(crate) expires_at: Timestamp,
+}
+
+/// True if a DS record that works with the DNSKEY set `served` may not work with the set `own`.
+///
+/// Zone-signing keys do not count: they roll by themselves, and caches drop the old set within its TTL.
+pub(crate) fn breaks_validation(served: &[Vec<u8>], own: &[Vec<u8>]) -> bool {
+    let is_entry_point = |key: &&Vec<u8>| key.get(1).is_some_and(|flags| flags & 1 == 1);
+    // The flag is only a hint, so a set can have no key with it.
+    let has_entry_point = served.iter().any(|key| is_entry_point(&key));
+    served.iter().filter(|key| !has_entry_point || is_entry_point(key)).any(|key| !own.contains(key))
+}
+
+impl NewerCopy {
+    /// True unless the copy is known to be safe to replace by a version with the DNSKEY set `own`.
+    pub(crate) fn must_stay(&self, own: &[Vec<u8>]) -> bool {
+        self.keys.as_ref().is_none_or(|keys| breaks_validation(&keys.dnskeys, own))
+    }
+}
+
+impl KeyHold {
+    /// `expire` is the zone's SOA expire time, which runs from the first hold on, because no transfer follows.
+    pub(crate) fn new(
+        copy: NewerCopy,
+        serial: Serial,
+        expire: Duration,
+        old: Option<&Self>,
+        now: Timestamp,
+    ) -> Self {
+        let signatures = copy.keys.as_ref().and_then(|keys| keys.expires_at);
+        let earlier = signatures.into_iter().chain(old.map(|old| old.expires_at));
+        Self { copy, serial, expires_at: earlier.fold(now.plus(expire), Timestamp::min) }
+    }
+
+    /// True if the zone has the keys now, or the copy is gone. `answers` are those of the pool's name servers.
+    pub(crate) fn is_over(&self, own: &[Vec<u8>], answers: &[Answer], now: Timestamp) -> bool {
+        let is_shown = answers.iter().any(|answer| ahead_of(self.serial, *answer).is_some());
+        let all_answered =
+            !self.copy.is_outside && !answers.is_empty() && !answers.contains(&Answer::Unknown);
+        !self.copy.must_stay(own) || !is_shown && (all_answered || self.expires_at <= now)
+    }
+
+    /// The cause and the ways out, for the zone's owner.
+    pub(crate) fn describe(&self) -> String {
+        format!("{}; {FIX}", self.cause())
+    }
+
+    pub(crate) fn finding(&self, zone: &Name) -> Finding {
+        Finding::new(CHECK, format!("{zone} is not published: {}", self.cause()), FIX)
+    }
+
+    fn cause(&self) -> String {
+        let (server, until) = (&self.copy.server, self.expires_at.to_text());
+        let keys = match self.copy.keys {
+            Some(_) => "with DNSSEC keys that the database lacks, so publishing would break validation",
+            None => "and does not answer for its DNSSEC keys, so publishing may break validation",
+        };
+        format!(
+            "the name server {server} has a newer version of the zone {keys}; that version expires by {until}"
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOW: Timestamp = Timestamp::from_micros(1_800_000_000_000_000);
+    const DAY: Duration = Duration::from_secs(86_400);
+
+    /// Capital letters are key-signing keys.
+    fn keys(letters: &str) -> Vec<Vec<u8>> {
+        letters.bytes().map(|letter| vec![1, letter.is_ascii_uppercase().into(), 3, 13, letter]).collect()
+    }
+
+    fn hold(letters: Option<&str>, is_outside: bool) -> KeyHold {
+        let keys =
+            letters.map(|letters| ServedKeys { dnskeys: keys(letters), expires_at: Some(NOW.plus(2 * DAY)) });
+        let copy = NewerCopy { server: HostPort::new("ns", 53), is_outside, serial: Serial::new(9), keys };
+        KeyHold::new(copy, Serial::new(5), DAY, None, NOW)
+    }
+
+    #[test]
+    fn only_a_missing_key_that_a_ds_record_can_name_breaks_validation() {
+        for (served, own, expected) in [
+            ("", "", false),
+            ("", "Aa", false),
+            ("Aa", "Aa", false),
+            ("Ab", "Aa", false),
+            ("B", "AB", false),
+            ("A", "", true),
+            ("Ba", "Aa", true),
+            ("AB", "A", true),
+            ("ab", "a", true),
+        ] {
+            assert_eq!(breaks_validation(&keys(served), &keys(own)), expected, "{served} replaced by {own}");
+        }
+    }
+
+    #[test]
+    fn hold_ends_with_the_keys_or_with_the_copy() {
+        let [ahead, equal] = [9, 5].map(|serial| Answer::Serial(Serial::new(serial)));
+        for (served, is_outside, own, answers, days, expected) in [
+            (Some("B"), false, "A", &[ahead][..], 0, false),
+            (Some("B"), false, "A", &[ahead], 9, false),
+            (Some("B"), false, "B", &[ahead], 0, true),
+            (None, false, "B", &[ahead], 0, false),
+            (Some("B"), false, "A", &[equal, Answer::NoZone], 0, true),
+            (Some("B"), false, "A", &[equal, Answer::Unknown], 0, false),
+            (Some("B"), false, "A", &[equal, Answer::Unknown], 1, true),
+            (Some("B"), true, "A", &[equal], 0, false),
+            (Some("B"), true, "A", &[equal], 1, true),
+        ] {
+            let is_over = hold(served, is_outside).is_over(&keys(own), answers, NOW.plus(days * DAY));
+            assert_eq!(is_over, expected, "{served:?} {is_outside} {own} {answers:?} {days}");
+        }
+    }
+
+    #[test]
+    fn expiry_does_not_move_with_later_reports() {
+        let first = hold(Some("B"), false);
+        let later = KeyHold::new(first.copy.clone(), first.serial, DAY, Some(&first), NOW.plus(DAY / 2));
+        assert_eq!(later.expires_at, NOW.plus(DAY));
+    }
+}
