@@ -171,7 +171,7 @@ async fn compare(
         if shown["serial"] != serial {
             findings.wrong.push(format!("{name}: the API shows serial {}, {bind} {serial}", shown["serial"]));
         }
-        findings.wrong.extend(serials.note(*bind, name, serial).filter(|_| !zone.came_back));
+        findings.wrong.extend(serials.note(*bind, name, serial));
         for (record, times) in &content {
             if expected.get(record) != Some(times) {
                 findings.wrong.push(format!("{bind} shows {record:?} {times} times, the API otherwise"));

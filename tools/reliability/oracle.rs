@@ -56,7 +56,7 @@ pub(crate) struct Zone {
     pub(crate) slots: Vec<Slot>,
     /// It was created after a backup began that was then restored. If the database lacks it, servers may keep it.
     pub(crate) newer_than_backup: bool,
-    /// A restore has undone its deletion. Servers that had dropped it get the serial of the backup.
+    /// A restore has undone its deletion. Servers that had dropped it show the serial of the backup for a moment.
     pub(crate) came_back: bool,
     passing: bool,
     in_flight: usize,

@@ -25,6 +25,7 @@ use super::context::WorkerContext;
 use super::propagate::notify::{NotifySender, soa_record};
 use super::propagate::observer::MAX_TRACES;
 use super::propagate::propagation::{Propagation, Report};
+use super::propagate::push::PushAction;
 use super::publish::evaluate::{CLAIM_MARGIN, Evaluation, evaluate_zone};
 use super::publish::queue::{EvaluationResult, enqueue};
 use super::task_registry::TaskGuard;
@@ -38,7 +39,7 @@ use crate::domain::ids::{InstanceId, NameserverId};
 use crate::domain::pool::threshold::Answer;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::problem::Problem;
-use crate::domain::zone::status::{Outcome, Status};
+use crate::domain::zone::status::{Action, Outcome, Status};
 use crate::sync::backoff::{Backoff, jitter};
 use crate::telemetry::traces::{Span, SpanKind};
 use crate::transport::{Cx, TraceParent};
@@ -350,9 +351,14 @@ impl ZoneTask {
                 propagation.add_version(version, soa);
             }
             _ => {
-                let is_new = zone.progress.propagated == Generation::NEVER;
+                let action = match (zone.progress.propagated, zone.progress.action) {
+                    (Generation::NEVER, Action::Create) => PushAction::Create,
+                    // A zone of one generation also counts as never propagated while it is rechecked.
+                    (Generation::NEVER, _) => PushAction::Recreate,
+                    _ => PushAction::Ensure,
+                };
                 let started =
-                    Propagation::for_version(ctx, Arc::clone(&bound_pool), spec, version, soa, is_new);
+                    Propagation::for_version(ctx, Arc::clone(&bound_pool), spec, version, soa, action);
                 self.replace_propagation(bound_pool, started);
             }
         }

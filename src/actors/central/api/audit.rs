@@ -73,8 +73,8 @@ pub(crate) struct AuditedZone {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FindUnknownZones(pub Vec<Name>);
 
-/// Asks for a new version that servers transfer whole: of a catalog that a server has not followed, or of a new zone
-/// that a server had already. Central may decline.
+/// Asks for a new version that servers transfer whole: of a catalog that a server has not followed, of a new zone
+/// that a server had already, or of a restored zone that a server lacked. Central may decline.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RenewSerial {
     /// Zone ID.

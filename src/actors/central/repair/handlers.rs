@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use super::restore;
-use super::serials::{examine, quiet_time, republish};
+use super::serials::{examine, may_have_been_deleted, quiet_time, renew_when_asked, republish};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::audit::{
     AuditPage, FindAuditZones, FindUnknownZones, IsMigrated, RenewSerial, RepairZones,
@@ -17,6 +17,7 @@ use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::dns::name::Name;
 use crate::domain::dnssec::served::{Expected, Obstacle};
 use crate::domain::ids::ZoneId;
+use crate::domain::pool::threshold::Answer;
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
@@ -170,6 +171,14 @@ impl Handle<RenewSerial> for CentralService {
 /// Returns true if the zone has a new generation.
 async fn renew(tx: &mut dyn Tx, m: &RenewSerial, now: Timestamp) -> Result<bool, StoreError> {
     let Some((mut zone, check)) = serial_checks::lock(tx, m.zone).await? else { return Ok(false) };
+    if m.answers.contains(&Answer::NoZone) && zone.kind == ZoneKind::Primary {
+        let is_live = check.is_due && !check.is_held && !zone.progress.is_deleting();
+        let renews = is_live && may_have_been_deleted(&zone, m.answers.iter().copied());
+        if renews {
+            renew_when_asked(tx, &mut zone, now).await?;
+        }
+        return Ok(renews);
+    }
     let ahead = furthest_ahead(zone.serial, m.answers.iter().copied());
     let check = match zone.kind {
         ZoneKind::Catalog => {

@@ -48,7 +48,11 @@ pub(crate) async fn examine(
         ahead = None;
     }
     let Some(ahead) = ahead else {
-        let wakes = check.is_due && zone.kind == ZoneKind::Primary && zone.progress.is_unpublished();
+        let is_due = check.is_due && zone.kind == ZoneKind::Primary;
+        if is_due && may_have_been_deleted(zone, answers.iter().map(|(_, answer)| *answer)) {
+            renew_when_asked(tx, zone, now).await?;
+        }
+        let wakes = is_due && zone.progress.is_unpublished();
         if wakes {
             serial_checks::put(tx, zone, check.answered(zone.serial, None)).await?;
         }
@@ -74,6 +78,12 @@ pub(crate) async fn examine(
         wakes = true;
     }
     Ok(Examined { is_ahead: true, wakes })
+}
+
+/// True if a zone that is due needs a new serial because a server lacks it. It may have been deleted after the backup,
+/// and a secondary outside the pool may still have a later version.
+pub(super) fn may_have_been_deleted(zone: &Zone, mut answers: impl Iterator<Item = Answer>) -> bool {
+    !zone.progress.is_unpublished() && answers.any(|answer| answer == Answer::NoZone)
 }
 
 /// Starts a generation that servers transfer whole, and whose serial satisfies `check`.

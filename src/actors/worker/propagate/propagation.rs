@@ -58,8 +58,8 @@ pub(crate) struct Propagation {
     bound_pool: Arc<BoundPool>,
     zone: ZoneSpec,
     action: PushAction,
-    /// No version of the zone has propagated yet.
-    is_new: bool,
+    /// The action for a target that no push of this propagation has reached yet.
+    first_action: PushAction,
     pending: PendingVersions,
     targets: Vec<Progress>,
     servers: Vec<Server>,
@@ -110,18 +110,18 @@ struct Server {
 }
 
 impl Propagation {
-    /// Starts propagating a version of the zone. `is_new` says that no version has propagated yet.
+    /// Starts propagating a version of the zone. `first_action` says whether the targets should have it already.
     pub(crate) fn for_version(
         ctx: Arc<PropagationContext>,
         bound_pool: Arc<BoundPool>,
         zone: ZoneSpec,
         version: (Generation, Serial),
         soa: Option<Record>,
-        is_new: bool,
+        first_action: PushAction,
     ) -> Self {
         let mut this =
             Self::new(ctx, bound_pool, zone, PushAction::Ensure, version.0, Wanted::Serial(version.1));
-        this.is_new = is_new;
+        this.first_action = first_action;
         this.push_all(true);
         this.notifier.set_version(soa);
         this
@@ -181,7 +181,7 @@ impl Propagation {
             bound_pool,
             zone,
             action,
-            is_new: false,
+            first_action: action,
         }
     }
 
@@ -330,8 +330,8 @@ impl Propagation {
         self.pushes.clear();
         for (at, (bound, error)) in self.bound_pool.targets.iter().zip(&self.target_errors).enumerate() {
             let (zone, pool, ctx) = (self.zone.clone(), self.bound_pool.pool.id, Arc::clone(&self.ctx));
-            let is_first = self.is_new && self.targets.get(at) != Some(&Progress::Done);
-            let action = if is_first { PushAction::Create } else { self.action };
+            let action =
+                if self.targets.get(at) == Some(&Progress::Done) { self.action } else { self.first_action };
             let pushing = push(Arc::clone(bound), zone, pool, action, ctx, is_fresh, Arc::clone(error));
             self.pushes.push(Box::pin(async move { (at, pushing.await) }));
         }

@@ -20,6 +20,7 @@ use crate::actors::worker::backends::pool_cache::BoundTarget;
 use crate::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
 use crate::actors::worker::central_client::CentralClient;
 use crate::domain::ids::PoolId;
+use crate::domain::pool::threshold::Answer;
 use crate::sync::backoff::{Backoff, jitter};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,6 +31,8 @@ pub(crate) enum PushAction {
     Verify,
     /// Like `Ensure`, for a zone that the target should not have yet.
     Create,
+    /// Like `Create`, for a zone that the target may have had before.
+    Recreate,
     Remove {
         /// Also delete the zone files.
         hard: bool,
@@ -56,7 +59,9 @@ pub(crate) async fn push(
     })?;
     let adds = !matches!(action, PushAction::Remove { .. });
     // The other drivers change nothing, so they cannot tell whether the server had the zone.
-    let expects_absence = action == PushAction::Create && bound.takes_notify() && !bound.follows_catalog;
+    let can_tell = bound.takes_notify() && !bound.follows_catalog;
+    let expects_absence = can_tell && matches!(action, PushAction::Create | PushAction::Recreate);
+    let reports_absence = can_tell && matches!(action, PushAction::Ensure | PushAction::Recreate);
     if adds && action != PushAction::Verify && bound.has_pushed(zone.id) {
         return Ok(());
     }
@@ -81,6 +86,14 @@ pub(crate) async fn push(
                 None => {
                     let existed = ensure(&ctx.central, backend.as_ref(), &zone).await? == Effect::Unchanged;
                     orphan_guard.armed = !existed || is_retry;
+                    if !existed && reports_absence {
+                        // Central acts on this only after a restore, so the push does not depend on it.
+                        drop(
+                            ctx.central
+                                .call(RenewSerial { zone: zone.id, answers: vec![Answer::NoZone] })
+                                .await,
+                        );
+                    }
                     if existed && expects_absence { take_over(&ctx.central, &zone).await } else { Ok(()) }
                 }
                 Some(removal) => removal.attempt(&ctx.central, backend.as_ref()).await,

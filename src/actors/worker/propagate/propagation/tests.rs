@@ -128,7 +128,7 @@ impl Fixture {
             self.zone.clone(),
             version,
             None,
-            false,
+            PushAction::Ensure,
         )
     }
 
@@ -441,7 +441,7 @@ async fn thousand_zones_propagate_concurrently() {
             zone,
             version,
             None,
-            false,
+            PushAction::Ensure,
         );
         async move { propagation.next_report().await }
     }))
