@@ -16,6 +16,7 @@ use crate::rpcs;
 
 rpcs! { @visibility pub(crate), Central;
     "audit_find_zones"   FindAuditZones   => AuditPage,   repeatable;
+    "audit_find_recent"  FindRecentZones  => AuditPage,   repeatable;
     "audit_repair_zones" RepairZones      => Vec<ZoneId>, repeatable;
     "audit_find_unknown" FindUnknownZones => Vec<Name>,   repeatable;
     "report_newer_copies" ReportNewerCopies => (),        repeatable;
@@ -34,7 +35,11 @@ pub(crate) struct FindAuditZones {
     pub limit: u32,
 }
 
-/// The reply to [`FindAuditZones`].
+/// Returns the ACTIVE zones among those that were published last, in one page.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FindRecentZones;
+
+/// The reply to [`FindAuditZones`] and [`FindRecentZones`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct AuditPage {
     /// Each zone with its name, pool and serial.
@@ -52,7 +57,8 @@ pub(crate) struct AuditPage {
 /// Has zones that differ on a name server propagated again. Returns those that had not changed since they were read.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RepairZones {
-    /// Their fencing tokens are checked in the transaction.
+    /// Their fencing tokens are checked in the transaction. Empty for the zones of [`FindRecentZones`], which no producer
+    /// has asked for.
     pub leases: Vec<ShardLease>,
     /// The zones that differ.
     pub zones: Vec<AuditedZone>,

@@ -9,7 +9,7 @@ use super::restore;
 use super::serials::{examine, may_have_been_deleted, quiet_time, renew_when_asked, republish};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::audit::{
-    AuditPage, FindAuditZones, FindUnknownZones, IsMigrated, RenewSerial, RepairZones,
+    AuditPage, FindAuditZones, FindRecentZones, FindUnknownZones, IsMigrated, RenewSerial, RepairZones,
 };
 use crate::actors::central::api::signing::RepairSignatures;
 use crate::actors::central::error::CentralError;
@@ -21,10 +21,10 @@ use crate::domain::pool::threshold::Answer;
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
-use crate::domain::zone::ZoneKind;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::serial_check::furthest_ahead;
 use crate::domain::zone::status::Status;
+use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::admin::migrated;
 use crate::store::repo::dnssec::{self, State};
 use crate::store::repo::nameserver_states;
@@ -41,20 +41,33 @@ impl Handle<FindAuditZones> for CentralService {
         expect_worker(cx)?;
         let restored_at =
             restore::notice(&self.store, self.clock.now()).await.map_err(CentralError::Store)?;
-        let page = self.store.read(|tx| Box::pin(read_page(tx, &m, restored_at, self.clock.now())));
+        let ranges: Vec<_> = m.leases.iter().map(ShardLease::range).collect();
+        let page = self.store.read(|tx| {
+            Box::pin(async {
+                let read = zones::audit_page(tx, &ranges, m.after, m.limit).await?;
+                let next =
+                    read.last().map(|zone| zone.id).filter(|_| read.len() as u64 >= u64::from(m.limit));
+                Ok(AuditPage { next, restored_at, ..page_of(tx, read, self.clock.now()).await? })
+            })
+        });
         Ok(page.await.map_err(CentralError::Store)?)
     }
 }
 
-async fn read_page(
-    tx: &mut dyn Tx,
-    m: &FindAuditZones,
-    restored_at: Option<Timestamp>,
-    now: Timestamp,
-) -> Result<AuditPage, StoreError> {
-    let ranges: Vec<_> = m.leases.iter().map(ShardLease::range).collect();
-    let read = zones::audit_page(tx, &ranges, m.after, m.limit).await?;
-    let next = read.last().map(|zone| zone.id).filter(|_| read.len() as u64 >= u64::from(m.limit));
+impl Handle<FindRecentZones> for CentralService {
+    async fn handle(&self, cx: &Cx, _: FindRecentZones) -> Result<AuditPage, Fault> {
+        expect_worker(cx)?;
+        let page = self.store.read(|tx| {
+            Box::pin(async {
+                let read = zones::recent_audit_page(tx, restore::MOST_RECENT_ZONES).await?;
+                page_of(tx, read, self.clock.now()).await
+            })
+        });
+        Ok(page.await.map_err(CentralError::Store)?)
+    }
+}
+
+async fn page_of(tx: &mut dyn Tx, read: Vec<Zone>, now: Timestamp) -> Result<AuditPage, StoreError> {
     // Workers already poll the zones that are not ACTIVE, and servers refuse queries for catalogs.
     let zones: Vec<_> = read
         .into_iter()
@@ -68,7 +81,7 @@ async fn read_page(
         Some((*id, Expected::new(name.clone(), *serial, Some(lifecycle), now)))
     };
     let signed = zones.iter().filter_map(expected).collect();
-    let mut page = AuditPage { zones, signed, next, pools: Vec::new(), restored_at };
+    let mut page = AuditPage { zones, signed, next: None, pools: Vec::new(), restored_at: None };
     for id in pools::ids(tx).await? {
         match pools::get(tx, id).await {
             Ok(Some(pool)) => {
@@ -95,7 +108,9 @@ impl Handle<RepairZones> for CentralService {
 }
 
 async fn repair(tx: &mut dyn Tx, m: &RepairZones, now: Timestamp) -> Result<Vec<ZoneId>, StoreError> {
-    fences::claim_shards(tx, &m.leases, m.zones.iter().map(|zone| Shard::of(zone.id)).collect()).await?;
+    if !m.leases.is_empty() {
+        fences::claim_shards(tx, &m.leases, m.zones.iter().map(|zone| Shard::of(zone.id)).collect()).await?;
+    }
     let mut repaired = Vec::new();
     for audited in &m.zones {
         let Some((mut zone, check)) = serial_checks::lock(tx, audited.id).await? else { continue };

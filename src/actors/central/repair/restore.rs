@@ -9,9 +9,9 @@ use crate::store::repo::admin::statuses;
 use crate::store::repo::{catalogs, identity, pools, serial_checks, zones};
 use crate::store::{Store, StoreError, Tx};
 
-/// The zones that are propagated again at once. More would delay users' changes after each fail-over, so the audit
-/// finds the others.
-const MOST_RECENT_ZONES: u32 = 1000;
+/// The zones that are compared with their name servers at once. More would delay users' changes, so the audit finds the
+/// others.
+pub(super) const MOST_RECENT_ZONES: u32 = 1000;
 
 /// Compares the database's identity with the stored one. Returns when a restore was last noticed.
 pub(crate) async fn notice(store: &Store, now: Timestamp) -> Result<Option<Timestamp>, StoreError> {
@@ -37,7 +37,9 @@ async fn record(tx: &mut dyn Tx, now: Timestamp) -> Result<bool, StoreError> {
     }
     let (pools, lost) = (pools::ids(tx).await?, statuses::time_unused(tx, now).await?);
     serial_checks::begin_round(tx, &pools, serials_to_skip(!found.is_fail_over(), lost)).await?;
-    let mut first = zones::last_published(tx, MOST_RECENT_ZONES).await?;
+    // Most fail-overs lose nothing, so a zone keeps its status unless a name server shows a difference.
+    let mut first =
+        if found.is_fail_over() { Vec::new() } else { zones::last_published(tx, MOST_RECENT_ZONES).await? };
     for pool in pools {
         first.extend(catalogs::of_pool(tx, pool).await?.map(|(id, _)| id));
     }

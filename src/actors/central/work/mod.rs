@@ -25,6 +25,7 @@ use super::policy::authorize::expect_worker;
 use crate::clock::Clock;
 use crate::config::NotificationsConfig;
 use crate::domain::ids::{InstanceId, PoolId};
+use crate::domain::time::Timestamp;
 use crate::store::{Store, StoreError};
 use crate::sync::uploads::Uploads;
 use crate::transport::{Cx, Direct, Fault, Handle, Message, ServiceRef};
@@ -46,13 +47,24 @@ pub(crate) struct ZoneWork {
     pools: Mutex<HashMap<PoolId, Arc<publish::CachedPool>>>,
     uploads: Uploads<Vec<TransferredSet>>,
     signer: Arc<Signer>,
+    /// When a restore was last noticed, as of the latest [`work::FindLagging`].
+    restored_at: Mutex<Option<Timestamp>>,
 }
 
 impl ZoneWork {
     pub(crate) fn new(store: Store, clock: Clock) -> Self {
         let uploads = Uploads::new(MAX_UPLOAD_BYTES, MAX_TOTAL_UPLOAD_BYTES);
         let signer = Signer::new(store.clone(), clock);
-        Self { store, clock, emitter: None, instance: None, pools: Mutex::default(), uploads, signer }
+        Self {
+            store,
+            clock,
+            emitter: None,
+            instance: None,
+            pools: Mutex::default(),
+            uploads,
+            signer,
+            restored_at: Mutex::default(),
+        }
     }
 
     /// Enables notifications about transferred zones.
@@ -86,4 +98,4 @@ macro_rules! delegate {
     )+};
 }
 
-delegate!(PublishZones LookUp FindLagging Reschedule ClaimRefreshes BeginRefresh ExtendRefresh AddZonePart FinishRefresh);
+delegate!(PublishZones LookUp Reschedule ClaimRefreshes BeginRefresh ExtendRefresh AddZonePart FinishRefresh);

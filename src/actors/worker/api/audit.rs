@@ -1,4 +1,4 @@
-//! The message of the audit.
+//! The messages of the audit.
 
 use std::time::Duration;
 
@@ -11,7 +11,8 @@ use crate::domain::time::Timestamp;
 use crate::rpcs;
 
 rpcs! { @visibility pub(crate), Worker;
-    "audit_zones" AuditZones => Audited, repeatable;
+    "audit_zones"        AuditZones       => Audited, repeatable;
+    "audit_recent_zones" AuditRecentZones => (),      repeatable;
 }
 
 /// Compares the serials of a page of zones with their name servers, and has those that differ repaired.
@@ -37,3 +38,7 @@ pub(crate) struct Audited {
     /// When a restore of the database was last noticed.
     pub restored_at: Option<Timestamp>,
 }
+
+/// Like [`AuditZones`], for the zones that a restore or a fail-over most likely took back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct AuditRecentZones;

@@ -18,10 +18,12 @@ use tokio::time::{Instant, timeout_at};
 use self::signatures::BAD_SIGNATURES;
 pub(super) use self::unknown_zones::Listings;
 use super::WorkerService;
-use super::api::audit::{AuditZones, Audited};
+use super::api::audit::{AuditRecentZones, AuditZones, Audited};
 use super::backends::ZoneSpec;
 use super::backends::pool_cache::BoundPool;
-use crate::actors::central::api::audit::{AuditPage, AuditedZone, FindAuditZones, RepairZones};
+use crate::actors::central::api::audit::{
+    AuditPage, AuditedZone, FindAuditZones, FindRecentZones, RepairZones,
+};
 use crate::dns::client::PollAnswer;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -49,14 +51,7 @@ impl Handle<AuditZones> for WorkerService {
         let cx = &cx.as_system();
         let find = FindAuditZones { leases: leases.clone(), after, limit };
         let AuditPage { zones, signed, next, pools, restored_at } = self.core.central.call(cx, find).await?;
-        let cached = self.core.pool_cache.snapshot();
-        let pools: Vec<Arc<BoundPool>> = pools
-            .into_iter()
-            .map(|(pool, catalog)| match cached.get(&pool.id).filter(|bound| bound.pool == pool) {
-                Some(bound) => Arc::clone(bound),
-                None => self.core.pool_cache.put(pool, catalog.map(|(id, name)| ZoneSpec { id, name })),
-            })
-            .collect();
+        let pools = self.bind_pools(pools);
         unknown_zones::report(&self.core, &pools, list_interval);
         let signed: HashMap<ZoneId, Expected> = signed.into_iter().collect();
         let audits = pools.iter().map(|bound| self.audit_pool(cx, &leases, bound, &zones, &signed));
@@ -65,7 +60,30 @@ impl Handle<AuditZones> for WorkerService {
     }
 }
 
+impl Handle<AuditRecentZones> for WorkerService {
+    async fn handle(&self, cx: &Cx, _: AuditRecentZones) -> Result<(), Fault> {
+        let (cx, signed) = (&cx.as_system(), &HashMap::new());
+        let AuditPage { zones, pools, .. } = self.core.central.call(cx, FindRecentZones).await?;
+        let pools = self.bind_pools(pools);
+        join_all(pools.iter().map(|bound| self.audit_pool(cx, &[], bound, &zones, signed)))
+            .await
+            .into_iter()
+            .collect()
+    }
+}
+
 impl WorkerService {
+    fn bind_pools(&self, pools: Vec<(Pool, Option<(ZoneId, Name)>)>) -> Vec<Arc<BoundPool>> {
+        let cached = self.core.pool_cache.snapshot();
+        pools
+            .into_iter()
+            .map(|(pool, catalog)| match cached.get(&pool.id).filter(|bound| bound.pool == pool) {
+                Some(bound) => Arc::clone(bound),
+                None => self.core.pool_cache.put(pool, catalog.map(|(id, name)| ZoneSpec { id, name })),
+            })
+            .collect()
+    }
+
     /// Audits those zones of a page that are in this pool.
     async fn audit_pool(
         &self,

@@ -44,6 +44,15 @@ pub(crate) async fn last_published(tx: &mut dyn Tx, limit: u32) -> Result<Vec<Zo
     tx.rows(sql, args![limit]).await?.into_iter().map(|mut row| row.id("id")).collect()
 }
 
+/// Returns the `limit` live zones that were published last.
+pub(crate) async fn recent_audit_page(tx: &mut dyn Tx, limit: u32) -> Result<Vec<Zone>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM {FROM} WHERE z.deleted || '' = '0' \
+         AND z.id IN (SELECT id FROM zones ORDER BY feed_at DESC LIMIT $1)"
+    );
+    tx.rows(sql, args![limit]).await?.into_iter().map(row::zone).collect()
+}
+
 /// Like [`super::mark_pending`], but also ends the backoff of zones that are PENDING or in ERROR. Returns
 /// the number of zones.
 pub(crate) async fn propagate_again(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<u64, StoreError> {
