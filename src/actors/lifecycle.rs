@@ -80,6 +80,10 @@ impl Lifecycle {
         self.add(tier, part, Part::Task { stop, task });
     }
 
+    pub(crate) fn is_serving(&self, name: &str) -> bool {
+        self.parts.iter().any(|(_, known, part)| *known == name && matches!(part, Part::Serving(_)))
+    }
+
     /// Takes a mounted instance out, so that it can be stopped before the process.
     pub(crate) fn take_serving(&mut self, name: &str) -> Option<Serving> {
         let is_wanted = |(_, known, part): &(_, &str, _)| *known == name && matches!(part, Part::Serving(_));

@@ -4,13 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::actors::central::api::Central;
-use crate::actors::central::api::deployment::DescribeDatabase;
+use crate::actors::central::api::deployment::{DescribeDatabase, GetTimeline};
 use crate::actors::central::api::services::FindServiceStatuses;
 use crate::clock::Clock;
 use crate::config::{Config, DatabaseUrl};
 use crate::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::database::{DatabaseState, DatabaseUser, Mismatch};
+use crate::domain::service::database::{DatabaseState, DatabaseUser, Mismatch, Timeline};
+use crate::domain::service::standing::Answers;
 use crate::store::repo::admin::{deployment, statuses};
+use crate::store::repo::identity;
 use crate::store::{Store, StoreError};
 use crate::transport::{Cx, Fault, FaultCode, ServiceRef, Transport};
 
@@ -28,27 +30,26 @@ pub(super) fn own_user(config: &Config) -> DatabaseUser {
     DatabaseUser { host: config.node.host.clone(), location, ..DatabaseUser::default() }
 }
 
-/// What the running centrals answered.
-#[derive(Debug, Default)]
-pub(super) struct Answers {
-    /// Another central uses the same database.
-    pub(super) agreement: bool,
-    pub(super) mismatches: Vec<Mismatch>,
-    /// Why a comparison was not possible, unless the reason is that no central runs.
-    pub(super) failure: Option<String>,
-}
-
 #[derive(Debug)]
 pub(super) struct Comparison {
     central: ServiceRef<Central>,
     store: Store,
     clock: Clock,
+    /// The timeline on which this process started.
+    pub(super) first_timeline: Option<Timeline>,
 }
 
 impl Comparison {
     /// `broker` must not prefer a central of this process.
     pub(super) fn new(broker: Arc<dyn Transport>, store: &Store, clock: Clock) -> Self {
-        Self { central: ServiceRef::new(broker), store: store.clone(), clock }
+        Self { central: ServiceRef::new(broker), store: store.clone(), clock, first_timeline: None }
+    }
+
+    /// Reads this process's timeline.
+    pub(super) async fn timeline(&self) -> Result<Option<Timeline>, String> {
+        let found =
+            self.store.read(|tx| Box::pin(identity::get(tx))).await.map_err(|error| error.to_string())?;
+        Ok(found.timeline(self.first_timeline.as_ref()))
     }
 
     /// Compares `own`, whose state it reads, with the centrals that answer.
@@ -85,7 +86,12 @@ impl Comparison {
         if again.instance != central.instance {
             return Err(String::from("another central answered"));
         }
-        self.mismatch(own, &again).await
+        let Some(mismatch) = self.mismatch(own, &again).await? else { return Ok(None) };
+        let theirs = match same.call(&Cx::system(CALL_TIMEOUT), GetTimeline).await {
+            Err(fault) if fault.code == FaultCode::UnknownSchema => None,
+            answer => answer.map_err(|fault| fault.to_string())?,
+        };
+        Ok(Some(mismatch.with_timelines(self.timeline().await?, theirs)))
     }
 
     async fn mismatch(&self, own: &DatabaseUser, central: &DatabaseUser) -> Result<Option<Mismatch>, String> {

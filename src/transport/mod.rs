@@ -30,6 +30,7 @@ mod executor;
 pub mod fake;
 mod fault;
 pub mod frame;
+pub(crate) mod gate;
 mod host;
 mod in_process;
 mod inbox;

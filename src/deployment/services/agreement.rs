@@ -1,8 +1,6 @@
-//! Keeps a central or mdns from serving another database than the running centrals.
+//! Keeps a process from serving another database than the running centrals. [`Standing`] has the rules.
 //!
-//! Invariants:
-//! - Only a mismatch stops a service. DNS never waits for the broker or for central.
-//! - An mdns keeps answering beside a central that is more likely the stray one.
+//! Invariant: only a mismatch stops a service. DNS never waits for the broker or for central.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,33 +8,64 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Assembly;
-use crate::actors::central::api::Central;
 use crate::actors::central::{Membership, read_findings};
 use crate::actors::lifecycle::Tier;
-use crate::deployment::comparison::{Answers, Comparison, own_user};
-use crate::domain::service::database::{DatabaseUser, Mismatch};
+use crate::deployment::comparison::{Comparison, own_user};
+use crate::domain::service::database::{DatabaseUser, Mismatch, Timeline};
 use crate::domain::service::finding::Finding;
 use crate::domain::service::setup::DEPLOYMENT;
+use crate::domain::service::standing::{Answers, Held, Standing};
 use crate::store::Store;
 use crate::sync::spawn::SpawnBoxed as _;
-use crate::transport::Service as _;
+use crate::transport::Amqp;
 
 /// How long a process that can work without the broker waits for it, or for an answer.
 const SHORT_WAIT: Duration = Duration::from_secs(2);
 /// How long a central waits for the others to answer. The queue of a crashed one can swallow every call.
 const LONG_WAIT: Duration = Duration::from_secs(15);
 const RETRY_DELAY: Duration = Duration::from_millis(500);
-/// The time for the requests of a central that gives way.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The comparisons of a process so far. A process without a broker makes none.
+#[derive(Debug)]
+pub(super) struct Agreement(Option<Watch>);
+
+#[derive(Debug)]
+struct Watch {
+    broker: Amqp,
+    comparison: Comparison,
+    standing: Standing,
+}
+
+impl Agreement {
+    pub(super) fn first_timeline(&self) -> Option<Timeline> {
+        self.0.as_ref()?.comparison.first_timeline.clone()
+    }
+}
+
+impl Watch {
+    async fn ask(&self, own: &DatabaseUser) -> Answers {
+        let mut answers = self.comparison.run(own).await;
+        if !self.broker.is_connected() {
+            answers.failure = Some(String::from("the broker is unreachable"));
+        }
+        if self.standing.held != Held::Nothing {
+            answers.timeline = self.comparison.timeline().await.unwrap_or_default();
+        }
+        answers
+    }
+}
 
 impl Assembly {
     /// Waits until the running centrals, if there are any, use the same database.
-    pub(super) async fn await_same_database(&self, store: &Store, has_central: bool, has_mdns: bool) {
-        let Some(broker) = &self.broker else { return };
-        let (comparison, own) = (
-            Comparison::new(Arc::new(broker.clone()), store, self.dependencies.clock),
-            own_user(&self.config),
-        );
+    pub(super) async fn await_same_database(
+        &self,
+        store: &Store,
+        has_central: bool,
+        has_mdns: bool,
+    ) -> Agreement {
+        let Some(broker) = &self.broker else { return Agreement(None) };
+        let mut comparison = Comparison::new(Arc::new(broker.clone()), store, self.dependencies.clock);
+        comparison.first_timeline = comparison.timeline().await.unwrap_or_default();
         if has_mdns || self.config.transport.local {
             drop(broker.ready(SHORT_WAIT).await);
         } else {
@@ -44,41 +73,35 @@ impl Assembly {
                 tokio::time::sleep(RETRY_DELAY).await;
             }
         }
-        let (deadline, mut last) =
-            (Instant::now() + if has_mdns { SHORT_WAIT } else { LONG_WAIT }, None::<Mismatch>);
+        let mut watch = Watch { broker: broker.clone(), comparison, standing: Standing::new(has_central) };
+        let (own, deadline) =
+            (own_user(&self.config), Instant::now() + if has_mdns { SHORT_WAIT } else { LONG_WAIT });
         loop {
-            let answers = match last {
-                Some(_) => Ok(comparison.run(&own).await),
-                None => tokio::time::timeout_at(deadline, comparison.run(&own)).await,
+            let answers = match watch.standing.held {
+                Held::Nothing => tokio::time::timeout_at(deadline, watch.ask(&own)).await,
+                _ => Ok(watch.ask(&own).await),
             };
-            let Ok(Answers { agreement, mut mismatches, failure }) = answers else { break };
-            mismatches.retain(|mismatch| has_central || !mismatch.central_looks_stray());
-            if let Some(mismatch) = mismatches.pop() {
-                self.health.condition(DEPLOYMENT).wants(mismatch.finding().to_string());
-                last = Some(mismatch);
-            } else if agreement
-                || failure.is_none() && last.as_ref().is_none_or(Mismatch::may_take_over)
-                || last.is_none() && !broker.is_connected()
-            {
+            let Ok(answers) = answers else { break };
+            watch.standing = watch.standing.before_start(&answers);
+            self.show(&watch.standing);
+            let is_clear = answers.agreement || answers.failure.is_none() || !broker.is_connected();
+            if watch.standing.held == Held::Nothing && is_clear {
                 break;
             }
             tokio::time::sleep(RETRY_DELAY).await;
         }
-        self.agree();
+        Agreement(Some(watch))
     }
 
-    fn agree(&self) {
-        if self.health.is_missing(DEPLOYMENT) {
-            let condition = self.health.condition(DEPLOYMENT);
-            condition.fine();
-            condition.over();
-        }
-    }
-
-    /// Repeats the comparison, because centrals can start together, or while the broker is down.
-    pub(super) fn watch_agreement(self: &Arc<Self>, store: &Store, central: Option<Membership>) {
-        let Some(broker) = &self.broker else { return };
-        let comparison = Comparison::new(Arc::new(broker.clone()), store, self.dependencies.clock);
+    /// Repeats the comparison, because centrals can start together or while the broker is down, and a fail-over can
+    /// reach them at different times.
+    pub(super) fn watch_agreement(
+        self: &Arc<Self>,
+        agreement: Agreement,
+        store: &Store,
+        central: Option<Membership>,
+    ) {
+        let Agreement(Some(mut watch)) = agreement else { return };
         // A weak reference, so that a dropped deployment stops.
         let (assembly, store, interval) =
             (Arc::downgrade(self), store.clone(), self.config.heartbeat_interval);
@@ -89,21 +112,15 @@ impl Assembly {
             loop {
                 let serving_for =
                     central.as_ref().map(|central| central.started.elapsed()).unwrap_or_default();
-                let answers = comparison.run(&DatabaseUser { serving_for, ..own.clone() }).await;
+                let answers = watch.ask(&DatabaseUser { serving_for, ..own.clone() }).await;
                 let Some(assembly) = assembly.upgrade() else { return };
-                if central.is_none() {
-                    assembly.follow_as_mdns(&answers);
-                } else if let Some(mismatch) = answers.mismatches.iter().find(|one| one.must_give_way()) {
-                    assembly.disagree(mismatch);
-                    let serving = assembly.state.lock().lifecycle.take_serving(Central::NAME);
-                    drop(assembly);
-                    if let Some(serving) = serving {
-                        serving.drain(Instant::now() + DRAIN_TIMEOUT).await;
-                    }
-                    return;
-                }
+                watch.standing = watch.standing.while_running(&answers);
+                assembly.show(&watch.standing);
+                assembly.hold_instances(watch.standing.held).await;
                 drop(assembly);
-                if central.is_some()
+                if watch.standing.held != Held::Nothing {
+                    delay = delay.min(RETRY_DELAY);
+                } else if central.is_some()
                     && let Ok(found) =
                         store.read(|tx| Box::pin(read_findings(tx, clock.now(), interval))).await
                 {
@@ -122,23 +139,23 @@ impl Assembly {
         self.state.lock().lifecycle.task(Tier::Hearts, "database comparison", stop, task);
     }
 
-    fn follow_as_mdns(&self, answers: &Answers) {
-        if answers.agreement {
-            self.agree();
-            if let Some(responder) = self.responder() {
-                responder.suspend(false);
-            }
-        } else if let Some(mismatch) = answers.mismatches.first() {
-            self.disagree(mismatch);
-        }
+    /// Reports the standing in the health check. A stray also stops answering DNS requests and sending messages.
+    fn show(&self, standing: &Standing) {
+        self.hold_all(standing.held == Held::All, standing.mismatch.as_ref().map(Mismatch::finding));
     }
 
-    /// Reports a mismatch, and stops answering DNS requests unless the other side is more likely wrong.
-    fn disagree(&self, mismatch: &Mismatch) {
+    pub(super) fn hold_all(&self, is_held: bool, finding: Option<Finding>) {
+        self.holds_all.send_if_modified(|held| std::mem::replace(held, is_held) != is_held);
         if let Some(responder) = self.responder() {
-            responder.suspend(!mismatch.central_looks_stray());
+            responder.suspend(is_held);
         }
-        self.health.condition(DEPLOYMENT).wants(mismatch.finding().to_string());
+        if let Some(finding) = finding {
+            self.health.condition(DEPLOYMENT).wants(finding.to_string());
+        } else if self.health.is_missing(DEPLOYMENT) {
+            let condition = self.health.condition(DEPLOYMENT);
+            condition.fine();
+            condition.over();
+        }
     }
 }
 

@@ -15,7 +15,7 @@ impl Assembly {
     pub(super) async fn api(&self, front_end: &Arc<Api>) -> Result<Heartbeat, StartError> {
         let at = api::api::Api::endpoint();
         let service = Arc::new(ApiService::new(Arc::clone(front_end) as _));
-        self.serve(Tier::Api, at, service, api::api::all_routes()).await?;
+        self.serve(Tier::Api, at, service, api::api::all_routes).await?;
         Ok(self.heartbeat(at).describing(&self.transport.service_ref()))
     }
 }

@@ -16,7 +16,7 @@ use crate::deployment::comparison::own_user;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::deployment::{StartError, open_store, policy};
 use crate::domain::auth::policy::PolicyInForce;
-use crate::domain::service::database::DatabaseUser;
+use crate::domain::service::database::{DatabaseUser, Timeline};
 use crate::health::Condition;
 use crate::store::Store;
 use crate::store::repo::admin::deployment;
@@ -29,6 +29,7 @@ impl Assembly {
     pub(super) async fn central(
         &self,
         store: &Store,
+        first_timeline: Option<Timeline>,
         condition: &Condition,
     ) -> Result<Membership, StartError> {
         let (at, host) = (Central::endpoint(), &self.config.node.host);
@@ -40,6 +41,7 @@ impl Assembly {
         let state = retry_with_backoff(condition, identify).await?;
         let membership = Membership {
             user: DatabaseUser { instance: Some(at.instance), state, ..own_user(&self.config) },
+            first_timeline,
             started: Instant::now(),
             heartbeat_interval: self.config.heartbeat_interval,
         };
@@ -65,7 +67,7 @@ impl Assembly {
         .with_zones(self.config.zones.clone())
         .with_membership(membership.clone())
         .with_work(work.mounted_as(at.instance));
-        self.mount(Tier::Central, at, Arc::new(service), routes()).await?;
+        self.mount(Tier::Central, at, Arc::new(service), routes).await?;
         Ok(membership)
     }
 }

@@ -80,7 +80,7 @@ impl Setup {
 impl Assembly {
     pub(super) fn heartbeat(&self, at: Endpoint) -> Heartbeat {
         let host = self.config.node.host.clone();
-        let heartbeat = Heartbeat::new(self.transport.service_ref(), at.service, host, at.instance)
+        let heartbeat = Heartbeat::new(self.ungated.service_ref(), at.service, host, at.instance)
             .reporting(self.setup_of(at.service));
         match &self.state.lock().central {
             Some(central) => heartbeat.reaching(central.clone()),
@@ -108,7 +108,7 @@ impl Assembly {
     /// Runs the start-up of `service`. While that waits for a lasting reason, the service is listed as WARNING.
     pub(super) async fn listed_while<T>(&self, service: &'static str, start: impl Future<Output = T>) -> T {
         let heartbeat = Heartbeat::new(
-            self.transport.service_ref(),
+            self.ungated.service_ref(),
             service,
             self.config.node.host.clone(),
             InstanceId::random(),

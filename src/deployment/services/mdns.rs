@@ -57,7 +57,7 @@ impl Assembly {
         }
         self.listen_encrypted(service.responder())?;
         let follower = Arc::clone(service.follower());
-        self.mount(Tier::Mdns, Mdns::endpoint(), service, mdns::api::all_routes()).await?;
+        self.mount(Tier::Mdns, Mdns::endpoint(), service, mdns::api::all_routes).await?;
         let cadence = Cadence::every(self.config.mdns.follow_interval);
         let following = Reconciler::start(follower, cadence, &self.draining, self.runtime());
         self.state.lock().lifecycle.reconcile(Tier::Mdns, following);

@@ -11,6 +11,7 @@ pub(super) mod central;
 mod cluster_status;
 mod heartbeat;
 pub(super) mod mdns;
+mod mounts;
 mod producer;
 mod raft_refusals;
 mod secret_keys;
@@ -24,7 +25,7 @@ use std::time::Duration;
 use coordinator::{Coordinator, LockName, Replica};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
-use tokio::sync::OnceCell;
+use tokio::sync::{OnceCell, watch};
 use tokio_util::sync::CancellationToken;
 
 use self::heartbeat::{CoordinatorName, Setup};
@@ -43,13 +44,18 @@ use crate::remote::policy::PolicyEnforcer;
 use crate::store::Store;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::telemetry::Telemetry;
-use crate::transport::{Amqp, Endpoint, Host, HostConfig, Place, QueueLimits, Routes, Transport};
+use crate::transport::gate::Gate;
+use crate::transport::{Amqp, Place, Transport};
 
 /// State shared by the services of a deployment, filled in as they start.
 #[derive(Debug)]
 pub(super) struct Assembly {
     pub(super) config: Settings,
     pub(super) transport: Arc<dyn Transport>,
+    /// The transport for heartbeats, which also a process that holds back sends.
+    ungated: Arc<dyn Transport>,
+    /// True while all services hold back. They then send no message.
+    holds_all: watch::Sender<bool>,
     /// The part of the transport that reaches other processes.
     broker: Option<Amqp>,
     setup: Arc<Mutex<Setup>>,
@@ -70,6 +76,7 @@ pub(super) struct Assembly {
 #[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) lifecycle: Lifecycle,
+    mounts: Vec<mounts::Mount>,
     pub(super) api_certificate: Option<Arc<Certificate>>,
     /// They run on threads of their own, so unlike tasks they outlive a deployment that is dropped.
     pub(super) http_servers: Vec<ServerHandle>,
@@ -103,11 +110,17 @@ impl Assembly {
         let policy = PolicyInForce::new(policy);
         let setup = Setup { policy: digest, brakes: brakes::configured(&config.api), ..Setup::default() };
         let executor = Place::current()?;
+        let (ungated, (holds_all, is_closed)) = (Arc::clone(&transport), watch::channel(false));
+        // Without a broker, a process that holds back has no central to call.
+        let transport =
+            if broker.is_some() { Arc::new(Gate { inner: transport, is_closed }) } else { transport };
         Ok(Self {
             enforcer: PolicyEnforcer::new(policy.clone(), &config.policy, executor.runtime().clone())?,
             policy,
             config,
             transport,
+            ungated,
+            holds_all,
             broker,
             setup: Arc::new(Mutex::new(setup)),
             dependencies,
@@ -173,13 +186,13 @@ impl Assembly {
             }
             let open = async {
                 let store = self.store(central.is_none()).await?;
-                self.await_same_database(&store, central.is_some(), mdns.is_some()).await;
-                Ok::<_, StartError>(store)
+                let agreement = self.await_same_database(&store, central.is_some(), mdns.is_some()).await;
+                Ok::<_, StartError>((store, agreement))
             };
             let first = if central.is_some() { ServiceName::Central } else { ServiceName::Mdns };
-            let (store, mut membership) = (self.listed_while(first.as_str(), open).await?, None);
+            let ((store, agreement), mut membership) = (self.listed_while(first.as_str(), open).await?, None);
             if let Some(condition) = &central {
-                membership = Some(self.central(&store, condition).await?);
+                membership = Some(self.central(&store, agreement.first_timeline(), condition).await?);
                 self.watch_database(&store);
                 condition.fine();
                 self.central_reachable.cancel();
@@ -188,7 +201,7 @@ impl Assembly {
                 self.mdns(&store, condition, api.is_some()).await?;
                 condition.fine();
             }
-            self.watch_agreement(&store, membership);
+            self.watch_agreement(agreement, &store, membership);
             mdns_started.cancel();
             if central.is_some() {
                 let condition = self.health.condition("pools");
@@ -337,41 +350,6 @@ impl Assembly {
             Ok(coordinator)
         });
         opened.await.cloned()
-    }
-
-    /// Serves an instance and starts its heartbeat.
-    async fn mount<H: Send + Sync + 'static>(
-        &self,
-        tier: Tier,
-        at: Endpoint,
-        state: Arc<H>,
-        routes: Routes<H>,
-    ) -> Result<(), StartError> {
-        self.serve(tier, at, state, routes).await?;
-        self.start_heartbeat(self.heartbeat(at));
-        Ok(())
-    }
-
-    /// Registers an instance with the transport.
-    async fn serve<H: Send + Sync + 'static>(
-        &self,
-        tier: Tier,
-        at: Endpoint,
-        state: Arc<H>,
-        routes: Routes<H>,
-    ) -> Result<(), StartError> {
-        let transport = &self.config.transport;
-        let queue = QueueLimits { capacity: transport.queue_capacity, patience: transport.queue_timeout };
-        let config = HostConfig { permits: transport.permits, queue, ..HostConfig::default() };
-        let inbox = Host::start_observed(state, routes, config, &self.executor, &self.telemetry);
-        let serving = self
-            .transport
-            .serve(at, inbox)
-            .await
-            .map_err(|fault| StartError::Service { service: at.service, fault })?;
-        tracing::info!(service = at.service, instance = %at.instance, "mounted");
-        self.state.lock().lifecycle.serve(tier, at.service, serving);
-        Ok(())
     }
 
     /// Runs `work` when the shutdown reaches `tier`.

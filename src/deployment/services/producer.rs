@@ -52,7 +52,7 @@ impl Assembly {
         let (service_stats, observed) = (Arc::clone(&running.service), Arc::clone(&running.service));
         self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
         let service = Arc::new(ReportingProducer { service: running.service, coordinator, operator });
-        self.serve(Tier::Producer, at, service, producer::api::all_routes()).await?;
+        self.serve(Tier::Producer, at, service, producer::api::all_routes).await?;
         self.start_heartbeat(self.heartbeat(at).telling(Tell::new(move || service_stats.stats())));
         let lifecycle = &mut self.state.lock().lifecycle;
         for task in running.tasks {

@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
 use super::Assembly;
 use crate::actors::heartbeat::Tell;
 use crate::actors::lifecycle::Tier;
@@ -53,7 +56,7 @@ impl Assembly {
         ));
         let (at, stats, observed) = (Sink::endpoint(), Arc::clone(&service), Arc::clone(&service));
         self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
-        self.serve(Tier::Producer, at, Arc::clone(&service), sink::api::all_routes()).await?;
+        self.serve(Tier::Producer, at, Arc::clone(&service), sink::api::all_routes).await?;
         self.start_heartbeat(self.heartbeat(at).telling(Tell::new(move || stats.stats())));
         if config.handlers.is_empty() {
             tracing::warn!("the sink is idle: no notification handler is enabled");
@@ -70,10 +73,32 @@ impl Assembly {
             let listener = Listener { broker, config: config.clone(), condition, dead_letters };
             let stop = self.draining.child_token();
             let stopped = stop.clone();
-            let task = self.runtime().spawn_boxed(async move { listener.run(&*service, &stopped).await });
+            let holds_all = self.holds_all.subscribe();
+            let task = self
+                .runtime()
+                .spawn_boxed(async move { listen(&listener, &service, holds_all, &stopped).await });
             self.state.lock().lifecycle.task(Tier::Producer, "sink queues", stop, task);
         }
         self.health.condition(Sink::NAME).fine();
         Ok(())
+    }
+}
+
+/// Consumes notifications until `stop` is cancelled, except while the process holds back.
+async fn listen(
+    listener: &Listener,
+    service: &SinkService,
+    mut holds_all: watch::Receiver<bool>,
+    stop: &CancellationToken,
+) {
+    while let Some(true) =
+        stop.run_until_cancelled(async { holds_all.wait_for(|held| !held).await.is_ok() }).await
+    {
+        let pause = stop.child_token();
+        let until_held = async {
+            pause.run_until_cancelled(async { drop(holds_all.wait_for(|held| *held).await) }).await;
+            pause.cancel();
+        };
+        tokio::join!(listener.run(service, &pause), until_held);
     }
 }

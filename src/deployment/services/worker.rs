@@ -35,7 +35,7 @@ impl Assembly {
         // Registered before the mount, so that propagation continues until the worker stops receiving messages.
         let stopped = Arc::clone(&service);
         self.on_shutdown(Tier::Worker, "worker propagations", async move { stopped.stop().await });
-        self.mount(Tier::Worker, at, service, worker::api::all_routes()).await
+        self.mount(Tier::Worker, at, service, worker::api::all_routes).await
     }
 }
 

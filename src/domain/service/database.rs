@@ -52,11 +52,30 @@ impl fmt::Display for DatabaseUser {
     }
 }
 
+/// Where a process is in the history of a PostgreSQL database.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Timeline {
+    /// Identifies the database with its standbys. The numbers of different ones cannot be compared.
+    pub(crate) database: String,
+    /// Grows with each promotion of a standby.
+    pub(crate) number: u32,
+    /// The process has used an earlier timeline.
+    pub(crate) has_failed_over: bool,
+}
+
+impl Timeline {
+    fn is_at_least(&self, other: &Self) -> bool {
+        self.database == other.database && self.number >= other.number
+    }
+}
+
 /// This process and a running central use different databases.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Mismatch {
     own: DatabaseUser,
     central: DatabaseUser,
+    /// The timelines of the two, if both are known.
+    timelines: Option<(Timeline, Timeline)>,
 }
 
 impl Mismatch {
@@ -75,10 +94,40 @@ impl Mismatch {
         } else {
             has_other_id || theirs.heartbeat.is_some_and(|(_, at)| heartbeat_at < Some(at))
         };
-        differs.then(|| Self { own: own.clone(), central: central.clone() })
+        differs.then(|| Self { own: own.clone(), central: central.clone(), timelines: None })
     }
 
-    fn is_copy(&self) -> bool {
+    pub(crate) fn with_timelines(self, own: Option<Timeline>, central: Option<Timeline>) -> Self {
+        Self { timelines: own.zip(central), ..self }
+    }
+
+    /// After a fail-over, whether this process is the one on the promoted server. `None` in all other cases.
+    ///
+    /// A test of a backup has a newer timeline too, but it has a URL of its own, and has had it from its start.
+    pub(crate) fn is_on_promoted(&self) -> Option<bool> {
+        let (own, central) = self.timelines.as_ref().filter(|_| self.is_copy())?;
+        let is_newer = own.number > central.number;
+        let newer = if is_newer { own } else { central };
+        let is_fail_over = newer.has_failed_over || self.own.location == self.central.location;
+        (own.database == central.database && own.number != central.number && is_fail_over).then_some(is_newer)
+    }
+
+    /// True if this process, whose timeline is `own` by now, has since followed the central to its database.
+    pub(crate) fn has_caught_up(&self, own: Option<&Timeline>) -> bool {
+        match &self.timelines {
+            Some((_, central)) => {
+                self.is_on_promoted() == Some(false) && own.is_some_and(|own| own.is_at_least(central))
+            }
+            // Without timelines, one URL with two results can only have been a fail-over.
+            None => {
+                self.is_copy()
+                    && self.own.location == self.central.location
+                    && !self.own.location.starts_with("sqlite:")
+            }
+        }
+    }
+
+    pub(crate) fn is_copy(&self) -> bool {
         self.own.state.id.is_some() && self.own.state.id == self.central.state.id
     }
 
@@ -100,6 +149,9 @@ impl Mismatch {
         if other.instance.is_none() {
             return true;
         }
+        if let Some(is_on_promoted) = self.is_on_promoted() {
+            return !is_on_promoted;
+        }
         if own.serving_for.abs_diff(other.serving_for) > SAME_AGE {
             return own.serving_for < other.serving_for;
         }
@@ -108,13 +160,15 @@ impl Mismatch {
     }
 
     pub(crate) fn finding(&self) -> Finding {
-        let Self { own, central } = self;
+        let Self { own, central, .. } = self;
         let kind = if self.is_copy() { "a separate copy of the database" } else { "another database" };
         let fix = if self.central_looks_stray() {
             format!(
                 "if this is the right one, stop the central on {} and correct its [database] url",
                 central.host
             )
+        } else if self.is_on_promoted() == Some(false) {
+            String::from("a standby was promoted; stop the old primary, and this process follows by itself")
         } else {
             String::from(
                 "correct [database] url and restart this process; to switch the deployment to this database, stop \

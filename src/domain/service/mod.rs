@@ -8,5 +8,6 @@ pub(crate) mod finding;
 pub(crate) mod setup;
 pub mod shard;
 pub mod shard_lease;
+pub(crate) mod standing;
 pub mod status;
 pub mod tick;

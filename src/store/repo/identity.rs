@@ -4,6 +4,7 @@
 //! replaces in its copy.
 
 use super::BoundQuery;
+use crate::domain::service::database::Timeline;
 use crate::domain::time::Timestamp;
 use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;
@@ -34,6 +35,14 @@ impl Identity {
     /// True if the rows come from another database. A copy of a stopped SQLite deployment has lost nothing.
     pub(crate) fn is_restored(&self) -> bool {
         self.stored.as_ref().is_some_and(|stored| *stored != self.actual && stored != SQLITE)
+    }
+
+    /// The present timeline, unless the database is a standby or does not show it. `first` is the process's first one.
+    pub(crate) fn timeline(&self, first: Option<&Timeline>) -> Option<Timeline> {
+        let (database, number) = self.actual.split_once(TIMELINE)?;
+        let number = u32::from_str_radix(number, 16).ok()?;
+        let has_failed_over = first.is_some_and(|first| first.database == database && first.number < number);
+        Some(Timeline { database: database.to_owned(), number, has_failed_over })
     }
 
     /// True if only PostgreSQL's timeline has changed: a standby was promoted, or recovered to a point in time.

@@ -5,17 +5,17 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::actors::central::CentralService;
-use crate::actors::central::api::deployment::{DescribeDatabase, GetFindings};
+use crate::actors::central::api::deployment::{DescribeDatabase, GetFindings, GetTimeline};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
-use crate::domain::service::database::{DatabaseState, DatabaseUser};
+use crate::domain::service::database::{DatabaseState, DatabaseUser, Timeline};
 use crate::domain::service::finding::Finding;
 use crate::domain::service::setup;
 use crate::domain::time::Timestamp;
 use crate::store::repo::admin::{deployment, statuses};
-use crate::store::repo::key_holds;
+use crate::store::repo::{identity, key_holds};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -31,6 +31,7 @@ const MAX_HELD_ZONES: u32 = 20;
 pub(crate) struct Membership {
     /// The process and its database, as of the start.
     pub(crate) user: DatabaseUser,
+    pub(crate) first_timeline: Option<Timeline>,
     pub(crate) started: Instant,
     pub(crate) heartbeat_interval: Duration,
 }
@@ -63,6 +64,14 @@ impl Handle<DescribeDatabase> for CentralService {
         };
         let serving_for = known.map(|known| known.started.elapsed()).unwrap_or_default();
         Ok(DatabaseUser { serving_for, state, ..user })
+    }
+}
+
+impl Handle<GetTimeline> for CentralService {
+    async fn handle(&self, cx: &Cx, _: GetTimeline) -> Result<Option<Timeline>, Fault> {
+        expect_worker(cx)?;
+        let found = self.store.read(|tx| Box::pin(identity::get(tx))).await.map_err(CentralError::Store)?;
+        Ok(found.timeline(self.membership.as_ref().and_then(|known| known.first_timeline.as_ref())))
     }
 }
 

@@ -3,12 +3,13 @@
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::service::database::DatabaseUser;
+use crate::domain::service::database::{DatabaseUser, Timeline};
 use crate::domain::service::finding::Finding;
 use crate::rpcs;
 
 rpcs! { @visibility pub(crate), Central;
     "describe_database" DescribeDatabase => DatabaseUser, repeatable;
+    "get_timeline"      GetTimeline      => Option<Timeline>, repeatable;
     "get_findings"      GetFindings      => Vec<Finding>, repeatable;
 }
 
@@ -19,3 +20,7 @@ pub(crate) struct DescribeDatabase;
 /// Returns the mistakes that the heartbeats of the running processes show.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GetFindings;
+
+/// Returns the timeline of the answering central's database, if it has one. Only services may send it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct GetTimeline;

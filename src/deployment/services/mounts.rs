@@ -1,0 +1,94 @@
+//! Registers a process's instances with the transport, and takes them off it while the process holds back.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::Assembly;
+use crate::actors::central::api::Central;
+use crate::actors::lifecycle::Tier;
+use crate::deployment::StartError;
+use crate::domain::service::standing::Held;
+use crate::transport::{Endpoint, Host, HostConfig, Inbox, QueueLimits, Routes, Service as _};
+
+/// The time for the requests of an instance that begins to hold back.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// An instance, with what it takes to mount it again.
+#[derive(Clone)]
+pub(super) struct Mount {
+    tier: Tier,
+    at: Endpoint,
+    start: Arc<dyn Fn() -> Inbox + Send + Sync>,
+}
+
+impl fmt::Debug for Mount {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Mount").field("at", &self.at).finish_non_exhaustive()
+    }
+}
+
+impl Assembly {
+    /// Serves an instance and starts its heartbeat.
+    pub(super) async fn mount<H: Send + Sync + 'static>(
+        &self,
+        tier: Tier,
+        at: Endpoint,
+        state: Arc<H>,
+        routes: fn() -> Routes<H>,
+    ) -> Result<(), StartError> {
+        self.serve(tier, at, state, routes).await?;
+        self.start_heartbeat(self.heartbeat(at));
+        Ok(())
+    }
+
+    /// Registers an instance with the transport.
+    pub(super) async fn serve<H: Send + Sync + 'static>(
+        &self,
+        tier: Tier,
+        at: Endpoint,
+        state: Arc<H>,
+        routes: fn() -> Routes<H>,
+    ) -> Result<(), StartError> {
+        let transport = &self.config.transport;
+        let queue = QueueLimits { capacity: transport.queue_capacity, patience: transport.queue_timeout };
+        let (permits, executor, telemetry) =
+            (transport.permits, self.executor.clone(), self.telemetry.clone());
+        let start = move || {
+            let config = HostConfig { permits, queue, ..HostConfig::default() };
+            Host::start_observed(Arc::clone(&state), routes(), config, &executor, &telemetry)
+        };
+        let mount = Mount { tier, at, start: Arc::new(start) };
+        self.register(&mount).await?;
+        self.state.lock().mounts.push(mount);
+        Ok(())
+    }
+
+    async fn register(&self, Mount { tier, at, start }: &Mount) -> Result<(), StartError> {
+        let serving = self.transport.serve(*at, start()).await;
+        let serving = serving.map_err(|fault| StartError::Service { service: at.service, fault })?;
+        tracing::info!(service = at.service, instance = %at.instance, "mounted");
+        self.state.lock().lifecycle.serve(*tier, at.service, serving);
+        Ok(())
+    }
+
+    /// Unmounts the instances that hold back, and mounts the others again. One that fails is left to the next call.
+    pub(super) async fn hold_instances(&self, held: Held) {
+        let mounts = self.state.lock().mounts.clone();
+        for mount in mounts {
+            let name = mount.at.service;
+            if held == Held::All || held == Held::Central && name == Central::NAME {
+                let serving = self.state.lock().lifecycle.take_serving(name);
+                if let Some(serving) = serving {
+                    serving.drain(Instant::now() + DRAIN_TIMEOUT).await;
+                }
+            } else if !self.state.lock().lifecycle.is_serving(name)
+                && let Err(error) = self.register(&mount).await
+            {
+                tracing::warn!(%error, "failed to resume a service");
+            }
+        }
+    }
+}

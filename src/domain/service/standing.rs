@@ -1,0 +1,194 @@
+//! Decides what a process may do, from each comparison of its database with that of the running centrals.
+//!
+//! Invariants:
+//! - A process that holds back resumes once a central agrees with it, or it is sure that the reason is gone.
+//! - A name server whose database has been the deployment's goes on answering. Old data is better than none.
+
+use super::database::{Mismatch, Timeline};
+
+/// What the running centrals answered.
+#[derive(Debug, Default)]
+pub(crate) struct Answers {
+    /// Another central uses the same database.
+    pub(crate) agreement: bool,
+    pub(crate) mismatches: Vec<Mismatch>,
+    /// Why a comparison was not possible, unless the reason is that no central runs.
+    pub(crate) failure: Option<String>,
+    /// This process's timeline. It is read only while the process holds back.
+    pub(crate) timeline: Option<Timeline>,
+}
+
+/// Which services of a process hold back.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Held {
+    #[default]
+    Nothing,
+    Central,
+    /// The process is a stray.
+    All,
+}
+
+/// A process's place beside the running centrals.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Standing {
+    has_central: bool,
+    /// The process has found that its database was the deployment's.
+    is_established: bool,
+    /// What it reports.
+    pub(crate) mismatch: Option<Mismatch>,
+    pub(crate) held: Held,
+}
+
+impl Standing {
+    pub(crate) fn new(has_central: bool) -> Self {
+        Self { has_central, ..Self::default() }
+    }
+
+    /// The standing of a process that has not started its services. It may once [`Self::held`] is nothing.
+    pub(crate) fn before_start(self, answers: &Answers) -> Self {
+        let bars = |one: &&Mismatch| {
+            one.is_on_promoted() != Some(true) && (self.has_central || !one.central_looks_stray())
+        };
+        match answers.mismatches.iter().find(bars) {
+            Some(mismatch) => Self { mismatch: Some(mismatch.clone()), held: Held::All, ..self },
+            None if self.held == Held::Nothing || self.may_resume(answers) => self.resumed(answers.agreement),
+            None => self,
+        }
+    }
+
+    /// The standing of a process whose services have started.
+    pub(crate) fn while_running(self, answers: &Answers) -> Self {
+        let loses = |one: &&Mismatch| match (self.has_central, self.held) {
+            (true, Held::Nothing) => one.must_give_way(),
+            _ => one.is_on_promoted() != Some(true),
+        };
+        // An mdns follows whichever central agrees with it.
+        let lost = answers.mismatches.iter().find(loses).filter(|_| self.has_central || !answers.agreement);
+        if let Some(mismatch) = lost {
+            let keeps_answering = mismatch.central_looks_stray() || mismatch.is_copy() && self.is_established;
+            let held = match (keeps_answering, self.has_central) {
+                (true, true) => Held::Central,
+                (true, false) => Held::Nothing,
+                (false, _) => Held::All,
+            };
+            return Self { mismatch: Some(mismatch.clone()), held, ..self };
+        }
+        let is_alone = answers.failure.is_none() && answers.mismatches.is_empty();
+        match self.held {
+            Held::Nothing if answers.agreement || answers.failure.is_none() => {
+                let is_confirmed = answers.agreement || self.has_central && is_alone;
+                self.resumed(is_confirmed)
+            }
+            Held::Central | Held::All if self.may_resume(answers) => self.resumed(answers.agreement),
+            _ => self,
+        }
+    }
+
+    /// Without another central, only some may go on. Otherwise a stray would take over during every restart.
+    fn may_resume(&self, answers: &Answers) -> bool {
+        let is_over = |last: &Mismatch| last.may_take_over() || last.has_caught_up(answers.timeline.as_ref());
+        answers.agreement
+            || answers.mismatches.iter().any(|one| one.is_on_promoted() == Some(true))
+            || answers.failure.is_none() && self.mismatch.as_ref().is_none_or(is_over)
+    }
+
+    fn resumed(self, is_confirmed: bool) -> Self {
+        Self { is_established: self.is_established || is_confirmed, ..Self::new(self.has_central) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::domain::ids::{InstanceId, ServiceStatusId};
+    use crate::domain::service::database::{DatabaseState, DatabaseUser};
+    use crate::domain::time::Timestamp;
+
+    fn timeline(number: u32) -> Timeline {
+        Timeline { database: String::from("system 1"), number, has_failed_over: false }
+    }
+
+    /// An older central with as many zones, on the database `id` at `location`. This process has `a` at `db`.
+    fn other(id: &str, location: &str, timelines: Option<(u32, u32)>) -> Answers {
+        let user = |id: &str, location: &str, seconds| DatabaseUser {
+            instance: Some(InstanceId::random()),
+            host: String::from("host"),
+            location: location.to_owned(),
+            serving_for: Duration::from_secs(seconds),
+            state: DatabaseState {
+                id: Some(id.to_owned()),
+                zones: Some(3),
+                heartbeat: Some((ServiceStatusId::random(), Timestamp::from_micros(5))),
+                ..DatabaseState::default()
+            },
+        };
+        let mismatch = Mismatch::between(&user("a", "db", 0), &user(id, location, 60), None).unwrap();
+        let (own, theirs) = timelines.map(|(own, theirs)| (timeline(own), timeline(theirs))).unzip();
+        Answers { mismatches: vec![mismatch.with_timelines(own, theirs)], ..Answers::default() }
+    }
+
+    fn answers(event: &str) -> Answers {
+        match event {
+            "agrees" => Answers { agreement: true, ..Answers::default() },
+            "silent" => Answers { failure: Some(String::from("timeout")), ..Answers::default() },
+            "alone-on-1" => Answers { timeline: Some(timeline(1)), ..Answers::default() },
+            "alone-on-2" => Answers { timeline: Some(timeline(2)), ..Answers::default() },
+            "stranger" => other("b", "other", None),
+            "moved" => other("a", "other", None),
+            "left-behind" => other("a", "db", Some((2, 1))),
+            "promoted" => other("a", "db", Some((1, 2))),
+            "production" => other("a", "other", Some((2, 1))),
+            _ => unreachable!("{event}"),
+        }
+    }
+
+    #[test]
+    fn running_process_holds_back_no_more_and_no_longer_than_it_must() {
+        for (has_central, events, held, is_reported) in [
+            (true, "agrees left-behind", Held::Nothing, false),
+            (true, "agrees promoted", Held::Central, true),
+            (true, "agrees promoted agrees", Held::Nothing, false),
+            (true, "agrees promoted alone-on-1", Held::Central, true),
+            (true, "agrees promoted alone-on-2", Held::Nothing, false),
+            (true, "agrees promoted silent", Held::Central, true),
+            (true, "agrees moved left-behind", Held::Nothing, false),
+            (true, "production", Held::All, true),
+            (true, "stranger alone-on-1", Held::All, true),
+            (false, "agrees moved", Held::Nothing, true),
+            (false, "agrees moved alone-on-1", Held::Nothing, false),
+            (false, "agrees promoted", Held::Nothing, true),
+            (false, "left-behind", Held::Nothing, false),
+            (false, "moved", Held::All, true),
+            (false, "promoted alone-on-2", Held::Nothing, false),
+            (false, "agrees stranger", Held::All, true),
+            (false, "agrees stranger agrees", Held::Nothing, false),
+        ] {
+            let step = |standing: Standing, event| standing.while_running(&answers(event));
+            let standing = events.split(' ').fold(Standing::new(has_central), step);
+            assert_eq!(
+                (standing.held, standing.mismatch.is_some()),
+                (held, is_reported),
+                "{has_central} {events}"
+            );
+        }
+    }
+
+    #[test]
+    fn process_starts_unless_a_central_has_the_likelier_database() {
+        for (events, may_start) in [
+            ("silent", true),
+            ("left-behind", true),
+            ("production", false),
+            ("promoted", false),
+            ("promoted alone-on-2", true),
+            ("moved alone-on-1", false),
+            ("stranger agrees", true),
+        ] {
+            let step = |standing: Standing, event| standing.before_start(&answers(event));
+            let standing = events.split(' ').fold(Standing::new(true), step);
+            assert_eq!(standing.held == Held::Nothing, may_start, "{events}");
+        }
+    }
+}
