@@ -21,8 +21,10 @@ use uuid::Uuid;
 use super::keys::Keys;
 use super::load::Loader;
 use crate::actors::reconcile::Reconcile;
+use crate::dns::server::beacon::BeaconState;
 use crate::domain::ids::ZoneId;
 use crate::store::StoreError;
+use crate::store::repo::admin::deployment;
 use crate::store::repo::serial_checks;
 use crate::store::repo::zones::{self, Published};
 use crate::transport::{Cx, Fault};
@@ -41,6 +43,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(600);
 pub struct Follower {
     loader: Arc<Loader>,
     keys: Arc<Keys>,
+    beacon: Arc<BeaconState>,
     cursor: Mutex<Cursor>,
     is_sweeping: AtomicBool,
 }
@@ -67,8 +70,8 @@ struct Sweep {
 }
 
 impl Follower {
-    pub(super) fn new(loader: Arc<Loader>, keys: Arc<Keys>) -> Self {
-        Self { loader, keys, cursor: Mutex::default(), is_sweeping: AtomicBool::new(false) }
+    pub(super) fn new(loader: Arc<Loader>, keys: Arc<Keys>, beacon: Arc<BeaconState>) -> Self {
+        Self { loader, keys, beacon, cursor: Mutex::default(), is_sweeping: AtomicBool::new(false) }
     }
 
     /// Reads the TSIG keys and the first page of the directory, which takes the same time for any number of zones.
@@ -87,6 +90,8 @@ impl Follower {
         self.is_sweeping.store(false, Ordering::Relaxed);
         self.keys.refresh().await?;
         self.notice_restore(cursor).await?;
+        let (id, heartbeat) = self.loader.store().read(|tx| Box::pin(deployment::beacon(tx))).await?;
+        self.beacon.update(id.as_deref(), heartbeat);
         self.loader.refresh_pools().await?;
         self.follow(cursor).await?;
         let is_sweeping = |cursor: &Cursor| cursor.sweep.is_some() || is_due(cursor.swept, SWEEP_INTERVAL);

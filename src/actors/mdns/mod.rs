@@ -129,7 +129,7 @@ impl MdnsService {
             .with_sources(|| OnDemand::new(Arc::clone(&loader)))
             .with_expiries(Arc::new(ExpiryReader::new(loader.store().clone(), clock)))
             .with_updates(updates);
-        let follower = Arc::new(Follower::new(Arc::clone(&loader), keys));
+        let follower = Arc::new(Follower::new(Arc::clone(&loader), keys, Arc::clone(&responder.beacon)));
         Self { loader, follower, responder: Arc::new(responder), config, brakes }
     }
 

@@ -1,4 +1,5 @@
-//! Keeps a process from serving another database than the running centrals. [`Standing`] has the rules.
+//! Keeps a process from serving another database than the running centrals, or a copy of a running deployment's.
+//! [`Standing`] and [`beacon`] have the rules.
 //!
 //! Invariant: only a mismatch stops a service. DNS never waits for the broker or for central.
 
@@ -10,11 +11,16 @@ use tokio::time::Instant;
 use super::Assembly;
 use crate::actors::central::{Membership, read_findings};
 use crate::actors::lifecycle::Tier;
+use crate::deployment::StartError;
 use crate::deployment::comparison::{Comparison, own_user};
+use crate::deployment::original::Search;
+use crate::deployment::startup_retry::retry_with_backoff;
+use crate::domain::service::beacon;
 use crate::domain::service::database::{DatabaseUser, Mismatch, Timeline};
 use crate::domain::service::finding::Finding;
 use crate::domain::service::setup::DEPLOYMENT;
 use crate::domain::service::standing::{Answers, Held, Standing};
+use crate::health::Condition;
 use crate::store::Store;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::Amqp;
@@ -34,9 +40,15 @@ struct Watch {
     broker: Amqp,
     comparison: Comparison,
     standing: Standing,
+    /// A running central has shown that this database is the deployment's.
+    is_proven: bool,
 }
 
 impl Agreement {
+    pub(super) fn is_proven(&self) -> bool {
+        self.0.as_ref().is_some_and(|watch| watch.is_proven)
+    }
+
     pub(super) fn first_timeline(&self) -> Option<Timeline> {
         self.0.as_ref()?.comparison.first_timeline.clone()
     }
@@ -73,7 +85,12 @@ impl Assembly {
                 tokio::time::sleep(RETRY_DELAY).await;
             }
         }
-        let mut watch = Watch { broker: broker.clone(), comparison, standing: Standing::new(has_central) };
+        let mut watch = Watch {
+            broker: broker.clone(),
+            comparison,
+            standing: Standing::new(has_central),
+            is_proven: false,
+        };
         let (own, deadline) =
             (own_user(&self.config), Instant::now() + if has_mdns { SHORT_WAIT } else { LONG_WAIT });
         loop {
@@ -83,6 +100,7 @@ impl Assembly {
             };
             let Ok(answers) = answers else { break };
             watch.standing = watch.standing.before_start(&answers);
+            watch.is_proven = answers.proves_own_database();
             self.show(&watch.standing);
             let is_clear = answers.agreement || answers.failure.is_none() || !broker.is_connected();
             if watch.standing.held == Held::Nothing && is_clear {
@@ -91,6 +109,30 @@ impl Assembly {
             tokio::time::sleep(RETRY_DELAY).await;
         }
         Agreement(Some(watch))
+    }
+
+    /// Waits until no other running deployment answers at the masters that the database knows.
+    pub(super) async fn await_no_original(
+        &self,
+        store: &Store,
+        condition: &Condition,
+    ) -> Result<(), StartError> {
+        let mut search = Search {
+            store,
+            exchange: self.dependencies.exchange.as_ref(),
+            heartbeat_interval: self.config.heartbeat_interval,
+            is_expected: false,
+            with_former: true,
+        };
+        while let Some(at) =
+            retry_with_backoff(condition, move || async move { Ok(search.run().await?) }).await?
+        {
+            self.hold_all(true, Some(beacon::finding(&at)));
+            search.is_expected = true;
+            tokio::time::sleep(SHORT_WAIT).await;
+        }
+        self.hold_all(false, None);
+        Ok(())
     }
 
     /// Repeats the comparison, because centrals can start together or while the broker is down, and a fail-over can
@@ -144,7 +186,7 @@ impl Assembly {
         self.hold_all(standing.held == Held::All, standing.mismatch.as_ref().map(Mismatch::finding));
     }
 
-    pub(super) fn hold_all(&self, is_held: bool, finding: Option<Finding>) {
+    fn hold_all(&self, is_held: bool, finding: Option<Finding>) {
         self.holds_all.send_if_modified(|held| std::mem::replace(held, is_held) != is_held);
         if let Some(responder) = self.responder() {
             responder.suspend(is_held);

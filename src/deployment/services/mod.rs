@@ -187,6 +187,9 @@ impl Assembly {
             let open = async {
                 let store = self.store(central.is_none()).await?;
                 let agreement = self.await_same_database(&store, central.is_some(), mdns.is_some()).await;
+                if let Some(condition) = central.as_ref().filter(|_| !agreement.is_proven()) {
+                    self.await_no_original(&store, condition).await?;
+                }
                 Ok::<_, StartError>((store, agreement))
             };
             let first = if central.is_some() { ServiceName::Central } else { ServiceName::Mdns };

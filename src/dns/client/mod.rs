@@ -4,6 +4,7 @@
 //! limit.
 
 mod addresses;
+mod beacon;
 mod exchange;
 mod notify;
 mod parent;
@@ -16,6 +17,7 @@ use hickory_proto::rr;
 use hickory_proto::serialize::binary::BinDecodable as _;
 
 pub(crate) use self::addresses::AddressClient;
+pub(crate) use self::beacon::sight;
 #[cfg(feature = "testing")]
 pub(crate) use self::exchange::written;
 pub use self::exchange::{Ask, Exchange, ExchangeError, Signed};

@@ -4,6 +4,7 @@
 //! bounded. TCP_NODELAY is set, so a transfer never waits for an ACK.
 
 mod backing;
+pub(crate) mod beacon;
 pub(crate) mod certificate;
 mod connection;
 mod cookie;

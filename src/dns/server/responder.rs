@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::mpsc;
 
 use super::backing::Backing;
+use super::beacon::BeaconState;
 use super::cookie::Cookies;
 use super::counters::Counters;
 use super::edns::{ExpirySource, wants_expire};
@@ -64,6 +65,7 @@ pub struct Responder {
     pub(super) packed: PackedZones,
     pub(crate) counters: Counters,
     pub(super) refusals: RefusalLog,
+    pub(crate) beacon: Arc<BeaconState>,
     suspended: AtomicBool,
 }
 
@@ -94,6 +96,7 @@ impl Responder {
             packed: PackedZones::default(),
             counters: Counters::default(),
             refusals: RefusalLog::default(),
+            beacon: Arc::default(),
             suspended: AtomicBool::new(false),
         }
     }
@@ -174,6 +177,9 @@ impl Responder {
                 return Some(Outcome::Answered);
             }
         };
+        if self.beacon.answer(request, out) {
+            return Some(Outcome::Answered);
+        }
         if shows_serial(request) && !is_fresh && self.needs_refresh(request, peer, &[]).unwrap_or(true) {
             return None;
         }

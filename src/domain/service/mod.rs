@@ -2,6 +2,7 @@
 
 pub mod activity;
 pub(crate) mod audit_cursor;
+pub(crate) mod beacon;
 pub(crate) mod brakes;
 pub(crate) mod database;
 pub(crate) mod finding;

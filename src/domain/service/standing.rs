@@ -18,6 +18,13 @@ pub(crate) struct Answers {
     pub(crate) timeline: Option<Timeline>,
 }
 
+impl Answers {
+    /// True if a central uses this process's database, or has been left behind on its old primary.
+    pub(crate) fn proves_own_database(&self) -> bool {
+        self.agreement || self.mismatches.iter().any(|one| one.is_on_promoted() == Some(true))
+    }
+}
+
 /// Which services of a process hold back.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Held {
@@ -87,8 +94,7 @@ impl Standing {
     /// Without another central, only some may go on. Otherwise a stray would take over during every restart.
     fn may_resume(&self, answers: &Answers) -> bool {
         let is_over = |last: &Mismatch| last.may_take_over() || last.has_caught_up(answers.timeline.as_ref());
-        answers.agreement
-            || answers.mismatches.iter().any(|one| one.is_on_promoted() == Some(true))
+        answers.proves_own_database()
             || answers.failure.is_none() && self.mismatch.as_ref().is_none_or(is_over)
     }
 

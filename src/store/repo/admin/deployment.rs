@@ -21,6 +21,23 @@ pub(crate) async fn ensure_id(tx: &mut dyn Tx) -> Result<(), StoreError> {
     tx.run(sql, args![InstanceId::random().to_string()]).await.map(drop)
 }
 
+/// Makes a copy a deployment of its own: it gets a new id, and forgets the original's masters and unsent notifications.
+pub(crate) async fn detach(tx: &mut dyn Tx) -> Result<(), StoreError> {
+    for sql in ["DELETE FROM deployment", "DELETE FROM former_sources", "DELETE FROM outbox"] {
+        tx.run(sql, args![]).await?;
+    }
+    ensure_id(tx).await
+}
+
+/// Returns the database's id and the time of its latest heartbeat, if it has them.
+pub(crate) async fn beacon(tx: &mut dyn Tx) -> Result<(Option<String>, Option<Timestamp>), StoreError> {
+    tx.expect_one();
+    let sql = "SELECT (SELECT database_id FROM deployment WHERE id = 1) AS id, \
+               (SELECT MAX(heartbeated_at) FROM service_statuses) AS at";
+    let Some(mut row) = tx.row(sql, args![]).await? else { return Ok((None, None)) };
+    Ok((row.text_opt("id")?, row.time_opt("at")?))
+}
+
 /// Reads what identifies the database. `now` is this host's time.
 pub(crate) async fn state(tx: &mut dyn Tx, now: Timestamp) -> Result<DatabaseState, StoreError> {
     let id = tx.row("SELECT database_id FROM deployment WHERE id = 1", args![]).await?;

@@ -1,0 +1,86 @@
+//! Finds out whether the database is a copy of one that another running deployment uses; [`beacon`] has the rule.
+//!
+//! Invariant: looking changes nothing, and sends only DNS queries to addresses that the database names.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures::future::join_all;
+
+use crate::dns::client::{Exchange, sight};
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
+use crate::domain::pool::ownership;
+use crate::domain::service::beacon::{self, Own, Sighting};
+use crate::store::repo::admin::deployment;
+use crate::store::repo::{former_sources, identity, pools};
+use crate::store::{Store, StoreError, Tx};
+
+/// The queries for each address and the time for each: at an ordinary start, which must stay quick, and otherwise.
+const QUICK: (u32, Duration) = (1, Duration::from_millis(300));
+const THOROUGH: (u32, Duration) = (3, Duration::from_secs(1));
+
+/// A search for the other deployment.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Search<'a> {
+    pub(super) store: &'a Store,
+    pub(super) exchange: &'a dyn Exchange,
+    pub(super) heartbeat_interval: Duration,
+    /// There is reason to expect one, so a lost datagram must not hide it.
+    pub(super) is_expected: bool,
+    /// Also ask the masters that the pools had earlier.
+    pub(super) with_former: bool,
+}
+
+impl Search<'_> {
+    /// Returns an address at which another running deployment answers.
+    pub(super) async fn run(self) -> Result<Option<HostPort>, StoreError> {
+        let read = self.store.read(|tx| {
+            Box::pin(async move {
+                let addresses = addresses(tx, self.with_former).await?;
+                Ok::<_, StoreError>((deployment::beacon(tx).await?.0, identity::get(tx).await?, addresses))
+            })
+        });
+        let (id, identity, addresses) = read.await?;
+        let Some(name) = beacon::name(id.as_deref().unwrap_or_default()) else { return Ok(None) };
+        let effort = if self.is_expected || identity.is_restored() { THOROUGH } else { QUICK };
+        let sightings = join_all(addresses.keys().map(|at| self.ask(at, &name, effort))).await;
+        let (_, heartbeat) = self.store.read(|tx| Box::pin(deployment::beacon(tx))).await?;
+        let own = |is_master: bool| Own {
+            heartbeat,
+            heartbeat_interval: self.heartbeat_interval,
+            // At the other addresses, an unrelated mdns is no surprise. A second server is one.
+            is_restored: is_master && identity.is_restored(),
+        };
+        let mut seen = addresses.into_iter().zip(sightings);
+        Ok(seen.find_map(|((at, is_master), sighting)| {
+            sighting.is_other_deployment(own(is_master)).then_some(at)
+        }))
+    }
+
+    async fn ask(&self, at: &HostPort, name: &Name, (attempts, timeout): (u32, Duration)) -> Sighting {
+        for _ in 0..attempts {
+            if let Some(sighting) = sight(self.exchange, at, name, timeout).await {
+                return sighting;
+            }
+        }
+        Sighting::Nothing
+    }
+}
+
+/// The addresses at which the database's deployment may have an mdns, and whether each is a master of a target.
+async fn addresses(tx: &mut dyn Tx, with_former: bool) -> Result<BTreeMap<HostPort, bool>, StoreError> {
+    let (mut others, mut masters) = (Vec::new(), Vec::new());
+    for pool in pools::list(tx).await? {
+        masters.extend(pool.targets.iter().flat_map(|target| target.masters.clone()));
+        if pool.targets.iter().any(|target| target.driver == "native") {
+            others.extend(pool.nameservers.iter().map(|server| server.at.clone()));
+        }
+        if with_former {
+            let former = former_sources::of_pool(tx, &pool).await?.into_iter();
+            let former = former.filter(|(driver, _)| ownership::has_addresses(driver));
+            others.extend(former.filter_map(|(_, source)| source.parse::<HostPort>().ok()));
+        }
+    }
+    Ok(others.into_iter().map(|at| (at, false)).chain(masters.into_iter().map(|at| (at, true))).collect())
+}

@@ -1,0 +1,129 @@
+//! Decides whether the name servers' masters belong to another running deployment, of which this database is a copy.
+//!
+//! An mdns answers a TXT query for a name that is derived from its database's id, so only a holder of the database or of
+//! a copy can ask. The answer is the latest heartbeat that it has read there.
+//!
+//! Invariant: a deployment counts as another one only while it writes heartbeats that this database lacks. Our own mdns
+//! with a stale cache, or without its database, therefore does not.
+
+use std::time::Duration;
+
+use super::finding::Finding;
+use super::setup::digest;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
+use crate::domain::time::Timestamp;
+
+/// A deployment no longer runs once it has missed this many heartbeats.
+const MAX_MISSED_HEARTBEATS: u32 = 3;
+
+/// The name that an mdns on the database with this id answers for.
+pub(crate) fn name(database_id: &str) -> Option<Name> {
+    Name::parse(&format!("{}.ordain.invalid.", digest(&format!("beacon {database_id}")))).ok()
+}
+
+/// What an mdns has last read of the heartbeats in its database.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Beacon {
+    pub(crate) heartbeat: Timestamp,
+    /// The time since it first read that one.
+    pub(crate) age: Duration,
+}
+
+impl Beacon {
+    pub(crate) fn to_text(self) -> String {
+        format!("{} {}", self.heartbeat.micros(), self.age.as_millis())
+    }
+
+    /// Ignores further words, which later releases may add.
+    pub(crate) fn from_text(text: &str) -> Option<Self> {
+        let mut words = text.split(' ');
+        let heartbeat = Timestamp::from_micros(words.next()?.parse().ok()?);
+        Some(Self { heartbeat, age: Duration::from_millis(words.next()?.parse().ok()?) })
+    }
+}
+
+/// What answers at an address.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Sighting {
+    /// No answer, or another program.
+    Nothing,
+    /// An mdns on this database, or on another copy of it.
+    Beacon(Beacon),
+    /// An mdns of an earlier release, or on an unrelated database.
+    OtherMdns,
+}
+
+/// What this process's database shows, read after the sighting.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Own {
+    pub(crate) heartbeat: Option<Timestamp>,
+    pub(crate) heartbeat_interval: Duration,
+    /// The database was restored, and no central has acted on that yet.
+    pub(crate) is_restored: bool,
+}
+
+impl Sighting {
+    /// True if another running deployment answers.
+    pub(crate) fn is_other_deployment(self, own: Own) -> bool {
+        match self {
+            Self::Nothing => false,
+            Self::Beacon(Beacon { heartbeat, age }) => {
+                Some(heartbeat) > own.heartbeat
+                    && age < own.heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS)
+            }
+            // Otherwise it is more likely our own, during a rolling upgrade.
+            Self::OtherMdns => own.is_restored,
+        }
+    }
+}
+
+pub(crate) fn finding(at: &HostPort) -> Finding {
+    Finding::new(
+        "copy",
+        format!(
+            "this database is a copy, and another running deployment serves its name servers from {at}, so this \
+             process touches nothing"
+        ),
+        "to test a backup, use `ordain db drill`; to replace that deployment, stop it, and this process goes on by \
+         itself; to run both, give the copy name servers and masters of its own with `ordain pool update`, and run \
+         `ordain db detach`",
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn beacon(heartbeat: i64, age: u64) -> Beacon {
+        Beacon { heartbeat: Timestamp::from_micros(heartbeat), age: Duration::from_secs(age) }
+    }
+
+    #[test]
+    fn only_a_deployment_that_writes_elsewhere_is_another_one() {
+        for (sighting, is_restored, expected) in [
+            (Sighting::Nothing, true, false),
+            (Sighting::Beacon(beacon(6, 0)), true, true),
+            (Sighting::Beacon(beacon(6, 29)), false, true),
+            // Our own mdns: on this database, a moment behind it, and cut off from the lost one.
+            (Sighting::Beacon(beacon(5, 0)), true, false),
+            (Sighting::Beacon(beacon(4, 0)), false, false),
+            (Sighting::Beacon(beacon(6, 30)), true, false),
+            (Sighting::OtherMdns, true, true),
+            (Sighting::OtherMdns, false, false),
+        ] {
+            let own = Own {
+                heartbeat: Some(Timestamp::from_micros(5)),
+                heartbeat_interval: Duration::from_secs(10),
+                is_restored,
+            };
+            assert_eq!(sighting.is_other_deployment(own), expected, "{sighting:?} {is_restored}");
+        }
+    }
+
+    #[test]
+    fn text_is_read_back_and_may_grow() {
+        assert_eq!(Beacon::from_text(&format!("{} more", beacon(6, 2).to_text())), Some(beacon(6, 2)));
+        assert_eq!(Beacon::from_text("v=spf1 -all"), None);
+    }
+}
