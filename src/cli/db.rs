@@ -10,7 +10,7 @@ use ordain::migration::to_postgres;
 use ordain::store::repo::admin::secrets::{self, Forgetting};
 use ordain::store::{Store, backup_sqlite};
 
-use super::Configured;
+use super::{Configured, backups};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Db {
@@ -24,6 +24,12 @@ pub(super) enum Db {
     ForgetKey(ForgetKey),
     /// Write a consistent backup of a SQLite database, also while it is in use.
     Backup(Backup),
+    /// Replace the SQLite database of a stopped deployment by a backup. The old database is kept beside it.
+    Restore(backups::Restore),
+    /// Prove a backup: load every zone and open every secret of it. No name server or broker is contacted.
+    Drill(backups::Drill),
+    /// Make a copy of the database a deployment of its own, so that it runs beside the original.
+    Detach(backups::Detach),
     /// Copy the SQLite database of a stopped deployment into an empty PostgreSQL database.
     Copy(CopyTo),
 }
@@ -80,6 +86,9 @@ impl Db {
                     .with_context(|| format!("failed to back up {source} to {target}"))?;
                 super::print_stdout(format_args!("{source} backed up to {target}\n"))
             }
+            Self::Restore(restore) => restore.run(),
+            Self::Drill(drill) => drill.run(),
+            Self::Detach(detach) => detach.run(),
             Self::Copy(CopyTo { to, from }) => {
                 let config = from.load()?;
                 super::run_in_system(async move {

@@ -4,6 +4,7 @@
 //! - Nothing starts until the whole configuration has been validated.
 //! - Command output goes to stdout, logs go to stderr or a file.
 
+mod backups;
 mod client;
 mod cluster;
 mod config;

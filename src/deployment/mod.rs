@@ -8,6 +8,8 @@
 //! - There is no global state, so one process can run several deployments.
 //! - A service is stopped after its callers.
 
+#[doc(hidden)]
+pub mod backups;
 pub mod cluster;
 mod comparison;
 mod connect;
@@ -19,6 +21,7 @@ mod http;
 mod native_pool;
 mod notifications;
 pub mod operator;
+mod original;
 pub mod policy;
 mod pool_history;
 mod pools;

@@ -43,11 +43,26 @@ pub(crate) async fn recheck(store: &Store, role: Role) -> Result<Option<Disagree
 /// Returns one sentence, with cause and remedy, for each problem that a central with these keys would have. Reads
 /// every secret, and changes nothing.
 pub(crate) async fn check_keys(store: &Store) -> Result<Vec<String>, StoreError> {
+    let Secrets { problems, advice, .. } = unreadable_secrets(store).await?;
+    Ok(problems.into_iter().chain(advice).collect())
+}
+
+/// What the keys can do with a database's secrets.
+#[derive(Debug)]
+pub(crate) struct Secrets {
+    pub(crate) count: usize,
+    /// Why a central would not start, or could not use a secret.
+    pub(crate) problems: Vec<String>,
+    advice: Option<String>,
+}
+
+/// Like [`check_keys`], but a secret in plain text is no problem.
+pub(crate) async fn unreadable_secrets(store: &Store) -> Result<Secrets, StoreError> {
     let has_check_values = store.schema_version().await? >= Some(CHECK_VALUES_SINCE);
     store.read(|tx| Box::pin(problems(tx, has_check_values))).await
 }
 
-async fn problems(tx: &mut dyn Tx, has_check_values: bool) -> Result<Vec<String>, StoreError> {
+async fn problems(tx: &mut dyn Tx, has_check_values: bool) -> Result<Secrets, StoreError> {
     let recorded = if has_check_values { secret_keys::recorded(tx).await? } else { Recorded::new() };
     let disagreements = secret_keys::compare(tx, &recorded, Role::Writer).await?.disagreements;
     let mut problems: Vec<String> = disagreements.iter().map(ToString::to_string).collect();
@@ -64,14 +79,14 @@ async fn problems(tx: &mut dyn Tx, has_check_values: bool) -> Result<Vec<String>
         ));
     }
     let plain = readable.iter().filter(|secret| secret.key_name().is_none()).count();
-    if plain > 0 && tx.vault().has_keys() {
-        problems.push(format!(
+    let advice = (plain > 0 && tx.vault().has_keys()).then(|| {
+        format!(
             "the database has {plain} of its {} secrets in plain text, although [secrets] keys is set; run `ordain \
              db seal`",
             secrets.len(),
-        ));
-    }
-    Ok(problems)
+        )
+    });
+    Ok(Secrets { count: secrets.len(), problems, advice })
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@
 mod backup;
 pub(crate) mod bulk;
 mod connections;
+pub(crate) mod contents;
 pub(crate) mod copy;
 mod disk_full;
 pub mod driver;
@@ -21,6 +22,7 @@ pub(crate) mod rights;
 mod row;
 mod slow_writes;
 mod sql;
+pub(crate) mod sqlite_file;
 #[cfg(feature = "testing")]
 pub mod suite;
 mod table;

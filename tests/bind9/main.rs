@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
 
 mod apex;
+mod copies;
 mod dname;
 mod dnssec;
 mod driver;
@@ -9,6 +10,7 @@ mod edns;
 mod encrypted;
 mod following;
 mod imports;
+mod lost_versions;
 mod mdns;
 mod mistakes;
 mod move_in;

@@ -11,7 +11,7 @@ use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::server::{Server, run};
 
-const SETTINGS: &str = "secrets.keys = [\"one:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\"]\n\
+pub(crate) const SETTINGS: &str = "secrets.keys = [\"one:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\"]\n\
                         central.quotas = {zone_recordsets = -1, zone_records = -1}\n";
 
 fn text(path: &Path) -> String {
@@ -19,7 +19,7 @@ fn text(path: &Path) -> String {
 }
 
 /// Creates a zone and an encrypted key, and returns the zone's path.
-fn fill(server: &Server) -> String {
+pub(crate) fn fill(server: &Server) -> String {
     let zone =
         server.post("/v2/zones", json!({"name": "example.org.", "email": "a@example.org"})).is(202).body;
     let key = json!({"name": "key", "algorithm": "hmac-sha256", "secret": "c2VjcmV0", "scope": "ZONE", "resource_id": zone["id"]});
@@ -30,7 +30,7 @@ fn fill(server: &Server) -> String {
     zone
 }
 
-fn add(server: &Server, zone: &str, label: &str) {
+pub(crate) fn add(server: &Server, zone: &str, label: &str) {
     let set = json!({"name": format!("{label}.example.org."), "type": "A", "records": ["192.0.2.1"]});
     server.post(&format!("{zone}/recordsets"), &set).is(202);
 }
@@ -43,7 +43,7 @@ fn lists(server: &Server, zone: &str) -> Vec<String> {
     paths.iter().map(list).collect()
 }
 
-async fn assert_works(server: &Server, zone: &str) {
+pub(crate) async fn assert_works(server: &Server, zone: &str) {
     add(server, zone, "later");
     server.until_status(zone, "ACTIVE");
     for name in ["www.example.org.", "later.example.org."] {

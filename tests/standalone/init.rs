@@ -258,10 +258,13 @@ async fn second_server_gets_old_new_and_signed_zones() {
     // A zone that the first server has lost, as after a restore.
     first.as_admin("zone create lost.example.org --wait");
     let database = rusqlite::Connection::open(first.path("data/ordain.db")).unwrap();
-    database.execute_batch("PRAGMA foreign_keys = ON; DELETE FROM zones WHERE name = 'lost.example.org.'").unwrap();
+    database
+        .execute_batch("PRAGMA foreign_keys = ON; DELETE FROM zones WHERE name = 'lost.example.org.'")
+        .unwrap();
     let text = first.run(0, "pool verify --remove-unknown", "");
     assert!(text.contains("has lost.example.org., which the database lacks; removed"), "{text}");
-    until_async("the removal", async || ask(&ns2, "lost.example.org.", RecordType::SOA).await.is_empty()).await;
+    until_async("the removal", async || ask(&ns2, "lost.example.org.", RecordType::SOA).await.is_empty())
+        .await;
     first.as_admin("zone delete example.net --wait");
     until_async("the deletion", async || ask(&ns2, "example.net.", RecordType::SOA).await.is_empty()).await;
 }

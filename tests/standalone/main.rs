@@ -22,6 +22,7 @@ mod migrate;
 mod mistakes;
 mod policy_servers;
 mod readiness;
+mod restore;
 mod secrets;
 mod single_sign_on;
 mod slow;

@@ -40,6 +40,7 @@ use tracing::Instrument as _;
 
 pub(crate) use self::admin::deployment::{Membership, read_findings};
 use self::batching::Queues;
+pub(crate) use self::dnssec::restored_keys::take_over_keys;
 use self::notifications::Emitter;
 pub use self::policy::remote::WithRemotePolicy;
 pub(crate) use self::policy::remote::with_remote_policy;

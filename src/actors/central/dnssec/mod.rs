@@ -9,6 +9,7 @@ mod checks;
 pub(super) mod delegations;
 mod handlers;
 mod job;
+pub(super) mod restored_keys;
 pub(super) mod signer;
 mod status;
 mod steps;

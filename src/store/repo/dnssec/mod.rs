@@ -131,6 +131,19 @@ pub(crate) async fn put(
     tx.defer(retired.sql, retired.args).await
 }
 
+/// Adds private keys as another database with the same `[secrets] keys` has stored them.
+pub(crate) async fn put_stored_secrets(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    secrets: &[(Uuid, String)],
+) -> Result<(), StoreError> {
+    let sql = "INSERT INTO dnssec_keys (id, zone_id, secret) VALUES ($1, $2, $3) ON CONFLICT (id) DO NOTHING";
+    for (id, secret) in secrets {
+        tx.defer(sql, args![*id, zone, secret.as_str()]).await?;
+    }
+    Ok(())
+}
+
 /// Deletes a zone's state and keys.
 pub(crate) async fn delete(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
     tx.defer("DELETE FROM dnssec_zones WHERE zone_id = $1", args![zone]).await

@@ -1,0 +1,83 @@
+//! Gives the zones of a backup the keys that they have got since, before the backup is put into use.
+//!
+//! Invariant: each zone is signed with those keys before this returns, so that mdns never serves it without them.
+
+use super::delegations;
+use super::signer::{Signer, Start};
+use crate::actors::central::repair::{restore, serials};
+use crate::clock::Clock;
+use crate::domain::dns::serial::Serial;
+use crate::domain::dnssec::lifecycle::Wait;
+use crate::domain::ids::ZoneId;
+use crate::domain::pool::threshold::Answer;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::serial_check::ahead_of;
+use crate::store::contents::StoredZone;
+use crate::store::repo::dnssec::{self, Signed, State};
+use crate::store::repo::{key_holds, serial_checks, zones};
+use crate::store::{Store, StoreError, Tx};
+
+/// `zones` are as the database that is being replaced has them. An error names the zone and the cause.
+pub(crate) async fn take_over_keys(
+    store: &Store,
+    clock: Clock,
+    zones: &[(ZoneId, &StoredZone)],
+) -> Result<(), String> {
+    let failed = |error: StoreError| format!("cannot take the DNSSEC keys over: {error}");
+    restore::notice(store, clock.now()).await.map_err(failed)?;
+    for (id, zone) in zones {
+        store.transact(|tx| Box::pin(put_keys(tx, *id, zone, clock.now()))).await.map_err(failed)?;
+    }
+    // The DS records in a hosted parent must name the children's keys when the parent is signed.
+    for (id, _) in zones {
+        store.transact(|tx| Box::pin(update_parents(tx, *id, clock.now()))).await.map_err(failed)?;
+    }
+    let signer = Signer::new(store.clone(), clock);
+    for (id, zone) in zones {
+        let is_signed = match signer.start(*id) {
+            Start::Started(job) => job.await.unwrap_or(false),
+            Start::Busy(_) => false,
+        };
+        if !is_signed {
+            let state = store.read(|tx| Box::pin(dnssec::get(tx, *id))).await.map_err(failed)?;
+            let cause =
+                state.and_then(|state| state.error).unwrap_or_else(|| String::from("the database failed"));
+            return Err(format!("cannot sign {} with the keys in use: {cause}", zone.name));
+        }
+    }
+    Ok(())
+}
+
+async fn put_keys(
+    tx: &mut dyn Tx,
+    id: ZoneId,
+    current: &StoredZone,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    let (Some((mut zone, check)), Some(state)) = (serial_checks::lock(tx, id).await?, &current.signing)
+    else {
+        return Ok(());
+    };
+    key_holds::remove(tx, id).await?;
+    let ahead = ahead_of(zone.serial, Answer::Serial(Serial::new(current.serial)));
+    let check = check.answered(zone.serial, ahead);
+    serials::republish(tx, &mut zone, check, now).await?;
+    let mut lifecycle = state.lifecycle.clone();
+    // The generations of the lost history may never be reached, or have other contents.
+    if let Wait::Servers { zone: awaited, .. } = lifecycle.wait {
+        let awaited = zones::get_any(tx, awaited).await?.unwrap_or_else(|| zone.clone());
+        lifecycle.begin(Wait::Servers { zone: awaited.id, generation: awaited.progress.generation }, now);
+    }
+    // With another basis, the whole zone is signed again.
+    let signed = state.signed.clone().map(|signed| Signed { basis: String::new(), ..signed });
+    dnssec::put(tx, id, &State { signed, ..State::new(lifecycle) }, Some(now)).await?;
+    dnssec::put_stored_secrets(tx, id, &current.secrets).await?;
+    dnssec::add_event(tx, id, zone.progress.generation, "kept the keys that were in use before a restore")
+        .await?;
+    delegations::update_all(tx, &mut zone, true, now).await
+}
+
+async fn update_parents(tx: &mut dyn Tx, id: ZoneId, now: Timestamp) -> Result<(), StoreError> {
+    let Some(zone) = zones::get_any(tx, id).await? else { return Ok(()) };
+    delegations::update_parents(tx, &zone.name, now).await.map(drop)
+}

@@ -1,0 +1,108 @@
+//! `ordain db restore`, `db drill` and `db detach`.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+use ordain::deployment::backups::{self, KeyChoice, RestoreOptions};
+use ordain::deployment::open_store;
+
+use super::Configured;
+use super::stop::Signals;
+
+#[derive(Debug, Args)]
+pub(super) struct Restore {
+    /// A file from `ordain db backup`.
+    file: PathBuf,
+    /// Check the backup and print what would be lost, but change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    /// Which DNSSEC keys a zone gets if the backup lacks those in use. Required if there is such a zone.
+    #[arg(long, value_name = "KEYS")]
+    dnssec_keys: Option<Keys>,
+    /// Restore even if `[secrets] keys` does not open all secrets of the backup.
+    #[arg(long)]
+    ignore_secrets: bool,
+    #[command(flatten)]
+    from: Configured,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Keys {
+    /// Take them over from the database that is replaced, so that the zones stay valid.
+    Current,
+    /// Lose them. The zones fail validation until their parents' DS records are changed.
+    Backup,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Drill {
+    /// A file from `ordain db backup`, or the URL of a PostgreSQL database into which a dump was restored.
+    #[arg(value_name = "FILE|URL", env = "ORDAIN_DRILL", hide_env_values = true)]
+    backup: String,
+    /// Afterwards, answer DNS queries at this loopback address until stopped.
+    #[arg(long, value_name = "IP:PORT")]
+    listen: Option<SocketAddr>,
+    #[command(flatten)]
+    from: Configured,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Detach {
+    /// Also if the pools still have the other deployment's masters. Both then rewrite the same name servers.
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    from: Configured,
+}
+
+/// A failure to print shows in the command's result.
+fn print(line: &str) {
+    drop(super::print_stdout(format_args!("{line}\n")));
+}
+
+impl Restore {
+    pub(super) fn run(self) -> anyhow::Result<()> {
+        let (config, mut options) = (self.from.load()?, RestoreOptions::default());
+        options.dry_run = self.dry_run;
+        options.ignores_secrets = self.ignore_secrets;
+        options.dnssec_keys = self.dnssec_keys.map(|keys| match keys {
+            Keys::Current => KeyChoice::Current,
+            Keys::Backup => KeyChoice::Backup,
+        });
+        super::run_in_system(async move { Ok(backups::restore(&config, &self.file, options, &print).await?) })
+    }
+}
+
+impl Drill {
+    pub(super) fn run(self) -> anyhow::Result<()> {
+        let config = self.from.load()?;
+        super::run_in_system(async move {
+            // With handlers for the signals, the private copy is deleted also after an interruption.
+            let mut signals = Signals::new()?;
+            let drill =
+                signals.unless_stopped(backups::drill(&config, &self.backup, self.listen, &print)).await;
+            let drill = drill.ok_or_else(|| anyhow::anyhow!("the drill was interrupted"))??;
+            if drill.problems() == 0 {
+                print("the backup is usable");
+            }
+            if self.listen.is_some() {
+                signals.stop().await;
+            }
+            anyhow::ensure!(drill.problems() == 0, "the backup has problems: {}", drill.problems());
+            Ok(())
+        })
+    }
+}
+
+impl Detach {
+    pub(super) fn run(self) -> anyhow::Result<()> {
+        let config = self.from.load()?;
+        super::run_in_system(async move {
+            let store = open_store(&config).await?;
+            store.expect_schema().await?;
+            backups::detach(&config, &store, self.force).await?;
+            super::print_stdout("this database is now a deployment of its own\n")
+        })
+    }
+}

@@ -1,0 +1,38 @@
+//! `ordain db detach`: makes a copy of the database a deployment of its own.
+
+use futures::future::LocalBoxFuture;
+
+use super::BackupError;
+use crate::actors::central::repair::restore;
+use crate::config::Config;
+use crate::deployment::Dependencies;
+use crate::deployment::original::Search;
+use crate::store::Store;
+use crate::store::repo::admin::deployment;
+
+/// Gives the database a new identity, so that its processes no longer hold back for the original deployment.
+///
+/// # Errors
+/// If the database fails or, without `force`, its pools still have the original's masters.
+#[inline(never)]
+pub fn detach<'a>(
+    config: &'a Config,
+    store: &'a Store,
+    force: bool,
+) -> LocalBoxFuture<'a, Result<(), BackupError>> {
+    Box::pin(async move {
+        let Dependencies { clock, exchange, .. } = Dependencies::real();
+        let heartbeat_interval = config.heartbeat_interval;
+        let search =
+            Search { store, exchange: &*exchange, heartbeat_interval, is_expected: true, with_former: false };
+        if !force && let Some(at) = search.run().await? {
+            return Err(BackupError::Refused(format!(
+                "a pool still names {at}, where another running deployment answers; give the pools name servers and \
+                 masters of their own with `ordain pool update` first. With --force, this database takes that \
+                 deployment's name servers over"
+            )));
+        }
+        restore::notice(store, clock.now()).await?;
+        Ok(store.transact(|tx| Box::pin(deployment::detach(tx))).await?)
+    })
+}

@@ -1,0 +1,71 @@
+//! The commands for a backup or a copy of the database: `ordain db restore`, `db drill` and `db detach`.
+
+mod detach;
+mod drill;
+mod restore;
+
+use std::io;
+use std::path::Path;
+
+use tempfile::TempDir;
+use thiserror::Error;
+
+pub use self::detach::detach;
+pub use self::drill::{Drill, drill};
+pub use self::restore::{KeyChoice, RestoreOptions, restore};
+use super::{StartError, open_store};
+use crate::config::{Config, DatabaseUrl};
+use crate::store::{Store, StoreError, backup_sqlite, sqlite_file};
+
+/// Receives the lines that a command prints.
+pub type Print<'a> = &'a dyn Fn(&str);
+
+/// Why a command stopped.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum BackupError {
+    /// The text names the cause, and what to do.
+    #[error("{0}")]
+    Refused(String),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Open(#[from] StartError),
+}
+
+/// Describes a failure of an operation on a file, such as "read".
+fn failed<'a>(operation: &'a str, path: &'a Path) -> impl Fn(io::Error) -> BackupError + 'a {
+    move |error| BackupError::Refused(format!("cannot {operation} {}: {error}", path.display()))
+}
+
+/// A checked copy of a backup file with the current schema, which is deleted when this is dropped.
+#[derive(Debug)]
+struct PrivateCopy {
+    store: Store,
+    folder: TempDir,
+}
+
+impl PrivateCopy {
+    const FILE: &str = "copy.db";
+
+    /// Copies `file` to a new folder in `parent`.
+    async fn of(config: &Config, file: &Path, parent: &Path) -> Result<Self, BackupError> {
+        sqlite_file::check(file).map_err(failed("use the backup", file))?;
+        let mut builder = tempfile::Builder::new();
+        let folder =
+            builder.prefix(".ordain-copy-").tempdir_in(parent).map_err(failed("write to", parent))?;
+        let copy = folder.path().join(Self::FILE);
+        backup_sqlite(file, &copy).map_err(failed("copy", file))?;
+        let mut config = config.clone();
+        config.database.url = DatabaseUrl::SqliteFile(copy);
+        let store = open_store(&config).await?;
+        if store.schema_version().await?.is_none() {
+            return Err(BackupError::Refused(format!("{} is not a database of Ordain", file.display())));
+        }
+        if store.schema_version().await? < Some(Store::latest_version()) {
+            store.migrate().await?;
+        }
+        store.expect_schema().await?;
+        Ok(Self { store, folder })
+    }
+}

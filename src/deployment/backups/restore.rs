@@ -1,0 +1,187 @@
+//! `ordain db restore`: replaces a SQLite database by a backup.
+//!
+//! Invariant: everything is checked and prepared on a private copy. The database is touched only by the last step.
+
+use std::io::ErrorKind;
+use std::path::Path;
+
+use futures::future::LocalBoxFuture;
+
+use super::{BackupError, Print, PrivateCopy, failed};
+use crate::actors::central::take_over_keys;
+use crate::clock::Clock;
+use crate::config::{Config, DatabaseUrl};
+use crate::domain::dnssec::newer_copy::breaks_validation;
+use crate::domain::ids::ZoneId;
+use crate::store::contents::{Contents, StoredZone};
+use crate::store::sqlite_file::Unused;
+use crate::store::{backup_sqlite, key_check};
+
+const MAX_PRINTED_ZONES: usize = 50;
+
+/// Whose DNSSEC keys a zone gets if the backup lacks those in use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum KeyChoice {
+    /// Those of the database that is replaced.
+    Current,
+    /// Those of the backup, if it has any.
+    Backup,
+}
+
+/// The choices for [`restore`].
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct RestoreOptions {
+    /// Only check and report.
+    pub dry_run: bool,
+    /// Without a choice, a restore that would lose keys is refused.
+    pub dnssec_keys: Option<KeyChoice>,
+    /// Restore also if `[secrets] keys` does not open all secrets.
+    pub ignores_secrets: bool,
+}
+
+/// Replaces the configured database by the backup in `file`, and keeps the old one under another name.
+///
+/// # Errors
+/// If the backup is unusable, a service uses the database, or a file cannot be written. The database is then unchanged.
+#[inline(never)]
+pub fn restore<'a>(
+    config: &'a Config,
+    file: &'a Path,
+    options: RestoreOptions,
+    print: Print<'a>,
+) -> LocalBoxFuture<'a, Result<(), BackupError>> {
+    Box::pin(async move {
+        let DatabaseUrl::SqliteFile(path) = &config.database.url else {
+            return Err(refused("[database] url is not a SQLite file; restore PostgreSQL with pg_restore"));
+        };
+        print(&format!("database: {}", path.display()));
+        let database = lock(path, file)?;
+        let copy = PrivateCopy::of(config, file, database.folder()).await?;
+        let copied = copy.folder.path().join(PrivateCopy::FILE);
+        let backup = Contents::of_file(&copied).map_err(failed("read", file))?;
+        let current = Contents::of_unused(&database);
+        match &current {
+            Some(current) => print_losses(current, &backup, print),
+            None => print("the database is missing or cannot be read, so what the backup lacks is unknown"),
+        }
+        let other_keys =
+            current.as_ref().map(|current| with_other_keys(current, &backup)).unwrap_or_default();
+        let names = other_keys.iter().map(|(_, zone)| *zone);
+        print_zones("are signed with DNSSEC keys that the backup lacks", names, print);
+        match options.dnssec_keys {
+            None if !other_keys.is_empty() && !options.dry_run => {
+                return Err(refused(
+                    "those zones would fail validation; pass --dnssec-keys current to sign the backup's records with \
+                     the keys in use, or --dnssec-keys backup to lose the keys",
+                ));
+            }
+            Some(KeyChoice::Current) => {
+                take_over_keys(&copy.store, Clock::system(), &other_keys).await.map_err(refused)?
+            }
+            _ => {}
+        }
+        let secrets = key_check::unreadable_secrets(&copy.store).await?.problems;
+        secrets.iter().for_each(|problem| print(&format!("problem: {problem}")));
+        if !secrets.is_empty() && !options.ignores_secrets {
+            return Err(refused(
+                "[secrets] keys does not fit the backup; correct that, or pass --ignore-secrets",
+            ));
+        }
+        if options.dry_run {
+            print("the backup can be restored; nothing was changed");
+            return Ok(());
+        }
+        // One more copy is a single file that is durable and marked as a backup, whatever its schema version was.
+        let ready = copy.folder.path().join("ready.db");
+        backup_sqlite(&copied, &ready).map_err(failed("write", &ready))?;
+        let suffix = format!(".before-restore-{}", Clock::system().now().millis());
+        if let Some(aside) = database.replace(&ready, &suffix).map_err(failed("replace", path))? {
+            print(&format!("the old database is now {}", aside.display()));
+        }
+        print(&format!("restored {}; start Ordain now", file.display()));
+        print_revivals(current.as_ref(), &backup, print);
+        Ok(())
+    })
+}
+
+fn refused(reason: impl Into<String>) -> BackupError {
+    BackupError::Refused(format!("{}; nothing was changed", reason.into()))
+}
+
+fn lock(database: &Path, backup: &Path) -> Result<Unused, BackupError> {
+    let backup = backup.canonicalize().map_err(failed("read the backup", backup))?;
+    if database.canonicalize().is_ok_and(|database| database == backup) {
+        return Err(refused("the backup is the database itself"));
+    }
+    Unused::lock(database).map_err(|error| match error.kind() {
+        ErrorKind::ResourceBusy => {
+            refused(format!("a process is using {}; stop Ordain first", database.display()))
+        }
+        _ => failed("open", database)(error),
+    })
+}
+
+/// The zones of both databases that would fail validation with the backup's keys, as they are now.
+fn with_other_keys<'a>(current: &'a Contents, backup: &Contents) -> Vec<(ZoneId, &'a StoredZone)> {
+    let keys =
+        |zone: &StoredZone| zone.signing.as_ref().map(|state| state.lifecycle.dnskeys()).unwrap_or_default();
+    let breaks = |(id, zone): &(&ZoneId, &StoredZone)| {
+        backup.zones.get(id).is_some_and(|restored| breaks_validation(&keys(zone), &keys(restored)))
+    };
+    current.zones.iter().filter(breaks).map(|(id, zone)| (*id, zone)).collect()
+}
+
+fn print_losses(current: &Contents, backup: &Contents, print: Print<'_>) {
+    let created = current.zones.iter().filter(|(id, _)| !backup.zones.contains_key(id));
+    print_zones("are not in the backup, and will be lost", created.map(|(_, zone)| zone), print);
+    let changed = in_both(current, backup).filter(|(now, restored)| now.generation != restored.generation);
+    print_zones("will lose the changes since the backup", changed.map(|(zone, _)| zone), print);
+    let deleted = backup.zones.iter().filter(|(id, _)| !current.zones.contains_key(id));
+    print_zones("were deleted after the backup, and will come back", deleted.map(|(_, zone)| zone), print);
+    if let Some(lost) = only_in(current, backup) {
+        print(&format!("created after the backup, and lost with it: {lost}"));
+    }
+}
+
+fn print_revivals(current: Option<&Contents>, backup: &Contents, print: Print<'_>) {
+    print(
+        "tokens, update keys, TSIG keys and shares that were revoked after the backup work again, and zones that were \
+         transferred have their earlier owners; repeat those changes",
+    );
+    let Some(current) = current else { return };
+    if let Some(revived) = only_in(backup, current) {
+        print(&format!("back in force: {revived}"));
+    }
+    let moved = in_both(current, backup).filter(|(now, restored)| now.project != restored.project);
+    print_zones("are back with their earlier owners", moved.map(|(zone, _)| zone), print);
+}
+
+fn in_both<'a>(
+    one: &'a Contents,
+    other: &'a Contents,
+) -> impl Iterator<Item = (&'a StoredZone, &'a StoredZone)> {
+    one.zones.iter().filter_map(|(id, zone)| Some((zone, other.zones.get(id)?)))
+}
+
+/// Counts the tokens, keys and shares that only `one` has, such as "tokens: 2, shares: 1".
+fn only_in(one: &Contents, other: &Contents) -> Option<String> {
+    let count = |(kind, ids): (&&str, &Vec<_>)| {
+        let theirs = other.access.get(kind).map_or(&[][..], Vec::as_slice);
+        let count = ids.iter().filter(|id| theirs.binary_search(id).is_err()).count();
+        (count > 0).then(|| format!("{kind}: {count}"))
+    };
+    Some(one.access.iter().filter_map(count).collect::<Vec<_>>().join(", ")).filter(|text| !text.is_empty())
+}
+
+fn print_zones<'a>(what: &str, zones: impl Iterator<Item = &'a StoredZone>, print: Print<'_>) {
+    let mut names: Vec<&str> = zones.map(|zone| zone.name.as_str()).collect();
+    let count = names.len();
+    names.sort_unstable();
+    names.truncate(MAX_PRINTED_ZONES);
+    if count > 0 {
+        let more = if count > names.len() { " …" } else { "" };
+        print(&format!("zones that {what} ({count}): {}{more}", names.join(" ")));
+    }
+}

@@ -1,0 +1,93 @@
+//! Reads what a restore can lose or bring back from a SQLite file of any schema version, without migrating it.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+
+use rusqlite::{Connection, OpenFlags, Row};
+use uuid::Uuid;
+
+use super::repo::dnssec::State;
+use super::sqlite_file::{Unused, other};
+use crate::domain::ids::ZoneId;
+
+/// The tables whose rows give access, each with its name for people.
+const ACCESS_TABLES: [(&str, &str); 4] = [
+    ("api_tokens", "tokens"),
+    ("update_keys", "update keys"),
+    ("tsig_keys", "TSIG keys"),
+    ("shares", "shares"),
+];
+
+#[derive(Debug, Default)]
+pub(crate) struct Contents {
+    pub(crate) zones: BTreeMap<ZoneId, StoredZone>,
+    /// The ids of each kind of thing that gives access.
+    pub(crate) access: BTreeMap<&'static str, Vec<Uuid>>,
+}
+
+#[derive(Debug)]
+pub(crate) struct StoredZone {
+    pub(crate) name: String,
+    pub(crate) project: Option<String>,
+    pub(crate) generation: i64,
+    pub(crate) serial: u32,
+    pub(crate) signing: Option<State>,
+    /// The private keys as they are stored, by id.
+    pub(crate) secrets: Vec<(Uuid, String)>,
+}
+
+impl Contents {
+    pub(crate) fn of_file(file: &Path) -> io::Result<Self> {
+        let connection = Connection::open_with_flags(file, OpenFlags::SQLITE_OPEN_READ_ONLY);
+        connection.and_then(|connection| Self::read(&connection)).map_err(|error| other(&error))
+    }
+
+    /// `None` if the database is missing or cannot be read.
+    pub(crate) fn of_unused(database: &Unused) -> Option<Self> {
+        Self::read(database.connection.as_ref()?).ok()
+    }
+
+    fn read(connection: &Connection) -> rusqlite::Result<Self> {
+        let mut contents = Self::default();
+        let each = |table: &str, sql: &str, visit: &mut dyn FnMut(Uuid, &Row<'_>) -> rusqlite::Result<()>| {
+            // An earlier schema version lacks some tables.
+            if table == "zones" || connection.table_exists(None, table)? {
+                let mut statement = connection.prepare(sql)?;
+                let mut rows = statement.query([])?;
+                while let Some(row) = rows.next()? {
+                    visit(Uuid::from_bytes(row.get(0)?), row)?;
+                }
+            }
+            Ok::<_, rusqlite::Error>(())
+        };
+        let sql = "SELECT id, name, project_id, generation, serial FROM zones \
+                   WHERE deleted = '0' AND action <> 'DELETE' AND kind <> 'CATALOG'";
+        each("zones", sql, &mut |id, row| {
+            let (name, project, generation, serial) = (row.get(1)?, row.get(2)?, row.get(3)?, row.get(4)?);
+            let zone = StoredZone { name, project, generation, serial, signing: None, secrets: Vec::new() };
+            contents.zones.insert(id.into(), zone);
+            Ok(())
+        })?;
+        each("dnssec_zones", "SELECT zone_id, state FROM dnssec_zones", &mut |id, row| {
+            if let Some(zone) = contents.zones.get_mut(&id.into()) {
+                zone.signing = serde_json::from_str(&row.get::<_, String>(1)?).ok();
+            }
+            Ok(())
+        })?;
+        each("dnssec_keys", "SELECT zone_id, id, secret FROM dnssec_keys", &mut |id, row| {
+            if let Some(zone) = contents.zones.get_mut(&id.into()) {
+                zone.secrets.push((Uuid::from_bytes(row.get(1)?), row.get(2)?));
+            }
+            Ok(())
+        })?;
+        for (table, kind) in ACCESS_TABLES {
+            let ids = contents.access.entry(kind).or_default();
+            each(table, &format!("SELECT id FROM {table} ORDER BY id"), &mut |id, _| {
+                ids.push(id);
+                Ok(())
+            })?;
+        }
+        Ok(contents)
+    }
+}

@@ -1,0 +1,114 @@
+//! Checks a SQLite file, and replaces a database by another.
+//!
+//! Invariants:
+//! - The database's name always leads to a whole database: first the old one, and after one rename the new one.
+//! - The old database is kept under another name, and no process has it open meanwhile.
+
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::{MetadataExt as _, chown};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use rusqlite::{Connection, ErrorCode, OpenFlags};
+
+/// The files that SQLite keeps beside a database.
+const SIDE_FILES: [&str; 3] = ["-wal", "-shm", "-journal"];
+
+pub(super) fn other(error: &rusqlite::Error) -> io::Error {
+    io::Error::other(error.to_string())
+}
+
+/// Returns an error unless the file is a whole and undamaged SQLite database.
+pub(crate) fn check(file: &Path) -> io::Result<()> {
+    let size = File::open(file)?.metadata()?.len();
+    let read = || {
+        let connection = Connection::open_with_flags(file, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
+        let page_size: u32 = connection.query_row("PRAGMA page_size", [], |row| row.get(0))?;
+        Ok((page_size, connection.query_row("PRAGMA integrity_check(1)", [], |row| row.get::<_, String>(0))?))
+    };
+    match read().map_err(|error| other(&error))? {
+        // SQLite reads the missing end of a page as zeros.
+        (page_size, _) if size == 0 || !size.is_multiple_of(page_size.into()) => {
+            Err(io::Error::other("it is cut short"))
+        }
+        (_, verdict) if verdict != "ok" => Err(io::Error::other(format!("it is damaged: {verdict}"))),
+        _ => Ok(()),
+    }
+}
+
+/// A database that no other process uses, and that none can use until this is dropped.
+#[derive(Debug)]
+pub(crate) struct Unused {
+    path: PathBuf,
+    /// `None` if the database is missing or damaged.
+    pub(super) connection: Option<Connection>,
+}
+
+impl Unused {
+    /// Fails with [`io::ErrorKind::ResourceBusy`] if another process has the database open.
+    pub(crate) fn lock(path: &Path) -> io::Result<Self> {
+        if !path.try_exists()? {
+            return Ok(Self { path: std::path::absolute(path)?, connection: None });
+        }
+        let path = path.canonicalize()?;
+        let open = || {
+            let connection = Connection::open_with_flags(&path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
+            connection.busy_timeout(Duration::ZERO)?;
+            // In WAL mode, every connection keeps a shared lock on the file, also while it is idle.
+            connection.execute_batch("PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE; COMMIT")?;
+            Ok::<_, rusqlite::Error>(connection)
+        };
+        let connection = match open() {
+            Ok(connection) => Some(connection),
+            Err(error) => match error.sqlite_error_code() {
+                Some(ErrorCode::NotADatabase | ErrorCode::DatabaseCorrupt) => None,
+                Some(ErrorCode::DatabaseBusy) => return Err(io::ErrorKind::ResourceBusy.into()),
+                _ => return Err(other(&error)),
+            },
+        };
+        Ok(Self { path, connection })
+    }
+
+    pub(crate) fn folder(&self) -> &Path {
+        self.path.parent().unwrap_or(&self.path)
+    }
+
+    /// Puts `new`, a file on the same file system, in the database's place. Returns the old database's new name, which
+    /// ends in `suffix`.
+    pub(crate) fn replace(self, new: &Path, suffix: &str) -> io::Result<Option<PathBuf>> {
+        let exists = self.path.try_exists()?;
+        // A restore by root must not leave a file that the service cannot open.
+        let owner = if exists { self.path.metadata()? } else { self.folder().metadata()? };
+        if new.metadata()?.uid() == 0 {
+            chown(new, Some(owner.uid()), Some(owner.gid()))?;
+        }
+        if let Some(connection) = &self.connection {
+            // This moves the WAL into the file. A service that has opened the old file meanwhile cannot write to it.
+            connection.execute_batch("PRAGMA journal_mode = DELETE").map_err(|error| other(&error))?;
+        }
+        let aside = with_suffix(&self.path, suffix);
+        if exists {
+            fs::hard_link(&self.path, &aside)?;
+        }
+        // SQLite would apply what is left in these to the new database.
+        for side in SIDE_FILES {
+            match fs::rename(with_suffix(&self.path, side), with_suffix(&aside, side)) {
+                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                _ => {}
+            }
+        }
+        let folder = File::open(self.folder())?;
+        folder.sync_all()?;
+        fs::rename(new, &self.path)?;
+        folder.sync_all()?;
+        Ok(exists.then_some(aside))
+    }
+}
+
+fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = OsString::from(path);
+    name.push(suffix);
+    name.into()
+}

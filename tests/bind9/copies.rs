@@ -1,0 +1,96 @@
+//! A second Ordain on a copy of the database, beside production and its real name server.
+
+use std::fs;
+use std::net::SocketAddr;
+
+use hickory_proto::rr::RecordType;
+use serde_json::json;
+
+use crate::nameservers::deployment::Deployment;
+use crate::support::client::Client as _;
+use crate::support::dns::answer;
+use crate::support::nameserver::{NameServer, Product, pool_of};
+use crate::support::part::Part;
+use crate::support::ports::free_port;
+use crate::support::server::run;
+use crate::support::update::create_zone;
+use crate::support::wait::{until, until_async};
+
+const SETTINGS: &str = "[heartbeat]\ninterval = \"1s\"\n";
+
+/// Production after it has deleted the zone `shop.example.org.`, which its copy still has.
+struct Production {
+    cloud: Deployment,
+    copy: Part,
+    api: SocketAddr,
+    dns: SocketAddr,
+}
+
+impl Production {
+    fn with_copy(is_marked: bool) -> Self {
+        let cloud =
+            Deployment::start_with(None, SETTINGS, |mdns| vec![NameServer::start(Product::Bind, mdns)]);
+        let [parent, child] =
+            ["example.org.", "shop.example.org."].map(|name| create_zone(&cloud.ordain, name));
+        [&parent, &child].iter().for_each(|zone| cloud.settle(zone, false));
+        let file = cloud.folder().join("copy.db");
+        cloud.command(&["db", "backup", file.to_str().unwrap()]);
+        if !is_marked {
+            let unmark = "UPDATE database_identity SET identity = 'sqlite'";
+            rusqlite::Connection::open(&file).unwrap().execute_batch(unmark).unwrap();
+        }
+        cloud.ordain.delete(&child).is(202);
+        cloud.settle(&child, true);
+        let heartbeats = || cloud.ordain.read("/v2/service_statuses?service_name=mdns");
+        for _ in 0..3 {
+            let before = heartbeats();
+            until("a heartbeat that the copy lacks", || heartbeats() != before);
+        }
+
+        let (api, dns) = (free_port(), free_port());
+        let settings = format!(
+            "database.url = \"sqlite:{}\"\napi.listen = [\"{api}\"]\nmdns.listen = [\"{dns}\"]\nheartbeat.interval = \"1s\"",
+            file.display()
+        );
+        let mut copy = Part::start(cloud.folder(), "copy", "api,central,mdns,worker,producer", &settings);
+        let health = copy.until_wants(|health| health.contains("this database is a copy"));
+        assert!(health.contains(&cloud.ordain.dns().to_string()) && health.contains("db drill"), "{health}");
+        assert!(!copy.log().contains("the database was restored"), "{}", copy.log());
+        Self { cloud, copy, api, dns }
+    }
+
+    fn run_on_copy(&self, arguments: &[&str]) -> Result<String, String> {
+        run(&[arguments, &["--config", self.copy.config().to_str().unwrap()]].concat())
+    }
+}
+
+async fn has_shop(server: &NameServer) -> bool {
+    answer(&server.dns(), "shop.example.org.", RecordType::SOA, false).await.is_ok_and(|soa| !soa.is_empty())
+}
+
+#[tokio::test]
+async fn copy_touches_nothing_until_production_has_stopped() {
+    let mut production = Production::with_copy(true);
+    assert!(production.run_on_copy(&["db", "detach"]).unwrap_err().contains("another running deployment"));
+    let zone = json!({"name": "new.example.", "email": "admin@example.org"});
+    until("the copy's API", || std::net::TcpStream::connect(production.api).is_ok());
+    production.api.post("/v2/zones", &zone).is(503);
+    assert!(!has_shop(&production.cloud.servers[0]).await);
+
+    production.cloud.ordain.kill();
+    production.copy.until_ready();
+    assert!(production.copy.log().contains("the database was restored"));
+}
+
+#[tokio::test]
+async fn plain_copy_runs_beside_production_with_servers_of_its_own() {
+    let mut production = Production::with_copy(false);
+    let staging = [NameServer::start(Product::Bind, production.dns.port())];
+    let pools = production.cloud.folder().join("staging.yaml");
+    fs::write(&pools, pool_of(&staging)).unwrap();
+    production.run_on_copy(&["pool", "update", "--file", pools.to_str().unwrap()]).unwrap();
+    production.run_on_copy(&["db", "detach"]).unwrap();
+    production.copy.until_ready();
+    until_async("the zone on the copy's server", async || has_shop(&staging[0]).await).await;
+    assert!(!has_shop(&production.cloud.servers[0]).await);
+}
