@@ -18,7 +18,7 @@ use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::proxy::Wire;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
-use crate::support::wait::{eventually, until};
+use crate::support::wait::{eventually, until, until_async};
 
 const ZONE: &str = "example.org.";
 
@@ -234,6 +234,84 @@ async fn strays_that_started_without_the_broker_stop_serving_once_they_reach_it(
     });
     plan.assert_lists_are_right();
     assert_eq!(site.central.wants().as_deref(), Some("OK"));
+}
+
+#[tokio::test]
+async fn stray_process_holds_back_its_api_too() {
+    let site = SplitServices::start("").await;
+    let (plan, api) = (&site.plan, free_port());
+    let listen = format!("api.listen = [\"{api}\"]");
+    let mut stray = plan.start_on(&plan.stray_database("a"), "stray", "api,central,worker,producer", &listen);
+    stray.until_wants(|health| health.contains("another database"));
+    until("the stray's API", || std::net::TcpStream::connect(api).is_ok());
+    api.get("/v2/zones").is(503);
+    api.post("/v2/zones", json!({"name": "stray.example.", "email": "admin@example.org"})).is(503);
+    plan.assert_lists_are_right();
+}
+
+#[tokio::test]
+async fn mdns_keeps_answering_while_the_database_is_moved() {
+    let SplitServices { front: _front, mut central, mut mdns, plan } = SplitServices::start("").await;
+    central.stop();
+    let (moved, dump) = (Postgres::shared().database().await, plan.folder.path().join("dump"));
+    for (program, arguments) in [
+        ("pg_dump", ["--format=custom", &plan.database, "--file"]),
+        ("pg_restore", ["--no-owner", "--dbname", &moved]),
+    ] {
+        assert!(Command::new(program).args(arguments).arg(&dump).status().unwrap().success());
+    }
+    let mut central = plan.start_on(&moved, "central2", "central", "");
+    central.until_ready();
+    mdns.until_wants(|health| health.contains("a separate copy"));
+    plan.until_finding("health", "mdns on mdns1");
+    assert_eq!(ns_set(plan.dns).await.unwrap(), ["old.example.org."]);
+}
+
+#[tokio::test]
+async fn newer_timeline_wins_and_the_other_host_follows_after_the_fencing() {
+    let old = Postgres::start(&[]);
+    let (new, database) = (old.replica(), old.database().await);
+    let (folder, prefix) = (tempfile::tempdir().unwrap(), unique_prefix());
+    let plan = Plan { folder, prefix, database, api: free_port(), dns: free_port() };
+    let start = |name: &str, dns: SocketAddr| {
+        let wire = Wire::to(([127, 0, 0, 1], old.port()).into());
+        let hosts = format!("{},127.0.0.1:{}", wire.address(), new.port());
+        let url = plan.database.replace(&format!("127.0.0.1:{}", old.port()), &hosts);
+        let more = format!("mdns.listen = [\"{dns}\"]\n{}", plan.pool_file(name, "ns.example.org."));
+        let mut part = plan.start_on(&url, name, "central,mdns", &more);
+        part.until_ready();
+        (part, wire)
+    };
+    let second_dns = free_port();
+    let (mut first, _wire) = start("host1", second_dns);
+    let (mut second, wire) = start("host2", plan.dns);
+    let listen = format!("api.listen = [\"{}\"]\nproducer.recovery.interval = \"500ms\"", plan.api);
+    let mut front = plan.start("front", "api,worker,producer", &listen);
+    front.until_ready();
+    let create = |name: &str| plan.api.post("/v2/zones", json!({"name": name, "email": "admin@example.org"}));
+    let zone = format!("/v2/zones/{}", create(ZONE).is(202).id());
+    until("the zone to be ACTIVE", || plan.api.get(&zone)["status"] == "ACTIVE");
+    let standby = new.client(plan.database.rsplit('/').next().unwrap().split('?').next().unwrap()).await;
+    let is_replicated =
+        async || !standby.query("SELECT 1 FROM zones WHERE status = 'ACTIVE'", &[]).await.unwrap().is_empty();
+    until_async("the standby to have the zone", is_replicated).await;
+    let version = plan.api.get(&zone)["version"].clone();
+
+    // Only the second host loses the old primary, which goes on running.
+    wire.cut();
+    new.promote().await;
+    first.until_wants(|health| health.contains("a standby was promoted"));
+    second.until_ready();
+    until("a change on the new primary", || matches!(create("new.example.").status, 202 | 409));
+    for at in [plan.dns, second_dns] {
+        assert!(ns_set(at).await.is_ok(), "{at}");
+    }
+
+    old.stop();
+    first.until_ready();
+    second.stop();
+    until("the first host to serve", || plan.api.get("/v2/zones")["metadata"]["total_count"] == 2);
+    assert_eq!(plan.api.get(&zone)["version"], version, "a fail-over that lost nothing changes no zone");
 }
 
 #[tokio::test]
