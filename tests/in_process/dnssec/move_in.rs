@@ -86,6 +86,50 @@ fn imported_zone_is_never_served_unsigned() {
 }
 
 #[test]
+fn keys_that_a_restore_has_lost_can_be_imported_again() {
+    run(async {
+        let world = World::start(Spec::all_in_one().nameservers(1)).await?;
+        let zone = world.api().create_zone(ZONE).await?.id;
+        switch(&world, &zone, true).await.is(200);
+        world.zone_becomes(&zone, "ACTIVE").await?;
+        let sql =
+            async |text: &'static str| world.store().transact(|tx| tx.execute(text.into(), Vec::new())).await;
+        sql("CREATE TABLE old_state AS SELECT * FROM dnssec_zones").await?;
+        sql("CREATE TABLE old_keys AS SELECT * FROM dnssec_keys").await?;
+        switch(&world, &zone, false).await.is(200);
+        world.zone_becomes(&zone, "ACTIVE").await?;
+        sign(&world, &zone, json!({"keys": [files(1, 257)]})).await.is(200);
+        world.zone_becomes(&zone, "ACTIVE").await?;
+        let served = || world.nameserver(1).zones();
+        let before = served();
+
+        for statement in [
+            "DELETE FROM dnssec_zones",
+            "INSERT INTO dnssec_zones SELECT * FROM old_state",
+            "INSERT INTO dnssec_keys SELECT * FROM old_keys",
+            "UPDATE zones SET serial = serial - 100",
+            "UPDATE database_identity SET identity = 'backup'",
+        ] {
+            sql(statement).await?;
+        }
+        world.zone_becomes(&zone, "ERROR").await?;
+        world.advance(10 * SETTLE).await;
+        assert!(
+            served() == before && status(&world, &zone).await["error"].to_string().contains("database lacks")
+        );
+
+        sign(&world, &zone, json!({"keys": [files(1, 257)]})).await.is(200);
+        world.zone_becomes(&zone, "ACTIVE").await?;
+        assert_eq!(
+            world.nameserver(1).resolve(ZONE, RecordType::DNSKEY)?,
+            world.resolve(ZONE, RecordType::DNSKEY).await?
+        );
+        assert!(served() != before && status(&world, &zone).await["keys"][0]["dnskey"] == public(1, 257));
+        Ok(())
+    });
+}
+
+#[test]
 fn imported_keys_count_as_known_to_the_parent() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
