@@ -33,8 +33,8 @@ pub(super) struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Returns an address at which another running deployment answers.
-    pub(super) async fn run(self) -> Result<Option<HostPort>, StoreError> {
+    /// Returns an address at which another running deployment answers, with its answer.
+    pub(super) async fn run(self) -> Result<Option<(HostPort, Sighting)>, StoreError> {
         let read = self.store.read(|tx| {
             Box::pin(async move {
                 let addresses = addresses(tx, self.with_former).await?;
@@ -50,11 +50,11 @@ impl Search<'_> {
             heartbeat,
             heartbeat_interval: self.heartbeat_interval,
             // At the other addresses, an unrelated mdns is no surprise. A second server is one.
-            is_restored: is_master && identity.is_restored(),
+            is_restored: is_master && identity.is_restored() && !identity.is_fail_over(),
         };
         let mut seen = addresses.into_iter().zip(sightings);
         Ok(seen.find_map(|((at, is_master), sighting)| {
-            sighting.is_other_deployment(own(is_master)).then_some(at)
+            sighting.is_other_deployment(own(is_master)).then_some((at, sighting))
         }))
     }
 

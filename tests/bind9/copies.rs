@@ -12,11 +12,11 @@ use crate::support::dns::answer;
 use crate::support::nameserver::{NameServer, Product, pool_of};
 use crate::support::part::Part;
 use crate::support::ports::free_port;
-use crate::support::server::run;
+use crate::support::server::{Server, run};
 use crate::support::update::create_zone;
 use crate::support::wait::{until, until_async};
 
-const SETTINGS: &str = "[heartbeat]\ninterval = \"1s\"\n";
+const SETTINGS: &str = "[heartbeat]\ninterval = \"300ms\"\n";
 
 /// Production after it has deleted the zone `shop.example.org.`, which its copy still has.
 struct Production {
@@ -49,7 +49,7 @@ impl Production {
 
         let (api, dns) = (free_port(), free_port());
         let settings = format!(
-            "database.url = \"sqlite:{}\"\napi.listen = [\"{api}\"]\nmdns.listen = [\"{dns}\"]\nheartbeat.interval = \"1s\"",
+            "database.url = \"sqlite:{}\"\napi.listen = [\"{api}\"]\nmdns.listen = [\"{dns}\"]\nheartbeat.interval = \"300ms\"",
             file.display()
         );
         let mut copy = Part::start(cloud.folder(), "copy", "api,central,mdns,worker,producer", &settings);
@@ -76,6 +76,18 @@ async fn copy_touches_nothing_until_production_has_stopped() {
     until("the copy's API", || std::net::TcpStream::connect(production.api).is_ok());
     production.api.post("/v2/zones", &zone).is(503);
     assert!(!has_shop(&production.cloud.servers[0]).await);
+
+    let heartbeats = |server: &Server| server.read("/v2/service_statuses?service_name=mdns");
+    for _ in 0..10 {
+        let before = heartbeats(&production.cloud.ordain);
+        until("heartbeats that the copy sees", || heartbeats(&production.cloud.ordain) != before);
+    }
+    production.cloud.ordain.kill();
+    production.cloud.ordain.start_again();
+    assert!(
+        !production.copy.log().contains("the database was restored"),
+        "a restart is no reason to take over"
+    );
 
     production.cloud.ordain.kill();
     production.copy.until_ready();

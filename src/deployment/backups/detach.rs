@@ -25,7 +25,7 @@ pub fn detach<'a>(
         let heartbeat_interval = config.heartbeat_interval;
         let search =
             Search { store, exchange: &*exchange, heartbeat_interval, is_expected: true, with_former: false };
-        if !force && let Some(at) = search.run().await? {
+        if !force && let Some((at, _)) = search.run().await? {
             return Err(BackupError::Refused(format!(
                 "a pool still names {at}, where another running deployment answers; give the pools name servers and \
                  masters of their own with `ordain pool update` first. With --force, this database takes that \

@@ -42,6 +42,9 @@ struct Watch {
     standing: Standing,
     /// A running central has shown that this database is the deployment's.
     is_proven: bool,
+    /// When a central last answered, or could not be asked.
+    accompanied_at: Instant,
+    quiet_period: Duration,
 }
 
 impl Agreement {
@@ -55,11 +58,15 @@ impl Agreement {
 }
 
 impl Watch {
-    async fn ask(&self, own: &DatabaseUser) -> Answers {
+    async fn ask(&mut self, own: &DatabaseUser) -> Answers {
         let mut answers = self.comparison.run(own).await;
         if !self.broker.is_connected() {
             answers.failure = Some(String::from("the broker is unreachable"));
         }
+        if answers.agreement || answers.failure.is_some() || !answers.mismatches.is_empty() {
+            self.accompanied_at = Instant::now();
+        }
+        answers.is_long_alone = self.accompanied_at.elapsed() >= self.quiet_period;
         if self.standing.held != Held::Nothing {
             answers.timeline = self.comparison.timeline().await.unwrap_or_default();
         }
@@ -90,6 +97,8 @@ impl Assembly {
             comparison,
             standing: Standing::new(has_central),
             is_proven: false,
+            accompanied_at: Instant::now(),
+            quiet_period: beacon::quiet_period(self.config.heartbeat_interval),
         };
         let (own, deadline) =
             (own_user(&self.config), Instant::now() + if has_mdns { SHORT_WAIT } else { LONG_WAIT });
@@ -124,12 +133,20 @@ impl Assembly {
             is_expected: false,
             with_former: true,
         };
-        while let Some(at) =
-            retry_with_backoff(condition, move || async move { Ok(search.run().await?) }).await?
-        {
-            self.hold_all(true, Some(beacon::finding(&at)));
+        let (mut first, mut until) = (None, Instant::now());
+        loop {
+            match retry_with_backoff(condition, move || async move { Ok(search.run().await?) }).await? {
+                Some((at, sighting)) => {
+                    self.hold_all(true, Some(beacon::finding(&at)));
+                    if sighting.confirms(*first.get_or_insert(sighting)) {
+                        until = Instant::now() + beacon::quiet_period(search.heartbeat_interval);
+                    }
+                }
+                None if Instant::now() >= until => break,
+                None => {}
+            }
             search.is_expected = true;
-            tokio::time::sleep(SHORT_WAIT).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
         self.hold_all(false, None);
         Ok(())

@@ -17,6 +17,14 @@ use crate::domain::time::Timestamp;
 /// A deployment no longer runs once it has missed this many heartbeats.
 const MAX_MISSED_HEARTBEATS: u32 = 3;
 
+/// The heartbeat intervals for which the original must be gone before a copy takes over. A restart takes fewer.
+const QUIET_HEARTBEATS: u32 = 60;
+
+/// How long a copy waits after the last sign of its running original.
+pub(crate) const fn quiet_period(heartbeat_interval: Duration) -> Duration {
+    heartbeat_interval.saturating_mul(QUIET_HEARTBEATS)
+}
+
 /// The name that an mdns on the database with this id answers for.
 pub(crate) fn name(database_id: &str) -> Option<Name> {
     Name::parse(&format!("{}.ordain.invalid.", digest(&format!("beacon {database_id}")))).ok()
@@ -59,11 +67,21 @@ pub(crate) enum Sighting {
 pub(crate) struct Own {
     pub(crate) heartbeat: Option<Timestamp>,
     pub(crate) heartbeat_interval: Duration,
-    /// The database was restored, and no central has acted on that yet.
+    /// The database is a restored backup, and no central has acted on that yet. A fail-over does not count, because it can
+    /// happen during a rolling upgrade.
     pub(crate) is_restored: bool,
 }
 
 impl Sighting {
+    /// True if two sightings of another deployment prove that it runs. Our own mdns can seem to be one for a moment, but
+    /// its heartbeat does not advance.
+    pub(crate) fn confirms(self, first: Self) -> bool {
+        match (first, self) {
+            (Self::Beacon(first), Self::Beacon(later)) => later.heartbeat > first.heartbeat,
+            _ => true,
+        }
+    }
+
     /// True if another running deployment answers.
     pub(crate) fn is_other_deployment(self, own: Own) -> bool {
         match self {
@@ -85,8 +103,8 @@ pub(crate) fn finding(at: &HostPort) -> Finding {
             "this database is a copy, and another running deployment serves its name servers from {at}, so this \
              process touches nothing"
         ),
-        "to test a backup, use `ordain db drill`; to replace that deployment, stop it, and this process goes on by \
-         itself; to run both, give the copy name servers and masters of its own with `ordain pool update`, and run \
+        "to test a backup, use `ordain db drill`; to replace that deployment, stop it, and restart this process or \
+         wait; to run both, give the copy name servers and masters of its own with `ordain pool update`, and run \
          `ordain db detach`",
     )
 }
@@ -119,6 +137,14 @@ mod tests {
             };
             assert_eq!(sighting.is_other_deployment(own), expected, "{sighting:?} {is_restored}");
         }
+    }
+
+    #[test]
+    fn only_an_advancing_heartbeat_confirms_a_beacon() {
+        let first = Sighting::Beacon(beacon(6, 0));
+        assert!(
+            !Sighting::Beacon(beacon(6, 2)).confirms(first) && Sighting::Beacon(beacon(7, 0)).confirms(first)
+        );
     }
 
     #[test]

@@ -14,6 +14,8 @@ pub(crate) struct Answers {
     pub(crate) mismatches: Vec<Mismatch>,
     /// Why a comparison was not possible, unless the reason is that no central runs.
     pub(crate) failure: Option<String>,
+    /// No central has answered for longer than a restart takes.
+    pub(crate) is_long_alone: bool,
     /// This process's timeline. It is read only while the process holds back.
     pub(crate) timeline: Option<Timeline>,
 }
@@ -93,7 +95,11 @@ impl Standing {
 
     /// Without another central, only some may go on. Otherwise a stray would take over during every restart.
     fn may_resume(&self, answers: &Answers) -> bool {
-        let is_over = |last: &Mismatch| last.may_take_over() || last.has_caught_up(answers.timeline.as_ref());
+        let is_over = |last: &Mismatch| {
+            last.may_take_over()
+                || last.has_caught_up(answers.timeline.as_ref())
+                || answers.is_long_alone && last.is_copy() && last.is_on_promoted() != Some(false)
+        };
         answers.proves_own_database()
             || answers.failure.is_none() && self.mismatch.as_ref().is_none_or(is_over)
     }
@@ -112,11 +118,14 @@ mod tests {
     use crate::domain::service::database::{DatabaseState, DatabaseUser};
     use crate::domain::time::Timestamp;
 
+    const SHARED: &str = "postgresql://ordain@db1,db2/ordain";
+    const LOCAL: &str = "postgresql://ordain@localhost/ordain";
+
     fn timeline(number: u32) -> Timeline {
         Timeline { database: String::from("system 1"), number, has_failed_over: false }
     }
 
-    /// An older central with as many zones, on the database `id` at `location`. This process has `a` at `db`.
+    /// An older central with as many zones, on the database `id` at `location`. This process has the database `a`.
     fn other(id: &str, location: &str, timelines: Option<(u32, u32)>) -> Answers {
         let user = |id: &str, location: &str, seconds| DatabaseUser {
             instance: Some(InstanceId::random()),
@@ -130,7 +139,12 @@ mod tests {
                 ..DatabaseState::default()
             },
         };
-        let mismatch = Mismatch::between(&user("a", "db", 0), &user(id, location, 60), None).unwrap();
+        let mismatch = Mismatch::between(
+            &user("a", if location == LOCAL { LOCAL } else { SHARED }, 0),
+            &user(id, location, 60),
+            None,
+        )
+        .unwrap();
         let (own, theirs) = timelines.map(|(own, theirs)| (timeline(own), timeline(theirs))).unzip();
         Answers { mismatches: vec![mismatch.with_timelines(own, theirs)], ..Answers::default() }
     }
@@ -141,10 +155,12 @@ mod tests {
             "silent" => Answers { failure: Some(String::from("timeout")), ..Answers::default() },
             "alone-on-1" => Answers { timeline: Some(timeline(1)), ..Answers::default() },
             "alone-on-2" => Answers { timeline: Some(timeline(2)), ..Answers::default() },
+            "long-alone" => Answers { is_long_alone: true, ..answers("alone-on-1") },
+            "local-test" => other("a", LOCAL, Some((2, 1))),
             "stranger" => other("b", "other", None),
             "moved" => other("a", "other", None),
-            "left-behind" => other("a", "db", Some((2, 1))),
-            "promoted" => other("a", "db", Some((1, 2))),
+            "left-behind" => other("a", SHARED, Some((2, 1))),
+            "promoted" => other("a", SHARED, Some((1, 2))),
             "production" => other("a", "other", Some((2, 1))),
             _ => unreachable!("{event}"),
         }
@@ -190,6 +206,10 @@ mod tests {
             ("promoted", false),
             ("promoted alone-on-2", true),
             ("moved alone-on-1", false),
+            ("moved long-alone", true),
+            ("promoted long-alone", false),
+            ("stranger long-alone", false),
+            ("local-test", false),
             ("stranger agrees", true),
         ] {
             let step = |standing: Standing, event| standing.before_start(&answers(event));
