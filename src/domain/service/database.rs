@@ -103,12 +103,12 @@ impl Mismatch {
 
     /// After a fail-over, whether this process is the one on the promoted server. `None` in all other cases.
     ///
-    /// A test of a backup has a newer timeline too, but it has a URL of its own, and has had it from its start.
+    /// A test of a backup has a newer timeline too, but it has had that from its start, and on a server of its own.
     pub(crate) fn is_on_promoted(&self) -> Option<bool> {
         let (own, central) = self.timelines.as_ref().filter(|_| self.is_copy())?;
         let is_newer = own.number > central.number;
         let newer = if is_newer { own } else { central };
-        let is_fail_over = newer.has_failed_over || self.own.location == self.central.location;
+        let is_fail_over = newer.has_failed_over || self.has_one_remote_url();
         (own.database == central.database && own.number != central.number && is_fail_over).then_some(is_newer)
     }
 
@@ -119,12 +119,17 @@ impl Mismatch {
                 self.is_on_promoted() == Some(false) && own.is_some_and(|own| own.is_at_least(central))
             }
             // Without timelines, one URL with two results can only have been a fail-over.
-            None => {
-                self.is_copy()
-                    && self.own.location == self.central.location
-                    && !self.own.location.starts_with("sqlite:")
-            }
+            None => self.is_copy() && self.has_one_remote_url(),
         }
+    }
+
+    /// True if both have the same URL, and it leads to the same servers from every host.
+    fn has_one_remote_url(&self) -> bool {
+        let Some((_, rest)) = self.own.location.split_once("://") else { return false };
+        let authority = rest.split('/').next().unwrap_or_default();
+        let hosts = authority.rsplit('@').next().unwrap_or_default();
+        let is_local = ["localhost", "127.", "[::1]", "%2", ":"].iter().any(|start| hosts.starts_with(start));
+        self.own.location == self.central.location && !hosts.is_empty() && !is_local
     }
 
     pub(crate) fn is_copy(&self) -> bool {
