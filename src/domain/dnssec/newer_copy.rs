@@ -13,7 +13,7 @@ use crate::domain::dns::serial::Serial;
 use crate::domain::pool::threshold::Answer;
 use crate::domain::service::finding::Finding;
 use crate::domain::time::Timestamp;
-use crate::domain::zone::serial_check::ahead_of;
+use crate::domain::zone::serial_check::{SerialCheck, ahead_of};
 
 /// The check of a [`KeyHold::finding`].
 pub(crate) const CHECK: &str = "lost keys";
@@ -60,9 +60,42 @@ pub(crate) fn breaks_validation(served: &[Vec<u8>], own: &[Vec<u8>]) -> bool {
     served.iter().filter(|key| !has_entry_point || is_entry_point(key)).any(|key| !own.contains(key))
 }
 
+/// What the database has of the zone.
+#[derive(Debug, Clone)]
+pub(crate) struct Facts {
+    pub(crate) serial: Serial,
+    pub(crate) check: SerialCheck,
+    /// The DNSKEY set of its next version.
+    pub(crate) own: Vec<Vec<u8>>,
+    /// Ordain publishes the zone's DS records too.
+    pub(crate) follows_parent: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Treatment {
+    /// The copy is not known to be a lost version.
+    Ignore,
+    Replace,
+    /// The zone is held.
+    Keep,
+}
+
 impl NewerCopy {
+    pub(crate) fn treatment(&self, Facts { serial, check, own, follows_parent }: &Facts) -> Treatment {
+        // A secondary outside the pool may count its own serials, and sign the zone itself.
+        let is_unexplained = self.is_outside && (!check.is_due || self.keys.is_none());
+        let may_sign_itself = self.is_outside && own.is_empty() && !check.follows_backup();
+        if is_unexplained || ahead_of(*serial, Answer::Serial(self.serial)).is_none() {
+            Treatment::Ignore
+        } else if self.must_stay(own) && !follows_parent && !may_sign_itself {
+            Treatment::Keep
+        } else {
+            Treatment::Replace
+        }
+    }
+
     /// True unless the copy is known to be safe to replace by a version with the DNSKEY set `own`.
-    pub(crate) fn must_stay(&self, own: &[Vec<u8>]) -> bool {
+    fn must_stay(&self, own: &[Vec<u8>]) -> bool {
         self.keys.as_ref().is_none_or(|keys| breaks_validation(&keys.dnskeys, own))
     }
 }
@@ -143,6 +176,30 @@ mod tests {
             ("ab", "a", true),
         ] {
             assert_eq!(breaks_validation(&keys(served), &keys(own)), expected, "{served} replaced by {own}");
+        }
+    }
+
+    #[test]
+    fn copy_is_kept_only_if_it_is_a_lost_version_whose_keys_matter() {
+        use Treatment::{Ignore, Keep, Replace};
+        let (recheck, backup) = (Some(1000), Some(10_000));
+        for (served, is_outside, own, gap, follows_parent, expected) in [
+            (Some("B"), false, "A", None, false, Keep),
+            (Some("B"), false, "A", backup, true, Replace),
+            (Some("A"), false, "A", backup, false, Replace),
+            (None, false, "", backup, false, Keep),
+            (Some("B"), true, "A", None, false, Ignore),
+            (Some("B"), true, "A", recheck, false, Keep),
+            (Some("B"), true, "", recheck, false, Replace),
+            (Some("B"), true, "", backup, false, Keep),
+            (None, true, "A", backup, false, Ignore),
+        ] {
+            let check =
+                SerialCheck { is_due: gap.is_some(), gap: gap.unwrap_or(0), ..SerialCheck::default() };
+            let facts = Facts { serial: Serial::new(5), check, own: keys(own), follows_parent };
+            let copy = hold(served, is_outside).copy;
+            assert_eq!(copy.treatment(&facts), expected, "{copy:?} {facts:?}");
+            assert_eq!(copy.treatment(&Facts { serial: copy.serial, ..facts }), Ignore);
         }
     }
 

@@ -55,6 +55,11 @@ impl SerialCheck {
         if next.is_newer_than(current) { next } else { Serial::new(base.number().wrapping_add(1)) }
     }
 
+    /// True if the servers have not been asked since a backup was restored, or since rounds that skip as much.
+    pub(crate) const fn follows_backup(&self) -> bool {
+        self.is_due && self.gap >= BACKUP_GAP
+    }
+
     /// True if a version that was prepared earlier may be published under `serial`.
     pub(crate) fn allows(&self, serial: Serial) -> bool {
         !self.is_due && self.floor.is_none_or(|floor| serial.is_newer_than(floor))

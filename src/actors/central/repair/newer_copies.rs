@@ -11,12 +11,12 @@ use crate::actors::central::api::audit::ReportNewerCopies;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::dns::serial::Serial;
-use crate::domain::dnssec::newer_copy::{KeyHold, NewerCopy};
+use crate::domain::dnssec::newer_copy::{Facts, KeyHold, NewerCopy, Treatment};
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::threshold::Answer;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
-use crate::domain::zone::serial_check::{SerialCheck, ahead_of, furthest_ahead};
+use crate::domain::zone::serial_check::{SerialCheck, furthest_ahead};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::{dnssec, key_holds, serial_checks, zones};
 use crate::store::{StoreError, Tx};
@@ -48,18 +48,20 @@ pub(crate) async fn record(
     if zone.kind != ZoneKind::Primary || zone.progress.is_deleting() || is_new {
         return Ok(false);
     }
-    // Only after a restore or a recheck is a secondary outside the pool known to be ahead because of Ordain.
-    let counts = |copy: &&NewerCopy| {
-        ahead_of(zone.serial, Answer::Serial(copy.serial)).is_some() && (check.is_due || !copy.is_outside)
+    let facts = Facts {
+        serial: zone.serial,
+        check,
+        own: own_keys(tx, id).await?,
+        follows_parent: follows_parent(tx, &zone).await?,
     };
-    let copies: Vec<&NewerCopy> = copies.iter().filter(counts).collect();
-    let (own, stored) = (own_keys(tx, id).await?, key_holds::get(tx, id).await?);
+    let stored = key_holds::get(tx, id).await?;
     let is_confirmed =
         stored.as_ref().is_some_and(|(hold, is_confirmed)| *is_confirmed && hold.serial == zone.serial);
     let old = stored.map(|(hold, _)| hold).filter(|_| check.is_held);
-    if let Some(copy) = copies.iter().find(|copy| !is_confirmed && copy.must_stay(&own)) {
+    if let Some(copy) = copies.iter().find(|copy| !is_confirmed && copy.treatment(&facts) == Treatment::Keep)
+    {
         let expire = Duration::from_secs(zone.timers.expire.into());
-        let hold = KeyHold::new((*copy).clone(), zone.serial, expire, old.as_ref(), now);
+        let hold = KeyHold::new(copy.clone(), zone.serial, expire, old.as_ref(), now);
         if old.is_none() {
             tracing::warn!(zone = %zone.name, reason = hold.describe(), "zone is not published");
         }
@@ -73,7 +75,9 @@ pub(crate) async fn record(
         Some(_) => return Ok(false),
         None => {}
     }
-    let outside = copies.iter().filter(|copy| copy.is_outside).map(|copy| Answer::Serial(copy.serial));
+    // The report that follows has the answers of the pool's own servers.
+    let outside = copies.iter().filter(|copy| copy.is_outside && copy.treatment(&facts) != Treatment::Ignore);
+    let outside = outside.map(|copy| Answer::Serial(copy.serial));
     match furthest_ahead(zone.serial, outside) {
         Some(ahead) => publish_above(tx, &mut zone, check, ahead, now).await.map(|()| true),
         None => Ok(false),
@@ -117,6 +121,12 @@ async fn publish_above(
 ) -> Result<(), StoreError> {
     tracing::warn!(zone = %zone.name, serial = %zone.serial, %ahead, "a server has a lost version; publishing above it");
     republish(tx, zone, check.answered(zone.serial, Some(ahead)), now).await
+}
+
+/// True if the zone's parent is signed here and is not held, so that its DS records go back with the zone's keys.
+async fn follows_parent(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
+    let Some(parent) = zone.parent_id else { return Ok(false) };
+    Ok(!own_keys(tx, parent).await?.is_empty() && key_holds::in_force(tx, parent).await?.is_none())
 }
 
 /// The DNSKEY set of the zone's next version.
