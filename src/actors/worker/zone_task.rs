@@ -31,7 +31,7 @@ use super::publish::queue::{EvaluationResult, enqueue};
 use super::task_registry::TaskGuard;
 use crate::actors::central::api::propagation::ReportProblems;
 use crate::actors::central::api::status::ReportZone;
-use crate::actors::central::api::work::ClaimedZone;
+use crate::actors::central::api::work::{ClaimedZone, PoolVersion};
 use crate::actors::mdns::api::ZonePublished;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
@@ -79,6 +79,10 @@ pub(super) struct ZoneTask {
     problem_check: Option<(Generation, Instant)>,
     /// The name and the published serial of the zone in flight, unless it is being deleted.
     published: Option<(Name, Serial)>,
+    /// Central may be waiting to learn what all servers have: the zone has unpublished changes, or is in ERROR.
+    owes_survey: bool,
+    /// The version of the pool for which this task has told central that. A restore changes the version.
+    surveyed: Option<PoolVersion>,
     /// The problems that this task reported last.
     problems: Vec<Problem>,
     /// Central holds changes back, possibly until it has the servers' answers.
@@ -121,6 +125,8 @@ impl ZoneTask {
             since: None,
             problem_check: None,
             published: None,
+            owes_survey: false,
+            surveyed: None,
             problems: Vec::new(),
             owes_answers: false,
             spans: Vec::new(),
@@ -339,6 +345,7 @@ impl ZoneTask {
         }
         let version = (generation, zone.serial);
         self.owes_answers = zone.progress.is_unpublished();
+        self.owes_survey = self.owes_answers || zone.progress.status == Status::Error;
         let soa = zone.soa.as_ref().and_then(|text| soa_record(&zone.name, text));
         match &mut self.propagation {
             Some((_, propagation))
@@ -434,8 +441,16 @@ impl ZoneTask {
             return true;
         };
         let (ctx, zone_id, answers) = (&self.core.ctx, self.guard.zone(), propagation.answers());
-        let copies = ctx.newer_copies(&bound_pool.pool, name, *serial, &answers).await;
+        let surveys = self.owes_survey && self.surveyed != Some(bound_pool.version());
+        let copies = if surveys {
+            ctx.survey_copies(&bound_pool.pool, name, *serial, &answers).await
+        } else {
+            ctx.newer_copies(&bound_pool.pool, name, *serial, &answers).await
+        };
         let reported = ctx.report_newer_copies(vec![(zone_id, copies)]).await;
+        if surveys && reported.is_ok() {
+            self.surveyed = Some(bound_pool.version());
+        }
         reported
             .inspect_err(|fault| tracing::warn!(%zone_id, %fault, "failed to report a newer copy to central"))
             .is_ok()

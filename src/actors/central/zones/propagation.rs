@@ -40,7 +40,9 @@ impl Handle<ReportProblems> for CentralService {
 /// for its servers' answers.
 async fn store_problems(tx: &mut dyn Tx, m: &ReportProblems, now: Timestamp) -> Result<bool, StoreError> {
     let locked = serial_checks::lock(tx, m.zone_id).await?;
-    let Some((mut zone, check)) = locked.filter(|(zone, _)| zone.progress.propagated <= m.generation) else {
+    let Some((mut zone, check)) = locked
+        .filter(|(zone, _)| (zone.progress.propagated..=zone.progress.generation).contains(&m.generation))
+    else {
         return Ok(false);
     };
     for (old, _) in zone_problems::of_zone(tx, m.zone_id).await? {

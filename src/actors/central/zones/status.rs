@@ -203,9 +203,13 @@ fn shows_serial(answer: Answer, zone: &Zone) -> bool {
     matches!(answer, Answer::Serial(serial) if serial.is_at_least(zone.serial))
 }
 
-/// True for the success of a version that the database has lost. A later version can have the same generation.
+/// True for a report on a version that the database has lost. A later version can have the same generation.
 fn is_of_lost_version(report: &ReportZone, zone: &Zone) -> bool {
     let mut answers = report.answers.iter().map(|(_, answer)| *answer);
+    // Its worker has compared the answers with a lost serial, and so has not reported the servers that are ahead.
+    if report.generation > zone.progress.generation {
+        return true;
+    }
     if report.outcome != Outcome::Propagated
         || !answers.clone().any(|answer| matches!(answer, Answer::Serial(_)))
     {

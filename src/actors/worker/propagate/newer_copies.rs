@@ -1,5 +1,7 @@
 //! Shows central the DNSSEC keys of servers that are ahead of a zone, before it replaces their version.
 
+use std::time::Duration;
+
 use futures::future::join_all;
 
 use super::context::{MAX_CHECK_TIMEOUT, PropagationContext};
@@ -14,6 +16,9 @@ use crate::domain::pool::Pool;
 use crate::domain::pool::threshold::Answer;
 use crate::domain::zone::serial_check::{ahead_of, has_own_serials};
 use crate::transport::{Fault, FaultCode};
+
+/// The time for a server that is down, or drops all queries, to delay a change.
+const SURVEY_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl PropagationContext {
     /// Describes the copies that are ahead of `serial`. `answers` are those of the pool's name servers, followed by
@@ -40,6 +45,37 @@ impl PropagationContext {
             });
         }
         join_all(copies).await
+    }
+
+    /// Like [`Self::newer_copies`], but first asks the `also_notifies`, and the name servers whose answer is unknown. A
+    /// secondary outside the pool is also described if it is not ahead, which ends a hold that it has caused.
+    pub(crate) async fn survey_copies(
+        &self,
+        pool: &Pool,
+        zone: &Name,
+        serial: Serial,
+        known: &[Answer],
+    ) -> Vec<NewerCopy> {
+        let inside =
+            pool.nameservers.iter().zip(known).map(|(server, known)| (&server.at, server.tsigkey_id, *known));
+        let outside = pool.also_notifies.iter().map(|server| (&server.at, None, Answer::Unknown));
+        let mut polls = Vec::new();
+        for (at, key, known) in inside.chain(outside) {
+            polls.push(async move {
+                match known {
+                    Answer::Unknown => self.poll_within(at, key, zone, SURVEY_TIMEOUT).await.counts_as(),
+                    known => known,
+                }
+            });
+        }
+        let answers = join_all(polls).await;
+        let mut copies = self.newer_copies(pool, zone, serial, &answers).await;
+        for (server, answer) in pool.also_notifies.iter().zip(answers.iter().skip(pool.nameservers.len())) {
+            if *answer != Answer::Unknown && ahead_of(serial, *answer).is_none() {
+                copies.push(NewerCopy { server: server.at.clone(), is_outside: true, serial, keys: None });
+            }
+        }
+        copies
     }
 
     async fn keys_of(&self, server: &HostPort, key: Option<TsigKeyId>, zone: &Name) -> Option<ServedKeys> {
