@@ -20,6 +20,10 @@ pub(super) fn other(error: &rusqlite::Error) -> io::Error {
     io::Error::other(error.to_string())
 }
 
+fn is_damage(error: &rusqlite::Error) -> bool {
+    matches!(error.sqlite_error_code(), Some(ErrorCode::NotADatabase | ErrorCode::DatabaseCorrupt))
+}
+
 /// Returns an error unless the file is a whole and undamaged SQLite database.
 pub(crate) fn check(file: &Path) -> io::Result<()> {
     let size = File::open(file)?.metadata()?.len();
@@ -62,11 +66,11 @@ impl Unused {
         };
         let connection = match open() {
             Ok(connection) => Some(connection),
-            Err(error) => match error.sqlite_error_code() {
-                Some(ErrorCode::NotADatabase | ErrorCode::DatabaseCorrupt) => None,
-                Some(ErrorCode::DatabaseBusy) => return Err(io::ErrorKind::ResourceBusy.into()),
-                _ => return Err(other(&error)),
-            },
+            Err(error) if is_damage(&error) => None,
+            Err(error) if error.sqlite_error_code() == Some(ErrorCode::DatabaseBusy) => {
+                return Err(io::ErrorKind::ResourceBusy.into());
+            }
+            Err(error) => return Err(other(&error)),
         };
         Ok(Self { path, connection })
     }
@@ -84,17 +88,20 @@ impl Unused {
         if new.metadata()?.uid() == 0 {
             chown(new, Some(owner.uid()), Some(owner.gid()))?;
         }
-        if let Some(connection) = &self.connection {
-            // This moves the WAL into the file. A service that has opened the old file meanwhile cannot write to it.
-            connection.execute_batch("PRAGMA journal_mode = DELETE").map_err(|error| other(&error))?;
-        }
+        // This moves the WAL into the file. A service that has opened the old file meanwhile cannot write to it.
+        let is_whole =
+            match self.connection.as_ref().map(|old| old.execute_batch("PRAGMA journal_mode = DELETE")) {
+                Some(Err(error)) if !is_damage(&error) => return Err(other(&error)),
+                result => matches!(result, Some(Ok(()))),
+            };
         let aside = with_suffix(&self.path, suffix);
         if exists {
             fs::hard_link(&self.path, &aside)?;
         }
-        // SQLite would apply what is left in these to the new database.
+        // SQLite would apply what is left in these to the new database. Those of a damaged one may help to recover it.
         for side in SIDE_FILES {
-            match fs::rename(with_suffix(&self.path, side), with_suffix(&aside, side)) {
+            let file = with_suffix(&self.path, side);
+            match if is_whole { fs::remove_file(file) } else { fs::rename(file, with_suffix(&aside, side)) } {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                 _ => {}
             }

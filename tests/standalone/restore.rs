@@ -131,15 +131,22 @@ async fn refused_restore_leaves_the_database_as_it_was() {
 #[tokio::test]
 async fn missing_or_damaged_database_is_restored() {
     let mut host = BackedUp::new();
-    for is_missing in [false, true] {
+    // The header has 100 bytes, and the schema follows it.
+    for intact in [Some(0), Some(100), None] {
         host.server.kill();
-        if is_missing {
+        match intact {
+            Some(intact) => {
+                let mut bytes = fs::read(host.path("ordain.db")).unwrap();
+                bytes[intact..4096].fill(7);
+                fs::write(host.path("ordain.db"), bytes).unwrap();
+                fs::write(host.path("ordain.db-wal"), [7; 8192]).unwrap();
+            }
             // The WAL stays, and must not be applied to the backup.
-            fs::remove_file(host.path("ordain.db")).unwrap();
-        } else {
-            fs::write(host.path("ordain.db"), [7; 8192]).unwrap();
-            fs::write(host.path("ordain.db-wal"), [7; 8192]).unwrap();
+            None => fs::remove_file(host.path("ordain.db")).unwrap(),
         }
+        assert!(
+            host.db("restore", "backup.db", &["--dnssec-keys", "current"]).unwrap_err().contains("no keys")
+        );
         assert!(host.db("restore", "backup.db", &[]).unwrap().contains("missing or cannot be read"));
         host.server.start_again();
         assert_works(&host.server, &host.zone).await;

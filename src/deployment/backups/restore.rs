@@ -2,6 +2,7 @@
 //!
 //! Invariant: everything is checked and prepared on a private copy. The database is touched only by the last step.
 
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::Path;
 
@@ -77,6 +78,9 @@ pub fn restore<'a>(
                      the keys in use, or --dnssec-keys backup to lose the keys",
                 ));
             }
+            Some(KeyChoice::Current) if current.is_none() => {
+                return Err(refused("no keys can be taken from a database that cannot be read"));
+            }
             Some(KeyChoice::Current) => {
                 take_over_keys(&copy.store, Clock::system(), &other_keys).await.map_err(refused)?
             }
@@ -123,14 +127,21 @@ fn lock(database: &Path, backup: &Path) -> Result<Unused, BackupError> {
     })
 }
 
-/// The zones of both databases that would fail validation with the backup's keys, as they are now.
+/// The zones of both databases that would fail validation with the backup's keys, as they are now but with
+/// the backup's ids.
 fn with_other_keys<'a>(current: &'a Contents, backup: &Contents) -> Vec<(ZoneId, &'a StoredZone)> {
     let keys =
         |zone: &StoredZone| zone.signing.as_ref().map(|state| state.lifecycle.dnskeys()).unwrap_or_default();
-    let breaks = |(id, zone): &(&ZoneId, &StoredZone)| {
-        backup.zones.get(id).is_some_and(|restored| breaks_validation(&keys(zone), &keys(restored)))
+    // A zone may have been deleted and created again, with another id.
+    let gone = backup.zones.iter().filter(|(id, _)| !current.zones.contains_key(id));
+    let gone: BTreeMap<_, _> =
+        gone.map(|(id, zone)| ((zone.name.to_ascii_lowercase(), &zone.project), (id, zone))).collect();
+    let breaks = |(id, zone): (&ZoneId, &'a StoredZone)| {
+        let namesake = || gone.get(&(zone.name.to_ascii_lowercase(), &zone.project)).copied();
+        let (id, restored) = backup.zones.get_key_value(id).or_else(namesake)?;
+        breaks_validation(&keys(zone), &keys(restored)).then_some((*id, zone))
     };
-    current.zones.iter().filter(breaks).map(|(id, zone)| (*id, zone)).collect()
+    current.zones.iter().filter_map(breaks).collect()
 }
 
 fn print_losses(current: &Contents, backup: &Contents, print: Print<'_>) {
