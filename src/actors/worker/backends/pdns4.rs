@@ -119,6 +119,10 @@ impl Backend for Pdns4 {
             && let Some(found) = self.secondary(zone).await?
         {
             if same_set(&found.masters, &masters) && same_set(&found.slave_tsig_key_ids, keys) {
+                // A zone from an earlier release gets its mark now, in case its masters are wrong later.
+                if self.guard.is_on && found.account.is_none_or(|account| account.is_empty()) {
+                    drop(self.send(Method::PUT, &path, Some(&wanted(&mark))).await);
+                }
                 return Ok(Effect::Unchanged);
             }
             self.expect_own(zone, &found).await?;
