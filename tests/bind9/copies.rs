@@ -10,7 +10,7 @@ use crate::nameservers::deployment::Deployment;
 use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::nameserver::{NameServer, Product, pool_of};
-use crate::support::part::Part;
+use crate::support::part::{Part, program};
 use crate::support::ports::free_port;
 use crate::support::server::{Server, run};
 use crate::support::update::create_zone;
@@ -72,6 +72,10 @@ async fn has_shop(server: &NameServer) -> bool {
 async fn copy_touches_nothing_until_production_has_stopped() {
     let mut production = Production::with_copy(true);
     assert!(production.run_on_copy(&["db", "detach"]).unwrap_err().contains("another running deployment"));
+    let mut verify = std::process::Command::new(program());
+    let verify =
+        verify.args(["pool", "verify", "--remove-unknown", "--config"]).arg(production.copy.config());
+    assert!(String::from_utf8(verify.output().unwrap().stdout).unwrap().contains("no zone is removed"));
     let zone = json!({"name": "new.example.", "email": "admin@example.org"});
     until("the copy's API", || std::net::TcpStream::connect(production.api).is_ok());
     production.api.post("/v2/zones", &zone).is(503);

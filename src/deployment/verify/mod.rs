@@ -8,6 +8,7 @@ mod content;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
 use futures::future::join_all;
@@ -16,6 +17,7 @@ use parking_lot::Mutex;
 
 use self::content::Content;
 use super::Dependencies;
+use super::original::Search;
 use crate::actors::central::pools::recheck;
 use crate::actors::central::repair::newer_copies;
 use crate::actors::central::repair::serials::examine;
@@ -49,6 +51,7 @@ pub struct Verifier {
     config: WorkerConfig,
     pool: Pool,
     has_catalog: bool,
+    heartbeat_interval: Duration,
     servers: Vec<Server>,
 }
 
@@ -108,7 +111,15 @@ impl Verifier {
             }
             servers.push(Server { known: known.clone(), signer, tally: Mutex::default() });
         }
-        Ok(Some(Self { store, dependencies, config: config.worker.clone(), pool, has_catalog, servers }))
+        Ok(Some(Self {
+            store,
+            dependencies,
+            config: config.worker.clone(),
+            pool,
+            has_catalog,
+            heartbeat_interval: config.heartbeat_interval,
+            servers,
+        }))
     }
 
     /// Prints the differences and a summary. With `repair`, the zones that differ are transferred again. Returns the
@@ -329,6 +340,18 @@ impl Verifier {
     }
 
     async fn list_targets(&self, remove: bool, print: &dyn Fn(&str)) -> Result<u64, StoreError> {
+        let (store, exchange) = (&self.store, self.dependencies.exchange.as_ref());
+        let search = Search {
+            store,
+            exchange,
+            heartbeat_interval: self.heartbeat_interval,
+            is_expected: true,
+            with_former: true,
+        };
+        if remove && let Some((at, _)) = search.run().await? {
+            print(&format!("no zone is removed: this database is a copy of that of the deployment at {at}"));
+            return Ok(1);
+        }
         let mut problems = 0;
         for target in self.pool.targets.iter().filter(|target| target.driver != "native") {
             let subject = format!("{} target {}", target.driver, target.notify_at());
