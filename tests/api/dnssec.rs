@@ -21,6 +21,7 @@ fn bad_requests_name_their_cause() {
             (&long, "", json!({"enabled": true, "denial": "nsec3"}), 400, "no room for NSEC3"),
             (&long, "/rollover", Value::Null, 409, "not signed"),
             (&long, "/confirm", Value::Null, 409, "not signed"),
+            (&long, "/confirm_key_loss", Value::Null, 409, "not held back"),
             (&secondary, "", json!({"enabled": true}), 400, "PRIMARY"),
         ] {
             let method = if path.is_empty() { "PUT" } else { "POST" };

@@ -58,9 +58,10 @@ fn signed_copy_stays_on_the_server_until_the_owner_confirms() {
         let text = cloud.ordain.read(&path).to_string();
         assert!(text.contains("keys that the database lacks") && text.contains("expires by 20"), "{text}");
     }
+    cloud.ordain.post_empty(&format!("{zone}/dnssec/confirm")).is(409).mentions("--key-loss");
     assert_eq!(records(port), before);
 
-    cloud.ordain.post_empty(&format!("{zone}/dnssec/confirm")).is(200);
+    cloud.ordain.post_empty(&format!("{zone}/dnssec/confirm_key_loss")).is(200);
     cloud.settle(&zone, false);
     cloud.assert_equal_to_api(&zone, ZONE);
     assert_eq!(cloud.ordain.read("/v2/status/findings")["findings"], json!([]));

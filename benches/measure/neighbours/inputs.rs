@@ -292,6 +292,7 @@ pub(super) fn all() -> Vec<Input> {
         input(Signed, "GET /v2/zones/{zone_id}/ns", 200, "a signed zone"),
         input(Signed, "GET /v2/zones/{zone_id}/dnssec", 200, "a signed zone"),
         input(Signed, "POST /v2/zones/{zone_id}/dnssec/confirm", 409, "a signed zone that does not wait").says("not waiting"),
+        input(Signed, "POST /v2/zones/{zone_id}/dnssec/confirm_key_loss", 409, "a signed zone").says("not held back"),
         input(Signed, "POST /v2/zones/{zone_id}/dnssec/rollover", 409, "a signed zone with new keys").says("already changing")
             .body(|_| "{}".into()),
         input(Signed, "PUT /v2/zones/{zone_id}/ns", 202, "8 long names in a signed zone").admin().harmless()

@@ -67,11 +67,13 @@ pub(in crate::cli) enum DnssecRequest {
         #[command(flatten)]
         options: Changing,
     },
-    /// State that the parent zone now has exactly the DS records that `show` prints. After a restore, this also gives
-    /// up the keys that only the name servers have.
+    /// State that the parent zone now has exactly the DS records that `show` prints.
     Confirm {
         /// The zone's name or id.
         zone: String,
+        /// After a restore: also give up the keys that only the name servers have, and publish the zone.
+        #[arg(long)]
+        key_loss: bool,
         #[command(flatten)]
         options: Changing,
     },
@@ -98,7 +100,9 @@ impl DnssecRequest {
             Self::Rollover { zone, role, options } => {
                 (zone, options, Method::POST, "/rollover", Some(json!({"role": role})))
             }
-            Self::Confirm { zone, options } => (zone, options, Method::POST, "/confirm", None),
+            Self::Confirm { zone, key_loss, options } => {
+                (zone, options, Method::POST, if key_loss { "/confirm_key_loss" } else { "/confirm" }, None)
+            }
         };
         body.iter_mut()
             .filter_map(Value::as_object_mut)

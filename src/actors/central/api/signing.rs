@@ -22,6 +22,7 @@ use crate::rpcs;
 rpcs! { @visibility pub(crate), Central;
     "get_signing"          GetSigning         => Signing,       repeatable;
     "change_signing"       ChangeSigning      => Signing,       once, key = zone_id;
+    "confirm_key_loss"     ConfirmKeyLoss     => Signing,       once, key = zone_id;
     "start_signed_import"  StartSignedImport  => Task,          once;
     "find_dnssec_checks"   FindDnssecChecks   => Vec<DueCheck>, repeatable;
     "report_dnssec_checks" ReportDnssecChecks => Vec<ZoneId>,   repeatable;
@@ -37,6 +38,12 @@ pub(crate) struct GetSigning(pub(crate) ZoneId);
 pub(crate) struct ChangeSigning {
     pub(crate) zone_id: ZoneId,
     pub(crate) request: Request,
+}
+
+/// Publishes a zone although that replaces DNSSEC keys which only its name servers have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ConfirmKeyLoss {
+    pub(crate) zone_id: ZoneId,
 }
 
 /// A [`super::dnssec::Command`] that can carry keys.

@@ -2,7 +2,7 @@
 
 use super::{begin_version, check_pool, conflict, delegations, moment};
 use crate::actors::central::api::dnssec::{ChangeDnssec, Command, DnssecStatus, FindDnssecEvents, GetDnssec};
-use crate::actors::central::api::signing::{ChangeSigning, GetSigning, Request, Signing};
+use crate::actors::central::api::signing::{ChangeSigning, ConfirmKeyLoss, GetSigning, Request, Signing};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::recordsets::writer::author;
 use crate::actors::central::recordsets::writes::writable;
@@ -56,6 +56,16 @@ impl Handle<ChangeSigning> for CentralService {
     }
 }
 
+impl Handle<ConfirmKeyLoss> for CentralService {
+    async fn handle(&self, cx: &Cx, m: ConfirmKeyLoss) -> Result<Signing, Fault> {
+        let confirmed =
+            self.once::<ConfirmKeyLoss, _, _>(cx, |tx| Box::pin(self.confirm_key_loss(tx, cx, m.zone_id)));
+        let signing = confirmed.await?;
+        self.nudge(cx, m.zone_id).await;
+        Ok(signing)
+    }
+}
+
 impl Handle<ChangeDnssec> for CentralService {
     async fn handle(&self, cx: &Cx, m: ChangeDnssec) -> Result<DnssecStatus, Fault> {
         let request = match m.command {
@@ -96,6 +106,18 @@ impl CentralService {
         Ok(self.signing(tx, &zone).await?)
     }
 
+    async fn confirm_key_loss(&self, tx: &mut dyn Tx, cx: &Cx, id: ZoneId) -> Result<Signing, CentralError> {
+        let mut zone = lock_visible(tx, cx, id).await?;
+        self.allow_zone(cx, Rule::UpdateZoneDnssec, &zone)?;
+        writable(&zone)?;
+        let hold = key_holds::in_force(tx, id).await?;
+        let hold = hold.ok_or_else(|| conflict("The zone is not held back for lost keys"))?;
+        let (event, now) = (Some("the owner gave up the keys that the name servers have"), self.clock.now());
+        begin_version(tx, &mut zone, event, &author(cx), now).await?;
+        newer_copies::confirm(tx, &mut zone, &hold, now).await?;
+        Ok(self.signing(tx, &zone).await?)
+    }
+
     async fn change_dnssec(
         &self,
         tx: &mut dyn Tx,
@@ -106,9 +128,8 @@ impl CentralService {
         let at = moment(zone, self.dnssec.policy(), self.clock.now());
         let hold = key_holds::in_force(tx, zone.id).await?;
         if let (Some(hold), Request::Confirm) = (&hold, request) {
-            let event = Some("the owner gave up the keys that the name servers have");
-            begin_version(tx, zone, event, &author(cx), at.now).await?;
-            return Ok(newer_copies::confirm(tx, zone, hold, at.now).await?);
+            // The owner probably means a step of a rollover that the restore has lost.
+            return Err(conflict(format!("The zone is not published: {}", hold.describe())).into());
         }
         // The keys that a restore has lost replace those of the backup.
         let imports =

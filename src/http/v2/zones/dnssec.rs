@@ -10,7 +10,7 @@ use uuid::Uuid;
 use super::dnssec_body::{FIELDS, Given, choice};
 use crate::actors::central::api::details::SigningState;
 use crate::actors::central::api::dnssec::{Awaited, KeyStatus};
-use crate::actors::central::api::signing::{ChangeSigning, GetSigning, Request, Signing};
+use crate::actors::central::api::signing::{ChangeSigning, ConfirmKeyLoss, GetSigning, Request, Signing};
 use crate::domain::dns::name::Name;
 use crate::domain::dnssec::{Algorithm, Denial, Role, Scheme};
 use crate::domain::ids::ZoneId;
@@ -72,6 +72,11 @@ pub(super) fn routes(routes: &mut Routes) {
             .answers::<View<'_>>(200)
             .fails(&[409])
     });
+    routes.at("/zones/{zone_id}/dnssec/confirm_key_loss", method_not_allowed).post(confirm_key_loss, || {
+        Operation::new("confirmZoneKeyLoss", "Publishes a zone although a restore has lost its keys")
+            .answers::<View<'_>>(200)
+            .fails(&[409])
+    });
 }
 
 async fn show(ctx: Ctx, path: ZonePath) -> Answer {
@@ -98,6 +103,11 @@ async fn roll_over(ctx: Ctx, path: ZonePath, MaybeObject(object): MaybeObject) -
 
 async fn confirm(ctx: Ctx, path: ZonePath) -> Answer {
     change(&ctx, path.zone_id, Request::Confirm).await
+}
+
+async fn confirm_key_loss(ctx: Ctx, ZonePath { zone_id }: ZonePath) -> Answer {
+    let status = ctx.central(ConfirmKeyLoss { zone_id }).await?;
+    Ok(json(&mut HttpResponse::Ok(), &View::of(zone_id, &status)))
 }
 
 /// The DNSSEC state of a zone.
