@@ -11,6 +11,7 @@ use futures::future::BoxFuture;
 
 use super::StartError;
 use super::cluster::Cluster;
+use super::peers::Peers;
 use crate::clock::Clock;
 use crate::config::{Config, CoordinatorKind, DatabaseUrl, TransportKind};
 use crate::health::Health;
@@ -107,7 +108,7 @@ pub(super) async fn open_transport(
     config: &Config,
     health: &Health,
     metrics: &Metrics,
-) -> Result<(Arc<dyn Transport>, Option<Amqp>), StartError> {
+) -> Result<(Arc<dyn Transport>, Option<Peers>), StartError> {
     let listed = config.transport.schema_ceilings.iter();
     let ceilings = listed.fold(SchemaCeilings::default(), |ceilings, one| {
         ceilings.with(&one.service, &one.message, one.ceiling)
@@ -120,7 +121,7 @@ pub(super) async fn open_transport(
             let amqp = Amqp::start_up_to(amqp, ceilings, broker).await?;
             let observed = amqp.clone();
             metrics.add_collector(move |samples| super::telemetry::collect_amqp(&observed, samples));
-            let broker = Some(amqp.clone());
+            let broker = Some(Peers { transport: Arc::new(amqp.clone()), broker: Some(amqp.clone()) });
             if config.transport.local {
                 (Arc::new(Mixed::over(amqp)), broker)
             } else {

@@ -22,6 +22,7 @@ mod native_pool;
 mod notifications;
 pub mod operator;
 mod original;
+mod peers;
 pub mod policy;
 mod pool_history;
 mod pools;
@@ -40,6 +41,7 @@ use std::sync::Arc;
 
 use std::time::Duration;
 
+use self::peers::Peers;
 use coordinator::Coordinator;
 use futures::future::BoxFuture;
 use tokio::task::JoinError;
@@ -132,7 +134,19 @@ impl Deployment {
         services: &Services,
         dependencies: Dependencies,
     ) -> Result<Self, StartError> {
-        Self::launch_boxed(config, services, dependencies).await
+        Self::launch_boxed(config, services, dependencies, None).await
+    }
+
+    /// Like [`Self::launch_with`], for a process that shares the transport of its `dependencies` with others, as it
+    /// would a broker.
+    #[cfg(feature = "testing")]
+    pub(crate) async fn launch_among_peers(
+        config: Settings,
+        services: &Services,
+        dependencies: Dependencies,
+    ) -> Result<Self, StartError> {
+        let peers = dependencies.transport.clone().map(|transport| Peers { transport, broker: None });
+        Self::launch_boxed(config, services, dependencies, peers).await
     }
 
     /// An optimised build compiles the body of an `async fn` again in each crate that awaits it. This function keeps
@@ -142,14 +156,16 @@ impl Deployment {
         config: Settings,
         services: &Services,
         dependencies: Dependencies,
+        peers: Option<Peers>,
     ) -> BoxFuture<'_, Result<Self, StartError>> {
-        Box::pin(Self::assemble(config, services, dependencies))
+        Box::pin(Self::assemble(config, services, dependencies, peers))
     }
 
     async fn assemble(
         config: Settings,
         services: &Services,
         dependencies: Dependencies,
+        peers: Option<Peers>,
     ) -> Result<Self, StartError> {
         let sink = services.sink.clone();
         let services = &services.names;
@@ -163,7 +179,7 @@ impl Deployment {
         let health = Health::new();
         let (telemetry, export) = telemetry::create(&config, dependencies.clock)?;
         let transport = match &dependencies.transport {
-            Some(transport) => (Arc::clone(transport), None),
+            Some(transport) => (Arc::clone(transport), peers),
             None => connect::open_transport(&config, &health, &telemetry.metrics).await?,
         };
         let assembly = Arc::new(Assembly::new(config, transport, dependencies, health, telemetry)?);

@@ -14,6 +14,7 @@ use crate::actors::lifecycle::Tier;
 use crate::deployment::StartError;
 use crate::deployment::comparison::{Comparison, own_user};
 use crate::deployment::original::Search;
+use crate::deployment::peers::Peers;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::domain::service::beacon;
 use crate::domain::service::database::{DatabaseUser, Mismatch, Timeline};
@@ -23,7 +24,6 @@ use crate::domain::service::standing::{Answers, Held, Standing};
 use crate::health::Condition;
 use crate::store::Store;
 use crate::sync::spawn::SpawnBoxed as _;
-use crate::transport::Amqp;
 
 /// How long a process that can work without the broker waits for it, or for an answer.
 const SHORT_WAIT: Duration = Duration::from_secs(2);
@@ -37,7 +37,7 @@ pub(super) struct Agreement(Option<Watch>);
 
 #[derive(Debug)]
 struct Watch {
-    broker: Amqp,
+    peers: Peers,
     comparison: Comparison,
     standing: Standing,
     /// A running central has shown that this database is the deployment's.
@@ -60,7 +60,7 @@ impl Agreement {
 impl Watch {
     async fn ask(&mut self, own: &DatabaseUser) -> Answers {
         let mut answers = self.comparison.run(own).await;
-        if !self.broker.is_connected() {
+        if !self.peers.is_connected() {
             answers.failure = Some(String::from("the broker is unreachable"));
         }
         if answers.agreement || answers.failure.is_some() || !answers.mismatches.is_empty() {
@@ -82,18 +82,18 @@ impl Assembly {
         has_central: bool,
         has_mdns: bool,
     ) -> Agreement {
-        let Some(broker) = &self.broker else { return Agreement(None) };
-        let mut comparison = Comparison::new(Arc::new(broker.clone()), store, self.dependencies.clock);
+        let Some(peers) = &self.peers else { return Agreement(None) };
+        let mut comparison = Comparison::new(Arc::clone(&peers.transport), store, self.dependencies.clock);
         comparison.first_timeline = comparison.timeline().await.unwrap_or_default();
         if has_mdns || self.config.transport.local {
-            drop(broker.ready(SHORT_WAIT).await);
+            peers.connects_within(SHORT_WAIT).await;
         } else {
-            while broker.ready(LONG_WAIT).await.is_err() {
+            while !peers.connects_within(LONG_WAIT).await {
                 tokio::time::sleep(RETRY_DELAY).await;
             }
         }
         let mut watch = Watch {
-            broker: broker.clone(),
+            peers: peers.clone(),
             comparison,
             standing: Standing::new(has_central),
             is_proven: false,
@@ -111,7 +111,7 @@ impl Assembly {
             watch.standing = watch.standing.before_start(&answers);
             watch.is_proven = answers.proves_own_database();
             self.show(&watch.standing);
-            let is_clear = answers.agreement || answers.failure.is_none() || !broker.is_connected();
+            let is_clear = answers.agreement || answers.failure.is_none() || !peers.is_connected();
             if watch.standing.held == Held::Nothing && is_clear {
                 break;
             }

@@ -29,6 +29,7 @@ use tokio::sync::{OnceCell, watch};
 use tokio_util::sync::CancellationToken;
 
 use self::heartbeat::{CoordinatorName, Setup};
+use super::peers::Peers;
 use super::startup_retry::retry_with_backoff;
 use super::{
     Dependencies, ServiceName, StartError, connect, health_probe, pools, singleton, telemetry, token_floor,
@@ -45,7 +46,7 @@ use crate::store::Store;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::telemetry::Telemetry;
 use crate::transport::gate::Gate;
-use crate::transport::{Amqp, Place, Transport};
+use crate::transport::{Place, Transport};
 
 /// State shared by the services of a deployment, filled in as they start.
 #[derive(Debug)]
@@ -56,8 +57,8 @@ pub(super) struct Assembly {
     ungated: Arc<dyn Transport>,
     /// True while all services hold back. They then send no message.
     holds_all: watch::Sender<bool>,
-    /// The part of the transport that reaches other processes.
-    broker: Option<Amqp>,
+    /// `None` without a broker.
+    peers: Option<Peers>,
     setup: Arc<Mutex<Setup>>,
     pub(super) dependencies: Dependencies,
     policy: PolicyInForce,
@@ -100,7 +101,7 @@ impl Drop for Assembly {
 impl Assembly {
     pub(super) fn new(
         config: Settings,
-        (transport, broker): (Arc<dyn Transport>, Option<Amqp>),
+        (transport, peers): (Arc<dyn Transport>, Option<Peers>),
         dependencies: Dependencies,
         health: Health,
         telemetry: Telemetry,
@@ -113,7 +114,7 @@ impl Assembly {
         let (ungated, (holds_all, is_closed)) = (Arc::clone(&transport), watch::channel(false));
         // Without a broker, a process that holds back has no central to call.
         let transport =
-            if broker.is_some() { Arc::new(Gate { inner: transport, is_closed }) } else { transport };
+            if peers.is_some() { Arc::new(Gate { inner: transport, is_closed }) } else { transport };
         Ok(Self {
             enforcer: PolicyEnforcer::new(policy.clone(), &config.policy, executor.runtime().clone())?,
             policy,
@@ -121,7 +122,7 @@ impl Assembly {
             transport,
             ungated,
             holds_all,
-            broker,
+            peers,
             setup: Arc::new(Mutex::new(setup)),
             dependencies,
             executor,
