@@ -6,7 +6,7 @@
 //! ```
 //!
 //! `--threads` defaults to the CPU count. `--seed N` prints the trace. `--mutant NAME` injects a defect and stops at
-//! the first seed that detects it. `--without restore`, `audit` or `catalog` does the same for a missing repair.
+//! the first seed that detects it. `--without NAME` does the same for a missing repair, one of `Repair::ALL`.
 //! `--twice` checks that each seed is deterministic.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a tool may fail by panicking")]
 

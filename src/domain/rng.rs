@@ -76,7 +76,7 @@ pub(crate) mod seeded {
         static SEEDED: RefCell<Option<StdRng>> = const { RefCell::new(None) };
     }
 
-    pub(super) fn is_set() -> bool {
+    pub(crate) fn is_set() -> bool {
         SEEDED.with_borrow(Option::is_some)
     }
 

@@ -158,7 +158,8 @@ impl CommitOracle {
             let holds = now.claim.is_some_and(|(worker, until)| {
                 zone_claims.contains(&Value::from(worker)) && Timestamp::from_micros(until) > time
             });
-            if !holds {
+            // Any central may sign a zone and publish it. The first to commit wins.
+            if !holds && name != super::signed_zone::ZONE {
                 trace.violation("W1", format_args!("{by} published {name}, claimed by {:?}", now.claim));
             }
         }

@@ -19,10 +19,10 @@ use tokio::task::unconstrained;
 use tokio::time::sleep;
 
 use super::commit_oracle::{CommitOracle, Writer};
+use super::database_server::{DatabaseServer, Route};
 use super::liveness::Liveness;
 use super::mutants::Mutant;
 use super::schedule_rng::ScheduleRng;
-use crate::store::driver::SqliteDriver;
 use crate::store::{Dialect, Driver, Mode, Row, StoreError, Tx, Value, Vault};
 
 /// Database fault rates. Probabilities are in percent.
@@ -45,13 +45,11 @@ impl DbFaults {
 }
 
 pub(super) struct Database {
-    inner: Arc<SqliteDriver>,
+    route: Route,
     life: Liveness,
     writer: Arc<Writer>,
-    oracle: Arc<CommitOracle>,
     db_faults: Arc<Mutex<DbFaults>>,
     rng: Arc<Mutex<ScheduleRng>>,
-    mutant: Option<Mutant>,
 }
 
 struct ObservedTx {
@@ -61,7 +59,7 @@ struct ObservedTx {
     vault: Vault,
     life: Liveness,
     writer: Arc<Writer>,
-    oracle: Arc<CommitOracle>,
+    server: Arc<DatabaseServer>,
     mutant: Option<Mutant>,
     /// The fencing tokens that the transaction presented.
     claims: Vec<(String, i64)>,
@@ -86,22 +84,23 @@ pub(super) fn run_sync<T>(work: impl Future<Output = T>) -> T {
 
 impl Database {
     pub(super) fn new(
-        inner: &Arc<SqliteDriver>,
+        route: &Route,
         life: &Liveness,
         writer: &Arc<Writer>,
-        oracle: &Arc<CommitOracle>,
         db_faults: &Arc<Mutex<DbFaults>>,
         rng: ScheduleRng,
     ) -> Self {
         Self {
-            inner: Arc::clone(inner),
+            route: Arc::clone(route),
             life: life.clone(),
             writer: Arc::clone(writer),
-            oracle: Arc::clone(oracle),
             db_faults: Arc::clone(db_faults),
             rng: Arc::new(Mutex::new(rng)),
-            mutant: oracle.mutant,
         }
+    }
+
+    fn server(&self) -> Arc<DatabaseServer> {
+        Arc::clone(&self.route.lock())
     }
 
     /// Decides whether to lose the COMMIT response (`Some`), and if so whether the commit takes effect.
@@ -129,7 +128,8 @@ impl Driver for Database {
             if self.rng.lock().percent(db_faults.refuses) {
                 return Err(StoreError::Unavailable { reason: "injected fault".to_owned() });
             }
-            let inner = self.life.while_alive(self.inner.begin(mode)).await?;
+            let server = self.server();
+            let inner = self.life.while_alive(server.driver.begin(mode)).await?;
             let lost_commit = self.lost_commit(db_faults);
             Ok(Box::new(ObservedTx {
                 inner: Some(inner),
@@ -137,8 +137,8 @@ impl Driver for Database {
                 vault: Vault::default(),
                 life: self.life.clone(),
                 writer: Arc::clone(&self.writer),
-                oracle: Arc::clone(&self.oracle),
-                mutant: self.mutant,
+                mutant: server.oracle.mutant,
+                server,
                 claims: Vec::new(),
                 zone_claims: Vec::new(),
                 wrote: false,
@@ -153,11 +153,13 @@ impl Driver for Database {
     }
 
     fn migrate(&self, token: Option<u64>) -> BoxFuture<'_, Result<(), StoreError>> {
-        Box::pin(self.life.while_alive(self.inner.migrate(token)))
+        Box::pin(async move { self.life.while_alive(self.server().driver.migrate(token)).await })
     }
 
     fn schema_version(&self) -> BoxFuture<'_, Result<Option<u32>, StoreError>> {
-        Box::pin(async move { self.life.while_alive(async { run_sync(self.inner.schema_version()) }).await })
+        Box::pin(async move {
+            self.life.while_alive(async { run_sync(self.server().driver.schema_version()) }).await
+        })
     }
 }
 
@@ -214,6 +216,7 @@ impl Tx for ObservedTx {
             if self.is_faked(&sql) {
                 return Ok(Vec::new());
             }
+            let sql = self.server.with_timeline(&sql).map_or(sql, Cow::Owned);
             run_sync(self.alive().await?.query(sql, args))
         })
     }
@@ -299,7 +302,7 @@ impl Tx for ObservedTx {
                 Vec::new()
             };
             run_sync(inner.commit())?;
-            self.oracle.committed(&self.writer, seen, &self.zone_claims, &self.claims, &stored_tokens);
+            self.server.oracle.committed(&self.writer, seen, &self.zone_claims, &self.claims, &stored_tokens);
             if !self.pause.is_zero() {
                 sleep(self.pause).await;
             }

@@ -15,6 +15,7 @@ use tokio::time::sleep;
 use super::database::DbFaults;
 use super::region::{Region, SERVERS};
 use super::schedule_rng::ScheduleRng;
+use super::{foreign_zone, signed_zone};
 use crate::dns::fake_server::ServerBehaviour;
 use crate::transport::ChaosPlan;
 
@@ -145,7 +146,9 @@ impl FaultInjector {
                 return server.lag(Duration::ZERO);
             }
             _ => {
-                let zones = server.zones();
+                // Ordain cannot bring these back.
+                let mut zones = server.zones();
+                zones.retain(|zone, _| ![foreign_zone::ZONE, signed_zone::ZONE].contains(&zone.as_str()));
                 let Some(zone) = zones.keys().nth(self.rng.below(zones.len())) else { return };
                 self.fault(format_args!("name server {number} loses {zone}"));
                 self.lost_zones.borrow_mut().push(zone.to_string());

@@ -16,8 +16,10 @@ use super::model::{Request, Verdict, Zone, ZoneState};
 use super::region::{AUDIT_INTERVAL, Region, SERVERS};
 use super::rollback::LABELS;
 use super::servers::serial;
+use super::{fail_over, foreign_zone};
 use crate::dns::authority::TransportProtocol;
 use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType as Kind;
 use crate::testing::net::{MdnsHandle, question};
 use crate::testing::{ApiClient, Failure};
 
@@ -44,6 +46,7 @@ impl FinalChecks<'_> {
         self.region.trace.note("all faults healed");
         self.region.heal();
         self.region.wait_all_serving().await;
+        fail_over::check_resumed(self.region).await;
         let Some((api, _)) = self.region.api(0) else { return Err("no API is running".into()) };
         self.settled(&api).await?;
         // The writers that run during a restore may delete any zone, including the alias's.
@@ -57,6 +60,8 @@ impl FinalChecks<'_> {
             sleep_until(died_at + PASS_TIMEOUT + AUDIT_INTERVAL + AUDIT_SLACK).await;
             zones = self.settled(&api).await?;
         }
+        let tenants = list(&api, &format!("/v2/zones?name={}", foreign_zone::ZONE), "zones").await?;
+        foreign_zone::check(self.region, tenants.first().and_then(|zone| zone["status"].as_str()));
         self.servers(&api, &zones).await?;
         self.clients(&api, &zones).await?;
         self.history(&api, &zones).await
@@ -69,11 +74,12 @@ impl FinalChecks<'_> {
         (1..=SERVERS).all(|server| serial(server) == zone["serial"].as_u64())
     }
 
-    /// Waits until all zones are ACTIVE and returns them.
+    /// Waits until all zones are ACTIVE and returns them. The one with a foreign zone's name does not count.
     async fn settled(&self, api: &ApiClient) -> Result<Vec<Value>, Failure> {
         let end = Instant::now() + SETTLE_TIMEOUT;
         loop {
-            let zones = list(api, "/v2/zones?limit=1000", "zones").await?;
+            let mut zones = list(api, "/v2/zones?limit=1000", "zones").await?;
+            zones.retain(|zone| zone["name"] != foreign_zone::ZONE || zone["action"] == "DELETE");
             let unsettled: Vec<String> = zones
                 .iter()
                 .filter(|zone| zone["status"] != "ACTIVE")
@@ -125,7 +131,10 @@ impl FinalChecks<'_> {
                     );
                 }
             }
-            served.retain(|name, _| name.as_str() != CATALOG && !self.left_behind.contains(name.as_str()));
+            served.retain(|name, _| {
+                ![CATALOG, foreign_zone::ZONE].contains(&name.as_str())
+                    && !self.left_behind.contains(name.as_str())
+            });
             if zones.iter().all(|zone| zone["status"] == "ACTIVE") && !served.is_empty() {
                 trace.violation(
                     "E2",
@@ -229,7 +238,9 @@ pub(super) async fn list(api: &ApiClient, target: &str, collection: &str) -> Res
 
 fn by_set(records: &[Record]) -> Content {
     let mut content = Content::new();
-    for record in records {
+    // The API does not list the records that signing adds.
+    let is_listed = |record: &&Record| !Kind::from_number(record.record_type().into()).is_signing_data();
+    for record in records.iter().filter(is_listed) {
         let key = (record.name.to_ascii().to_ascii_lowercase(), record.record_type().to_string());
         content.entry(key).or_default().insert(record.data.to_string());
     }

@@ -21,7 +21,8 @@ use super::commit_oracle::{CommitOracle, Writer};
 use super::liveness::Liveness;
 use super::mutants::{Mutant, Repair};
 use super::trace::{Event, Trace};
-use crate::actors::central::api::audit::RenewSerial;
+use crate::actors::central::api::audit::{RenewSerial, ReportNewerCopies};
+use crate::actors::central::api::deployment::GetTimeline;
 use crate::actors::central::api::status::ReportZone;
 use crate::domain::ids::InstanceId;
 use crate::transport::{
@@ -34,7 +35,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The transport shared by all processes.
 #[derive(Debug)]
 pub(super) struct Network {
-    inner: InProcess,
+    pub(super) inner: InProcess,
     unreachable_ids: Mutex<Vec<InstanceId>>,
     trace: Arc<Trace>,
     oracle: Arc<CommitOracle>,
@@ -45,6 +46,16 @@ impl Network {
     pub(super) fn new(trace: &Arc<Trace>, oracle: &Arc<CommitOracle>, without: Option<Repair>) -> Self {
         let (trace, oracle) = (Arc::clone(trace), Arc::clone(oracle));
         Self { inner: InProcess::through_codec(), unreachable_ids: Mutex::default(), trace, oracle, without }
+    }
+
+    /// The message that the repair which is switched off needs.
+    fn missing_message(&self) -> Option<&'static str> {
+        match self.without? {
+            Repair::Catalog => Some(RenewSerial::NAME),
+            Repair::KeyHold => Some(ReportNewerCopies::NAME),
+            Repair::Timeline => Some(GetTimeline::NAME),
+            _ => None,
+        }
     }
 
     /// Replaces the set of unreachable instances.
@@ -96,8 +107,9 @@ impl Transport for TransportLink {
             {
                 return Err(Fault::unreachable(service));
             }
-            if self.network.without == Some(Repair::Catalog) && parcel.method.as_str() == RenewSerial::NAME {
-                return Err(Fault::unknown_method(to.service(), RenewSerial::NAME));
+            if let Some(name) = self.network.missing_message().filter(|name| parcel.method.as_str() == *name)
+            {
+                return Err(Fault::unknown_method(to.service(), name));
             }
             let parcel = self.mutated(parcel);
             self.life.while_alive(self.network.inner.send(to, parcel)).await
@@ -106,7 +118,12 @@ impl Transport for TransportLink {
     }
 
     fn serve(&self, at: Endpoint, inbox: Inbox) -> BoxFuture<'_, Result<Serving, Fault>> {
-        self.writer.instances.lock().push(at.instance);
+        let mut instances = self.writer.instances.lock();
+        if !instances.contains(&at.instance) {
+            instances.push(at.instance);
+        } else if self.network.without == Some(Repair::Resume) {
+            return std::future::ready(Err(Fault::unreachable(at.service))).boxed();
+        }
         self.network.inner.serve(at, inbox)
     }
 }

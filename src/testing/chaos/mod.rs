@@ -4,7 +4,8 @@
 //! change zones, processes are killed or stopped; messages are dropped, delayed, duplicated or interrupted; the
 //! database is slow or loses COMMIT responses; and name servers fail, lose zones or miss changes of the catalog. Then
 //! all faults are healed and the system must converge. It must do so again after a second part, in which the database
-//! goes back in time. These properties are checked on every commit, transfer and response ([`Report::violations`]):
+//! goes back in time or fails over, keys are replaced, and a second deployment runs on a backup. These
+//! properties are checked on every commit, transfer and response ([`Report::violations`]):
 //!
 //! | Code | Property |
 //! |---|---|
@@ -14,6 +15,9 @@
 //! | O | Acknowledged changes are applied exactly once, rejected ones never. |
 //! | L, E | After healing, all zones settle, and servers, API and clients agree on every record. |
 //! | R | An alias follows its target, and no transfer lacks addresses while a name switches between A and ALIAS. |
+//! | F, C | A foreign zone stays as it is, and the second deployment touches no name server. |
+//! | D | A zone that validates does not stop, unless its owner confirms that. |
+//! | H | No process gives way to an old primary, and none holds back after healing. |
 //!
 //! All randomness derives from the seed, so runs are reproducible ([`Report::hash`]).
 #![expect(
@@ -26,8 +30,11 @@ mod catalog_consumer;
 mod clients;
 mod commit_oracle;
 mod database;
+mod database_server;
+mod fail_over;
 mod faults;
 mod final_checks;
+mod foreign_zone;
 mod links;
 mod liveness;
 mod model;
@@ -35,7 +42,9 @@ mod mutants;
 mod region;
 mod rollback;
 mod schedule_rng;
+mod second_deployment;
 mod servers;
+mod signed_zone;
 mod trace;
 
 use std::cell::RefCell;
@@ -47,6 +56,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tokio::time::sleep;
+use tokio_util::task::AbortOnDropHandle;
 
 use self::clients::Client;
 use self::faults::FaultInjector;
@@ -55,6 +65,7 @@ use self::model::Zone;
 pub use self::mutants::{Mutant, Repair};
 use self::region::Region;
 use self::schedule_rng::ScheduleRng;
+use self::signed_zone::SignedZone;
 use self::trace::Trace;
 use crate::domain::rng;
 use crate::testing::Failure;
@@ -162,7 +173,11 @@ async fn simulate(
     });
     let injectors: Vec<_> = injectors.collect();
     let alias_client = actix_rt::spawn(aliases::run(Rc::clone(&region), alias_zone, rng.fork()));
+    let tenant = actix_rt::spawn(foreign_zone::run(Rc::clone(&region), rng.fork()));
+    sleep(rng.millis(FAULT_START_MS)).await;
+    second_deployment::back_up(&region)?;
     join_all(injectors).await;
+    tenant.await?;
     alias_client.await?;
     let mut known = Vec::new();
     for client in join_all(clients).await {
@@ -174,7 +189,11 @@ async fn simulate(
         FinalChecks { region: &region, known: &known, left_behind: &BTreeSet::new() }.check_all().await?;
         // The mutants are defects of the first part.
         if mutant.is_none() {
-            let left_behind = &rollback::run(&region, &mut rng).await?;
+            let _second = rng.percent(40).then(|| second_deployment::start(&region));
+            let signed = SignedZone::create(&region).await?;
+            let _validator = AbortOnDropHandle::new(actix_rt::spawn(Rc::clone(&signed).watch()));
+            let left_behind = &rollback::run(&region, &signed, &mut rng).await?;
+            let _owner = AbortOnDropHandle::new(actix_rt::spawn(signed.give_up_lost_keys()));
             FinalChecks { region: &region, known: &[], left_behind }.check_all().await?;
         }
         Ok(())

@@ -72,10 +72,28 @@ pub enum Repair {
     Audit,
     /// A server that has missed a change of the catalog gets a new serial.
     Catalog,
+    /// A driver leaves the zones of other masters alone.
+    Ownership,
+    /// A deployment on a copy of the database looks for the original.
+    Original,
+    /// A zone is held back if the database has lost its DNSSEC keys.
+    KeyHold,
+    /// After a fail-over, the newer timeline wins.
+    Timeline,
+    /// A service that has held back is mounted again.
+    Resume,
 }
 
 impl Repair {
     /// All repairs, with their names.
-    pub const ALL: &[(&str, Self)] =
-        &[("restore", Self::Restore), ("audit", Self::Audit), ("catalog", Self::Catalog)];
+    pub const ALL: &[(&str, Self)] = &[
+        ("restore", Self::Restore),
+        ("audit", Self::Audit),
+        ("catalog", Self::Catalog),
+        ("ownership", Self::Ownership),
+        ("original", Self::Original),
+        ("key-hold", Self::KeyHold),
+        ("timeline", Self::Timeline),
+        ("resume", Self::Resume),
+    ];
 }

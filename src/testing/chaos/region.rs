@@ -9,14 +9,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use actix_web::http::Method;
 use coordinator::{Client, Replica, Solo};
 use parking_lot::Mutex;
+use serde_json::Value;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::catalog_consumer::{self, CATALOG};
 use super::commit_oracle::{CommitOracle, Writer};
 use super::database::{Database, DbFaults, run_sync};
+use super::database_server::{self, DatabaseServer, Route};
+use super::foreign_zone::{self, ForeignZone};
 use super::links::{CoordinatorLink, Network, TransportLink};
 use super::liveness::Liveness;
 use super::mutants::{Mutant, Repair};
@@ -27,15 +31,15 @@ use crate::actors::central::pools::apply::{self, Options};
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
 use crate::config::files::pool_file::CatalogSpec;
-use crate::config::{Config, Settings, TaskName};
+use crate::config::{Config, DatabaseUrl, PostgresUrl, Settings, TaskName};
 use crate::deployment::{Dependencies, Deployment, ServiceKind, Services};
 use crate::dns::fake_server::{FakeNet, FakeServer};
 use crate::dns::server::Responder;
 use crate::domain::dns::name::Name;
+use crate::domain::service::setup::DEPLOYMENT;
 use crate::domain::time::Timestamp;
 use crate::http::LocalApi;
-use crate::store::driver::SqliteDriver;
-use crate::store::{Connections, Store};
+use crate::store::Store;
 use crate::testing::client::ApiClient;
 use crate::testing::masters::Masters;
 use crate::testing::net::{MdnsHandle, WorldNet};
@@ -50,10 +54,15 @@ pub(super) const AUDIT_INTERVAL: Duration = Duration::from_secs(20);
 const MAX_SKEW_MS: u64 = 1500;
 /// Time allowed for a process to start when no fault is active.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(70);
 
 pub(super) struct Region {
     pub(super) trace: Arc<Trace>,
-    pub(super) oracle: Arc<CommitOracle>,
+    pub(super) primary: Arc<DatabaseServer>,
+    pub(super) standby: Arc<DatabaseServer>,
+    /// The database of a second deployment.
+    pub(super) copy: Arc<DatabaseServer>,
+    pub(super) foreign: Arc<ForeignZone>,
     pub(super) nodes: Vec<Node>,
     pub(super) network: Arc<Network>,
     pub(super) without: Option<Repair>,
@@ -63,18 +72,18 @@ pub(super) struct Region {
     pub(super) targets: RefCell<BTreeMap<&'static str, String>>,
     /// When a process with a worker was last killed or stopped.
     pub(super) worker_died_at: Cell<Option<Instant>>,
-    net: WorldNet,
-    driver: Arc<SqliteDriver>,
+    pub(super) net: WorldNet,
     log: Arc<dyn Replica>,
     _solo: Solo,
-    config: Settings,
+    pub(super) config: Settings,
     rng: RefCell<ScheduleRng>,
 }
 
 /// A host that runs one process at a time. Its fault settings survive restarts.
 pub(super) struct Node {
     pub(super) name: String,
-    services: Vec<ServiceKind>,
+    pub(super) services: Vec<ServiceKind>,
+    pub(super) route: Route,
     /// Faults applied to outgoing messages.
     plan: Cell<ChaosPlan>,
     pub(super) db_faults: Arc<Mutex<DbFaults>>,
@@ -101,31 +110,37 @@ impl Region {
         without: Option<Repair>,
         rng: &mut ScheduleRng,
     ) -> Result<Rc<Self>, Failure> {
-        let oracle = Arc::new(CommitOracle::new(trace, mutant));
-        let driver = Arc::new(SqliteDriver::in_memory(Connections::default()).await?);
+        let database = |timeline| DatabaseServer::start(CommitOracle::new(trace, mutant), timeline);
+        let (primary, standby, copy) = (database(1).await?, database(2).await?, database(1).await?);
         let spec = Spec::all_in_one().nameservers(SERVERS);
         let mut config = spec.settings.clone();
         config.audit.interval = if without == Some(Repair::Audit) { Duration::ZERO } else { AUDIT_INTERVAL };
+        config.database.url = DatabaseUrl::Postgres(PostgresUrl::new(database_server::URL.to_owned()));
         let consumers = if rng.percent(30) { SERVERS } else { 0 };
+        config.central.quotas.zones = -1;
         shorten_timeouts(&mut config);
         super::aliases::configure(&mut config.alias);
+        super::signed_zone::configure(&mut config.dnssec);
         if mutant == Some(Mutant::NoRecovery) {
             config.producer.enabled_tasks.retain(|task| *task != TaskName::Recovery);
         }
         let own = MdnsHandle::default();
-        let fakes = FakeNet::new(Arc::new(CheckedSource::new(&own, trace, mutant)));
+        let foreign = Arc::new(ForeignZone::new(consumers == 0)?);
+        let fakes = FakeNet::new(Arc::new(CheckedSource::new(&own, &foreign, trace, mutant)));
         let solo = Solo::ephemeral();
         let region = Self {
             trace: Arc::clone(trace),
-            network: Arc::new(Network::new(trace, &oracle, without)),
+            network: Arc::new(Network::new(trace, &primary.oracle, without)),
             without,
             ignores_catalog: (0..consumers).map(|_| Rc::default()).collect(),
             targets: RefCell::default(),
             worker_died_at: Cell::default(),
-            oracle,
-            nodes: nodes(rng),
+            nodes: nodes(rng, &primary),
+            primary,
+            standby,
+            copy,
+            foreign,
             net: WorldNet { own, fakes, masters: Masters::default(), resolver: FakeResolver::default() },
-            driver,
             log: solo.replica(),
             _solo: solo,
             config,
@@ -148,16 +163,17 @@ impl Region {
         Ok(Rc::new(region))
     }
 
-    /// A connection to the database without faults.
+    /// A connection to the primary without faults.
     pub(super) fn operator_store(&self) -> Store {
-        Store::new(self.database(
-            &Liveness::default(),
-            &self.writer("operator", Duration::ZERO),
-            &Arc::default(),
-        ))
+        self.store_on(&self.primary, "operator", &Liveness::default())
     }
 
-    fn clock(&self, skew: Duration) -> Clock {
+    pub(super) fn store_on(&self, server: &Arc<DatabaseServer>, user: &str, life: &Liveness) -> Store {
+        let route = Arc::new(Mutex::new(Arc::clone(server)));
+        Store::new(self.database(&route, life, &self.writer(user, Duration::ZERO), &Arc::default()))
+    }
+
+    pub(super) fn clock(&self, skew: Duration) -> Clock {
         const START_TIME: Timestamp = Timestamp::from_micros(1_767_225_600_000_000);
         Clock::following_tokio(START_TIME.plus(self.trace.elapsed()).plus(skew))
     }
@@ -166,9 +182,15 @@ impl Region {
         Arc::new(Writer { name: name.to_owned(), instances: Mutex::default(), clock: self.clock(skew) })
     }
 
-    fn database(&self, life: &Liveness, writer: &Arc<Writer>, db_faults: &Arc<Mutex<DbFaults>>) -> Database {
+    fn database(
+        &self,
+        route: &Route,
+        life: &Liveness,
+        writer: &Arc<Writer>,
+        db_faults: &Arc<Mutex<DbFaults>>,
+    ) -> Database {
         let rng = self.rng.borrow_mut().fork();
-        Database::new(&self.driver, life, writer, &self.oracle, db_faults, rng)
+        Database::new(route, life, writer, db_faults, rng)
     }
 
     /// Starts the node's process in the background, unless it is already running.
@@ -194,7 +216,7 @@ impl Region {
             let started = async {
                 let services = Services::new(&region.nodes[at].services);
                 let mut deployment =
-                    Deployment::launch_with(region.config.clone(), &services, dependencies).await?;
+                    Deployment::launch_among_peers(region.config.clone(), &services, dependencies).await?;
                 deployment.ready().await?;
                 let api = match deployment.api() {
                     Some(api) => Some(ApiClient::new(LocalApi::start(api).await)),
@@ -223,10 +245,18 @@ impl Region {
         let coordinator_link =
             CoordinatorLink { inner: Arc::clone(&self.log), life: life.clone(), cut: Arc::clone(&node.cut) };
         let exchange = ProcessExchange { net: self.net.clone(), life: life.clone() };
-        let (fakes, backend_life) = (self.net.fakes.clone(), life.clone());
+        let (fakes, backend_life, foreign) =
+            (self.net.fakes.clone(), life.clone(), Arc::clone(&self.foreign));
+        let is_guarded = self.without != Some(Repair::Ownership);
         let fake = move |target: &crate::domain::pool::Target| {
             let server = fakes.server(&target.notify_at());
-            Ok(Arc::new(ProcessBackend { server, life: backend_life.clone() }) as _)
+            let guard = foreign_zone::guard(target, is_guarded);
+            Ok(Arc::new(ProcessBackend {
+                server,
+                life: backend_life.clone(),
+                foreign: Arc::clone(&foreign),
+                guard,
+            }) as _)
         };
         Dependencies {
             clock: writer.clock,
@@ -238,7 +268,7 @@ impl Region {
                 .services
                 .iter()
                 .any(|service| service.needs_database())
-                .then(|| Store::new(self.database(life, writer, &node.db_faults))),
+                .then(|| Store::new(self.database(&node.route, life, writer, &node.db_faults))),
             transport: Some(Arc::clone(chaos) as _),
         }
     }
@@ -320,6 +350,13 @@ impl Region {
         running.and_then(|r| r.as_ref().map(|p| p.writer.instances.lock().clone())).unwrap_or_default()
     }
 
+    /// True if the node's process is serving, and reports that it holds back or that its database differs.
+    pub(super) fn holds_back(&self, at: usize) -> bool {
+        let running = self.nodes[at].running.borrow();
+        let deployment = running.as_ref().and_then(|process| process.deployment.as_ref());
+        deployment.is_some_and(|deployment| deployment.health().is_missing(DEPLOYMENT))
+    }
+
     /// Returns one of the running APIs and the liveness of its process.
     pub(super) fn api(&self, pick: usize) -> Option<(ApiClient, Liveness)> {
         let apis = self.nodes.iter().filter_map(|node| {
@@ -329,6 +366,28 @@ impl Region {
         });
         let mut apis: Vec<_> = apis.collect();
         if apis.is_empty() { None } else { Some(apis.swap_remove(pick % apis.len())) }
+    }
+
+    /// Sends a request to one of the running APIs, and logs it if it is a write. `None` if there is no reply.
+    pub(super) async fn call(
+        &self,
+        who: &str,
+        pick: usize,
+        method: Method,
+        target: &str,
+        body: Option<&Value>,
+    ) -> Option<Value> {
+        let (api, life) = self.api(pick)?;
+        let (status, reply) = tokio::select! {
+            biased;
+            () = life.ended() => return None,
+            reply = timeout(REQUEST_TIMEOUT, api.json(method.clone(), target, body)) => reply.ok()?.ok()?,
+        };
+        if method != Method::GET {
+            let shown = body.map_or_else(String::new, Value::to_string);
+            self.trace.change(format_args!("{who}: {method} {target} {shown} -> {status}"));
+        }
+        Some(reply)
     }
 
     /// Returns a name server. Numbers start at 1.
@@ -361,7 +420,7 @@ impl Region {
 }
 
 /// Picks a topology: one process per service with some duplicated, or two all-in-one processes.
-fn nodes(rng: &mut ScheduleRng) -> Vec<Node> {
+fn nodes(rng: &mut ScheduleRng, primary: &Arc<DatabaseServer>) -> Vec<Node> {
     use ServiceKind::{Api, Central, Mdns, Producer, Worker};
     let services: Vec<(&str, Vec<ServiceKind>)> = if rng.percent(50) {
         let one = |name, kind| (name, vec![kind]);
@@ -381,6 +440,7 @@ fn nodes(rng: &mut ScheduleRng) -> Vec<Node> {
     let node = |(name, services): (&str, Vec<ServiceKind>)| Node {
         name: name.to_owned(),
         services,
+        route: Arc::new(Mutex::new(Arc::clone(primary))),
         plan: Cell::new(ChaosPlan::CALM),
         db_faults: Arc::new(Mutex::new(DbFaults::CALM)),
         cut: Arc::default(),

@@ -1,4 +1,4 @@
-//! The second part of a run, in which the database goes back in time while zones change and faults continue.
+//! The second part of a run, in which the database goes back in time or fails over, while zones change and faults continue.
 //!
 //! Acknowledged changes are lost by design, so the writers keep no model. They read what exists and change it, and the
 //! database is the only truth afterwards.
@@ -10,14 +10,15 @@ use std::time::Duration;
 
 use actix_web::http::Method;
 use futures::future::join_all;
-use rusqlite::{Connection, MAIN_DB};
+use rusqlite::Connection;
 use serde_json::{Value, json};
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
-use super::Repair;
 use super::faults::FaultInjector;
 use super::region::Region;
 use super::schedule_rng::ScheduleRng;
+use super::signed_zone::{self, SignedZone};
+use super::{Repair, fail_over};
 use crate::actors::central::recheck::recheck;
 use crate::domain::ids::PoolId;
 use crate::store::backup_sqlite;
@@ -27,25 +28,38 @@ use crate::testing::Failure;
 /// do that on the blocking pool, whose timing no seed fixes.
 const DATE_SERIAL: &str = "INSERT INTO zone_checks (zone_id, base_serial, floor_serial, raises, raises_since) \
     SELECT id, serial, 2026122600, 0, 0 FROM zones WHERE name = 'dated.test.'";
-const WRITERS: usize = 2;
 const STEPS: usize = 14;
 /// The names that writers use in every zone.
 pub(super) const LABELS: [&str; 3] = ["r0", "r1", "r2"];
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(70);
+/// The time without faults at the start. A second deployment needs two heartbeats to be sure of the first.
+const CALM_TIME: Duration = Duration::from_secs(22);
 
 /// Runs the phase, and returns the names of the zones that it tried to create.
-pub(super) async fn run(region: &Rc<Region>, rng: &mut ScheduleRng) -> Result<BTreeSet<String>, Failure> {
+pub(super) async fn run(
+    region: &Rc<Region>,
+    signed: &Rc<SignedZone>,
+    rng: &mut ScheduleRng,
+) -> Result<BTreeSet<String>, Failure> {
     let (api, _) = region.api(0).ok_or("no API is running")?;
     api.create_zone("dated.test.").await?;
     region.operator_store().transact(|tx| Box::pin(tx.run(DATE_SERIAL, Vec::new()))).await?;
+    let owner = actix_rt::spawn(Rc::clone(signed).run(rng.fork()));
+    sleep(CALM_TIME).await;
+
+    let is_fail_over = rng.percent(30);
+    // The time that a restore loses. A long one covers a whole rollover.
+    let longest = if rng.percent(40) { 20_000 } else { 4000 };
+    let lost = rng.millis(100..=longest);
+    let late =
+        if is_fail_over { rng.millis(0..=20_000) } else { lost.saturating_sub(Duration::from_secs(2)) };
     let created = Rc::new(RefCell::new(BTreeSet::new()));
     let mut tasks = Vec::new();
-    for _ in 0..WRITERS {
+    for start in [Duration::ZERO, late] {
         let writer = Writer { region: Rc::clone(region), rng: rng.fork(), created: Rc::clone(&created) };
-        tasks.push(actix_rt::spawn(writer.run()));
+        tasks.push(actix_rt::spawn(writer.run(start)));
     }
     for _ in 0..rng.below(3) {
-        let at = rng.millis(0..=8000);
+        let at = late + rng.millis(0..=8000);
         let injector =
             FaultInjector { region: Rc::clone(region), rng: rng.fork(), lost_zones: Rc::default() };
         tasks.push(actix_rt::spawn(async move {
@@ -53,23 +67,27 @@ pub(super) async fn run(region: &Rc<Region>, rng: &mut ScheduleRng) -> Result<BT
             injector.inject().await;
         }));
     }
-    go_back(region, rng).await?;
+    if is_fail_over {
+        // A real step of a rollover takes longer than two primaries run side by side.
+        signed.is_resting.set(true);
+        fail_over::run(region, rng).await?;
+    } else {
+        go_back(region, lost, rng).await?;
+    }
     join_all(tasks).await;
+    signed.is_resting.set(true);
+    owner.await?;
     Ok(created.take())
 }
 
-/// Takes a backup, and restores it a little later.
-async fn go_back(region: &Rc<Region>, rng: &mut ScheduleRng) -> Result<(), Failure> {
-    let store = region.operator_store();
-    let sql = "SELECT file FROM pragma_database_list WHERE name = 'main'";
-    let row = store.read(|tx| Box::pin(tx.row(sql, Vec::new()))).await?;
-    let database = std::path::PathBuf::from(row.ok_or("no database")?.text("file")?);
+/// Takes a backup, and restores it after the time `lost`.
+async fn go_back(region: &Rc<Region>, lost: Duration, rng: &mut ScheduleRng) -> Result<(), Failure> {
     let folder = tempfile::tempdir()?;
     let backup = folder.path().join("backup");
     sleep(rng.millis(500..=3000)).await;
     region.trace.note("the database is backed up");
-    backup_sqlite(&database, &backup)?;
-    sleep(rng.millis(100..=4000)).await;
+    backup_sqlite(&region.primary.file, &backup)?;
+    sleep(lost).await;
 
     // A machine snapshot cannot be noticed, so the operator asks for a recheck before the start.
     let is_snapshot = rng.percent(25);
@@ -83,10 +101,9 @@ async fn go_back(region: &Rc<Region>, rng: &mut ScheduleRng) -> Result<(), Failu
     if stops {
         region.end();
     }
-    Connection::open(&database)?.restore(MAIN_DB, &backup, None::<fn(_)>)?;
-    region.oracle.forget();
+    region.primary.load(&backup)?;
     if is_snapshot && !is_off {
-        recheck(&store, PoolId::DEFAULT).await?;
+        recheck(&region.operator_store(), PoolId::DEFAULT).await?;
     }
     if stops {
         (0..region.nodes.len()).for_each(|at| region.start(at));
@@ -101,7 +118,8 @@ struct Writer {
 }
 
 impl Writer {
-    async fn run(mut self) {
+    async fn run(mut self, start: Duration) {
+        sleep(start).await;
         for _ in 0..STEPS {
             let longest = if self.rng.percent(50) { 150 } else { 2000 };
             sleep(self.rng.millis(0..=longest)).await;
@@ -124,7 +142,7 @@ impl Writer {
         let zones = zones["zones"].as_array()?;
         let zone = zones.get(self.rng.below(zones.len()))?;
         let target = format!("/v2/zones/{}", zone["id"].as_str()?);
-        if kind < 23 && zone["name"] != "dated.test." {
+        if kind < 23 && zone["name"] != "dated.test." && zone["name"] != signed_zone::ZONE {
             return self.call(Method::DELETE, &target, None).await;
         }
         let name = format!("{}.{}", LABELS[self.rng.below(LABELS.len())], zone["name"].as_str()?);
@@ -146,16 +164,6 @@ impl Writer {
     }
 
     async fn call(&mut self, method: Method, target: &str, body: Option<&Value>) -> Option<Value> {
-        let (api, life) = self.region.api(self.rng.below(16))?;
-        let (status, reply) = tokio::select! {
-            biased;
-            () = life.ended() => return None,
-            reply = timeout(REQUEST_TIMEOUT, api.json(method.clone(), target, body)) => reply.ok()?.ok()?,
-        };
-        if method != Method::GET {
-            let shown = body.map_or_else(String::new, Value::to_string);
-            self.region.trace.change(format_args!("writer: {method} {target} {shown} -> {status}"));
-        }
-        Some(reply)
+        self.region.call("writer", self.rng.below(16), method, target, body).await
     }
 }

@@ -12,9 +12,11 @@ use hickory_proto::op::Message;
 use hickory_proto::rr::{RData, Record};
 use parking_lot::Mutex;
 
+use super::foreign_zone::ForeignZone;
 use super::liveness::Liveness;
 use super::mutants::Mutant;
 use super::trace::Trace;
+use crate::actors::worker::backends::guard::Guard;
 use crate::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
 use crate::dns::client::{Ask, Exchange, ExchangeError};
 use crate::dns::fake_server::{FakeServer, TransferSource};
@@ -30,6 +32,7 @@ type Versions = BTreeMap<(Name, String, u32), Vec<String>>;
 #[derive(Debug)]
 pub(super) struct CheckedSource {
     own: MdnsHandle,
+    foreign: Arc<ForeignZone>,
     trace: Arc<Trace>,
     mutant: Option<Mutant>,
     versions: Mutex<Versions>,
@@ -38,9 +41,21 @@ pub(super) struct CheckedSource {
 }
 
 impl CheckedSource {
-    pub(super) fn new(own: &MdnsHandle, trace: &Arc<Trace>, mutant: Option<Mutant>) -> Self {
+    pub(super) fn new(
+        own: &MdnsHandle,
+        foreign: &Arc<ForeignZone>,
+        trace: &Arc<Trace>,
+        mutant: Option<Mutant>,
+    ) -> Self {
         let (versions, first) = (Mutex::default(), Mutex::default());
-        Self { own: own.clone(), trace: Arc::clone(trace), mutant, versions, first }
+        Self {
+            own: own.clone(),
+            foreign: Arc::clone(foreign),
+            trace: Arc::clone(trace),
+            mutant,
+            versions,
+            first,
+        }
     }
 
     fn mutated(&self, zone: &Name, records: Vec<Record>) -> Vec<Record> {
@@ -58,6 +73,9 @@ impl CheckedSource {
 #[async_trait]
 impl TransferSource for CheckedSource {
     async fn transfer(&self, zone: &Name) -> Option<Vec<Record>> {
+        if self.foreign.is(zone) {
+            return Some(self.foreign.records.clone());
+        }
         let records = self.own.transfer(zone).await?;
         let RData::SOA(soa) = &records.first()?.data else { return None };
         let (contact, serial) = (soa.rname.to_ascii(), soa.serial);
@@ -117,15 +135,21 @@ impl Exchange for ProcessExchange {
 pub(super) struct ProcessBackend {
     pub(super) server: FakeServer,
     pub(super) life: Liveness,
+    pub(super) foreign: Arc<ForeignZone>,
+    pub(super) guard: Guard,
 }
 
 #[async_trait]
 impl Backend for ProcessBackend {
     async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        self.life.hang_if_dead().await;
+        self.foreign.take_over(&self.guard, zone)?;
         self.life.while_alive(self.server.ensure_zone(zone)).await
     }
 
     async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError> {
+        self.life.hang_if_dead().await;
+        self.foreign.take_over(&self.guard, zone)?;
         self.life.while_alive(self.server.ensure_absent(zone, hard_delete)).await
     }
 }

@@ -223,6 +223,11 @@ async fn read_part(
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, SigningError> + Send + 'static,
 ) -> Result<T, Failure> {
+    // No seed fixes the timing of another thread.
+    #[cfg(feature = "testing")]
+    if crate::domain::rng::seeded::is_set() {
+        return Ok(work()?);
+    }
     let done = tokio::task::spawn_blocking(work).await;
     Ok(done.map_err(|error| StoreError::Unavailable { reason: error.to_string() })??)
 }

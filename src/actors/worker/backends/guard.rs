@@ -12,17 +12,17 @@ use crate::domain::pool::ownership::{self, ADOPT_OPTION, ANY_SOURCE, Evidence, O
 
 /// The option by which [`super::Backends::build_guarded`] switches the guard on. A driver that a program builds by
 /// itself takes over every secondary zone, as it always has.
-pub(super) const GUARD_OPTION: &str = "guards_other_zones";
+pub(crate) const GUARD_OPTION: &str = "guards_other_zones";
 
 #[derive(Debug)]
-pub(super) struct Guard {
+pub(crate) struct Guard {
     pub(super) is_on: bool,
     own: Vec<String>,
     adopted: Vec<String>,
 }
 
 impl Guard {
-    pub(super) fn new(target: &Target) -> Self {
+    pub(crate) fn new(target: &Target) -> Self {
         Self {
             is_on: target.options.contains_key(GUARD_OPTION),
             own: ownership::sources(target),
@@ -35,7 +35,7 @@ impl Guard {
     }
 
     /// Checks a zone whose sources the server shows as the target has them, such as the name of a pattern.
-    pub(super) fn check_sources(&self, zone: &ZoneSpec, found: &[String]) -> Result<(), BackendError> {
+    pub(crate) fn check_sources(&self, zone: &ZoneSpec, found: &[String]) -> Result<(), BackendError> {
         let is_same = |known: &String, source: &String| {
             known == source || known.parse::<HostPort>().is_ok_and(|known| source.parse().ok() == Some(known))
         };

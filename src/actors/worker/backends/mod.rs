@@ -13,7 +13,7 @@ mod designate;
 mod fake;
 #[cfg(feature = "testing")]
 mod fake_server;
-mod guard;
+pub(crate) mod guard;
 mod infoblox;
 mod native;
 mod ns1;

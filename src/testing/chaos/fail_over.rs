@@ -1,0 +1,68 @@
+//! A fail-over with late fencing: some hosts go on with the old primary for a while. Also checks who holds back.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::region::Region;
+use super::schedule_rng::ScheduleRng;
+use crate::actors::central::api::Central;
+use crate::actors::central::api::deployment::DescribeDatabase;
+use crate::deployment::ServiceKind;
+use crate::testing::Failure;
+use crate::transport::{Cx, ServiceRef};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The time for every process to resume once all faults are healed.
+const RESUME_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(super) async fn run(region: &Region, rng: &mut ScheduleRng) -> Result<(), Failure> {
+    sleep(rng.millis(500..=3000)).await;
+    region.trace.note("the standby receives its last changes");
+    region.standby.load(&region.primary.file)?;
+    if rng.percent(50) {
+        sleep(rng.millis(0..=3000)).await;
+    }
+    let follow = |at: usize| *region.nodes[at].route.lock() = Arc::clone(&region.standby);
+    let first: Vec<usize> = (0..region.nodes.len()).filter(|_| rng.percent(50)).collect();
+    let names: Vec<_> = first.iter().map(|at| &region.nodes[*at].name).collect();
+    region.trace.fault(format_args!("the standby is promoted, and {names:?} follow"));
+    first.iter().copied().for_each(follow);
+    let fenced_at = Instant::now() + rng.millis(0..=30_000);
+    while Instant::now() < fenced_at {
+        sleep(POLL_INTERVAL).await;
+        if let Some(at) = first.iter().find(|at| region.holds_back(**at)) {
+            let name = &region.nodes[*at].name;
+            region.trace.violation("H1", format_args!("{name} gives way to the old primary"));
+        }
+    }
+    region.trace.note("the old primary is fenced");
+    (0..region.nodes.len()).for_each(follow);
+    Ok(())
+}
+
+/// Waits until no process holds back, and every central takes requests.
+pub(super) async fn check_resumed(region: &Region) {
+    let end = Instant::now() + RESUME_TIMEOUT;
+    for (at, node) in region.nodes.iter().enumerate() {
+        while region.holds_back(at)
+            || node.services.contains(&ServiceKind::Central) && !answers(region, at).await
+        {
+            if Instant::now() >= end {
+                return region.trace.violation("H2", format_args!("{} still holds back", node.name));
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+async fn answers(region: &Region, at: usize) -> bool {
+    let central = ServiceRef::<Central>::new(Arc::new(region.network.inner.clone()));
+    for instance in region.instances(at) {
+        if central.at(instance).call(&Cx::system(POLL_INTERVAL), DescribeDatabase).await.is_ok() {
+            return true;
+        }
+    }
+    false
+}
