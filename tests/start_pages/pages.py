@@ -13,6 +13,8 @@ FIRST_SERVER = "docs/first-server.md"
 INSTALL = "docs/install.md"
 CLIENT = "docs/client.md"
 TESTING = "docs/testing-your-code.md"
+# Only its commands for SQLite are run.
+BACKUP = "docs/backup-restore.md"
 PAGES = (README, QUICKSTART, FIRST_SERVER, INSTALL, CLIENT, TESTING)
 
 # Indented lines after an empty one count as code even in a list, so that no block can be missed.

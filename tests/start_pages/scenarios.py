@@ -9,6 +9,7 @@ from pathlib import Path
 import pages
 from host import Host
 from pages import (
+    BACKUP,
     CLIENT,
     FIRST_SERVER,
     INSTALL,
@@ -179,6 +180,40 @@ def package(host: Host) -> None:
     host.run("ordain quota show", r"^zones\b.*\b1000\b")
     host.run("ordain zone create example.org --wait")
     host.serves("example.org NS", "ns1.example.net.")
+
+
+@runs(Place(INSTALL, "Your own package"))
+def backup(host: Host) -> None:
+    """Pastes each block whole, as root and from root's home, so that a failed command does not stop the next."""
+    with host.follow(Place(INSTALL, "Your own package")) as steps:
+        steps.run("apt install", "Setting up ordain")
+    host.home.chmod(0o700)
+    set_up_first_server(host)
+    places = (Place(BACKUP, "SQLite"), Place(BACKUP, "SQLite", 2), Place(BACKUP, "Test a backup"))
+    back_up, restore, drill = (host.text(place) for place in places)
+    file = Path("/var/lib/ordain/backup.db")
+
+    def change(address: str) -> None:
+        host.run(f"ordain record set example.org www A {address} --wait")
+
+    def is_refused(cause: str) -> None:
+        host.run(drill, cause, status=1)
+        host.run(restore, cause)
+        host.serves("www.example.org A", "192.0.2.81", at=PUBLIC)
+
+    change("192.0.2.81")
+    is_refused("backup.db.*No such file")
+    change("192.0.2.80")
+    host.run(back_up)
+    host.run(back_up, "the file exists", status=1)
+    for _ in range(2):
+        change("192.0.2.81")
+        host.run(drill, "the backup is usable")
+        host.run(restore, r"(?s)since the backup \(1\): example\.org\..*^restored .*tokens")
+        host.serves("www.example.org A", "192.0.2.80", at=PUBLIC)
+    change("192.0.2.81")
+    os.truncate(file, file.stat().st_size // 2)
+    is_refused("backup.db")
 
 
 @runs(Place(INSTALL, "With Cargo"), Place(INSTALL, "Tarball", 2))

@@ -63,8 +63,10 @@ def stop(pid: int) -> None:
 
 def main() -> None:
     match sys.argv[1:], running():
-        case ["enable", "--now", "ordain"] | ["restart" | "reload-or-restart", "ordain"], None:
+        case ["enable", "--now", "ordain"] | ["start" | "restart" | "reload-or-restart", "ordain"], None:
             start()
+        case ["stop", "ordain"], int(pid):
+            stop(pid)
         case ["restart", "ordain"], int(pid):
             stop(pid)
             start()
