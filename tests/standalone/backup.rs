@@ -112,6 +112,19 @@ mod postgres {
         INSERT INTO outbox (id, priority, body, created_at) VALUES (41, 'info', '{}', 1)";
 
     #[tokio::test]
+    async fn drill_reads_a_database_by_its_url() {
+        let (folder, postgres) = (tempfile::tempdir().unwrap(), Postgres::shared());
+        let (url, config) = (postgres.database().await, text(&folder.path().join("ordain.toml")));
+        let mut server = Server::on_database_with(folder.path(), &url, SETTINGS);
+        fill(&server);
+        server.kill();
+        let drill = |url: &str| run(&["db", "drill", url, "--config", &config]);
+        let report = drill(&url).unwrap();
+        assert!(report.contains("1 zone with 3 records loaded\n1 secrets found"), "{report}");
+        assert!(drill(&postgres.database().await).unwrap_err().contains("db migrate"));
+    }
+
+    #[tokio::test]
     async fn copy_moves_every_table() {
         let (folder, postgres) = (tempfile::tempdir().unwrap(), Postgres::shared());
         let mut old = Server::serve_natively(folder.path(), SETTINGS);
