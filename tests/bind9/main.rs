@@ -16,6 +16,7 @@ mod mistakes;
 mod move_in;
 mod nameservers;
 mod ownership;
+mod pool_file;
 mod powerdns_api;
 mod presigned;
 mod records;
