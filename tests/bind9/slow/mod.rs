@@ -1,5 +1,6 @@
 //! Tests that run only in `scripts/test --full`.
 
+mod after_restore;
 mod clients;
 mod dnssec;
 mod four_servers;
