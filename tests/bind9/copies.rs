@@ -42,7 +42,8 @@ impl Production {
         cloud.ordain.delete(&child).is(202);
         cloud.settle(&child, true);
         let heartbeats = || cloud.ordain.read("/v2/service_statuses?service_name=mdns");
-        for _ in 0..3 {
+        // A backup is recognised however new it is.
+        for _ in 0..if is_marked { 0 } else { 3 } {
             let before = heartbeats();
             until("a heartbeat that the copy lacks", || heartbeats() != before);
         }

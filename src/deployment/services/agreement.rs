@@ -23,6 +23,7 @@ use crate::domain::service::setup::DEPLOYMENT;
 use crate::domain::service::standing::{Answers, Held, Standing};
 use crate::health::Condition;
 use crate::store::Store;
+use crate::store::repo::admin::deployment;
 use crate::sync::spawn::SpawnBoxed as _;
 
 /// How long a process that can work without the broker waits for it, or for an answer.
@@ -133,16 +134,20 @@ impl Assembly {
             is_expected: false,
             with_former: true,
         };
-        let (mut first, mut until) = (None, Instant::now());
+        let read = move || async move { Ok(store.read(|tx| Box::pin(deployment::beacon(tx))).await?.1) };
+        let heartbeat = move || retry_with_backoff(condition, read);
+        let (mut first, mut until, at_start) = (None, None, heartbeat().await?);
         loop {
             match retry_with_backoff(condition, move || async move { Ok(search.run().await?) }).await? {
+                None if until.is_none_or(|until| Instant::now() >= until) => break,
+                // Another central runs on this database, so it is the deployment's.
+                _ if heartbeat().await? > at_start => break,
                 Some((at, sighting)) => {
-                    self.hold_all(true, Some(beacon::finding(&at)));
                     if sighting.confirms(*first.get_or_insert(sighting)) {
-                        until = Instant::now() + beacon::quiet_period(search.heartbeat_interval);
+                        until = Some(Instant::now() + beacon::quiet_period(search.heartbeat_interval));
                     }
+                    self.hold_all(true, Some(beacon::finding(&at, until.is_some())));
                 }
-                None if Instant::now() >= until => break,
                 None => {}
             }
             search.is_expected = true;

@@ -4,7 +4,8 @@
 //! a copy can ask. The answer is the latest heartbeat that it has read there.
 //!
 //! Invariant: a deployment counts as another one only while it writes heartbeats that this database lacks. Our own mdns
-//! with a stale cache, or without its database, therefore does not.
+//! with a stale cache, or without its database, therefore does not. A backup can be so new that it lacks none yet, so
+//! it waits for the next one.
 
 use std::time::Duration;
 
@@ -16,6 +17,8 @@ use crate::domain::time::Timestamp;
 
 /// A deployment no longer runs once it has missed this many heartbeats.
 const MAX_MISSED_HEARTBEATS: u32 = 3;
+/// The least time for those. An mdns reads heartbeats only once a second.
+const MIN_SILENCE: Duration = Duration::from_secs(5);
 
 /// The heartbeat intervals for which the original must be gone before a copy takes over. A restart takes fewer.
 const QUIET_HEARTBEATS: u32 = 60;
@@ -82,13 +85,13 @@ impl Sighting {
         }
     }
 
-    /// True if another running deployment answers.
+    /// True if another running deployment may be answering. [`Self::confirms`] makes sure.
     pub(crate) fn is_other_deployment(self, own: Own) -> bool {
         match self {
             Self::Nothing => false,
             Self::Beacon(Beacon { heartbeat, age }) => {
-                Some(heartbeat) > own.heartbeat
-                    && age < own.heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS)
+                (own.is_restored || Some(heartbeat) > own.heartbeat)
+                    && age < own.heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS).max(MIN_SILENCE)
             }
             // Otherwise it is more likely our own, during a rolling upgrade.
             Self::OtherMdns => own.is_restored,
@@ -96,7 +99,12 @@ impl Sighting {
     }
 }
 
-pub(crate) fn finding(at: &HostPort) -> Finding {
+pub(crate) fn finding(at: &HostPort, is_confirmed: bool) -> Finding {
+    if !is_confirmed {
+        let problem =
+            format!("the mdns at {at} may belong to another running deployment, so this process is waiting");
+        return Finding::new("copy", problem, "none; it knows within three heartbeat intervals");
+    }
     Finding::new(
         "copy",
         format!(
@@ -123,8 +131,11 @@ mod tests {
             (Sighting::Nothing, true, false),
             (Sighting::Beacon(beacon(6, 0)), true, true),
             (Sighting::Beacon(beacon(6, 29)), false, true),
+            // The original, a moment after the backup.
+            (Sighting::Beacon(beacon(5, 0)), true, true),
             // Our own mdns: on this database, a moment behind it, and cut off from the lost one.
-            (Sighting::Beacon(beacon(5, 0)), true, false),
+            (Sighting::Beacon(beacon(5, 30)), true, false),
+            (Sighting::Beacon(beacon(5, 0)), false, false),
             (Sighting::Beacon(beacon(4, 0)), false, false),
             (Sighting::Beacon(beacon(6, 30)), true, false),
             (Sighting::OtherMdns, true, true),
