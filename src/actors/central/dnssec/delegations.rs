@@ -72,7 +72,7 @@ pub(super) async fn is_signed(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, Stor
 }
 
 /// The hosted zone, in any pool, in which resolvers find the delegation of `zone`, and what it holds for it.
-pub(super) async fn closest_above(
+pub(crate) async fn closest_above(
     tx: &mut dyn Tx,
     zone: &Zone,
 ) -> Result<Option<(Zone, Delegation)>, StoreError> {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::serials::republish;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::audit::ReportNewerCopies;
+use crate::actors::central::dnssec::delegations::closest_above;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::dns::serial::Serial;
@@ -123,10 +124,13 @@ async fn publish_above(
     republish(tx, zone, check.answered(zone.serial, Some(ahead)), now).await
 }
 
-/// True if the zone's parent is signed here and is not held, so that its DS records go back with the zone's keys.
+/// True if the zone's DS records are in a zone that is signed here, and that has gone back on its servers too. One that
+/// is due may still turn out to be held.
 async fn follows_parent(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
-    let Some(parent) = zone.parent_id else { return Ok(false) };
-    Ok(!own_keys(tx, parent).await?.is_empty() && key_holds::in_force(tx, parent).await?.is_none())
+    let Some((parent, delegation)) = closest_above(tx, zone).await? else { return Ok(false) };
+    Ok(delegation.occluded_by.is_none()
+        && !own_keys(tx, parent.id).await?.is_empty()
+        && !serial_checks::of_zone(tx, &parent).await?.is_due)
 }
 
 /// The DNSKEY set of the zone's next version.
