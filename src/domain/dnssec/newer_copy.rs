@@ -69,6 +69,8 @@ pub(crate) struct Facts {
     pub(crate) own: Vec<Vec<u8>>,
     /// Ordain publishes the zone's DS records too.
     pub(crate) follows_parent: bool,
+    /// The pool has name servers with copies of their own, which would show that a lost version was signed.
+    pub(crate) has_secondaries: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,10 +83,14 @@ pub(crate) enum Treatment {
 }
 
 impl NewerCopy {
-    pub(crate) fn treatment(&self, Facts { serial, check, own, follows_parent }: &Facts) -> Treatment {
+    pub(crate) fn treatment(
+        &self,
+        Facts { serial, check, own, follows_parent, has_secondaries }: &Facts,
+    ) -> Treatment {
         // A secondary outside the pool may count its own serials, and sign the zone itself.
         let is_unexplained = self.is_outside && (!check.is_due || self.keys.is_none());
-        let may_sign_itself = self.is_outside && own.is_empty() && !check.follows_backup();
+        let may_sign_itself =
+            self.is_outside && own.is_empty() && (*has_secondaries || !check.follows_backup());
         if is_unexplained || ahead_of(*serial, Answer::Serial(self.serial)).is_none() {
             Treatment::Ignore
         } else if self.must_stay(own) && !follows_parent && !may_sign_itself {
@@ -120,6 +126,12 @@ impl KeyHold {
         let all_answered =
             !self.copy.is_outside && !answers.is_empty() && !answers.contains(&Answer::Unknown);
         !self.copy.must_stay(own) || !is_shown && (all_answered || self.expires_at <= now)
+    }
+
+    /// True if `copy`, which is no reason for a hold, shows that this one has none left either.
+    pub(crate) fn is_lifted_by(&self, copy: &NewerCopy) -> bool {
+        let is_ahead = ahead_of(self.serial, Answer::Serial(copy.serial)).is_some();
+        copy.server == self.copy.server && (copy.keys.is_some() || !is_ahead)
     }
 
     /// The cause and the ways out, for the zone's owner.
@@ -196,9 +208,17 @@ mod tests {
         ] {
             let check =
                 SerialCheck { is_due: gap.is_some(), gap: gap.unwrap_or(0), ..SerialCheck::default() };
-            let facts = Facts { serial: Serial::new(5), check, own: keys(own), follows_parent };
+            let facts = Facts {
+                serial: Serial::new(5),
+                check,
+                own: keys(own),
+                follows_parent,
+                has_secondaries: false,
+            };
             let copy = hold(served, is_outside).copy;
             assert_eq!(copy.treatment(&facts), expected, "{copy:?} {facts:?}");
+            let with_secondaries = if is_outside && own.is_empty() { Replace } else { expected };
+            assert_eq!(copy.treatment(&Facts { has_secondaries: true, ..facts.clone() }), with_secondaries);
             assert_eq!(copy.treatment(&Facts { serial: copy.serial, ..facts }), Ignore);
         }
     }
@@ -220,6 +240,13 @@ mod tests {
             let is_over = hold(served, is_outside).is_over(&keys(own), answers, NOW.plus(days * DAY));
             assert_eq!(is_over, expected, "{served:?} {is_outside} {own} {answers:?} {days}");
         }
+    }
+
+    #[test]
+    fn unanswered_query_for_keys_lifts_no_hold() {
+        let (held, silent) = (hold(Some("B"), true), hold(None, true).copy);
+        assert!(!held.is_lifted_by(&silent) && held.is_lifted_by(&hold(Some("A"), true).copy));
+        assert!(held.is_lifted_by(&NewerCopy { serial: held.serial, ..silent }));
     }
 
     #[test]

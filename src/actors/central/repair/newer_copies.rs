@@ -19,7 +19,7 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::serial_check::{SerialCheck, furthest_ahead};
 use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::{dnssec, key_holds, serial_checks, zones};
+use crate::store::repo::{dnssec, key_holds, pools, serial_checks, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -54,6 +54,9 @@ pub(crate) async fn record(
         check,
         own: own_keys(tx, id).await?,
         follows_parent: follows_parent(tx, &zone).await?,
+        has_secondaries: pools::get(tx, zone.pool_id)
+            .await?
+            .is_some_and(|pool| pool.targets.iter().any(|target| target.driver != "native")),
     };
     let stored = key_holds::get(tx, id).await?;
     let is_confirmed =
@@ -70,9 +73,7 @@ pub(crate) async fn record(
         return show_as_held(tx, &mut zone, now).await.map(|()| false);
     }
     match old {
-        Some(old) if copies.iter().any(|copy| copy.server == old.copy.server) => {
-            key_holds::remove(tx, id).await?
-        }
+        Some(old) if copies.iter().any(|copy| old.is_lifted_by(copy)) => key_holds::remove(tx, id).await?,
         Some(_) => return Ok(false),
         None => {}
     }
