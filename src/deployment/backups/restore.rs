@@ -82,7 +82,11 @@ pub fn restore<'a>(
                 return Err(refused("no keys can be taken from a database that cannot be read"));
             }
             Some(KeyChoice::Current) => {
-                take_over_keys(&copy.store, Clock::system(), &other_keys).await.map_err(refused)?
+                for warning in
+                    take_over_keys(&copy.store, Clock::system(), &other_keys).await.map_err(refused)?
+                {
+                    print(&format!("warning: {warning}"));
+                }
             }
             _ => {}
         }

@@ -2,8 +2,8 @@
 //!
 //! Invariant: each zone is signed with those keys before this returns, so that mdns never serves it without them.
 
-use super::delegations;
 use super::signer::{Signer, Start};
+use super::{delegations, warnings};
 use crate::actors::central::repair::{restore, serials};
 use crate::clock::Clock;
 use crate::domain::dns::serial::Serial;
@@ -17,20 +17,24 @@ use crate::store::repo::dnssec::{self, Signed, State};
 use crate::store::repo::{key_holds, serial_checks, zones};
 use crate::store::{Store, StoreError, Tx};
 
-/// `zones` are as the database that is being replaced has them. An error names the zone and the cause.
+/// `zones` are as the database that is being replaced has them. Returns what owners must correct in hosted parents, such as
+/// DS records that they wrote themselves. An error names the zone and the cause.
 pub(crate) async fn take_over_keys(
     store: &Store,
     clock: Clock,
     zones: &[(ZoneId, &StoredZone)],
-) -> Result<(), String> {
+) -> Result<Vec<String>, String> {
     let failed = |error: StoreError| format!("cannot take the DNSSEC keys over: {error}");
     restore::notice(store, clock.now()).await.map_err(failed)?;
     for (id, zone) in zones {
         store.transact(|tx| Box::pin(put_keys(tx, *id, zone, clock.now()))).await.map_err(failed)?;
     }
     // The DS records in a hosted parent must name the children's keys when the parent is signed.
+    let mut found = Vec::new();
     for (id, _) in zones {
-        store.transact(|tx| Box::pin(update_parents(tx, *id, clock.now()))).await.map_err(failed)?;
+        found.extend(
+            store.transact(|tx| Box::pin(update_parents(tx, *id, clock.now()))).await.map_err(failed)?,
+        );
     }
     let signer = Signer::new(store.clone(), clock);
     for (id, zone) in zones {
@@ -45,7 +49,7 @@ pub(crate) async fn take_over_keys(
             return Err(format!("cannot sign {} with the keys in use: {cause}", zone.name));
         }
     }
-    Ok(())
+    Ok(found)
 }
 
 async fn put_keys(
@@ -77,7 +81,12 @@ async fn put_keys(
     delegations::update_all(tx, &mut zone, true, now).await
 }
 
-async fn update_parents(tx: &mut dyn Tx, id: ZoneId, now: Timestamp) -> Result<(), StoreError> {
-    let Some(zone) = zones::get_any(tx, id).await? else { return Ok(()) };
-    delegations::update_parents(tx, &zone.name, now).await.map(drop)
+async fn update_parents(tx: &mut dyn Tx, id: ZoneId, now: Timestamp) -> Result<Vec<String>, StoreError> {
+    let Some(zone) = zones::get_any(tx, id).await? else { return Ok(Vec::new()) };
+    delegations::update_parents(tx, &zone.name, now).await?;
+    Ok(warnings::of_zone(tx, &zone)
+        .await?
+        .iter()
+        .map(|warning| format!("{}: {warning}", zone.name))
+        .collect())
 }
