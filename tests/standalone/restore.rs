@@ -163,6 +163,11 @@ async fn drill_serves_the_backup_beside_the_running_server() {
         host.db("drill", "backup.db", &["--listen", "0.0.0.0:0"]).unwrap_err().contains("not a loopback")
     );
 
+    let config = host.path("ordain.toml").display().to_string();
+    let refusal =
+        run(&["db", "drill", "mysql://user:hush@127.0.0.1:9/dns", "--config", &config]).unwrap_err();
+    assert!(refusal.contains("invalid URL") && !refusal.contains("hush"), "{refusal}");
+
     let at = free_port();
     let mut command = Command::new(program());
     command.args(["db", "drill", "backup.db", "--config", "ordain.toml", "--listen", &at.to_string()]);

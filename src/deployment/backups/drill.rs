@@ -81,7 +81,8 @@ pub fn drill<'a>(
 }
 
 async fn open(config: &Config, source: &str) -> Result<(Store, Option<PrivateCopy>), BackupError> {
-    if !source.starts_with("postgresql://") && !source.starts_with("postgres://") {
+    // An error about a file names it, and a URL of any kind may contain a password.
+    if !source.contains("://") {
         let copy = PrivateCopy::of(config, Path::new(source), &std::env::temp_dir()).await?;
         return Ok((copy.store.clone(), Some(copy)));
     }
