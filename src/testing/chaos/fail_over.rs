@@ -28,6 +28,7 @@ pub(super) async fn run(region: &Region, rng: &mut ScheduleRng) -> Result<(), Fa
     let first: Vec<usize> = (0..region.nodes.len()).filter(|_| rng.percent(50)).collect();
     let names: Vec<_> = first.iter().map(|at| &region.nodes[*at].name).collect();
     region.trace.fault(format_args!("the standby is promoted, and {names:?} follow"));
+    region.has_two_primaries.set(true);
     first.iter().copied().for_each(follow);
     let fenced_at = Instant::now() + rng.millis(0..=30_000);
     while Instant::now() < fenced_at {
@@ -39,6 +40,7 @@ pub(super) async fn run(region: &Region, rng: &mut ScheduleRng) -> Result<(), Fa
     }
     region.trace.note("the old primary is fenced");
     (0..region.nodes.len()).for_each(follow);
+    region.has_two_primaries.set(false);
     Ok(())
 }
 

@@ -70,6 +70,8 @@ pub(super) struct Region {
     pub(super) ignores_catalog: Vec<Rc<Cell<bool>>>,
     /// The present address of each target of an alias.
     pub(super) targets: RefCell<BTreeMap<&'static str, String>>,
+    /// A standby has been promoted, and the old primary still takes writes.
+    pub(super) has_two_primaries: Cell<bool>,
     /// When a process with a worker was last killed or stopped.
     pub(super) worker_died_at: Cell<Option<Instant>>,
     pub(super) net: WorldNet,
@@ -134,6 +136,7 @@ impl Region {
             without,
             ignores_catalog: (0..consumers).map(|_| Rc::default()).collect(),
             targets: RefCell::default(),
+            has_two_primaries: Cell::default(),
             worker_died_at: Cell::default(),
             nodes: nodes(rng, &primary),
             primary,

@@ -34,7 +34,7 @@ pub(super) const LABELS: [&str; 3] = ["r0", "r1", "r2"];
 /// The time without faults at the start. A second deployment needs two heartbeats to be sure of the first.
 const CALM_TIME: Duration = Duration::from_secs(22);
 
-/// Runs the phase, and returns the names of the zones that it tried to create.
+/// Runs the phase, and returns the names of the zones that may be left on the servers.
 pub(super) async fn run(
     region: &Rc<Region>,
     signed: &Rc<SignedZone>,
@@ -143,6 +143,10 @@ impl Writer {
         let zone = zones.get(self.rng.below(zones.len()))?;
         let target = format!("/v2/zones/{}", zone["id"].as_str()?);
         if kind < 23 && zone["name"] != "dated.test." && zone["name"] != signed_zone::ZONE {
+            // The other primary still has the zone, and may add it to the servers again.
+            if self.region.has_two_primaries.get() {
+                self.created.borrow_mut().insert(zone["name"].as_str()?.to_owned());
+            }
             return self.call(Method::DELETE, &target, None).await;
         }
         let name = format!("{}.{}", LABELS[self.rng.below(LABELS.len())], zone["name"].as_str()?);
