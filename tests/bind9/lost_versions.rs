@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use crate::nameservers::deployment::Deployment;
+use crate::ownership::change_target;
 use crate::support::client::Client as _;
 use crate::support::dnssec::transfer;
 use crate::support::nameserver::{NameServer, Product};
@@ -28,8 +29,10 @@ fn keys(port: u16) -> Vec<String> {
 }
 
 /// A stopped deployment whose zone was signed after the backup. Also returns the zone's path and the backup's.
-fn signed_after_backup() -> (Deployment, String, String) {
-    let mut cloud = Deployment::start(|mdns| vec![NameServer::start(Product::Bind, mdns)]);
+fn signed_after_backup(product: Product) -> (Deployment, String, String) {
+    let other_pattern = "pattern:\n  name: moved\n  request-xfr: 192.0.2.1@5354 NOKEY\n  allow-notify: 127.0.0.1 NOKEY\n  provide-xfr: 127.0.0.1 NOKEY\n";
+    let extra = if product == Product::Nsd { other_pattern } else { "" };
+    let mut cloud = Deployment::start(|mdns| vec![NameServer::start_with(product, mdns, false, extra)]);
     let (zone, backup) =
         (create_zone(&cloud.ordain, ZONE), cloud.folder().join("backup.db").display().to_string());
     cloud.settle(&zone, false);
@@ -43,7 +46,7 @@ fn signed_after_backup() -> (Deployment, String, String) {
 
 #[test]
 fn signed_copy_stays_on_the_server_until_the_owner_confirms() {
-    let (mut cloud, zone, backup) = signed_after_backup();
+    let (mut cloud, zone, backup) = signed_after_backup(Product::Bind);
     let port = cloud.servers[0].dns().port;
     let before = records(port);
     cloud.command(&["db", "restore", &backup, "--dnssec-keys", "backup"]);
@@ -68,8 +71,31 @@ fn signed_copy_stays_on_the_server_until_the_owner_confirms() {
 }
 
 #[test]
+fn signed_copy_survives_a_change_of_masters() {
+    for product in [Product::PowerDns, Product::Nsd] {
+        let (mut cloud, zone, backup) = signed_after_backup(product);
+        let port = cloud.servers[0].dns().port;
+        let before = keys(port);
+        cloud.command(&["db", "restore", &backup, "--dnssec-keys", "backup"]);
+        change_target(&cloud, |target| match product {
+            Product::Nsd => target["options"]["pattern"] = "moved".into(),
+            _ => target["masters"].as_array_mut().unwrap().push(json!({"host": "127.0.0.1", "port": 9})),
+        });
+        cloud.ordain.start_again();
+        cloud.ordain.until_status(&zone, "ERROR");
+        cloud.command(&["pool", "recheck"]);
+        cloud.ordain.until_status(&zone, "ERROR");
+        assert_eq!(keys(port), before, "{product:?}");
+
+        cloud.ordain.post_empty(&format!("{zone}/dnssec/confirm_key_loss")).is(200);
+        cloud.settle(&zone, false);
+        assert!(keys(port).is_empty(), "{product:?}");
+    }
+}
+
+#[test]
 fn restore_can_take_the_keys_over() {
-    let (mut cloud, zone, backup) = signed_after_backup();
+    let (mut cloud, zone, backup) = signed_after_backup(Product::Bind);
     let port = cloud.servers[0].dns().port;
     let before = keys(port);
     let (passed, text) = cloud.output(&["db", "restore", &backup]);

@@ -42,7 +42,7 @@ fn assert_left_alone(cloud: &Deployment, reason: &str) {
     assert_eq!(settings(&cloud.servers[0]), before);
 }
 
-fn change_target(cloud: &Deployment, change: impl FnOnce(&mut Value)) {
+pub(crate) fn change_target(cloud: &Deployment, change: impl FnOnce(&mut Value)) {
     let file = cloud.folder().join("pools.yaml");
     let mut pools: Value = serde_json::from_str(&fs::read_to_string(&file).unwrap()).unwrap();
     change(&mut pools[0]["targets"][0]);

@@ -208,8 +208,11 @@ async fn renew(tx: &mut dyn Tx, m: &RenewSerial, now: Timestamp) -> Result<bool,
                 (!is_recent && !zone.progress.is_unpublished()).then_some(check)
             }
         }
-        // Only a restore leaves zones on the servers that the database does not know.
-        ZoneKind::Primary if check.round.is_some() && zone.progress.propagated == Generation::NEVER => {
+        // Only a restore leaves zones on the servers that the database does not know, unless they are adopted.
+        ZoneKind::Primary
+            if (check.round.is_some() || m.answers.contains(&Answer::Serial(zone.serial)))
+                && zone.progress.propagated == Generation::NEVER =>
+        {
             check.raised(zone.serial, ahead, now).filter(|_| !check.is_due && !zone.progress.is_deleting())
         }
         _ => None,

@@ -114,7 +114,7 @@ impl Backend for Pdns4 {
         };
         let mark = zone.id.to_string();
         // Most zones are new, so try that first. Versions before 4.2 answer 422 if the zone exists.
-        let mut response = self.send(Method::POST, "", Some(&wanted(&mark))).await?;
+        let response = self.send(Method::POST, "", Some(&wanted(&mark))).await?;
         if (response.is(StatusCode::CONFLICT) || response.is(StatusCode::UNPROCESSABLE_ENTITY))
             && let Some(found) = self.secondary(zone).await?
         {
@@ -127,7 +127,9 @@ impl Backend for Pdns4 {
             }
             self.expect_own(zone, &found).await?;
             let account = found.account.filter(|account| !account.is_empty()).unwrap_or(mark);
-            response = self.send(Method::PUT, &path, Some(&wanted(&account))).await?;
+            self.send(Method::PUT, &path, Some(&wanted(&account))).await?.success()?;
+            // A forced transfer would also replace a newer version, which may have keys that a restore has lost.
+            return Ok(Effect::Changed);
         }
         response.success()?;
         // Only saves time: the NOTIFY that follows, or the server's next cycle, starts the transfer too.

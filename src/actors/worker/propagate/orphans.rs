@@ -71,7 +71,14 @@ async fn remove_if_deleted(
         return;
     }
     tracing::info!(zone_id = %zone.id, target_id = %bound.target.id, "zone deleted during push; removing it from the target");
-    let removing =
-        push(bound, zone, pool, PushAction::Remove { hard: false }, Arc::clone(&ctx), true, Arc::default());
+    let removing = push(
+        bound,
+        (zone, None),
+        pool,
+        PushAction::Remove { hard: false },
+        Arc::clone(&ctx),
+        true,
+        Arc::default(),
+    );
     drop(timeout(config.propagation_timeout, removing).await);
 }

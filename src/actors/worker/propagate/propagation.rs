@@ -40,6 +40,7 @@ use crate::domain::dns::serial::Serial;
 use crate::domain::pool::threshold::{Answer, Consensus, Wanted, weigh};
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::problem::Problem;
+use crate::domain::zone::serial_check::has_own_serials;
 use crate::domain::zone::status::Outcome;
 use crate::sync::backoff::Backoff;
 
@@ -325,6 +326,14 @@ impl Propagation {
         count * 100 >= usize::from(self.ctx.config.threshold_percentage) * self.targets.len()
     }
 
+    /// The newest serial in flight, unless the pool's servers count their own.
+    fn published(&self) -> Option<Serial> {
+        match self.pending.newest()?.wanted {
+            Wanted::Serial(serial) if !has_own_serials(&self.bound_pool.pool) => Some(serial),
+            _ => None,
+        }
+    }
+
     fn push_all(&mut self, is_fresh: bool) {
         self.pushed_at = Instant::now();
         self.pushes.clear();
@@ -332,7 +341,15 @@ impl Propagation {
             let (zone, pool, ctx) = (self.zone.clone(), self.bound_pool.pool.id, Arc::clone(&self.ctx));
             let action =
                 if self.targets.get(at) == Some(&Progress::Done) { self.action } else { self.first_action };
-            let pushing = push(Arc::clone(bound), zone, pool, action, ctx, is_fresh, Arc::clone(error));
+            let pushing = push(
+                Arc::clone(bound),
+                (zone, self.published()),
+                pool,
+                action,
+                ctx,
+                is_fresh,
+                Arc::clone(error),
+            );
             self.pushes.push(Box::pin(async move { (at, pushing.await) }));
         }
         self.targets.fill(Progress::Running);

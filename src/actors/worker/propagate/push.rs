@@ -7,6 +7,7 @@
 //! - A zone that was deleted during its push does not stay on the target ([`OrphanGuard`]).
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
@@ -19,9 +20,15 @@ use crate::actors::central::api::work::{Found, Lookup};
 use crate::actors::worker::backends::pool_cache::BoundTarget;
 use crate::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
 use crate::actors::worker::central_client::CentralClient;
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::PoolId;
+use crate::domain::pool::ownership;
 use crate::domain::pool::threshold::Answer;
+use crate::domain::zone::serial_check::ahead_of;
 use crate::sync::backoff::{Backoff, jitter};
+
+/// The time for a server that does not answer queries to delay a push.
+const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PushAction {
@@ -43,10 +50,10 @@ pub(crate) enum PushAction {
 pub(crate) type LastError = Arc<Mutex<Option<BackendError>>>;
 
 /// Retries until the push succeeds or fails permanently, and keeps `last_error` up to date meanwhile. Unless `is_fresh`,
-/// checks that the zone still exists before adding it.
+/// checks that the zone still exists before adding it. `published` is the zone's serial, if servers are compared with it.
 pub(crate) async fn push(
     bound: Arc<BoundTarget>,
-    zone: ZoneSpec,
+    (zone, published): (ZoneSpec, Option<Serial>),
     pool: PoolId,
     action: PushAction,
     ctx: Arc<PropagationContext>,
@@ -65,6 +72,10 @@ pub(crate) async fn push(
     if adds && action != PushAction::Verify && bound.has_pushed(zone.id) {
         return Ok(());
     }
+    // A driver does not tell a zone that it adds from one that it adopts.
+    let may_adopt = expects_absence && ownership::adopted_sources(&bound.target).next().is_some();
+    let before = if may_adopt { served(&ctx, &bound, &zone).await } else { Answer::Unknown };
+    let before = Some(before).filter(|answer| matches!(answer, Answer::Serial(_)));
     let mut removal = match action {
         PushAction::Remove { hard } => Some(Removal::new(zone.clone(), pool, hard)),
         _ => None,
@@ -77,6 +88,13 @@ pub(crate) async fn push(
     loop {
         // Another worker may have deleted the zone by now. If central is unavailable, push anyway.
         if (attempt > 1 || !is_fresh) && adds && should_serve(&ctx, &zone).await == Some(false) {
+            return Ok(());
+        }
+        // NSD drops its copy when a zone gets another pattern. A newer copy must stay until central has decided on it.
+        if let Some(published) =
+            published.filter(|_| bound.target.driver == "nsd4" && action != PushAction::Create)
+            && ahead_of(published, served(&ctx, &bound, &zone).await).is_some()
+        {
             return Ok(());
         }
         let (is_retry, orphan_guard, removal) = (attempt > 1, &mut orphan_guard, &mut removal);
@@ -94,7 +112,11 @@ pub(crate) async fn push(
                                 .await,
                         );
                     }
-                    if existed && expects_absence { take_over(&ctx.central, &zone).await } else { Ok(()) }
+                    if existed && expects_absence || before.is_some() {
+                        take_over(&ctx.central, &zone, before).await
+                    } else {
+                        Ok(())
+                    }
                 }
                 Some(removal) => removal.attempt(&ctx.central, backend.as_ref()).await,
             }
@@ -109,9 +131,9 @@ pub(crate) async fn push(
             Ok(()) => {
                 *bound.succeeded_at.lock() = Some(Instant::now());
                 if adds {
-                    bound.remember(zone.id)
+                    bound.remember(zone.id);
                 } else {
-                    bound.forget(zone.id)
+                    bound.forget(zone.id);
                 }
                 return Ok(());
             }
@@ -139,9 +161,19 @@ pub(crate) async fn push(
     }
 }
 
+/// Asks the target's server for the zone's serial.
+async fn served(ctx: &PropagationContext, bound: &BoundTarget, zone: &ZoneSpec) -> Answer {
+    let target = &bound.target;
+    ctx.poll_within(&target.notify_at(), target.tsigkey_id, &zone.name, POLL_TIMEOUT).await.counts_as()
+}
+
 /// Asks for a new serial of a new zone that a server had already, possibly with other data under the same serial.
-async fn take_over(central: &CentralClient, zone: &ZoneSpec) -> Result<(), BackendError> {
-    match central.call(RenewSerial { zone: zone.id, answers: Vec::new() }).await {
+async fn take_over(
+    central: &CentralClient,
+    zone: &ZoneSpec,
+    before: Option<Answer>,
+) -> Result<(), BackendError> {
+    match central.call(RenewSerial { zone: zone.id, answers: Vec::from_iter(before) }).await {
         Err(fault) if fault.code.is_silence() => Err(BackendError::Refused { reason: fault.to_string() }),
         // A central of an earlier release does not know the message.
         _ => Ok(()),

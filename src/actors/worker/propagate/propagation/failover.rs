@@ -41,7 +41,10 @@ impl Propagation {
     fn verify_masters(&self, bound: Arc<BoundTarget>) {
         let (zone, pool, ctx) = (self.zone.clone(), self.bound_pool.pool.id, Arc::clone(&self.ctx));
         let limit = bound.call_timeout(ctx.config.target_timeout);
-        let pushing = timeout(limit, push(bound, zone, pool, PushAction::Verify, ctx, false, Arc::default()));
+        let pushing = timeout(
+            limit,
+            push(bound, (zone, self.published()), pool, PushAction::Verify, ctx, false, Arc::default()),
+        );
         self.ctx.tasks.spawn_boxed(self.ctx.stop.clone().run_until_cancelled_owned(pushing));
     }
 
