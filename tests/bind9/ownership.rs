@@ -3,6 +3,7 @@
 use std::fs;
 
 use serde_json::{Value, json};
+use tempfile::TempDir;
 
 use crate::nameservers::deployment::Deployment;
 use crate::support::client::Client as _;
@@ -20,6 +21,13 @@ const NSD_CONTROL: &str = "nsd-control -c /etc/nsd/nsd.conf";
 
 fn start(product: Product, extra: &str) -> Deployment {
     Deployment::start(|mdns| vec![NameServer::start_with(product, mdns, false, extra)])
+}
+
+/// Like [`OTHER_BIND_ZONE`], with the serial 7 in a file. BIND says where a zone is defined only once it has loaded it.
+fn loaded_bind_zone(folder: &TempDir) -> String {
+    let file = folder.path().join("corp.db");
+    fs::write(&file, "$TTL 300\n@ SOA ns admin 7 3600 600 86400 300\n@ NS ns.example.\n").unwrap();
+    OTHER_BIND_ZONE.replace("corp.db\";", &format!("{}\"; masterfile-format text;", file.display()))
 }
 
 /// What the server says about the zone's masters.
@@ -60,8 +68,14 @@ fn assert_change_arrives(cloud: &Deployment, zone: &str) {
 #[test]
 fn zone_of_other_masters_is_left_alone_until_the_operator_allows_adoption() {
     let pattern = "pattern:\n  name: other\n  request-xfr: 127.0.0.1@9 NOKEY\n";
+    let folder = tempfile::tempdir().unwrap();
     for (product, extra, add, source) in [
-        (Product::Bind, "", format!("{RNDC} addzone corp.example '{OTHER_BIND_ZONE}'"), OTHER_MASTER),
+        (
+            Product::Bind,
+            "",
+            format!("{RNDC} addzone corp.example '{}'", loaded_bind_zone(&folder)),
+            OTHER_MASTER,
+        ),
         (
             Product::PowerDns,
             "",
@@ -86,15 +100,26 @@ fn zone_of_other_masters_is_left_alone_until_the_operator_allows_adoption() {
 
 #[test]
 fn zone_of_named_conf_is_never_adopted() {
-    // BIND loads the file, and so can say where the zone is defined.
     let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("corp.db");
-    fs::write(&file, "$TTL 300\n@ SOA ns admin 7 3600 600 86400 300\n@ NS ns.example.\n").unwrap();
-    let zone =
-        OTHER_BIND_ZONE.replace("corp.db\";", &format!("{}\"; masterfile-format text;", file.display()));
-    let cloud = start(Product::Bind, &format!("zone \"corp.example\" {zone}\n"));
-    change_target(&cloud, |target| target["options"]["adopt_from"] = "any".into());
-    assert_left_alone(&cloud, "own configuration");
+    for (zone, reason) in
+        [(&*loaded_bind_zone(&folder), "the server's own configuration"), (OTHER_BIND_ZONE, "not loaded")]
+    {
+        let cloud = start(Product::Bind, &format!("zone \"corp.example\" {zone}\n"));
+        change_target(&cloud, |target| target["options"]["adopt_from"] = "any".into());
+        assert_left_alone(&cloud, reason);
+    }
+}
+
+#[test]
+fn adopted_zone_keeps_its_settings_and_is_transferred_under_an_equal_serial() {
+    let (folder, cloud) = (tempfile::tempdir().unwrap(), start(Product::Bind, ""));
+    cloud.servers[0].shell(&format!("{RNDC} addzone corp.example '{}'", loaded_bind_zone(&folder)));
+    change_target(&cloud, |target| target["options"]["adopt_from"] = OTHER_MASTER.into());
+    cloud.ordain.import("$ORIGIN corp.example.\n$TTL 300\n@ SOA ns admin 7 3600 600 86400 300\n@ NS ns.example.\nwww A 192.0.2.1\n");
+    let zone = format!("/v2/zones/{}", cloud.ordain.read("/v2/zones")["zones"][0]["id"].as_str().unwrap());
+    cloud.settle(&zone, false);
+    cloud.assert_equal_to_api(&zone, ZONE);
+    assert!(settings(&cloud.servers[0]).contains("masterfile-format text;"));
 }
 
 #[test]
@@ -102,7 +127,8 @@ fn zone_of_the_pools_earlier_masters_is_taken_over() {
     let cloud = start(Product::Bind, "");
     let masters = cloud.servers[0].target()["masters"].clone();
     change_target(&cloud, |target| target["masters"] = json!([{"host": "127.0.0.1", "port": 9}]));
-    cloud.servers[0].shell(&format!("{RNDC} addzone corp.example '{OTHER_BIND_ZONE}'"));
+    let folder = tempfile::tempdir().unwrap();
+    cloud.servers[0].shell(&format!("{RNDC} addzone corp.example '{}'", loaded_bind_zone(&folder)));
     change_target(&cloud, |target| target["masters"] = masters);
     let zone = create_zone(&cloud.ordain, ZONE);
     cloud.settle(&zone, false);

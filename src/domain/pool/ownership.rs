@@ -17,6 +17,8 @@ pub(crate) const DEFAULT_NSD_PATTERN: &str = "slave";
 pub(crate) struct Evidence {
     /// The server's own configuration file defines it.
     pub(crate) is_configured: bool,
+    /// The server does not say whether that is so, and the zone has none of the target's present masters.
+    pub(crate) may_be_configured: bool,
     /// Its settings on the server contain the id of Ordain's zone, as BIND's file name does.
     pub(crate) is_marked: bool,
     /// It has a source that the target has now, had earlier, or may adopt from.
@@ -28,16 +30,21 @@ pub(crate) enum Owner {
     Ordain,
     ServerConfiguration,
     OtherMasters,
+    Unknown,
 }
 
 impl Evidence {
     pub(crate) const fn owner(self) -> Owner {
         if self.is_configured {
             Owner::ServerConfiguration
-        } else if self.is_marked || self.has_known_source {
+        } else if self.is_marked {
             Owner::Ordain
-        } else {
+        } else if !self.has_known_source {
             Owner::OtherMasters
+        } else if self.may_be_configured {
+            Owner::Unknown
+        } else {
+            Owner::Ordain
         }
     }
 }
@@ -86,8 +93,10 @@ mod tests {
             (true, false, false, Owner::ServerConfiguration),
             (true, true, true, Owner::ServerConfiguration),
         ] {
-            let evidence = Evidence { is_configured, is_marked, has_known_source };
+            let evidence = Evidence { is_configured, is_marked, has_known_source, ..Evidence::default() };
             assert_eq!(evidence.owner(), expected, "{evidence:?}");
         }
+        let unsure = Evidence { may_be_configured: true, has_known_source: true, ..Evidence::default() };
+        assert_eq!(unsure.owner(), Owner::Unknown);
     }
 }

@@ -133,10 +133,15 @@ impl Bind9 {
         let is_marked = shown.file.as_ref().is_some_and(|file| file.contains(&zone.id.to_string()));
         let mut evidence = Evidence { is_marked, ..Evidence::default() };
         if self.guard.is_on && !is_marked {
-            // BIND does not say this of a zone that it has not loaded. Then the masters decide alone.
             let status = self.run(&format!("zonestatus {}", self.zone_arg(zone)?)).await?;
-            evidence.is_configured =
-                status.text.is_some_and(|text| text.contains("reconfigurable via modzone: no"));
+            let says = |word: &str| {
+                status
+                    .text
+                    .as_ref()
+                    .is_some_and(|text| text.contains(&format!("reconfigurable via modzone: {word}")))
+            };
+            // BIND says neither of a zone that it has not loaded.
+            (evidence.is_configured, evidence.may_be_configured) = (says("no"), !says("yes"));
         }
         self.guard.check_masters(zone, &shown.masters, evidence).await
     }
@@ -149,7 +154,7 @@ impl Bind9 {
         masters: &[SocketAddr],
     ) -> Result<Effect, BackendError> {
         self.expect_own(zone, shown).await?;
-        self.configure("modzone", zone, &body(masters, shown.file.as_deref())?).await
+        self.configure("modzone", zone, &body(masters, shown.file.as_deref(), &shown.others)?).await
     }
 
     async fn configure(&self, verb: &str, zone: &ZoneSpec, body: &str) -> Result<Effect, BackendError> {
@@ -171,7 +176,7 @@ impl Backend for Bind9 {
             Some(shown) => self.modify(zone, &shown, &masters).await,
             None => {
                 let file = file_name(zone, self.view.as_deref())?;
-                self.configure("addzone", zone, &body(&masters, Some(&file))?).await
+                self.configure("addzone", zone, &body(&masters, Some(&file), "")?).await
             }
         }
     }
@@ -270,6 +275,8 @@ struct ZoneConfig {
     /// In the order BIND queries them, without named lists of masters.
     masters: Vec<SocketAddr>,
     file: Option<String>,
+    /// The remaining settings as BIND printed them, such as `allow-query`.
+    others: String,
 }
 
 impl ZoneConfig {
@@ -278,7 +285,13 @@ impl ZoneConfig {
         let statements = syntax::parse(text).ok()?;
         let zone =
             statements.iter().find(|statement| statement.words.first().is_some_and(|word| word == "zone"))?;
-        let mut shown = Self::default();
+        let is_other = |setting: &&str| {
+            !["type", "file", "masters", "primaries"]
+                .contains(&setting.split([' ', '{']).next().unwrap_or_default())
+        };
+        let others =
+            settings_text(text).into_iter().filter(is_other).flat_map(|setting| [setting, " "]).collect();
+        let mut shown = Self { others, ..Self::default() };
         for setting in zone.inner().ok()? {
             let words: Vec<&str> = setting.words.iter().map(String::as_str).collect();
             match words.as_slice() {
@@ -302,13 +315,33 @@ impl ZoneConfig {
     }
 }
 
+/// The text of each setting in a zone clause. The parser drops the quotes, which BIND needs.
+fn settings_text(clause: &str) -> Vec<&str> {
+    let (mut settings, mut start, mut depth, mut is_quoted) = (Vec::new(), 0, 0, false);
+    for (at, byte) in clause.bytes().enumerate() {
+        match byte {
+            b'"' => is_quoted = !is_quoted,
+            _ if is_quoted => {}
+            b'{' if depth == 0 => (depth, start) = (1, at + 1),
+            b'{' => depth += 1,
+            b'}' => depth -= 1,
+            b';' if depth == 1 => {
+                settings.extend(clause.get(start..=at).map(str::trim));
+                start = at + 1;
+            }
+            _ => {}
+        }
+    }
+    settings
+}
+
 fn port_of(words: &[&str]) -> Option<u16> {
     let at = words.iter().position(|word| *word == "port")?;
     words.get(at + 1)?.parse().ok()
 }
 
 /// Builds the zone clause.
-fn body(masters: &[SocketAddr], file: Option<&str>) -> Result<String, BackendError> {
+fn body(masters: &[SocketAddr], file: Option<&str>, others: &str) -> Result<String, BackendError> {
     let masters: Vec<String> =
         masters.iter().map(|master| format!("{} port {};", master.ip(), master.port())).collect();
     let file = match file {
@@ -318,7 +351,7 @@ fn body(masters: &[SocketAddr], file: Option<&str>) -> Result<String, BackendErr
         Some(file) => format!("file \"{file}\"; "),
         None => String::new(),
     };
-    Ok(format!("{{ type slave; masters {{ {}}}; {file}}};", masters.join(" ")))
+    Ok(format!("{{ type slave; masters {{ {}}}; {file}{others}}};", masters.join(" ")))
 }
 
 /// The file of a new zone. Each view gets its own.

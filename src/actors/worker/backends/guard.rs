@@ -51,12 +51,15 @@ impl Guard {
         found: &[SocketAddr],
         evidence: Evidence,
     ) -> Result<(), BackendError> {
-        let has_known_source = self.adopts_any() || !evidence.is_marked && self.knows_one_of(found).await?;
-        verdict(zone, Evidence { has_known_source, ..evidence }, found)
+        let has_known_source = self.adopts_any()
+            || !evidence.is_marked
+                && self.has_one_of(found, &[self.own.as_slice(), &self.adopted].concat()).await?;
+        let may_be_configured = evidence.may_be_configured && !self.has_one_of(found, &self.own).await?;
+        verdict(zone, Evidence { may_be_configured, has_known_source, ..evidence }, found)
     }
 
-    async fn knows_one_of(&self, found: &[SocketAddr]) -> Result<bool, BackendError> {
-        for source in self.own.iter().chain(&self.adopted) {
+    async fn has_one_of(&self, found: &[SocketAddr], sources: &[String]) -> Result<bool, BackendError> {
+        for source in sources {
             let Ok(master) = source.parse::<HostPort>() else { continue };
             match addresses(slice::from_ref(&master)).await {
                 Ok(known) if known.iter().any(|address| found.contains(address)) => return Ok(true),
@@ -73,6 +76,9 @@ fn verdict(zone: &ZoneSpec, evidence: Evidence, sources: &[impl Display]) -> Res
     let reason = match evidence.owner() {
         Owner::Ordain => return Ok(()),
         Owner::ServerConfiguration => String::from("the server's own configuration defines it"),
+        Owner::Unknown => String::from(
+            "the server has not loaded it, and so does not say whether its own configuration defines it; remove it there",
+        ),
         Owner::OtherMasters => {
             let listed: Vec<String> = sources.iter().map(ToString::to_string).collect();
             let (named, value) = match listed.first() {

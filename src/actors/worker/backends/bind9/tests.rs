@@ -72,6 +72,14 @@ async fn wrong_masters_are_fixed_with_modzone() {
     assert_eq!(commands.len(), 2);
 }
 
+#[test]
+fn other_settings_are_kept_as_bind_printed_them() {
+    let others = r#"allow-query { "a;}"; { ::1; }; }; masterfile-format text; "#;
+    let shown =
+        format!(r#"zone "example.org" {{ type slave; {others}primaries {{ 192.0.2.1; }}; file "f"; }};"#);
+    assert_eq!(ZoneConfig::read(&shown).unwrap().others, others);
+}
+
 #[tokio::test]
 async fn unresponsive_master_is_moved_last() {
     let shown =
@@ -183,7 +191,7 @@ async fn zone_names_cannot_inject_commands() {
     );
     assert!(file_name(&zone("0/25.example."), None).unwrap().starts_with("slave.0_25.example."));
     assert!(file_name(&zone("a.example."), Some("inside")).unwrap().ends_with(".inside"));
-    assert!(body(&[], Some("a\"; allow-update { any; }; file \"b")).is_err());
+    assert!(body(&[], Some("a\"; allow-update { any; }; file \"b"), "").is_err());
     let long = format!("{0}.{0}.{0}.{0}.", "a".repeat(62));
     assert_eq!(file_name(&zone(&long), None).unwrap(), "slave.a86dba58-0043-4cc6-a1bb-69d5e86f3ca3");
     for name in ["a;b.example.", "a\\\"b.example.", "a{b.example.", "a\\032b.example.", "a\\.b.example."] {
