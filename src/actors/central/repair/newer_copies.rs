@@ -129,7 +129,7 @@ async fn publish_above(
 /// is due may still turn out to be held.
 async fn follows_parent(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
     let Some((parent, delegation)) = closest_above(tx, zone).await? else { return Ok(false) };
-    Ok(delegation.occluded_by.is_none()
+    Ok(delegation.zones.iter().any(|child| child.pool_id == zone.pool_id && delegation.fits(child))
         && !own_keys(tx, parent.id).await?.is_empty()
         && !serial_checks::of_zone(tx, &parent).await?.is_due)
 }

@@ -120,6 +120,15 @@ impl Delegation {
         }
     }
 
+    /// True if resolvers find the delegation here, and it fits the keys that `child` has.
+    pub(crate) fn fits(&self, child: &Child) -> bool {
+        self.occluded_by.is_none()
+            && match self.served(RecordType::DS) {
+                Some(set) => set.records.iter().any(|ds| child.has_key_for(ds)),
+                None => self.served(RecordType::Ns).is_some_and(|set| set.managed),
+            }
+    }
+
     /// What keeps `child` from validating, as sentences for its owner. `parent` is the closest hosted zone above it.
     pub(crate) fn warnings(&self, child: &Child, parent: &Name, is_signed: bool) -> Vec<String> {
         match &self.occluded_by {

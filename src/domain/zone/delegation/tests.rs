@@ -115,3 +115,11 @@ fn warnings_name_what_to_correct() {
         assert!(warnings.concat().contains(expected.unwrap_or_default()), "{sets:?}: {warnings:?}");
     }
 }
+
+#[test]
+fn parent_without_a_delegation_or_with_other_ds_records_does_not_fit() {
+    let parent = zone();
+    let fits = |sets: &[(&str, &str)]| delegation(&parent, sets, None).fits(&child(&parent));
+    assert!(fits(&[("NS*", "ns.here.")]));
+    assert!(!fits(&[]) && !fits(&[("NS", "ns.here.")]) && !fits(&[("NS*", "ns.here."), ("DS", DS)]));
+}
