@@ -33,6 +33,8 @@ pub(crate) struct StoredZone {
     pub(crate) generation: i64,
     pub(crate) serial: u32,
     pub(crate) signing: Option<State>,
+    /// The name servers have other keys than these.
+    pub(crate) is_held: bool,
     /// The private keys as they are stored, by id.
     pub(crate) secrets: Vec<(Uuid, String)>,
 }
@@ -65,7 +67,15 @@ impl Contents {
                    WHERE deleted = '0' AND action <> 'DELETE' AND kind <> 'CATALOG'";
         each("zones", sql, &mut |id, row| {
             let (name, project, generation, serial) = (row.get(1)?, row.get(2)?, row.get(3)?, row.get(4)?);
-            let zone = StoredZone { name, project, generation, serial, signing: None, secrets: Vec::new() };
+            let zone = StoredZone {
+                name,
+                project,
+                generation,
+                serial,
+                signing: None,
+                is_held: false,
+                secrets: Vec::new(),
+            };
             contents.zones.insert(id.into(), zone);
             Ok(())
         })?;
@@ -79,6 +89,10 @@ impl Contents {
             if let Some(zone) = contents.zones.get_mut(&id.into()) {
                 zone.secrets.push((Uuid::from_bytes(row.get(1)?), row.get(2)?));
             }
+            Ok(())
+        })?;
+        each("key_holds", "SELECT zone_id FROM key_holds WHERE NOT is_confirmed", &mut |id, _| {
+            contents.zones.entry(id.into()).and_modify(|zone| zone.is_held = true);
             Ok(())
         })?;
         for (table, kind) in ACCESS_TABLES {

@@ -94,6 +94,24 @@ fn signed_copy_survives_a_change_of_masters() {
 }
 
 #[test]
+fn old_database_brings_the_keys_of_a_held_zone_back() {
+    let (mut cloud, zone, backup) = signed_after_backup(Product::Bind);
+    let port = cloud.servers[0].dns().port;
+    let before = keys(port);
+    let text = cloud.command(&["db", "restore", &backup, "--dnssec-keys", "backup"]);
+    let old = text.lines().find_map(|line| line.strip_prefix("the old database is now ")).unwrap();
+    cloud.ordain.start_again();
+    cloud.ordain.until_status(&zone, "ERROR");
+    cloud.ordain.put(&format!("{zone}/dnssec"), json!({"enabled": true})).is(409).mentions("enable --key");
+    cloud.ordain.kill();
+    cloud.command(&["db", "restore", old]);
+    cloud.ordain.start_again();
+    add(&cloud.ordain, &zone, "later");
+    cloud.settle(&zone, false);
+    assert_eq!(keys(port), before);
+}
+
+#[test]
 fn restore_can_take_the_keys_over() {
     let (mut cloud, zone, backup) = signed_after_backup(Product::Bind);
     let port = cloud.servers[0].dns().port;

@@ -145,7 +145,10 @@ fn with_other_keys<'a>(current: &'a Contents, backup: &Contents) -> Vec<(ZoneId,
         let (id, restored) = backup.zones.get_key_value(id).or_else(namesake)?;
         breaks_validation(&keys(zone), &keys(restored)).then_some((*id, zone))
     };
-    current.zones.iter().filter_map(breaks).collect()
+    let has_keys_in_use = |zone: &StoredZone| {
+        !zone.is_held && zone.signing.as_ref().is_some_and(|state| state.signed.is_some())
+    };
+    current.zones.iter().filter(|(_, zone)| has_keys_in_use(zone)).filter_map(breaks).collect()
 }
 
 fn print_losses(current: &Contents, backup: &Contents, print: Print<'_>) {

@@ -17,7 +17,7 @@ use crate::domain::zone::serial_check::{SerialCheck, ahead_of};
 
 /// The check of a [`KeyHold::finding`].
 pub(crate) const CHECK: &str = "lost keys";
-const FIX: &str = "import those keys with `ordain zone dnssec enable`, or remove or replace the parent's DS records \
+const FIX: &str = "import those keys with `ordain zone dnssec enable --key`, or remove or replace the parent's DS records \
     and run `ordain zone dnssec confirm --key-loss`";
 
 /// A version of a zone that a server has and that the database may not know.

@@ -127,14 +127,14 @@ impl CentralService {
     ) -> Result<(), CentralError> {
         let at = moment(zone, self.dnssec.policy(), self.clock.now());
         let hold = key_holds::in_force(tx, zone.id).await?;
-        if let (Some(hold), Request::Confirm) = (&hold, request) {
-            // The owner probably means a step of a rollover that the restore has lost.
+        let imports =
+            matches!(request, Request::Configure { enabled: true, choices } if !choices.keys.is_empty());
+        if let Some(hold) = hold.as_ref().filter(|_| !imports) {
+            // New keys would not help, and a confirmation probably means a step that the restore has lost.
             return Err(conflict(format!("The zone is not published: {}", hold.describe())).into());
         }
         // The keys that a restore has lost replace those of the backup.
-        let imports =
-            matches!(request, Request::Configure { enabled: true, choices } if !choices.keys.is_empty());
-        let replaces_keys = hold.is_some() && imports;
+        let replaces_keys = hold.is_some();
         let stored = dnssec::get(tx, zone.id).await?;
         let had_keys = stored.as_ref().is_some_and(|state| !state.lifecycle.keys.is_empty());
         let (state, event) = match (stored, request) {
