@@ -254,6 +254,11 @@ impl Lifecycle {
         }
     }
 
+    /// True if only time must pass before the keys are removed.
+    pub(crate) const fn is_about_to_unsign(&self) -> bool {
+        !self.enabled && matches!(self.wait, Wait::Time(_))
+    }
+
     /// Starts replacing the key with this role. The caller checks [`Self::is_stable`] and [`Self::pause`].
     pub(crate) fn roll(&mut self, role: Role, at: &Moment) -> Result<Event, SigningError> {
         let (phase, event) = match role {

@@ -94,6 +94,29 @@ fn ds_is_offered_only_after_all_servers_and_caches_have_the_signed_zone() {
 }
 
 #[test]
+fn switch_off_from_before_a_restore_must_be_confirmed_again() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let zone = world.api().create_zone("example.org.").await?.id;
+        switch(&world, &zone, true).await.is(200);
+        world.advance(SETTLE).await;
+        let world = later(world, 2 * HOUR).await?;
+        switch(&world, &zone, false).await.is(200);
+        world.api().in_zone(&zone).post_empty("/dnssec/confirm").await.is(200);
+        world.advance(SETTLE).await;
+        let mark = "UPDATE database_identity SET identity = 'backup'";
+        world.store().transact(|tx| tx.execute(mark.into(), Vec::new())).await?;
+
+        let world = later(world, 25 * HOUR).await?;
+        assert_eq!(world.resolve("example.org.", RecordType::DNSKEY).await?.len(), 1);
+        world.api().in_zone(&zone).post_empty("/dnssec/confirm").await.is(200);
+        let world = later(world, 25 * HOUR).await?;
+        assert!(world.resolve("example.org.", RecordType::DNSKEY).await?.is_empty());
+        Ok(())
+    });
+}
+
+#[test]
 fn hosted_children_are_delegated_while_they_exist() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;

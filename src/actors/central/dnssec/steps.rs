@@ -26,6 +26,7 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::history::Author;
 use crate::store::repo::dnssec::{self, Signed, State, owners};
+use crate::store::repo::identity;
 use crate::store::repo::{fences, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
@@ -80,6 +81,13 @@ impl CentralService {
         }
         let at = moment(&zone, self.dnssec.policy(), self.clock.now());
         state.lifecycle.rewind(at.now);
+        if state.lifecycle.is_about_to_unsign() {
+            // The owner may have changed their mind after the backup, and given the parent its DS records again.
+            let database = identity::get(tx).await?;
+            if database.is_restored() || database.restored_at > Some(state.lifecycle.since) {
+                state.lifecycle.begin(Wait::Parent, at.now);
+            }
+        }
         if let Some(signed) = state.signed.as_mut().filter(|signed| signed.signed_at.is_none()) {
             recover_times(tx, &zone, signed, at.now).await?;
         }
