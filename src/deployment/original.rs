@@ -1,24 +1,30 @@
 //! Finds out whether the database is a copy of one that another running deployment uses; [`beacon`] has the rule.
 //!
-//! Invariant: looking changes nothing, and sends only DNS queries to addresses that the database names.
+//! Invariant: looking changes nothing, and asks only the pools' servers and their masters.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
+use tokio::time::timeout;
 
+use crate::actors::worker::backends::{Backends, ZoneSpec};
 use crate::dns::client::{Exchange, sight};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::pool::ownership;
 use crate::domain::service::beacon::{self, Own, Sighting};
 use crate::store::repo::admin::deployment;
-use crate::store::repo::{former_sources, identity, pools};
+use crate::store::repo::{former_sources, identity, pools, zones};
 use crate::store::{Store, StoreError, Tx};
 
 /// The queries for each address and the time for each: at an ordinary start, which must stay quick, and otherwise.
 const QUICK: (u32, Duration) = (1, Duration::from_millis(300));
 const THOROUGH: (u32, Duration) = (3, Duration::from_secs(1));
+/// The zones of each pool whose masters are looked up. Some may have been deleted since the backup.
+const SAMPLED_ZONES: u32 = 5;
+const DRIVER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A search for the other deployment.
 #[derive(Debug, Clone, Copy)]
@@ -30,6 +36,8 @@ pub(super) struct Search<'a> {
     pub(super) is_expected: bool,
     /// Also ask the masters that the pools had earlier.
     pub(super) with_former: bool,
+    /// The result of [`shown_masters`].
+    pub(super) shown: &'a [HostPort],
 }
 
 impl Search<'_> {
@@ -41,7 +49,10 @@ impl Search<'_> {
                 Ok::<_, StoreError>((deployment::beacon(tx).await?.0, identity::get(tx).await?, addresses))
             })
         });
-        let (id, identity, addresses) = read.await?;
+        let (id, identity, mut addresses) = read.await?;
+        for at in self.shown {
+            addresses.entry(at.clone()).or_insert(false);
+        }
         let Some(name) = beacon::name(id.as_deref().unwrap_or_default()) else { return Ok(None) };
         let effort = if self.is_expected || identity.is_restored() { THOROUGH } else { QUICK };
         let sightings = join_all(addresses.keys().map(|at| self.ask(at, &name, effort))).await;
@@ -49,8 +60,8 @@ impl Search<'_> {
         let own = |is_master: bool| Own {
             heartbeat,
             heartbeat_interval: self.heartbeat_interval,
-            // At the other addresses, an unrelated mdns is no surprise. A second server is one.
-            is_restored: is_master && identity.is_restored() && !identity.is_fail_over(),
+            is_master,
+            is_restored: identity.is_restored() && !identity.is_fail_over(),
         };
         let mut seen = addresses.into_iter().zip(sightings);
         Ok(seen.find_map(|((at, is_master), sighting)| {
@@ -66,6 +77,34 @@ impl Search<'_> {
         }
         Sighting::Nothing
     }
+}
+
+/// The masters that the name servers have for some zones of a restored database. The original may have moved there after
+/// the backup. A server that cannot be asked adds none.
+pub(super) async fn shown_masters(store: &Store, backends: &Backends) -> Result<Vec<HostPort>, StoreError> {
+    let samples = store.read(|tx| {
+        Box::pin(async {
+            let mut samples = Vec::new();
+            if identity::get(tx).await?.is_restored() {
+                for pool in pools::list(tx).await? {
+                    let ids = zones::in_pool(tx, pool.id, None, SAMPLED_ZONES).await?;
+                    samples.push((pool, zones::get_all(tx, &ids).await?));
+                }
+            }
+            Ok::<_, StoreError>(samples)
+        })
+    });
+    let mut asked = Vec::new();
+    for (pool, zones) in samples.await? {
+        for backend in pool.targets.iter().filter_map(|target| backends.build(target).ok()) {
+            for zone in &zones {
+                let (backend, zone) =
+                    (Arc::clone(&backend), ZoneSpec { id: zone.id, name: zone.name.clone() });
+                asked.push(async move { timeout(DRIVER_TIMEOUT, backend.shown_masters(&zone)).await });
+            }
+        }
+    }
+    Ok(join_all(asked).await.into_iter().flatten().flatten().flatten().collect())
 }
 
 /// The addresses at which the database's deployment may have an mdns, and whether each is a master of a target.

@@ -27,7 +27,8 @@ struct Production {
 }
 
 impl Production {
-    fn with_copy(is_marked: bool) -> Self {
+    /// `edit` is SQL that changes the copy.
+    fn with_copy(is_marked: bool, edit: &str) -> Self {
         let cloud =
             Deployment::start_with(None, SETTINGS, |mdns| vec![NameServer::start(Product::Bind, mdns)]);
         let [parent, child] =
@@ -39,6 +40,7 @@ impl Production {
             let unmark = "UPDATE database_identity SET identity = 'sqlite'";
             rusqlite::Connection::open(&file).unwrap().execute_batch(unmark).unwrap();
         }
+        rusqlite::Connection::open(&file).unwrap().execute_batch(edit).unwrap();
         cloud.ordain.delete(&child).is(202);
         cloud.settle(&child, true);
         let heartbeats = || cloud.ordain.read("/v2/service_statuses?service_name=mdns");
@@ -71,7 +73,7 @@ async fn has_shop(server: &NameServer) -> bool {
 
 #[tokio::test]
 async fn copy_touches_nothing_until_production_has_stopped() {
-    let mut production = Production::with_copy(true);
+    let mut production = Production::with_copy(true, "");
     assert!(production.run_on_copy(&["db", "detach"]).unwrap_err().contains("another running deployment"));
     let mut verify = std::process::Command::new(program());
     let verify =
@@ -101,7 +103,7 @@ async fn copy_touches_nothing_until_production_has_stopped() {
 
 #[tokio::test]
 async fn plain_copy_runs_beside_production_with_servers_of_its_own() {
-    let mut production = Production::with_copy(false);
+    let mut production = Production::with_copy(false, "");
     let staging = [NameServer::start(Product::Bind, production.dns.port())];
     let pools = production.cloud.folder().join("staging.yaml");
     fs::write(&pools, pool_of(&staging)).unwrap();
@@ -109,5 +111,12 @@ async fn plain_copy_runs_beside_production_with_servers_of_its_own() {
     production.run_on_copy(&["db", "detach"]).unwrap();
     production.copy.until_ready();
     until_async("the zone on the copy's server", async || has_shop(&staging[0]).await).await;
+    assert!(!has_shop(&production.cloud.servers[0]).await);
+}
+
+#[tokio::test]
+async fn copy_finds_production_at_masters_that_it_does_not_know() {
+    let production =
+        Production::with_copy(true, "UPDATE pool_targets SET masters = json_set(masters, '$[0].port', 9)");
     assert!(!has_shop(&production.cloud.servers[0]).await);
 }

@@ -6,7 +6,7 @@ use super::BackupError;
 use crate::actors::central::repair::restore;
 use crate::config::Config;
 use crate::deployment::Dependencies;
-use crate::deployment::original::Search;
+use crate::deployment::original::{Search, shown_masters};
 use crate::store::Store;
 use crate::store::repo::admin::deployment;
 
@@ -21,13 +21,20 @@ pub fn detach<'a>(
     force: bool,
 ) -> LocalBoxFuture<'a, Result<(), BackupError>> {
     Box::pin(async move {
-        let Dependencies { clock, exchange, .. } = Dependencies::real();
+        let Dependencies { clock, exchange, backends, .. } = Dependencies::real();
+        let shown = &shown_masters(store, &backends).await?;
         let heartbeat_interval = config.heartbeat_interval;
-        let search =
-            Search { store, exchange: &*exchange, heartbeat_interval, is_expected: true, with_former: false };
+        let search = Search {
+            store,
+            exchange: &*exchange,
+            heartbeat_interval,
+            is_expected: true,
+            with_former: false,
+            shown,
+        };
         if !force && let Some((at, _)) = search.run().await? {
             return Err(BackupError::Refused(format!(
-                "a pool still names {at}, where another running deployment answers; give the pools name servers and \
+                "a pool still leads to {at}, where another running deployment answers; give the pools name servers and \
                  masters of their own with `ordain pool update` first. With --force, this database takes that \
                  deployment's name servers over"
             )));

@@ -13,7 +13,7 @@ use crate::actors::central::{Membership, read_findings};
 use crate::actors::lifecycle::Tier;
 use crate::deployment::StartError;
 use crate::deployment::comparison::{Comparison, own_user};
-use crate::deployment::original::Search;
+use crate::deployment::original::{Search, shown_masters};
 use crate::deployment::peers::Peers;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::domain::service::beacon;
@@ -127,12 +127,16 @@ impl Assembly {
         store: &Store,
         condition: &Condition,
     ) -> Result<(), StartError> {
+        let backends = &self.dependencies.backends;
+        let shown =
+            retry_with_backoff(condition, || async { Ok(shown_masters(store, backends).await?) }).await?;
         let mut search = Search {
             store,
             exchange: self.dependencies.exchange.as_ref(),
             heartbeat_interval: self.config.heartbeat_interval,
             is_expected: false,
             with_former: true,
+            shown: &shown,
         };
         let read = move || async move { Ok(store.read(|tx| Box::pin(deployment::beacon(tx))).await?.1) };
         let heartbeat = move || retry_with_backoff(condition, read);

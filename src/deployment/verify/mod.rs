@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 
 use self::content::Content;
 use super::Dependencies;
-use super::original::Search;
+use super::original::{Search, shown_masters};
 use crate::actors::central::pools::recheck;
 use crate::actors::central::repair::newer_copies;
 use crate::actors::central::repair::serials::examine;
@@ -347,6 +347,7 @@ impl Verifier {
             heartbeat_interval: self.heartbeat_interval,
             is_expected: true,
             with_former: true,
+            shown: &shown_masters(store, &self.dependencies.backends).await?,
         };
         if remove && let Some((at, _)) = search.run().await? {
             print(&format!("no zone is removed: this database is a copy of that of the deployment at {at}"));

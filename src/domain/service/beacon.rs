@@ -73,6 +73,8 @@ pub(crate) struct Own {
     /// The database is a restored backup, and no central has acted on that yet. A fail-over does not count, because it can
     /// happen during a rolling upgrade.
     pub(crate) is_restored: bool,
+    /// The address is a master of a target. At others, an unrelated mdns is no surprise: a second server is one.
+    pub(crate) is_master: bool,
 }
 
 impl Sighting {
@@ -94,7 +96,7 @@ impl Sighting {
                     && age < own.heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS).max(MIN_SILENCE)
             }
             // Otherwise it is more likely our own, during a rolling upgrade.
-            Self::OtherMdns => own.is_restored,
+            Self::OtherMdns => own.is_restored && own.is_master,
         }
     }
 }
@@ -145,6 +147,7 @@ mod tests {
                 heartbeat: Some(Timestamp::from_micros(5)),
                 heartbeat_interval: Duration::from_secs(10),
                 is_restored,
+                is_master: true,
             };
             assert_eq!(sighting.is_other_deployment(own), expected, "{sighting:?} {is_restored}");
         }

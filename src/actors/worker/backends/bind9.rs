@@ -206,6 +206,11 @@ impl Backend for Bind9 {
         }
     }
 
+    async fn shown_masters(&self, zone: &ZoneSpec) -> Result<Vec<HostPort>, BackendError> {
+        let masters = self.secondary(zone).await?.unwrap_or_default().masters;
+        Ok(masters.iter().map(|at| HostPort::new(at.ip().to_string(), at.port())).collect())
+    }
+
     async fn probe(&self, zone: &ZoneSpec) -> Result<bool, BackendError> {
         let shown = self.run(&format!("showzone {}", self.zone_arg(zone)?)).await?;
         match ReplyKind::of(&shown) {

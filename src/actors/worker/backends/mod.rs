@@ -183,6 +183,14 @@ pub trait Backend: Send + Sync + fmt::Debug {
         Ok(None)
     }
 
+    /// Returns the masters that the server has for the zone. It is empty if the driver cannot tell.
+    ///
+    /// # Errors
+    /// If the server could not be asked.
+    async fn shown_masters(&self, _zone: &ZoneSpec) -> Result<Vec<HostPort>, BackendError> {
+        Ok(Vec::new())
+    }
+
     /// Tries the control channel and the credentials by looking up `zone`, which the server does not have. Changes
     /// nothing. Returns false if the driver has nothing to try.
     ///

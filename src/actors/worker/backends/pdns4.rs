@@ -157,6 +157,11 @@ impl Backend for Pdns4 {
         self.client.rate_limit.paused_until()
     }
 
+    async fn shown_masters(&self, zone: &ZoneSpec) -> Result<Vec<HostPort>, BackendError> {
+        let masters = self.secondary(zone).await?.into_iter().flat_map(|found| found.masters);
+        Ok(masters.filter_map(|master| master.parse().ok()).collect())
+    }
+
     async fn probe(&self, zone: &ZoneSpec) -> Result<bool, BackendError> {
         // A list, because a server whose API is off also answers 404 for a zone.
         let query = format!("?zone={}&dnssec=false", zone.name.key());
