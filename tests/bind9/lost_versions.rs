@@ -112,6 +112,29 @@ fn old_database_brings_the_keys_of_a_held_zone_back() {
 }
 
 #[test]
+fn child_follows_a_hosted_parent_that_has_not_changed() {
+    const CHILD: &str = "shop.example.org.";
+    let settings = "[producer.recovery]\nretry_first = \"2s\"\n";
+    let mut cloud =
+        Deployment::start_with(None, settings, |mdns| vec![NameServer::start(Product::Bind, mdns)]);
+    let [parent, zone] = [ZONE, CHILD].map(|name| create_zone(&cloud.ordain, name));
+    let sign = |zone: &str| {
+        cloud.ordain.put(&format!("{zone}/dnssec"), json!({"enabled": true})).is(200);
+        cloud.settle(zone, false);
+    };
+    cloud.settle(&zone, false);
+    sign(&parent);
+    let backup = cloud.folder().join("backup.db").display().to_string();
+    cloud.command(&["db", "backup", &backup]);
+    sign(&zone);
+    cloud.ordain.kill();
+    cloud.command(&["db", "restore", &backup, "--dnssec-keys", "backup"]);
+    cloud.ordain.start_again();
+    cloud.settle(&zone, false);
+    cloud.assert_equal_to_api(&zone, CHILD);
+}
+
+#[test]
 fn restore_can_take_the_keys_over() {
     let (mut cloud, zone, backup) = signed_after_backup(Product::Bind);
     let port = cloud.servers[0].dns().port;

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::serials::republish;
+use super::serials::{renew_when_asked, republish};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::audit::ReportNewerCopies;
 use crate::actors::central::dnssec::delegations::closest_above;
@@ -49,11 +49,13 @@ pub(crate) async fn record(
     if zone.kind != ZoneKind::Primary || zone.progress.is_deleting() || is_new {
         return Ok(false);
     }
+    let parent = delegating_parent(tx, &zone).await?;
     let facts = Facts {
         serial: zone.serial,
         check,
         own: own_keys(tx, id).await?,
-        follows_parent: follows_parent(tx, &zone).await?,
+        // A parent that is due may still turn out to be held.
+        follows_parent: parent.is_some_and(|(_, check)| !check.is_due),
         has_secondaries: pools::get(tx, zone.pool_id)
             .await?
             .is_some_and(|pool| pool.targets.iter().any(|target| target.driver != "native")),
@@ -70,6 +72,9 @@ pub(crate) async fn record(
             tracing::warn!(zone = %zone.name, reason = hold.describe(), "zone is not published");
         }
         key_holds::put(tx, id, &hold, false).await?;
+        if let Some((parent, _)) = parent {
+            settle_parent(tx, parent, now).await?;
+        }
         return show_as_held(tx, &mut zone, now).await.map(|()| false);
     }
     match old {
@@ -125,13 +130,27 @@ async fn publish_above(
     republish(tx, zone, check.answered(zone.serial, Some(ahead)), now).await
 }
 
-/// True if the zone's DS records are in a zone that is signed here, and that has gone back on its servers too. One that
-/// is due may still turn out to be held.
-async fn follows_parent(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
-    let Some((parent, delegation)) = closest_above(tx, zone).await? else { return Ok(false) };
-    Ok(delegation.zones.iter().any(|child| child.pool_id == zone.pool_id && delegation.fits(child))
-        && !own_keys(tx, parent.id).await?.is_empty()
-        && !serial_checks::of_zone(tx, &parent).await?.is_due)
+/// The zone that is signed here and has the DS records of this one, if they fit its keys.
+async fn delegating_parent(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+) -> Result<Option<(ZoneId, SerialCheck)>, StoreError> {
+    let Some((parent, delegation)) = closest_above(tx, zone).await? else { return Ok(None) };
+    let fits = delegation.zones.iter().any(|child| child.pool_id == zone.pool_id && delegation.fits(child));
+    if !fits || own_keys(tx, parent.id).await?.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some((parent.id, serial_checks::of_zone(tx, &parent).await?)))
+}
+
+/// Has a parent that is due either published or held. One that equals its servers would stay due, and its child held.
+async fn settle_parent(tx: &mut dyn Tx, id: ZoneId, now: Timestamp) -> Result<(), StoreError> {
+    match serial_checks::lock(tx, id).await? {
+        Some((mut parent, check)) if check.is_due && !check.is_held && !parent.progress.is_unpublished() => {
+            renew_when_asked(tx, &mut parent, now).await
+        }
+        _ => Ok(()),
+    }
 }
 
 /// The DNSKEY set of the zone's next version.
