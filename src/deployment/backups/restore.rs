@@ -12,6 +12,7 @@ use super::{BackupError, Print, PrivateCopy, failed};
 use crate::actors::central::take_over_keys;
 use crate::clock::Clock;
 use crate::config::{Config, DatabaseUrl};
+use crate::domain::dns::serial::Serial;
 use crate::domain::dnssec::newer_copy::breaks_validation;
 use crate::domain::ids::ZoneId;
 use crate::store::contents::{Contents, StoredZone};
@@ -142,6 +143,14 @@ fn with_other_keys<'a>(current: &'a Contents, backup: &Contents) -> Vec<(ZoneId,
         gone.map(|(id, zone)| ((zone.name.to_ascii_lowercase(), &zone.project), (id, zone))).collect();
     let breaks = |(id, zone): (&ZoneId, &'a StoredZone)| {
         let namesake = || gone.get(&(zone.name.to_ascii_lowercase(), &zone.project)).copied();
+        // The database may itself be an older backup, whose keys the name servers no longer have.
+        if backup
+            .zones
+            .get(id)
+            .is_some_and(|restored| Serial::new(restored.serial).is_newer_than(Serial::new(zone.serial)))
+        {
+            return None;
+        }
         let (id, restored) = backup.zones.get_key_value(id).or_else(namesake)?;
         breaks_validation(&keys(zone), &keys(restored)).then_some((*id, zone))
     };
