@@ -27,7 +27,8 @@ use crate::domain::pool::threshold::Answer;
 use crate::domain::zone::serial_check::ahead_of;
 use crate::sync::backoff::{Backoff, jitter};
 
-/// The time for a server that does not answer queries to delay a push.
+/// A lost datagram must not hide a copy, and a server that answers no query must not delay a push for long.
+const POLL_ATTEMPTS: u32 = 3;
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -163,8 +164,15 @@ pub(crate) async fn push(
 
 /// Asks the target's server for the zone's serial.
 async fn served(ctx: &PropagationContext, bound: &BoundTarget, zone: &ZoneSpec) -> Answer {
-    let target = &bound.target;
-    ctx.poll_within(&target.notify_at(), target.tsigkey_id, &zone.name, POLL_TIMEOUT).await.counts_as()
+    let (at, key) = (bound.target.notify_at(), bound.target.tsigkey_id);
+    for _ in 0..POLL_ATTEMPTS {
+        if let answer @ (Answer::Serial(_) | Answer::NoZone) =
+            ctx.poll_within(&at, key, &zone.name, POLL_TIMEOUT).await.counts_as()
+        {
+            return answer;
+        }
+    }
+    Answer::Unknown
 }
 
 /// Asks for a new serial of a new zone that a server had already, possibly with other data under the same serial.
