@@ -129,12 +129,15 @@ impl CentralService {
         let hold = key_holds::in_force(tx, zone.id).await?;
         let imports =
             matches!(request, Request::Configure { enabled: true, choices } if !choices.keys.is_empty());
-        if let Some(hold) = hold.as_ref().filter(|_| !imports) {
+        // The missing key may be that of another signer.
+        let sets_extra =
+            matches!(request, Request::Configure { enabled: true, choices } if choices.extra.is_some());
+        if let Some(hold) = hold.as_ref().filter(|_| !imports && !sets_extra) {
             // New keys would not help, and a confirmation probably means a step that the restore has lost.
             return Err(conflict(format!("The zone is not published: {}", hold.describe())).into());
         }
         // The keys that a restore has lost replace those of the backup.
-        let replaces_keys = hold.is_some();
+        let replaces_keys = hold.is_some() && imports;
         let stored = dnssec::get(tx, zone.id).await?;
         let had_keys = stored.as_ref().is_some_and(|state| !state.lifecycle.keys.is_empty());
         let (state, event) = match (stored, request) {
