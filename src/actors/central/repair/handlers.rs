@@ -187,7 +187,7 @@ impl Handle<RenewSerial> for CentralService {
 async fn renew(tx: &mut dyn Tx, m: &RenewSerial, now: Timestamp) -> Result<bool, StoreError> {
     let Some((mut zone, check)) = serial_checks::lock(tx, m.zone).await? else { return Ok(false) };
     if m.answers.contains(&Answer::NoZone) && zone.kind == ZoneKind::Primary {
-        let is_live = check.is_due && !check.is_held && !zone.progress.is_deleting();
+        let is_live = check.follows_backup() && !check.is_held && !zone.progress.is_deleting();
         let renews = is_live && may_have_been_deleted(&zone, m.answers.iter().copied());
         if renews {
             renew_when_asked(tx, &mut zone, now).await?;

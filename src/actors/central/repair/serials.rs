@@ -49,7 +49,10 @@ pub(crate) async fn examine(
     }
     let Some(ahead) = ahead else {
         let is_due = check.is_due && zone.kind == ZoneKind::Primary;
-        if is_due && may_have_been_deleted(zone, answers.iter().map(|(_, answer)| *answer)) {
+        if is_due
+            && check.follows_backup()
+            && may_have_been_deleted(zone, answers.iter().map(|(_, answer)| *answer))
+        {
             renew_when_asked(tx, zone, now).await?;
         }
         let wakes = is_due && zone.progress.is_unpublished();
