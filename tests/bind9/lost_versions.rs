@@ -28,6 +28,12 @@ fn keys(port: u16) -> Vec<String> {
     records(port).into_iter().filter(|line| line.split_whitespace().nth(3) == Some("dnskey")).collect()
 }
 
+/// The data of the DNSKEY records, in their own case.
+fn key_data(port: u16) -> Vec<String> {
+    let data = |line: &String| Some(line.split_once(" IN DNSKEY ")?.1.to_owned());
+    transfer(port, ZONE).iter().filter_map(data).collect()
+}
+
 /// A stopped deployment whose zone was signed after the backup. Also returns the zone's path and the backup's.
 fn signed_after_backup(product: Product) -> (Deployment, String, String) {
     let other_pattern = "pattern:\n  name: moved\n  request-xfr: 192.0.2.1@5354 NOKEY\n  allow-notify: 127.0.0.1 NOKEY\n  provide-xfr: 127.0.0.1 NOKEY\n";
@@ -62,6 +68,8 @@ fn signed_copy_stays_on_the_server_until_the_owner_confirms() {
         assert!(text.contains("keys that the database lacks") && text.contains("expires by 20"), "{text}");
     }
     cloud.ordain.post_empty(&format!("{zone}/dnssec/confirm")).is(409).mentions("--key-loss");
+    let public_halves = json!({"enabled": true, "extra_dnskeys": key_data(port)});
+    cloud.ordain.put(&format!("{zone}/dnssec"), public_halves).is(409).mentions("--key-loss");
     assert_eq!(records(port), before);
 
     cloud.ordain.post_empty(&format!("{zone}/dnssec/confirm_key_loss")).is(200);
@@ -205,4 +213,52 @@ fn zone_that_was_deleted_after_the_backup_gets_a_new_serial() {
     cloud.ordain.start_again();
     assert!(cloud.ordain.until_status(&zone, "ACTIVE")["serial"].as_u64() > lost);
     cloud.assert_equal_to_api(&zone, ZONE);
+}
+
+fn sign(cloud: &Deployment, zone: &str, extra: &[String]) {
+    cloud.ordain.put(&format!("{zone}/dnssec"), json!({"enabled": true, "extra_dnskeys": extra})).is(200);
+}
+
+/// A deployment whose signed zone is held, because the restore has lost `change`. Also returns the zone's path.
+fn held_after(change: impl FnOnce(&Deployment, &str)) -> (Deployment, String) {
+    let mut cloud = Deployment::start(|mdns| vec![NameServer::start(Product::Bind, mdns)]);
+    let (zone, backup) =
+        (create_zone(&cloud.ordain, ZONE), cloud.folder().join("backup.db").display().to_string());
+    sign(&cloud, &zone, &[]);
+    cloud.settle(&zone, false);
+    cloud.command(&["db", "backup", &backup]);
+    change(&cloud, &zone);
+    cloud.settle(&zone, false);
+    cloud.ordain.kill();
+    cloud.command(&["db", "restore", &backup, "--dnssec-keys", "backup"]);
+    cloud.ordain.start_again();
+    cloud.ordain.until_status(&zone, "ERROR");
+    (cloud, zone)
+}
+
+#[test]
+fn held_zone_gets_another_signers_key_again() {
+    let foreign = [format!("257 3 13 {}A==", "B".repeat(85))];
+    let (cloud, zone) = held_after(|cloud, zone| sign(cloud, zone, &foreign));
+    let port = cloud.servers[0].dns().port;
+    let before = keys(port);
+    sign(&cloud, &zone, &foreign);
+    cloud.settle(&zone, false);
+    assert_eq!(keys(port), before);
+}
+
+#[test]
+fn public_half_of_a_lost_key_ends_no_hold() {
+    let (cloud, zone) = held_after(|cloud, zone| {
+        cloud.ordain.put(&format!("{zone}/dnssec"), json!({"enabled": false})).is(200);
+        cloud.settle(zone, false);
+        sign(cloud, zone, &[]);
+    });
+    let port = cloud.servers[0].dns().port;
+    let before = records(port);
+    sign(&cloud, &zone, &key_data(port));
+    cloud.command(&["pool", "recheck"]);
+    let is_decided = |_, found: &Value| found["status"] != "PENDING";
+    assert_eq!(cloud.ordain.until(&zone, is_decided)["status"], "ERROR");
+    assert_eq!(records(port), before);
 }

@@ -86,7 +86,8 @@ pub(crate) async fn served_keys(
     let keys = Answer::of(name, RecordType::DNSKEY, &exchange.exchange(server, &ask).await.ok()?).ok()?;
     let expiry = keys.signatures.iter().map(|signature| signature.input().sig_expiration.get()).min();
     let expires_at = expiry.map(|seconds| Timestamp::from_micros(i64::from(seconds) * 1_000_000));
-    Some(ServedKeys { dnskeys: keys.data(), expires_at })
+    let signers = keys.data().into_iter().filter(|key| keys.has_signature_of(key)).collect();
+    Some(ServedKeys { dnskeys: keys.data(), signers, expires_at })
 }
 
 fn query(name: &rr::Name, kind: RecordType) -> Message {
@@ -130,6 +131,13 @@ impl Answer {
         let mut data: Vec<_> = self.records.iter().filter_map(|record| record.data.to_bytes().ok()).collect();
         data.sort_unstable();
         data
+    }
+
+    /// Whether a signature has the tag of the key with this DNSKEY data.
+    fn has_signature_of(&self, key: &[u8]) -> bool {
+        let Some(DNSSECRData::DNSKEY(key)) = decode(RecordType::DNSKEY, key) else { return false };
+        let tag = key.calculate_key_tag().ok();
+        self.signatures.iter().any(|signature| Some(signature.input().key_tag) == tag)
     }
 
     /// Requires a valid signature by each of the keys.

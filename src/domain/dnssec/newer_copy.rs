@@ -36,8 +36,18 @@ pub(crate) struct NewerCopy {
 pub(crate) struct ServedKeys {
     /// The data of the records.
     pub(crate) dnskeys: Vec<Vec<u8>>,
+    /// Those of them that sign the set.
+    pub(crate) signers: Vec<Vec<u8>>,
     /// When the first signature of the set expires.
     pub(crate) expires_at: Option<Timestamp>,
+}
+
+/// The DNSKEY set of a zone's next version.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct OwnKeys {
+    pub(crate) dnskeys: Vec<Vec<u8>>,
+    /// Those of them whose private half the database lacks, and which therefore sign nothing.
+    pub(crate) extra: Vec<Vec<u8>>,
 }
 
 /// The reason why a zone is not published.
@@ -65,8 +75,7 @@ pub(crate) fn breaks_validation(served: &[Vec<u8>], own: &[Vec<u8>]) -> bool {
 pub(crate) struct Facts {
     pub(crate) serial: Serial,
     pub(crate) check: SerialCheck,
-    /// The DNSKEY set of its next version.
-    pub(crate) own: Vec<Vec<u8>>,
+    pub(crate) own: OwnKeys,
     /// Ordain publishes the zone's DS records too.
     pub(crate) follows_parent: bool,
     /// The pool has name servers with copies of their own, which would show that a lost version was signed.
@@ -90,7 +99,7 @@ impl NewerCopy {
         // A secondary outside the pool may count its own serials, and sign the zone itself.
         let is_unexplained = self.is_outside && (!check.is_due || self.keys.is_none());
         let may_sign_itself =
-            self.is_outside && own.is_empty() && (*has_secondaries || !check.follows_backup());
+            self.is_outside && own.dnskeys.is_empty() && (*has_secondaries || !check.follows_backup());
         if is_unexplained || ahead_of(*serial, Answer::Serial(self.serial)).is_none() {
             Treatment::Ignore
         } else if self.must_stay(own) && !follows_parent && !may_sign_itself {
@@ -100,9 +109,13 @@ impl NewerCopy {
         }
     }
 
-    /// True unless the copy is known to be safe to replace by a version with the DNSKEY set `own`.
-    fn must_stay(&self, own: &[Vec<u8>]) -> bool {
-        self.keys.as_ref().is_none_or(|keys| breaks_validation(&keys.dnskeys, own))
+    /// True unless the copy is known to be safe to replace by a version with the keys `own`.
+    fn must_stay(&self, own: &OwnKeys) -> bool {
+        self.keys.as_ref().is_none_or(|keys| {
+            // A DS record works only if its key signs the set, so publishing that key is not enough.
+            breaks_validation(&keys.dnskeys, &own.dnskeys)
+                || keys.signers.iter().any(|key| own.extra.contains(key))
+        })
     }
 }
 
@@ -121,7 +134,7 @@ impl KeyHold {
     }
 
     /// True if the zone has the keys now, or the copy is gone. `answers` are those of the pool's name servers.
-    pub(crate) fn is_over(&self, own: &[Vec<u8>], answers: &[Answer], now: Timestamp) -> bool {
+    pub(crate) fn is_over(&self, own: &OwnKeys, answers: &[Answer], now: Timestamp) -> bool {
         let is_shown = answers.iter().any(|answer| ahead_of(self.serial, *answer).is_some());
         let all_answered =
             !self.copy.is_outside && !answers.is_empty() && !answers.contains(&Answer::Unknown);
@@ -167,9 +180,17 @@ mod tests {
         letters.bytes().map(|letter| vec![1, letter.is_ascii_uppercase().into(), 3, 13, letter]).collect()
     }
 
+    fn own_keys(letters: &str) -> OwnKeys {
+        OwnKeys { dnskeys: keys(letters), extra: Vec::new() }
+    }
+
+    /// The first key signs the set.
     fn hold(letters: Option<&str>, is_outside: bool) -> KeyHold {
-        let keys =
-            letters.map(|letters| ServedKeys { dnskeys: keys(letters), expires_at: Some(NOW.plus(2 * DAY)) });
+        let keys = letters.map(|letters| ServedKeys {
+            dnskeys: keys(letters),
+            signers: keys(&letters[..1]),
+            expires_at: Some(NOW.plus(2 * DAY)),
+        });
         let copy = NewerCopy { server: HostPort::new("ns", 53), is_outside, serial: Serial::new(9), keys };
         KeyHold::new(copy, Serial::new(5), DAY, None, NOW)
     }
@@ -211,7 +232,7 @@ mod tests {
             let facts = Facts {
                 serial: Serial::new(5),
                 check,
-                own: keys(own),
+                own: own_keys(own),
                 follows_parent,
                 has_secondaries: false,
             };
@@ -237,9 +258,16 @@ mod tests {
             (Some("B"), true, "A", &[equal], 0, false),
             (Some("B"), true, "A", &[equal], 1, true),
         ] {
-            let is_over = hold(served, is_outside).is_over(&keys(own), answers, NOW.plus(days * DAY));
+            let is_over = hold(served, is_outside).is_over(&own_keys(own), answers, NOW.plus(days * DAY));
             assert_eq!(is_over, expected, "{served:?} {is_outside} {own} {answers:?} {days}");
         }
+    }
+
+    #[test]
+    fn extra_key_ends_a_hold_only_if_it_did_not_sign_the_served_set() {
+        let own = OwnKeys { dnskeys: keys("AB"), extra: keys("B") };
+        let ends = |served| hold(Some(served), false).is_over(&own, &[Answer::Serial(Serial::new(9))], NOW);
+        assert!(ends("AB") && !ends("BA") && !ends("B"));
     }
 
     #[test]

@@ -129,17 +129,17 @@ impl CentralService {
         let hold = key_holds::in_force(tx, zone.id).await?;
         let imports =
             matches!(request, Request::Configure { enabled: true, choices } if !choices.keys.is_empty());
+        let stored = dnssec::get(tx, zone.id).await?;
+        let had_keys = stored.as_ref().is_some_and(|state| !state.lifecycle.keys.is_empty());
         // The missing key may be that of another signer.
-        let sets_extra =
-            matches!(request, Request::Configure { enabled: true, choices } if choices.extra.is_some());
+        let sets_extra = had_keys
+            && matches!(request, Request::Configure { enabled: true, choices } if choices.extra.is_some());
         if let Some(hold) = hold.as_ref().filter(|_| !imports && !sets_extra) {
             // New keys would not help, and a confirmation probably means a step that the restore has lost.
             return Err(conflict(format!("The zone is not published: {}", hold.describe())).into());
         }
         // The keys that a restore has lost replace those of the backup.
         let replaces_keys = hold.is_some() && imports;
-        let stored = dnssec::get(tx, zone.id).await?;
-        let had_keys = stored.as_ref().is_some_and(|state| !state.lifecycle.keys.is_empty());
         let (state, event) = match (stored, request) {
             (Some(mut state), _) if had_keys && !replaces_keys => {
                 let event = apply(&mut state, request, &zone.name, &at)?;

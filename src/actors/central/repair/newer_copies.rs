@@ -12,7 +12,8 @@ use crate::actors::central::dnssec::delegations::closest_above;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::dns::serial::Serial;
-use crate::domain::dnssec::newer_copy::{Facts, KeyHold, NewerCopy, Treatment};
+use crate::domain::dnssec::key::Dnskey;
+use crate::domain::dnssec::newer_copy::{Facts, KeyHold, NewerCopy, OwnKeys, Treatment};
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::threshold::Answer;
 use crate::domain::time::Timestamp;
@@ -137,7 +138,7 @@ async fn delegating_parent(
 ) -> Result<Option<(ZoneId, SerialCheck)>, StoreError> {
     let Some((parent, delegation)) = closest_above(tx, zone).await? else { return Ok(None) };
     let fits = delegation.zones.iter().any(|child| child.pool_id == zone.pool_id && delegation.fits(child));
-    if !fits || own_keys(tx, parent.id).await?.is_empty() {
+    if !fits || own_keys(tx, parent.id).await?.dnskeys.is_empty() {
         return Ok(None);
     }
     Ok(Some((parent.id, serial_checks::of_zone(tx, &parent).await?)))
@@ -153,9 +154,10 @@ async fn settle_parent(tx: &mut dyn Tx, id: ZoneId, now: Timestamp) -> Result<()
     }
 }
 
-/// The DNSKEY set of the zone's next version.
-async fn own_keys(tx: &mut dyn Tx, id: ZoneId) -> Result<Vec<Vec<u8>>, StoreError> {
-    Ok(dnssec::get(tx, id).await?.map(|state| state.lifecycle.dnskeys()).unwrap_or_default())
+async fn own_keys(tx: &mut dyn Tx, id: ZoneId) -> Result<OwnKeys, StoreError> {
+    let Some(state) = dnssec::get(tx, id).await? else { return Ok(OwnKeys::default()) };
+    let extra = state.lifecycle.extra.iter().map(Dnskey::wire).collect();
+    Ok(OwnKeys { dnskeys: state.lifecycle.dnskeys(), extra })
 }
 
 async fn show_as_held(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result<(), StoreError> {
