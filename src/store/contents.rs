@@ -32,6 +32,8 @@ pub(crate) struct StoredZone {
     pub(crate) project: Option<String>,
     pub(crate) generation: i64,
     pub(crate) serial: u32,
+    /// In microseconds.
+    pub(crate) created_at: i64,
     pub(crate) signing: Option<State>,
     /// The name servers have other keys than these.
     pub(crate) is_held: bool,
@@ -63,7 +65,7 @@ impl Contents {
             }
             Ok::<_, rusqlite::Error>(())
         };
-        let sql = "SELECT id, name, project_id, generation, serial FROM zones \
+        let sql = "SELECT id, name, project_id, generation, serial, created_at FROM zones \
                    WHERE deleted = '0' AND action <> 'DELETE' AND kind <> 'CATALOG'";
         each("zones", sql, &mut |id, row| {
             let (name, project, generation, serial) = (row.get(1)?, row.get(2)?, row.get(3)?, row.get(4)?);
@@ -72,6 +74,7 @@ impl Contents {
                 project,
                 generation,
                 serial,
+                created_at: row.get(5)?,
                 signing: None,
                 is_held: false,
                 secrets: Vec::new(),

@@ -15,6 +15,7 @@ use crate::support::dns::answer;
 use crate::support::part::program;
 use crate::support::ports::free_port;
 use crate::support::server::{Server, run};
+use crate::support::update::create_zone;
 use crate::support::wait::until_async;
 
 /// A process that ends with the test.
@@ -178,4 +179,32 @@ async fn drill_serves_the_backup_beside_the_running_server() {
     assert_eq!(answer(&drill, "www.example.org.", RecordType::A, false).await.unwrap(), ["192.0.2.1"]);
     assert!(answer(&drill, "lost.example.org.", RecordType::A, false).await.is_err());
     assert!(host.has_lost_record().await && fs::read(host.path("backup.db")).unwrap() == before);
+}
+
+#[test]
+fn keys_of_an_older_database_are_not_offered() {
+    let mut host = BackedUp::new();
+    let switch = |host: &BackedUp, zone: &str, enabled: bool| {
+        host.server.put(&format!("{zone}/dnssec"), json!({"enabled": enabled})).is(200);
+        host.server.until_status(zone, "ACTIVE");
+    };
+    let create = |host: &BackedUp| {
+        let zone = create_zone(&host.server, "again.example.");
+        switch(host, &zone, true);
+        zone
+    };
+    let first = create(&host);
+    switch(&host, &host.zone, true);
+    host.db("backup", "older.db", &[]).unwrap();
+    // One zone gets other keys, and the other is created again.
+    switch(&host, &host.zone, false);
+    switch(&host, &host.zone, true);
+    host.server.delete(&first).is(202);
+    host.server.until(&first, |status, _| status == 404);
+    create(&host);
+    host.db("backup", "newer.db", &[]).unwrap();
+    host.server.kill();
+    host.db("restore", "older.db", &[]).unwrap_err();
+    host.db("restore", "older.db", &["--dnssec-keys", "backup"]).unwrap();
+    host.db("restore", "newer.db", &[]).unwrap();
 }

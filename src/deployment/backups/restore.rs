@@ -143,16 +143,13 @@ fn with_other_keys<'a>(current: &'a Contents, backup: &Contents) -> Vec<(ZoneId,
         gone.map(|(id, zone)| ((zone.name.to_ascii_lowercase(), &zone.project), (id, zone))).collect();
     let breaks = |(id, zone): (&ZoneId, &'a StoredZone)| {
         let namesake = || gone.get(&(zone.name.to_ascii_lowercase(), &zone.project)).copied();
+        let (backup_id, restored) = backup.zones.get_key_value(id).or_else(namesake)?;
         // The database may itself be an older backup, whose keys the name servers no longer have.
-        if backup
-            .zones
-            .get(id)
-            .is_some_and(|restored| Serial::new(restored.serial).is_newer_than(Serial::new(zone.serial)))
-        {
-            return None;
-        }
-        let (id, restored) = backup.zones.get_key_value(id).or_else(namesake)?;
-        breaks_validation(&keys(zone), &keys(restored)).then_some((*id, zone))
+        let is_older = match backup_id == id {
+            true => Serial::new(restored.serial).is_newer_than(Serial::new(zone.serial)),
+            false => restored.created_at > zone.created_at,
+        };
+        (!is_older && breaks_validation(&keys(zone), &keys(restored))).then_some((*backup_id, zone))
     };
     let has_keys_in_use = |zone: &StoredZone| {
         !zone.is_held && zone.signing.as_ref().is_some_and(|state| state.signed.is_some())
