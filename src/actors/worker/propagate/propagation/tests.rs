@@ -1,5 +1,7 @@
 //! Tests of propagation, with in-memory name servers and a paused clock.
 
+mod nsd;
+
 use std::collections::BTreeMap;
 
 use futures::FutureExt as _;
