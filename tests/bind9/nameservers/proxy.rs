@@ -103,5 +103,8 @@ async fn http_is_forwarded_with_its_absolute_url() {
     let (proxy, mut server) = (HttpProxy::to(remote.api()).await, serve(folders[1].path(), target));
     restart_with(&mut server, "http_proxy", proxy.url("p%40ss"));
     server.until_status(&create_zone(&server, "example.org."), "ACTIVE");
-    assert_eq!(proxy.requests()[0], format!("GET {endpoint}/v2/zones?name=example.org. HTTP/1.1"));
+    // The audit's listing and the request for the new zone come in either order.
+    let expected = ["name=example.org.", "type=SECONDARY&limit=max"]
+        .map(|query| format!("GET {endpoint}/v2/zones?{query} HTTP/1.1"));
+    assert!(expected.contains(&proxy.requests()[0]), "{:?}", proxy.requests());
 }
