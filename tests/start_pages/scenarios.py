@@ -194,7 +194,7 @@ def backup(host: Host) -> None:
     file = Path("/var/lib/ordain/backup.db")
 
     def change(address: str) -> None:
-        host.run(f"ordain record set example.org www A {address} --wait")
+        host.run(f"ordain record set example.org www A {address} --wait --token-file /etc/ordain/admin.token")
 
     def is_refused(cause: str) -> None:
         host.run(drill, cause, status=1)
