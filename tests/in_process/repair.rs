@@ -227,3 +227,23 @@ fn server_that_stays_ahead_is_shown_unless_the_pool_counts_its_own_serials() {
         Ok(())
     });
 }
+
+#[test]
+fn zone_created_after_a_restore_starts_above_a_namesake_of_the_old_database() {
+    run(async {
+        let (world, _) = start(Spec::all_in_one()).await?;
+        let lead = async |name: &str| {
+            let body = json!({"name": name, "email": "admin@example.org"});
+            let zone = world.api().post("/v2/zones", body).await.is(202).body;
+            zone["serial"].as_i64().unwrap() - world.clock().now().seconds()
+        };
+        assert!(lead("before.test.").await <= 0);
+        mark_as_restored(&world).await?;
+        assert!(lead("unnoticed.test.").await > 990);
+        world.advance(60 * SECOND).await;
+        assert!(lead("noticed.test.").await > 900);
+        world.advance(HOUR).await;
+        assert!(lead("later.test.").await <= 0);
+        Ok(())
+    });
+}

@@ -112,6 +112,21 @@ pub(crate) fn serials_to_skip(is_backup: bool, lost: Duration) -> u32 {
     published.saturating_add(if is_backup { BACKUP_GAP } else { GAP }).min(MAX_STEP)
 }
 
+/// The serial of a new zone: the time, unless a name server may hold as much for another zone of its name.
+///
+/// `deleted` is the last serial of such a zone in this database. After a fail-over, the old primary can have created one
+/// too, with the time as its serial. So new zones start a gap above `restored_at` until the time has passed that.
+pub(crate) fn first_serial(
+    deleted: Option<Serial>,
+    restored_at: Option<Timestamp>,
+    now: Timestamp,
+) -> Serial {
+    let usual = deleted.map_or(Serial::at(now.seconds()), |last| last.next(now.seconds()));
+    let floor =
+        restored_at.map(|at| at.seconds().saturating_add(GAP.into())).filter(|floor| *floor > now.seconds());
+    floor.map(Serial::at).filter(|floor| floor.is_newer_than(usual)).unwrap_or(usual)
+}
+
 fn distance(from: Serial, to: Serial) -> u32 {
     to.number().wrapping_sub(from.number())
 }
@@ -201,6 +216,23 @@ mod tests {
             assert_eq!(next(is_backup, seconds).number(), DATE.number() + skipped + 1);
         }
         assert!(next(true, u64::MAX).is_newer_than(DATE));
+    }
+
+    #[test]
+    fn new_zone_starts_a_gap_above_a_recent_restore() {
+        for (deleted, seconds_ago, expected) in [
+            (None, None, 1_800_000_000),
+            (None, Some(0), 1_800_001_000),
+            (None, Some(400), 1_800_000_600),
+            (None, Some(1000), 1_800_000_000),
+            (Some(1_800_000_005), None, 1_800_000_006),
+            (Some(1_800_000_005), Some(0), 1_800_001_000),
+            (Some(2_026_122_601), Some(0), 2_026_122_602),
+        ] {
+            let restored_at =
+                seconds_ago.map(|ago: i64| Timestamp::from_micros((1_800_000_000 - ago) * 1_000_000));
+            assert_eq!(first_serial(deleted.map(Serial::new), restored_at, NOW).number(), expected);
+        }
     }
 
     #[test]

@@ -37,6 +37,11 @@ impl Identity {
         self.stored.as_ref().is_some_and(|stored| *stored != self.actual && stored != SQLITE)
     }
 
+    /// When the latest restore or fail-over was noticed, or `now` if one is still to be noticed.
+    pub(crate) fn latest_restore(&self, now: Timestamp) -> Option<Timestamp> {
+        if self.is_restored() { Some(now) } else { self.restored_at }
+    }
+
     /// The present timeline, unless the database is a standby or does not show it. `first` is the process's first one.
     pub(crate) fn timeline(&self, first: Option<&Timeline>) -> Option<Timeline> {
         let (database, number) = self.actual.split_once(TIMELINE)?;
@@ -86,8 +91,7 @@ pub(crate) async fn record(tx: &mut dyn Tx, identity: &Identity, now: Timestamp)
     let sql = "INSERT INTO database_identity (id, identity, restored_at) VALUES (1, $1, $2) ON CONFLICT (id) \
                DO UPDATE SET identity = excluded.identity, restored_at = excluded.restored_at \
                WHERE database_identity.identity <> excluded.identity";
-    let restored_at = if identity.is_restored() { Some(now) } else { identity.restored_at };
-    Ok(tx.run(sql, args![identity.actual.as_str(), restored_at]).await? > 0)
+    Ok(tx.run(sql, args![identity.actual.as_str(), identity.latest_restore(now)]).await? > 0)
 }
 
 /// Marks a SQLite database that is left behind, so that its next start counts as a restore.

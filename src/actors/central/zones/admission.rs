@@ -21,6 +21,7 @@ use crate::domain::tenancy::quota::{QuotaRules, Quotas, Resource};
 use crate::domain::zone::deleted::Contents;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::admin::{quotas, tlds, tsig_keys};
+use crate::store::repo::identity::Identity;
 use crate::store::repo::zones::{Around, CreateContext};
 use crate::store::repo::{pools, zones};
 use crate::store::{StoreError, Tx};
@@ -73,6 +74,8 @@ pub(crate) struct Admitted {
     pub(crate) children: Vec<Zone>,
     /// Final serial of the last deleted zone of this name.
     pub(crate) last: Option<Serial>,
+    /// Tells whether the database was just restored or failed over.
+    pub(crate) database: Identity,
 }
 
 /// Runs all checks. With `take_locks`, takes locks that keep the result valid until the transaction ends.
@@ -84,10 +87,11 @@ pub(crate) async fn admit(
     request: &CreateZone,
     take_locks: bool,
 ) -> Result<Admitted, CentralError> {
-    let mut found = load_admission_data(tx, limits, project, &[&request.name], take_locks).await?;
+    let (mut found, database) =
+        load_admission_data(tx, limits, project, &[&request.name], take_locks).await?;
     let context =
         found.pop().ok_or_else(|| StoreError::corrupt("zone", "admission query returned no row"))?;
-    decide(tx, limits, privileges, project, request, context).await
+    decide(tx, limits, privileges, project, request, context, database).await
 }
 
 /// Loads the admission data for `names`, which must be distinct and not nested.
@@ -97,9 +101,9 @@ pub(crate) async fn load_admission_data(
     project: &ProjectId,
     names: &[&Name],
     take_locks: bool,
-) -> Result<Vec<CreateContext>, StoreError> {
+) -> Result<(Vec<CreateContext>, Identity), StoreError> {
     let request = zones::CreateRequest { project, names, pool: limits.only_pool(), rules: limits.quotas };
-    zones::load_create_contexts(tx, request, take_locks).await
+    zones::load_create_contexts_and_identity(tx, request, take_locks).await
 }
 
 /// Runs all checks on the data from [`load_admission_data`].
@@ -110,6 +114,7 @@ pub(crate) async fn decide(
     project: &ProjectId,
     request: &CreateZone,
     context: CreateContext,
+    database: Identity,
 ) -> Result<Admitted, CentralError> {
     let name = &request.name;
     check_zone_quota(&context.quotas, context.count, generated(request.kind))?;
@@ -122,7 +127,7 @@ pub(crate) async fn decide(
         Some(_) => context.last,
         None => zones::last_serial(tx, name).await?,
     };
-    Ok(Admitted { pool, parent, children, last })
+    Ok(Admitted { pool, parent, children, last, database })
 }
 
 /// Runs the checks for a deleted zone that returns to its pool. The caller holds the locks for creating it.
@@ -136,8 +141,9 @@ pub(super) async fn readmit(
     let project = zone.project_id.as_ref().ok_or_else(refusals::missing_project)?;
     let (names, pool) = (&[&zone.name], Some(zone.pool_id));
     let request = zones::CreateRequest { project, names, pool, rules: limits.quotas };
-    let context = zones::load_create_contexts(tx, request, false).await?.pop();
-    let context = context.ok_or_else(|| StoreError::corrupt("zone", "admission query returned no row"))?;
+    let (mut found, database) = zones::load_create_contexts_and_identity(tx, request, false).await?;
+    let context =
+        found.pop().ok_or_else(|| StoreError::corrupt("zone", "admission query returned no row"))?;
     check_zone_quota(&context.quotas, context.count, generated(zone.kind))?;
     check_contents(&context.quotas, zone, contents)?;
     admissible_name(limits, privileges, &zone.name, &context)?;
@@ -145,7 +151,7 @@ pub(super) async fn readmit(
     let pool = context.pools.into_iter().find(|pool| pool.id == zone.pool_id);
     let pool = pool.ok_or_else(refusals::pool_of_zone_deleted)?;
     let (parent, children) = place(tx, limits, &pool, context.around).await?;
-    Ok(Admitted { pool, parent, children, last: context.last })
+    Ok(Admitted { pool, parent, children, last: context.last, database })
 }
 
 /// Checks that `pool` can take the zone, and returns the zone's parent and direct children there.

@@ -124,7 +124,8 @@ impl CentralService {
                 is_free.then(|| names.push(name))
             })
             .collect();
-        let mut plots = admission::load_admission_data(tx, &limits, project, &names, true).await?.into_iter();
+        let (plots, database) = admission::load_admission_data(tx, &limits, project, &names, true).await?;
+        let mut plots = plots.into_iter();
         let (mut drafts, mut admitted_count) = (Vec::with_capacity(jobs.len()), 0);
         for (job, is_included) in jobs.iter().zip(included) {
             let Some(mut plot) = is_included.and_then(|()| plots.next()) else {
@@ -133,7 +134,8 @@ impl CentralService {
             };
             plot.count += admitted_count;
             let Job { new, span, .. } = &**job;
-            let deciding = admission::decide(tx, &limits, new.privileges, project, &new.request, plot);
+            let deciding =
+                admission::decide(tx, &limits, new.privileges, project, &new.request, plot, database.clone());
             match deciding.instrument(span.clone()).await {
                 Ok(admitted) => {
                     admitted_count += 1;

@@ -29,7 +29,7 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::status::{Action, Progress, Status};
-use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
+use crate::domain::zone::{SoaTimers, Zone, ZoneKind, serial_check};
 use crate::store::repo::{recordsets, versions, zones};
 use crate::store::{StoreError, Tx};
 
@@ -65,14 +65,16 @@ pub(crate) struct Imported {
 impl NewZone {
     /// The imported serial or the current time, advanced past the last serial of a deleted zone of this name, which a
     /// name server may still hold. A secondary zone uses 1 until its first transfer.
-    fn first_serial(&self, last: Option<Serial>) -> Serial {
-        let now = self.now.seconds();
+    fn first_serial(&self, admitted: &Admitted) -> Serial {
+        let (now, last) = (self.now.seconds(), admitted.last);
         if let Some(Imported { serial, .. }) = &self.imported {
             return last.filter(|last| !serial.is_newer_than(*last)).map_or(*serial, |last| last.next(now));
         }
         match self.request.kind {
             ZoneKind::Secondary => Serial::new(1),
-            ZoneKind::Primary | ZoneKind::Catalog => last.map_or(Serial::at(now), |last| last.next(now)),
+            ZoneKind::Primary | ZoneKind::Catalog => {
+                serial_check::first_serial(last, admitted.database.latest_restore(self.now), self.now)
+            }
         }
     }
 }
@@ -98,7 +100,7 @@ pub(crate) struct Draft {
 
 impl Draft {
     pub(crate) fn new(new: &NewZone, admitted: &Admitted) -> Self {
-        let serial = new.first_serial(admitted.last);
+        let serial = new.first_serial(admitted);
         let ns = soa::ns_records(&admitted.pool);
         let mname = admitted.pool.ns_in_order().first().map_or_else(Name::root, |ns| ns.hostname.clone());
         let mut sets = vec![(RecordType::Soa, vec![soa::text(&mname, &new.email, serial, new.timers)])];

@@ -13,6 +13,7 @@ use crate::domain::tenancy::quota::{QuotaRules, Quotas};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::admin::{blacklists, quotas, tlds};
+use crate::store::repo::identity::{self, Identity};
 use crate::store::repo::pools;
 
 /// The zones that a project wants to create.
@@ -50,6 +51,15 @@ pub async fn load_create_contexts(
     request: CreateRequest<'_>,
     take_locks: bool,
 ) -> Result<Vec<CreateContext>, StoreError> {
+    Ok(load_create_contexts_and_identity(tx, request, take_locks).await?.0)
+}
+
+/// Like [`load_create_contexts`], with the database's identity, which tells whether it was just restored.
+pub(crate) async fn load_create_contexts_and_identity(
+    tx: &mut dyn Tx,
+    request: CreateRequest<'_>,
+    take_locks: bool,
+) -> Result<(Vec<CreateContext>, Identity), StoreError> {
     let CreateRequest { project, names, pool, rules } = request;
     let quotas = quotas::effective(tx, project, rules).await?;
     // An unlimited or unreachable quota needs no count and no project lock, so zones can be created concurrently.
@@ -59,6 +69,7 @@ pub async fn load_create_contexts(
     let has_lock_query = lock_query.is_some();
     let mut queries = Vec::from_iter(lock_query);
     queries.extend([super::count_query(project, limit.unwrap_or(0)), blacklists::patterns_query()]);
+    queries.push(identity::query(tx.dialect()));
     queries.extend(pools::queries_for(pool));
     queries.extend(tlds::verdict_queries(names));
     if pool.is_some() {
@@ -72,6 +83,7 @@ pub async fn load_create_contexts(
     let mut next = || results.next().unwrap_or_default();
     let count = next().pop().map(|mut row| row.number("n")).transpose()?.unwrap_or_default();
     let blacklist = blacklists::read_patterns(next())?;
+    let identity = identity::read(next())?;
     let pools = pools::read(tx, &mut results)?;
     let verdicts = tlds::read_verdicts(names, &mut results)?;
     let last = |_: &_| match pool {
@@ -89,5 +101,5 @@ pub async fn load_create_contexts(
         pools: pools.clone(),
         last,
     });
-    Ok(contexts.collect())
+    Ok((contexts.collect(), identity))
 }
