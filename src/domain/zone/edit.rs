@@ -44,19 +44,6 @@ pub(crate) fn check_update(set: &Recordset, edits_managed: bool) -> Result<(), P
     }
 }
 
-/// Checks that a client may delete `set`. `authorize` is the policy check, whose error ranks between the two rules.
-pub(crate) fn check_delete<E: From<Protected>>(
-    set: &Recordset,
-    edits_managed: bool,
-    authorize: impl FnOnce() -> Result<(), E>,
-) -> Result<(), E> {
-    if set.kind == RecordType::Soa {
-        return Err(Protected::DeleteSoa.into());
-    }
-    authorize()?;
-    if set.managed && !edits_managed { Err(Protected::DeleteManaged.into()) } else { Ok(()) }
-}
-
 /// Whether this is a primary zone's apex NS set, which the pool manages even after a privileged user deleted it.
 pub(crate) fn is_pool_ns(zone: &Zone, set: &Recordset) -> bool {
     zone.kind == ZoneKind::Primary && set.kind == RecordType::Ns && set.name == zone.name

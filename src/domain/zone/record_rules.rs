@@ -52,6 +52,29 @@ pub fn check_records<'t>(
     texts: impl IntoIterator<Item = Result<&'t str, &'t str>>,
     held: Held<'_>,
 ) -> Checked {
+    check_each(kind, texts, held, |text| check_record(kind, name, text))
+}
+
+/// Like [`check_records`], but also accepts the data that only an import of a zone file does.
+pub(crate) fn check_file_records<'t>(
+    kind: RecordType,
+    name: &Name,
+    texts: impl IntoIterator<Item = Result<&'t str, &'t str>>,
+    held: Held<'_>,
+) -> Checked {
+    let is_loadable = |text: &str, data: &RData| !text.contains('\0') && data.check_loadable().is_ok();
+    check_each(kind, texts, held, |text| {
+        check_record(kind, Some(name), text)
+            .or_else(|rule| read_stored(kind, text).ok().filter(|data| is_loadable(text, data)).ok_or(rule))
+    })
+}
+
+fn check_each<'t>(
+    kind: RecordType,
+    texts: impl IntoIterator<Item = Result<&'t str, &'t str>>,
+    held: Held<'_>,
+    check: impl Fn(&str) -> Result<RData, String>,
+) -> Checked {
     let (mut checked, mut seen) = (Checked::default(), HashSet::new());
     let held_texts = OnceCell::<HashSet<&str>>::new();
     for (index, item) in (0_u32..).zip(texts) {
@@ -62,7 +85,7 @@ pub fn check_records<'t>(
         }
         let (Ok(text) | Err(text)) = item;
         let data = item.map_err(|_| "a record must be a string".to_owned()).and_then(|text| {
-            check_record(kind, name, text).or_else(|rule| {
+            check(text).or_else(|rule| {
                 let is_held = match held {
                     Held::Records(records) => {
                         held_texts.get_or_init(|| records.iter().map(String::as_str).collect()).contains(text)

@@ -1,29 +1,17 @@
-//! Applies the rules and the limit of `[alias]` to writes.
+//! Applies the limit of `[alias]` to writes.
 
 use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ProjectId, ZoneId};
+use crate::domain::zone::Zone;
 use crate::domain::zone::occlusion::Write;
 use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::{Zone, alias};
 use crate::store::Tx;
 use crate::store::repo::aliases;
 use crate::transport::Fault;
 
 impl CentralService {
-    /// See [`alias::check`].
-    pub(crate) fn check_alias(
-        &self,
-        zone: &Zone,
-        before: Option<&Recordset>,
-        set: &Recordset,
-        neighbours: &[RecordType],
-    ) -> Result<(), Fault> {
-        alias::check(zone, before, set, neighbours, self.alias.is_enabled())
-            .map_err(|error| Fault::invalid(error.kind(), error.to_string()))
-    }
-
     /// Refuses writes that add aliases beyond the limit of the zone's project.
     pub(crate) async fn check_added_aliases(
         &self,

@@ -318,11 +318,7 @@ impl CentralService {
         writer: &mut ZoneWriter,
     ) -> Result<Recordset, CentralError> {
         let context = ChangeContext { zone: visible(tx, &job.cx, context.zone).await?, ..context };
-        match change {
-            Change::Create(id, m) => self.create_recordset_in(tx, job, context, *id, m, writer).await,
-            Change::Update(m) => self.update_recordset_in(tx, job, context, m, writer).await,
-            Change::Delete(_) => self.delete_recordset_in(tx, job, context, writer).await,
-        }
+        self.write_single(tx, job, change, context, writer).await
     }
 }
 

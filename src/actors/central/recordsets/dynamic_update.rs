@@ -14,8 +14,9 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 
-use super::changeset::{Changeset, Source};
+use super::changeset::Changeset;
 use super::prepared::Prepared;
+use super::rules::Source;
 use super::signing_data;
 use super::writer::ZoneWriter;
 use crate::actors::central::api::updates::ApplyUpdate;

@@ -11,10 +11,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::occlusion;
-use super::scan::Scan;
+use super::rules::writable;
 use super::writer::ZoneWriter;
-use super::writes::writable;
 use crate::actors::central::api::floating_ips::{FindPtrs, Gone, SetPtr, UnsetPtr};
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::error::CentralError;
@@ -171,15 +169,16 @@ impl CentralService {
         let records = vec![m.ptrdname.as_str().to_owned()];
         let candidate = Recordset::managed(zone, name.clone(), RecordType::Ptr, now);
         let candidate = Recordset { records: records.clone(), ..candidate };
-        self.check_placement(tx, &context, &candidate).await?;
+        // Checked as new even if it replaces a record, because the caller could not see that it is hidden.
+        let stored = context.set.take();
+        context.kinds.retain(|kind| *kind != RecordType::Ptr);
+        let mut writer = ZoneWriter::new(context.zone.clone());
+        self.validate_managed(tx, cx, &mut writer, &context, &candidate).await?;
         // Even an equal record is written again, because its age decides whether another project may take it.
         let mode = Mode::Overwrite(m.description.clone());
         let wanted = vec![Wanted { name, kind: RecordType::Ptr, ttl: m.ttl, records, mode }];
-        let mut writer = ZoneWriter::new(context.zone);
-        // Checked as new even if it replaces a record, because the caller could not see that it is hidden.
-        occlusion::check(tx, cx, &Scan::under_lock(), &mut writer, (None, Some(&candidate))).await?;
         let mut written =
-            writer.change_by(self, cx, now).reconcile(tx, Vec::from_iter(context.set), wanted).await?;
+            writer.change_by(self, cx, now).reconcile(tx, Vec::from_iter(stored), wanted).await?;
         let set = written.pop().ok_or_else(no_ptr)?;
         let zone_ttl = writer.save(tx, now).await?.ttl;
         managed::assign(tx, &set, project, &m.ip, now).await?;

@@ -1,7 +1,7 @@
 //! Handlers for [`crate::actors::central::api::recordsets`].
 
 use super::job::Change;
-use super::placement;
+use super::rules;
 use crate::actors::central::api::lookups::FindExactFirst;
 use crate::actors::central::api::recordsets::{
     CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset,
@@ -20,7 +20,7 @@ use crate::transport::{Cx, Fault, FaultCode, Handle};
 
 impl Handle<CreateRecordset> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreateRecordset) -> Result<Recordset, Fault> {
-        recordset_rules::check_creatable(m.kind, &m.name).map_err(|error| placement::refused(&error))?;
+        recordset_rules::check_creatable(m.kind, &m.name).map_err(|error| rules::refused(&error))?;
         let id = RecordsetId::made_at(self.clock.now());
         self.change_recordset(cx, Change::Create(id, m)).await
     }

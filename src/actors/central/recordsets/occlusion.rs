@@ -55,17 +55,6 @@ pub(super) async fn conflicts(
     Ok(found.into_iter().map(|(at, conflict)| (at, refused(&conflict))).collect())
 }
 
-/// Like [`conflicts`], for a change of one recordset.
-pub(super) async fn check(
-    tx: &mut dyn Tx,
-    cx: &Cx,
-    scan: &Scan,
-    writer: &mut ZoneWriter,
-    write: Write<'_>,
-) -> Result<(), CentralError> {
-    conflicts(tx, cx, scan, writer, &[write]).await?.pop().map_or(Ok(()), |(_, fault)| Err(fault.into()))
-}
-
 fn refused(conflict: &Conflict) -> Fault {
     match conflict {
         Conflict::HidesRecordset(..) | Conflict::HidesZone(_) => {

@@ -9,6 +9,7 @@
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout_at;
 
+use super::rules::Source;
 use super::scan::Scan;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::changes::ApplyChangeset;
@@ -51,6 +52,8 @@ impl LargeWrites {
 #[derive(Debug)]
 pub(crate) struct Prepared {
     pub(crate) access: WriteAccess,
+    /// The source of a submitted change set.
+    pub(super) source: Source,
     pub(super) scan: Scan,
     permit: Option<LargePermit>,
 }
@@ -58,7 +61,12 @@ pub(crate) struct Prepared {
 impl Prepared {
     /// `permit` is that of a large write.
     pub(super) fn new(access: WriteAccess, permit: Option<LargePermit>) -> Self {
-        Self { access, scan: Scan::default(), permit }
+        Self { access, source: Source::Client, scan: Scan::default(), permit }
+    }
+
+    /// For a write of the service itself, whose handler cannot try again.
+    pub(super) fn for_service(cx: &Cx, zone: ZoneId) -> Self {
+        Self { scan: Scan::under_lock(), ..Self::new(cx.caller.write_access(zone), None) }
     }
 
     pub(super) const fn is_large(&self) -> bool {

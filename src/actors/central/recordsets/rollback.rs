@@ -8,9 +8,9 @@
 
 use std::collections::HashSet;
 
-use super::changeset::{Changeset, Source};
+use super::changeset::Changeset;
 use super::prepared::Prepared;
-use super::writes::writable;
+use super::rules::{Source, writable};
 use crate::actors::central::api::changes::RollbackZone;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::zones::handlers::lock_visible;

@@ -7,10 +7,8 @@
 
 use std::time::Duration;
 
-use super::occlusion;
-use super::scan::Scan;
+use super::rules::writable;
 use super::writer::ZoneWriter;
-use super::writes::writable;
 use crate::actors::central::api::sink::{Applied, ApplyResources, Outcome};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::{CentralService, refusals};
@@ -205,13 +203,7 @@ impl ZoneEdit<'_> {
         let kinds = recordsets::kinds_at(tx, zone.id, &new.name).await?;
         let context =
             ChangeContext { zone, set: old.cloned(), kinds, has_children: self.has_children, quotas: None };
-        let checked = match self.central.check_placement(tx, &context, new).await {
-            Ok(()) => {
-                occlusion::check(tx, self.cx, &Scan::under_lock(), &mut self.writer, (old, Some(new))).await
-            }
-            refused => refused,
-        };
-        match checked {
+        match self.central.validate_managed(tx, self.cx, &mut self.writer, &context, new).await {
             Ok(()) => Ok(None),
             Err(CentralError::Refused(fault)) => Ok(Some(fault.message.unwrap_or_else(|| fault.kind.into()))),
             Err(error) => Err(error),

@@ -18,7 +18,7 @@ use crate::actors::central::api::updates::{CreateUpdateKey, DeleteUpdateKey, Fin
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::authorize::scope;
-use crate::actors::central::recordsets::writes::writable;
+use crate::actors::central::recordsets::rules::writable;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::creator::Creator;
 use crate::domain::auth::policy::Target;

@@ -1,0 +1,128 @@
+//! The rules for one write by itself: who may make it, and which names and data it may have.
+
+use super::{Judge, Source, Write, refused};
+use crate::actors::central::error::CentralError;
+use crate::actors::central::policy::token_rules::check_write;
+use crate::actors::central::zones::admission;
+use crate::actors::central::{CentralService, refusals};
+use crate::domain::auth::policy::rules::Rule;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::ttl::Ttl;
+use crate::domain::tenancy::quota::Resource;
+use crate::domain::zone::edit::{self, Protected};
+use crate::domain::zone::record_rules::{Held, check_file_records, check_records};
+use crate::domain::zone::recordset_rules::{PlacementError, check_creatable, check_owner};
+use crate::domain::zone::{Zone, ZoneKind};
+use crate::transport::{Cx, Fault};
+
+pub(super) fn token_rules(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
+    let set = write.before.as_ref().or(write.after.as_ref());
+    // An unknown id has no name, and fails its precondition.
+    let Some((name, kind)) = set.map(|set| (&set.name, set.kind)).or(write.named) else { return Ok(()) };
+    check_write(&judge.request.prepared.access, name, kind)
+}
+
+pub(super) fn precondition(_: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
+    write.unmet.clone().map_or(Ok(()), Err)
+}
+
+pub(super) fn protected_recordset(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
+    match write.sides() {
+        (Some(old), Some(_)) => Ok(edit::check_update(old, judge.edits_managed())?),
+        (Some(old), None) if old.kind == RecordType::Soa => Err(Protected::DeleteSoa.into()),
+        _ => Ok(()),
+    }
+}
+
+pub(super) fn writable_zone(judge: &Judge<'_>, _: &Write<'_>) -> Result<(), Fault> {
+    // A change set is refused as a whole before it gets here.
+    if judge.request.source == Source::Call { writable(judge.zone) } else { Ok(()) }
+}
+
+pub(super) fn policy(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
+    let (central, cx, zone) = (judge.central, judge.request.cx, judge.zone);
+    match write.sides() {
+        (None, _) => central.allow_zone(cx, Rule::CreateRecordset, zone),
+        (Some(old), Some(_)) => central.allow_recordset(cx, Rule::UpdateRecordset, zone, old),
+        (Some(old), None) => central.allow_recordset(cx, Rule::DeleteRecordset, zone, old),
+    }
+}
+
+pub(super) fn managed_deletion(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
+    match write.sides() {
+        (Some(old), None) if old.managed && !judge.edits_managed() => Err(Protected::DeleteManaged.into()),
+        _ => Ok(()),
+    }
+}
+
+pub(super) fn new_name(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
+    let (None, Some(set)) = write.sides() else { return Ok(()) };
+    let checked = match (judge.request.source, set.kind) {
+        (Source::Client, kind) => {
+            check_creatable(kind, &set.name).and_then(|()| check_owner(kind, &set.name))
+        }
+        (Source::File, RecordType::Soa) => Err(PlacementError::SoaReserved),
+        (Source::File, RecordType::Ns) => check_owner(set.kind, &set.name),
+        _ => Ok(()),
+    };
+    checked.map_err(|error| refused(&error))
+}
+
+pub(super) fn minimum_ttl(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
+    let (old, Some(new)) = write.sides() else { return Ok(()) };
+    Ok(judge.central.recordset_ttl(judge.request.cx, new.ttl, old.and_then(|old| old.ttl))?)
+}
+
+/// The error lists every invalid record, unless there are more than the quota allows: then none is parsed.
+pub(super) fn record_data(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
+    let source = judge.request.source;
+    let (old, Some(new)) = write.sides() else { return Ok(()) };
+    if !matches!(source, Source::Client | Source::File) {
+        return Ok(());
+    }
+    if let Some(quotas) = judge.request.around.quotas.filter(|_| !new.managed) {
+        refusals::check_quotas(&quotas, &[(Resource::RecordsetRecords, new.records.len() as u64)])?;
+    }
+    let held = old.map(|old| old.records.as_slice()).unwrap_or_default();
+    let texts = write.given.iter().map(|text| Ok(text.as_str()));
+    let checked = match source {
+        Source::File => check_file_records(new.kind, &new.name, texts, Held::Records(held)),
+        _ => check_records(new.kind, Some(&new.name), texts, Held::Records(held)),
+    };
+    if !checked.violations.is_empty() {
+        return Err(Fault::violations(checked.violations));
+    }
+    checked.volume.check().map_err(|error| refused(&error))
+}
+
+impl Judge<'_> {
+    pub(super) fn edits_managed(&self) -> bool {
+        self.request.cx.caller.flags.edit_managed_records
+    }
+}
+
+impl CentralService {
+    /// Enforces the minimum TTL, unless the recordset's TTL is unchanged.
+    pub(crate) fn recordset_ttl(
+        &self,
+        cx: &Cx,
+        ttl: Option<Ttl>,
+        current: Option<Ttl>,
+    ) -> Result<(), CentralError> {
+        match ttl != current && ttl.is_some_and(|ttl| ttl.seconds() < self.config.min_ttl) {
+            true => admission::admissible_ttl(self.config.min_ttl, self.may(cx, Rule::UseLowTtl)?, ttl),
+            false => Ok(()),
+        }
+    }
+}
+
+/// Rejects catalog zones and zones being deleted.
+pub(crate) fn writable(zone: &Zone) -> Result<(), Fault> {
+    if zone.kind == ZoneKind::Catalog {
+        return Err(refusals::catalog_is_read_only());
+    }
+    if zone.progress.is_deleting() {
+        return Err(refusals::zone_is_deleting());
+    }
+    Ok(())
+}
