@@ -20,6 +20,7 @@ mod large_requests;
 mod names;
 mod nameserver_status;
 mod one_label_zones;
+mod one_validator;
 mod openapi;
 mod origins;
 mod paging;

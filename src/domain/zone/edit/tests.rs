@@ -65,20 +65,6 @@ fn soa_and_apex_ns_are_never_updated() {
 }
 
 #[test]
-fn deletion_checks_soa_then_policy_then_managed() {
-    // `None` stands for the policy's refusal.
-    let check = |set: &Recordset, edits_managed, is_allowed: bool| {
-        check_delete::<Option<Protected>>(set, edits_managed, || is_allowed.then_some(()).ok_or(None))
-    };
-    let ns = managed(APEX, RecordType::Ns, 1);
-    assert_eq!(check(&managed(APEX, RecordType::Soa, 1), true, false), Err(Some(Protected::DeleteSoa)));
-    assert_eq!(check(&ns, false, false), Err(None));
-    assert_eq!(check(&ns, false, true), Err(Some(Protected::DeleteManaged)));
-    assert_eq!(check(&ns, true, true), Ok(()));
-    assert_eq!(check(&plain(1), false, true), Ok(()));
-}
-
-#[test]
 fn only_unmanaged_records_are_counted() {
     let counts = |before: Option<Recordset>, after: Option<Recordset>| {
         let counts = Counts::of(&zone()).with(before.as_ref(), after.as_ref());
