@@ -35,6 +35,8 @@ pub(crate) struct Stored {
     pub(crate) zone_id: ZoneId,
     pub(crate) apex: Name,
     pub(crate) alias: Alias,
+    /// It has neither addresses nor a placeholder, as in the data of earlier releases.
+    pub(crate) lacks_placeholder: bool,
 }
 
 /// An alias whose lookup is due.
@@ -123,7 +125,8 @@ pub(crate) async fn get_all(
         "SELECT a.recordset_id, a.zone_id, a.revision, a.due_at, a.checked_at, a.resolved_at, a.rewrite_at, \
          a.failures, a.empties, a.has_resolved, a.is_delayed, a.chain_end, a.error, r.name, r.records, \
          (SELECT z.name FROM zones z WHERE z.id = a.zone_id) AS apex, \
-         COALESCE(({addresses} AND v.kind = 'A'), '[]') AS v4, COALESCE(({addresses} AND v.kind = 'AAAA'), '[]') AS v6 \
+         COALESCE(({addresses} AND v.kind = 'A'), '[]') AS v4, COALESCE(({addresses} AND v.kind = 'AAAA'), '[]') AS v6, \
+         EXISTS ({addresses} AND v.kind = 'PTR') AS has_ptr \
          FROM aliases a CROSS JOIN recordsets r WHERE r.id = a.recordset_id AND a.recordset_id IN "
     );
     let mut found = BTreeMap::new();
@@ -155,8 +158,10 @@ fn stored(row: &mut Row) -> Result<Stored, StoreError> {
     let target = alias::target(&name, &row.json::<Vec<String>>("records")?).ok();
     let records: [Vec<String>; 2] = [row.json("v4")?, row.json("v6")?];
     let addresses = alias::addresses(ADDRESS_TYPES.into_iter().zip(&records));
+    let apex = row.name("apex")?;
+    let lacks_placeholder = addresses.is_empty() && name != apex && !row.bool("has_ptr")?;
     let alias = Alias { name, target, addresses, state };
-    Ok(Stored { zone_id: row.id("zone_id")?, apex: row.name("apex")?, alias })
+    Ok(Stored { zone_id: row.id("zone_id")?, apex, alias, lacks_placeholder })
 }
 
 /// Returns those of `names` at which any zone has an alias.

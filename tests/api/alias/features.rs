@@ -130,7 +130,7 @@ fn dynamic_updates_change_neither_the_alias_nor_its_addresses() {
             (WWW, addition("AAAA", "2001:db8::9"), true),
             (WWW, addition("ALIAS", "other.example.net."), true),
             (bare, addition("CNAME", TARGET), true),
-            (bare, Operation::DeleteName, false),
+            (bare, Operation::DeleteName, true),
         ] {
             let shown = format!("{name} {operation:?}");
             let is_accepted =

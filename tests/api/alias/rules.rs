@@ -1,6 +1,6 @@
 //! Where an ALIAS may be, and who may change its addresses.
 
-use ordain::testing::{RecordType, ResponseCode, Spec, World, run};
+use ordain::testing::{Spec, World, run};
 use serde_json::json;
 
 use crate::support::alias::{APEX, AliasZone, TARGET, WWW};
@@ -82,23 +82,6 @@ fn later_delegation_shows_on_the_alias_and_a_dname_can_replace_it() {
         site.refuses(&dname[..2], "no records below it").await;
         site.change(&dname).await;
         assert!(site.set(name, "A").await.is_null());
-        Ok(())
-    });
-}
-
-#[test]
-fn alias_without_addresses_leaves_no_trace_in_dns() {
-    run(async {
-        let site = AliasZone::start().await;
-        site.api().put("/dnssec", json!({"enabled": true})).await.succeeds();
-        site.change(&[upsert(WWW, "ALIAS", &["nowhere.example.net."])]).await;
-        site.becomes(WWW, "failing").await;
-        // The apex is the only name in the chain.
-        let chain = site.world.dig(APEX, RecordType::NSEC).await?.answers;
-        assert!(chain.len() == 1 && chain[0].data.to_string().starts_with(APEX), "{chain:?}");
-        for kind in [RecordType::A, RecordType::NSEC] {
-            assert_eq!(site.world.dig(WWW, kind).await?.metadata.response_code, ResponseCode::NXDomain);
-        }
         Ok(())
     });
 }

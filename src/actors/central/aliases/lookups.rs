@@ -19,6 +19,7 @@ use crate::domain::ids::{RecordsetId, ZoneId};
 use crate::domain::rng;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::zone::alias::refresh::{Alias, Lookup};
+use crate::store::repo::aliases::Stored;
 use crate::store::repo::{aliases, recordsets, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
@@ -29,6 +30,7 @@ struct Outcome {
     zone_id: ZoneId,
     before: Alias,
     after: Alias,
+    lacks_placeholder: bool,
 }
 
 impl Handle<FindDueAliases> for CentralService {
@@ -61,7 +63,7 @@ impl Handle<ReportAliasLookups> for CentralService {
         let outcomes = self.store.read(|tx| Box::pin(self.evaluate_lookups(tx, &m.0))).await;
         let (mut unchanged, mut changed) = (Vec::new(), BTreeMap::<ZoneId, Vec<Outcome>>::new());
         for outcome in outcomes.map_err(CentralError::Store)? {
-            match outcome.before.addresses == outcome.after.addresses {
+            match outcome.before.addresses == outcome.after.addresses && !outcome.lacks_placeholder {
                 true => unchanged.push(outcome),
                 false => changed.entry(outcome.zone_id).or_default().push(outcome),
             }
@@ -104,7 +106,8 @@ impl CentralService {
                 {
                     let is_loop = is_loop(tx, &stored, lookup, &in_use).await?;
                     let after = stored.alias.after(lookup, is_loop, &intervals, now, jitter);
-                    outcomes.push(Outcome { id, zone_id: stored.zone_id, before: stored.alias, after });
+                    let Stored { zone_id, alias: before, lacks_placeholder, .. } = stored;
+                    outcomes.push(Outcome { id, zone_id, before, after, lacks_placeholder });
                 }
             }
         }

@@ -200,7 +200,7 @@ async fn all_recordsets(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<Recordset>, 
 /// Clients of PowerDNS do not expect to see the addresses of an ALIAS, and would try to delete them.
 fn shown(zone: &Zone, sets: Vec<Recordset>) -> Vec<Rrset> {
     let is_hidden =
-        |set: &Recordset| set.records.is_empty() || set.kind.is_signing_data() || alias::is_addresses(set);
+        |set: &Recordset| set.records.is_empty() || set.kind.is_signing_data() || alias::is_derived(set);
     let rrset = |set: Recordset| Rrset {
         name: set.name,
         kind: set.kind,

@@ -223,8 +223,8 @@ fn released<'a>(changeset: &Changeset<'a>) -> Vec<&'a Recordset> {
         }
     });
     let aliases = deleted.filter(|set| set.kind == RecordType::ALIAS);
-    let places = aliases.flat_map(|set| alias::ADDRESS_TYPES.map(|kind| Place::of(&set.name, kind)));
-    places.filter_map(|place| existing.rows.get(&place)).filter(|set| set.managed).collect()
+    let places = aliases.flat_map(|set| alias::DERIVED_TYPES.map(|kind| Place::of(&set.name, kind)));
+    places.filter_map(|place| existing.rows.get(&place)).filter(|set| alias::is_derived(set)).collect()
 }
 
 /// Combines the errors into one fault. It names the items of a rollback by name and type, and others by their index.

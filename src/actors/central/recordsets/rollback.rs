@@ -81,7 +81,7 @@ impl CentralService {
             recordsets::load_changeset_context(tx, &zone, names, &[], self.config.quota_rules()).await?;
         // An alias's addresses give way to the records that the ALIAS replaced.
         let stored = |entry: &JournalEntry| {
-            existing.rows.get(&Place::of(&entry.name, entry.kind)).filter(|set| !alias::is_addresses(set))
+            existing.rows.get(&Place::of(&entry.name, entry.kind)).filter(|set| !alias::is_derived(set))
         };
         // PTR records in the service's own zones belong to floating IPs, whose older journal entries are not marked.
         let is_service_zone = zone.project_id.as_ref() == Some(&self.config.managed_resource_tenant_id);

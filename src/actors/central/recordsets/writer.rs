@@ -5,7 +5,7 @@
 //! Invariants:
 //! - The writes of one [`ChangeWriter`] share a generation, which the first one that must be published starts.
 //! - Queries do not see new recordsets before [`ZoneWriter::flush`], nor the journal and the zone row before saving.
-//! - Writing or deleting an ALIAS recordset also writes its addresses, which get no notifications.
+//! - Writing or deleting an ALIAS recordset also writes its managed recordsets, which get no notifications.
 //! - Saving gives the pool's addresses to a name server that the writes have left without one.
 
 mod aliases;
@@ -232,7 +232,7 @@ impl ChangeWriter<'_> {
             return Ok(edit::deleted(old, self.now));
         }
         if old.kind == RecordType::ALIAS {
-            self.put_addresses(tx, &old, Some(&[])).await?;
+            self.delete_derived(tx, &old).await?;
         }
         self.flush_if_buffered(tx, &old).await?;
         recordsets::delete_deferred(tx, &old).await?;
@@ -321,7 +321,7 @@ impl ChangeWriter<'_> {
     async fn emit(&self, tx: &mut dyn Tx, event: Event<'_>) -> Result<(), StoreError> {
         let is_quiet = match &event {
             Event::RecordsetCreated(set) | Event::RecordsetUpdated(_, set) | Event::RecordsetDeleted(set) => {
-                alias::is_addresses(set)
+                alias::is_derived(set)
             }
             _ => false,
         };

@@ -4,6 +4,7 @@
 //! - The SOA comes first, then recordsets by name and type.
 //! - Managed DS records are comments. They name keys that no export contains, so an imported copy could never be right.
 //! - An ALIAS is a comment that only Ordain reads, so that any name server loads the file, with the addresses.
+//!   Its placeholder is left out, because an import makes a new one.
 //! - All chunks show the generation that the first one saw, across concurrent changes and central instances.
 
 use std::fmt::Write as _;
@@ -18,6 +19,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::{ALIAS_COMMENT, to_zone_file, write_header};
 use crate::domain::ids::ZoneId;
+use crate::domain::zone::alias;
 use crate::domain::zone::delta::RrSet;
 use crate::domain::zone::task::{TaskKind, TaskStatus};
 use crate::store::repo::recordsets::{self, Place};
@@ -79,7 +81,11 @@ impl CentralService {
                     let page = recordsets::page_at(tx, &zone, generation, cursor.as_ref(), PAGE_SIZE).await?;
                     let page = page.ok_or_else(refusals::export_outdated)?;
                     let managed = recordsets::managed_ds_at(tx, &zone, generation, &page).await?;
-                    for past in page.sets.into_iter().filter(|past| past.kind != RecordType::Soa) {
+                    for past in page.sets {
+                        if past.kind == RecordType::Soa || alias::is_placeholder(past.kind, &past.set.records)
+                        {
+                            continue;
+                        }
                         let prefix = match past.kind {
                             RecordType::DS if managed.contains(&past.name.key()) => MANAGED,
                             RecordType::ALIAS => ALIAS_COMMENT,

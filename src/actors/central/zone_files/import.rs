@@ -198,7 +198,7 @@ impl CentralService {
             imported: Some(Imported {
                 serial,
                 size: file.size(),
-                address_sets: file.aliases().address_sets,
+                address_sets: file.aliases().derived_sets(),
                 children: validate::children(&admitted),
                 signing,
             }),
@@ -277,7 +277,7 @@ impl CentralService {
                 .zip(ids)
                 .map(|(set, id)| match file.aliases().ttl_for(&set) {
                     Some(ttl) => {
-                        alias::into_addresses(validate::row(ImportedSet { ttl, ..set }, new, &zone, id))
+                        alias::into_derived(validate::row(ImportedSet { ttl, ..set }, new, &zone, id))
                     }
                     None => validate::row(set, new, &zone, id),
                 })

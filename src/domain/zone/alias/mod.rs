@@ -4,6 +4,9 @@
 //! - An ALIAS is never served. Its record is stored as a plain name, which releases that do not know the type cannot
 //!   parse, so they skip it too.
 //! - The A and AAAA recordsets at the name of an ALIAS are its addresses, and have its TTL and project.
+//! - An ALIAS without addresses has a managed PTR recordset, its placeholder, unless its name exists without one.
+//!   Otherwise resolvers would get NXDOMAIN for the name, or the answers of a wildcard. The type is one that every name
+//!   server stores, Designate included, and that nobody asks a host name for.
 
 pub(crate) mod refresh;
 #[cfg(test)]
@@ -22,11 +25,16 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::read_stored;
 use crate::domain::time::Timestamp;
 
-/// The types of an alias's managed recordsets.
+/// The types of the recordsets that hold an alias's addresses.
 pub(crate) const ADDRESS_TYPES: [RecordType; 2] = [RecordType::A, RecordType::Aaaa];
-/// Maximum records in each of them.
+/// The types of all its managed recordsets.
+pub(crate) const DERIVED_TYPES: [RecordType; 3] = [RecordType::A, RecordType::Aaaa, RecordType::Ptr];
+/// The record of a placeholder.
+pub(crate) const PLACEHOLDER: &str = "alias-without-addresses.invalid.";
+/// Maximum addresses of each type.
 pub(crate) const MAX_ADDRESSES: usize = 64;
 const DESCRIPTION: &str = "Addresses of the ALIAS record";
+const PLACEHOLDER_DESCRIPTION: &str = "Keeps the name of the ALIAS record in existence";
 
 /// Why a recordset may not be written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -59,14 +67,25 @@ impl AliasError {
     }
 }
 
-/// Whether this is one of the managed recordsets of an ALIAS.
+/// Whether a recordset holds the addresses of an ALIAS.
 pub(crate) fn is_addresses(set: &Recordset) -> bool {
     set.managed && ADDRESS_TYPES.contains(&set.kind) && set.description.as_deref() == Some(DESCRIPTION)
 }
 
+/// Whether these are the records of a placeholder.
+pub(crate) fn is_placeholder(kind: RecordType, records: &[String]) -> bool {
+    kind == RecordType::Ptr && records == [PLACEHOLDER]
+}
+
+/// Whether this is one of the managed recordsets of an ALIAS.
+pub(crate) fn is_derived(set: &Recordset) -> bool {
+    is_addresses(set) || set.managed && is_placeholder(set.kind, &set.records)
+}
+
 /// Marks a recordset as managed by the ALIAS at its name.
-pub(crate) fn into_addresses(set: Recordset) -> Recordset {
-    Recordset { managed: true, description: Some(DESCRIPTION.to_owned()), ..set }
+pub(crate) fn into_derived(set: Recordset) -> Recordset {
+    let description = if set.kind == RecordType::Ptr { PLACEHOLDER_DESCRIPTION } else { DESCRIPTION };
+    Recordset { managed: true, description: Some(description.to_owned()), ..set }
 }
 
 /// The target in the records of an ALIAS at `name`. The generic format is refused, since an older mdns would serve it.
@@ -131,11 +150,11 @@ pub(crate) const fn type_of(address: &IpAddr) -> RecordType {
     if address.is_ipv4() { RecordType::A } else { RecordType::Aaaa }
 }
 
-/// The writes that give `alias` these addresses. `stored` has the A and AAAA recordsets at its name.
+/// The writes that give `alias` these addresses. `stored` has the recordsets of [`DERIVED_TYPES`] at its name.
 pub(crate) fn writes(
     zone: &Zone,
     alias: &Recordset,
-    stored: Vec<Recordset>,
+    mut stored: Vec<Recordset>,
     addresses: &[IpAddr],
     now: Timestamp,
 ) -> Vec<Write> {
@@ -143,7 +162,14 @@ pub(crate) fn writes(
         let records = addresses.iter().filter(|address| type_of(address) == kind).map(ToString::to_string);
         Wanted { ttl: alias.ttl, ..Wanted::new(alias.name.clone(), kind, records.collect()) }
     });
-    let own = |set| Recordset { project_id: alias.project_id.clone(), ..into_addresses(set) };
-    let planned = managed::plan(zone, stored, wanted.into(), now);
+    let mut wanted = Vec::from(wanted);
+    let is_other_ptr = |set: &Recordset| set.kind == RecordType::Ptr && !is_derived(set);
+    if addresses.is_empty() && alias.name != zone.name && !stored.iter().any(is_other_ptr) {
+        let placeholder = Wanted::new(alias.name.clone(), RecordType::Ptr, vec![PLACEHOLDER.to_owned()]);
+        wanted.push(Wanted { ttl: alias.ttl, ..placeholder });
+    }
+    stored.retain(|set| !is_other_ptr(set));
+    let own = |set| Recordset { project_id: alias.project_id.clone(), ..into_derived(set) };
+    let planned = managed::plan(zone, stored, wanted, now);
     planned.into_iter().map(|write| Write { before: write.before, after: write.after.map(own) }).collect()
 }

@@ -14,10 +14,10 @@ mod tests;
 use std::collections::{HashMap, HashSet};
 
 pub(crate) use self::ignore::Ignore;
-use super::Zone;
 use super::changeset::Step;
 use super::recordset::Recordset;
 use super::recordset_rules::is_delegation;
+use super::{Zone, alias};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::name_pattern::Candidate;
 use crate::domain::dns::rdata::RData;
@@ -253,7 +253,7 @@ pub(crate) fn plan<'a>(file: &Import, current: Option<&'a Current>, options: &Op
         .filter(|gone| gone.kind == RecordType::ALIAS)
         .map(|gone| gone.name.clone())
         .collect();
-    let remaining = sets.iter().filter(|set| !(is_address(set.kind) && former_aliases.contains(&set.name)));
+    let remaining = sets.iter().filter(|set| !(alias::is_derived(set) && former_aliases.contains(&set.name)));
     let stored: HashMap<_, _> = remaining.map(|set| ((&set.name, set.kind), set)).collect();
     let mut creations = Vec::new();
     for set in wanted(file) {

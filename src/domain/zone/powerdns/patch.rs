@@ -129,7 +129,7 @@ pub(crate) fn plan<'a>(
         else {
             continue;
         };
-        let before = stored(&change.name, change.kind).filter(|set| !alias::is_addresses(set));
+        let before = stored(&change.name, change.kind).filter(|set| !alias::is_derived(set));
         match item(zone, change, group, before) {
             Ok(item) => items.extend(item),
             Err(error) => errors.push((change.at, error)),

@@ -1,4 +1,4 @@
-//! Keeps an alias's address recordsets and lookup state in step with its ALIAS recordset, in the same change.
+//! Keeps an alias's managed recordsets and lookup state in step with its ALIAS recordset, in the same change.
 //!
 //! Invariant: a new alias takes over the addresses that its change has deleted, so no version lacks them.
 
@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use futures::future::BoxFuture;
 
 use super::ChangeWriter;
-use crate::domain::zone::alias::{self, ADDRESS_TYPES};
+use crate::domain::zone::alias::{self, ADDRESS_TYPES, DERIVED_TYPES};
 use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::{aliases, recordsets};
 use crate::store::{StoreError, Tx};
@@ -37,16 +37,36 @@ impl ChangeWriter<'_> {
         addresses: Option<&'s [IpAddr]>,
     ) -> BoxFuture<'s, Result<(), StoreError>> {
         Box::pin(async move {
-            self.writer.flush(tx).await?;
-            let mut stored = Vec::new();
-            for kind in ADDRESS_TYPES {
-                stored.extend(recordsets::by_name_type(tx, alias.zone_id, &alias.name, kind).await?);
-            }
+            let stored = self.beside(tx, alias).await?;
             let present = alias::addresses(stored.iter().map(|set| (set.kind, &set.records)));
             let writes =
                 alias::writes(&self.writer.zone, alias, stored, addresses.unwrap_or(&present), self.now);
             self.write_all(tx, writes).await.map(drop)
         })
+    }
+
+    /// Deletes the managed recordsets of an alias that is being deleted. Boxed like [`Self::put_addresses`].
+    pub(super) fn delete_derived<'s>(
+        &'s mut self,
+        tx: &'s mut dyn Tx,
+        alias: &'s Recordset,
+    ) -> BoxFuture<'s, Result<(), StoreError>> {
+        Box::pin(async move {
+            for set in self.beside(tx, alias).await?.into_iter().filter(alias::is_derived) {
+                self.delete(tx, set).await?;
+            }
+            Ok(())
+        })
+    }
+
+    /// The recordsets of [`DERIVED_TYPES`] at the name of an alias. It flushes the writer first.
+    async fn beside(&mut self, tx: &mut dyn Tx, alias: &Recordset) -> Result<Vec<Recordset>, StoreError> {
+        self.writer.flush(tx).await?;
+        let mut stored = Vec::new();
+        for kind in DERIVED_TYPES {
+            stored.extend(recordsets::by_name_type(tx, alias.zone_id, &alias.name, kind).await?);
+        }
+        Ok(stored)
     }
 
     /// The addresses that this change has deleted at the name of `alias`.

@@ -154,7 +154,7 @@ impl Import {
         self.read_sets(max_sets, max_bytes, false)
     }
 
-    /// Like [`Self::next_sets`], with the addresses of aliases if `with_addresses` is set.
+    /// Like [`Self::next_sets`], with the managed recordsets of aliases if `with_addresses` is set.
     pub(crate) fn read_sets(
         &mut self,
         max_sets: usize,
@@ -170,7 +170,8 @@ impl Import {
             let set = sets::read(&self.index, slots)
                 .filter(|set| with_addresses || self.aliases.ttl_for(set).is_none());
             bytes += set.iter().flat_map(|set| &set.records).map(String::len).sum::<usize>();
-            sets.extend(set);
+            let placeholder = set.as_ref().and_then(|set| self.aliases.placeholder_for(set));
+            sets.extend(set.into_iter().chain(placeholder.filter(|_| with_addresses)));
         }
         sets
     }

@@ -85,7 +85,7 @@ pub(super) fn check(
         return (None, report);
     }
     let cuts = hidden::cuts(&index, zone, rules);
-    let outcome = sets::check(&mut index, rules, &scan.glue, None, cancel);
+    let outcome = sets::check(&mut index, zone, rules, &scan.glue, None, cancel);
     hidden::warn(&index, &cuts, &mut report.warnings, cancel);
     report.warnings.merge(outcome.report.warnings);
     report.errors.merge(outcome.report.errors);
@@ -161,7 +161,8 @@ impl Scan<'_> {
                     self.record(record, source, scanner.origin.as_ref(), index);
                     if index.slots.len() > unchecked {
                         // Duplicates do not count, so only the recordsets show whether a quota is passed.
-                        let outcome = sets::check(index, self.rules, &self.glue, Some(line), cancel);
+                        let outcome =
+                            sets::check(index, self.zone, self.rules, &self.glue, Some(line), cancel);
                         if outcome.is_over_zone_quota || outcome.has_oversized_set && unchecked >= EARLY_CHECK
                         {
                             self.report.errors.merge(outcome.report.errors);

@@ -14,7 +14,7 @@ use crate::domain::dns::rdata::{MAX_RDATA, RData};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::tenancy::quota::{HOW_TO_RAISE, Resource};
-use crate::domain::zone::alias::{self, ADDRESS_TYPES, MAX_ADDRESSES};
+use crate::domain::zone::alias::{self, ADDRESS_TYPES, DERIVED_TYPES, MAX_ADDRESSES};
 use crate::domain::zone::recordset_rules::{Volume, is_delegation};
 
 /// The SOA and apex NS recordsets, which count against the quota of recordsets.
@@ -47,6 +47,7 @@ struct Set {
 /// Otherwise each slot's key is replaced by the position of its recordset.
 pub(super) fn check(
     index: &mut Index,
+    zone: &Name,
     rules: &Rules,
     glue: &[Name],
     progress: Option<u32>,
@@ -63,6 +64,11 @@ pub(super) fn check(
         }
         let sets = assemble(index, group, &mut members);
         let keys: Vec<u64> = sets.iter().map(|set| outcome.add(set, &sets, rules, glue, at_least)).collect();
+        for (alias, _) in
+            sets.iter().zip(&keys).filter(|(set, key)| set.kind == RecordType::ALIAS && **key != DROPPED)
+        {
+            outcome.add_alias(alias, &sets, zone);
+        }
         for (slot, member) in group.iter_mut().zip(&members) {
             let Some((set, key)) = sets.get(*member as usize).zip(keys.get(*member as usize)) else {
                 continue;
@@ -133,6 +139,14 @@ fn assemble(index: &Index, group: &[Slot], members: &mut Vec<u32>) -> Vec<Set> {
 }
 
 impl Outcome {
+    /// Decides what a valid ALIAS starts with. `nearby` includes the other recordsets of its owner.
+    fn add_alias(&mut self, alias: &Set, nearby: &[Set], zone: &Name) {
+        let beside = || nearby.iter().filter(|other| other.name == alias.name);
+        if alias.name != *zone && !beside().any(|other| DERIVED_TYPES.contains(&other.kind)) {
+            self.aliases.give_placeholder(&alias.name);
+        }
+    }
+
     /// Checks and counts a recordset, and returns its key for writing. `nearby` includes the others of its owner.
     fn add(&mut self, set: &Set, nearby: &[Set], rules: &Rules, glue: &[Name], at_least: &str) -> u64 {
         let Set { name, kind, first_line, .. } = set;

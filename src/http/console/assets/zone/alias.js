@@ -15,11 +15,13 @@ const STATES = {
   failing: ['Failing', 'bad'],
 };
 
+const DESCRIPTIONS = ['Addresses of the ALIAS record', 'Keeps the name of the ALIAS record in existence'];
+
 /**
- * Whether a recordset may hold the addresses of an ALIAS. It does if there is one at its name.
+ * Whether a recordset may hold the addresses of an ALIAS, or stand in for them. It does if there is one at its name.
  * @param {Recordset} set
  */
-export const mayBeAddresses = (set) => ADDRESS_TYPES.includes(set.type) && set.description === 'Addresses of the ALIAS record';
+export const mayBeAddresses = (set) => [...ADDRESS_TYPES, 'PTR'].includes(set.type) && DESCRIPTIONS.includes(set.description ?? '');
 
 /** @param {Alias} alias */
 export function aliasView({ state, addresses, resolved_at: resolved, checked_at: checked, error }) {

@@ -1,0 +1,87 @@
+//! The name of an ALIAS exists, with or without addresses.
+
+use ordain::testing::{RecordType, ResponseCode, run};
+use serde_json::json;
+
+use crate::support::alias::{AliasZone, ROUND, TARGET, WWW};
+use crate::support::changes::{delete, upsert};
+use crate::support::client::Client as _;
+use crate::support::zones::export;
+
+const WILDCARD: &str = "*.example.org.";
+const NOWHERE: &str = "nowhere.example.net.";
+
+impl AliasZone {
+    async fn assert_exists_without_data(&self, name: &str) {
+        for kind in [RecordType::A, RecordType::MX] {
+            let response = self.world.dig(name, kind).await.unwrap();
+            assert_eq!(
+                (response.metadata.response_code, response.answers),
+                (ResponseCode::NoError, Vec::new())
+            );
+        }
+    }
+}
+
+#[test]
+fn no_wildcard_answers_for_an_alias_without_addresses() {
+    for is_signed in [false, true] {
+        run(async {
+            let site = AliasZone::start().await;
+            site.api().put("/dnssec", json!({"enabled": is_signed})).await.succeeds();
+            site.change(&[
+                upsert(WILDCARD, "A", &["192.0.2.66"]),
+                upsert(WILDCARD, "MX", &["10 all.example."]),
+            ])
+            .await;
+            site.change(&[upsert(WWW, "ALIAS", &[NOWHERE])]).await;
+            site.assert_exists_without_data(WWW).await;
+            site.refuses(&[delete(WWW, "PTR")], "Managed records").await;
+
+            site.alias(WWW, TARGET).await;
+            assert!(site.set(WWW, "PTR").await.is_null());
+            site.target(&[]);
+            site.world.advance(4 * ROUND).await;
+            site.assert_exists_without_data(WWW).await;
+
+            site.change(&[delete(WWW, "ALIAS"), upsert(WWW, "CNAME", &[TARGET])]).await;
+            site.change(&[delete(WWW, "CNAME")]).await;
+            assert_eq!(site.served(WWW).await, ["192.0.2.66"]);
+            Ok(())
+        });
+    }
+}
+
+#[test]
+fn imported_alias_exists_from_the_first_version_on_and_exports_no_placeholder() {
+    run(async {
+        let mut site = AliasZone::start().await;
+        let file = format!(
+            "$ORIGIN example.com.\n$TTL 60\n@ SOA a. b. 1 1 1 1 1\n* A 192.0.2.66\npay ALIAS {NOWHERE}\n"
+        );
+        site.zone = site.import(&file).await["zone_id"].as_str().unwrap().to_owned();
+        assert_eq!(site.serial().await, 1);
+        site.assert_exists_without_data("pay.example.com.").await;
+        assert!(!export(&site.world, site.world.api(), &site.zone).await?.contains("PTR"));
+
+        // Undeletion compares the zone's counters with its rows.
+        site.world.api().delete_zone(&site.zone).await?;
+        site.world.zone_vanishes(&site.zone).await?;
+        site.api().post_empty("/tasks/undelete").await.is(202);
+        Ok(())
+    });
+}
+
+#[test]
+fn next_lookup_adds_a_missing_placeholder() {
+    run(async {
+        let site = AliasZone::start().await;
+        site.change(&[upsert(WWW, "PTR", &[TARGET]), upsert(WWW, "ALIAS", &[NOWHERE])]).await;
+        site.becomes(WWW, "failing").await;
+        assert_eq!(site.set(WWW, "PTR").await["records"], json!([TARGET]));
+        site.change(&[delete(WWW, "PTR")]).await;
+        site.world.advance(ROUND).await;
+        site.assert_exists_without_data(WWW).await;
+        Ok(())
+    });
+}
