@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::parse::section::section;
+use crate::domain::dns::host_port::HostPort;
 use crate::domain::zone::alias::refresh::Intervals;
 
 section! {
@@ -31,6 +32,10 @@ section! {
 impl AliasConfig {
     pub(crate) const fn is_enabled(&self) -> bool {
         !self.resolvers.is_empty()
+    }
+
+    pub(crate) fn resolver_addresses(&self) -> Vec<HostPort> {
+        self.resolvers.iter().map(|at| HostPort::new(at.ip().to_string(), at.port())).collect()
     }
 
     pub(crate) const fn intervals(&self) -> Intervals {

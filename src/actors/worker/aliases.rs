@@ -12,17 +12,19 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::{StreamExt as _, stream};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::WorkerService;
-use super::api::aliases::ResolveAliases;
+use super::api::aliases::{LookUpTargets, ResolveAliases};
 use super::context::WorkerContext;
 use crate::actors::central::api::aliases::{DueAliases, DueTarget, FindDueAliases, ReportAliasLookups};
 use crate::dns::client::AddressClient;
 use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 use crate::domain::ids::RecordsetId;
 use crate::domain::zone::alias::refresh::Lookup;
 use crate::sync::spawn::SpawnBoxed as _;
@@ -32,6 +34,9 @@ use crate::transport::{Cx, Fault, Handle};
 const QUICK: Duration = Duration::from_millis(500);
 /// More than the aliases of one request, so that one project's leave room. Each lookup holds two sockets.
 const MAX_SLOW_LOOKUPS: usize = 128;
+/// Lookups that writes wait for, and those of one write. Central admits eight writes of a project, which leaves room.
+const MAX_AWAITED_LOOKUPS: usize = 192;
+const MAX_AWAITED_PER_WRITE: usize = 16;
 const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The lookups of one worker.
@@ -41,6 +46,7 @@ pub(super) struct AliasLookups {
     /// The aliases, with their revisions, whose lookups are not reported yet.
     running: Mutex<HashSet<(RecordsetId, u64)>>,
     slow: Semaphore,
+    awaited: Semaphore,
 }
 
 impl Default for AliasLookups {
@@ -49,6 +55,7 @@ impl Default for AliasLookups {
             client: AddressClient::default(),
             running: Mutex::default(),
             slow: Semaphore::new(MAX_SLOW_LOOKUPS),
+            awaited: Semaphore::new(MAX_AWAITED_LOOKUPS),
         }
     }
 }
@@ -120,6 +127,19 @@ impl Handle<ResolveAliases> for WorkerService {
         let count = if found.is_empty() { 0 } else { u32::try_from(due).unwrap_or(u32::MAX) };
         report(core, cx, found).await?;
         Ok((!resolvers.is_empty()).then_some(count))
+    }
+}
+
+impl Handle<LookUpTargets> for WorkerService {
+    async fn handle(&self, _: &Cx, m: LookUpTargets) -> Result<Vec<(Name, Lookup)>, Fault> {
+        let (core, resolvers) = (&self.core, &m.resolvers);
+        let look_up = |name: Name| async move {
+            let _permit = core.aliases.awaited.acquire().await.ok()?;
+            let lookup = core.aliases.client.look_up(core.ctx.exchange.as_ref(), resolvers, &name).await?;
+            Some((name, lookup))
+        };
+        let lookups = stream::iter(m.names).map(look_up).buffer_unordered(MAX_AWAITED_PER_WRITE);
+        Ok(lookups.take_until(sleep(m.wait)).filter_map(std::future::ready).collect().await)
     }
 }
 

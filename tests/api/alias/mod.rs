@@ -3,5 +3,6 @@
 mod apply;
 mod existence;
 mod features;
+mod planned;
 mod powerdns;
 mod rules;

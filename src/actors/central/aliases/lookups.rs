@@ -13,7 +13,6 @@ use crate::actors::central::api::aliases::{DueAliases, DueTarget, FindDueAliases
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::recordsets::writer::ZoneWriter;
-use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{RecordsetId, ZoneId};
 use crate::domain::rng;
@@ -52,8 +51,7 @@ impl Handle<FindDueAliases> for CentralService {
                 None => targets.push(DueTarget { name: one.target, aliases: vec![(one.id, one.revision)] }),
             }
         }
-        let resolvers = self.alias.resolvers.iter().map(|at| HostPort::new(at.ip().to_string(), at.port()));
-        Ok(DueAliases { resolvers: resolvers.collect(), targets })
+        Ok(DueAliases { resolvers: self.alias.resolver_addresses(), targets })
     }
 }
 

@@ -10,9 +10,8 @@ use crate::actors::central::api::powerdns::{
 use crate::actors::central::api::signing::Request;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::token_rules::check_write;
-use crate::actors::central::recordsets::prepared::Prepared;
+use crate::actors::central::recordsets::prepared::{Prepared, needs_more};
 use crate::actors::central::recordsets::rules::writable;
-use crate::actors::central::recordsets::scan;
 use crate::actors::central::recordsets::writer::ZoneWriter;
 use crate::actors::central::zones::creation::{self, Created, NewZone};
 use crate::actors::central::zones::handlers::lock_visible;
@@ -43,7 +42,7 @@ impl Handle<PatchRrsets> for CentralService {
                 .once::<PatchRrsets, _, _>(cx, |tx| Box::pin(self.patch_in(tx, cx, m.zone_id, &patch, &lag)))
                 .await
             {
-                Err(fault) if scan::is_needed(&fault) => self.scan(cx, &patch.prepared).await?,
+                Err(fault) if needs_more(&fault) => self.prepare_more(cx, &patch.prepared).await?,
                 outcome => break outcome?,
             }
         };

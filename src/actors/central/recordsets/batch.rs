@@ -17,8 +17,7 @@ use tokio::sync::oneshot;
 use tracing::{Instrument as _, Span};
 
 use super::job::{Change, Changed, Job, Request};
-use super::prepared::Prepared;
-use super::scan;
+use super::prepared::{Prepared, needs_more};
 use super::writer::ZoneWriter;
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
@@ -103,7 +102,7 @@ impl CentralService {
             let (reply, outcome) = oneshot::channel();
             self.run_batched(ChangeQueue::Shared, (Arc::clone(&job), reply)).await;
             match batching::outcome(outcome).await {
-                Err(fault) if scan::is_needed(&fault) => self.scan(cx, &job.prepared).await?,
+                Err(fault) if needs_more(&fault) => self.prepare_more(cx, &job.prepared).await?,
                 outcome => break outcome?,
             }
         };

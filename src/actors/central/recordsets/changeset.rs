@@ -127,7 +127,7 @@ impl CentralService {
         if let Some(fault) = combine_errors(self.validate(tx, writer, &request).await?, items, source) {
             return Err(fault.into());
         }
-        let mut change = writer.change_by(self, cx, now);
+        let mut change = writer.change_by(self, cx, now).with_targets(&prepared.targets);
         let mut effects = Vec::with_capacity(writes.len());
         let mut writes: Vec<_> = writes.into_iter().zip(items).enumerate().collect();
         writes.sort_by_key(|(_, (write, _))| alias::write_order(write.before.as_ref(), write.after.as_ref()));

@@ -91,7 +91,7 @@ impl Handle<ApplyUpdate> for CentralService {
                 batching::outcome(outcome).await?
             };
             match outcome {
-                Err(_) if job.prepared.scan.is_wanted() => self.scan(cx, &job.prepared).await?,
+                Err(_) if job.prepared.scan.is_wanted() => self.prepare_more(cx, &job.prepared).await?,
                 outcome => return Ok(outcome.err()),
             }
         }

@@ -1,6 +1,6 @@
 //! Handlers for [`crate::actors::central::api::changes`].
 
-use super::scan;
+use super::prepared::needs_more;
 use crate::actors::central::api::changes::{ApplyChangeset, FindZoneChanges, RollbackZone};
 use crate::actors::central::api::details::FindPreviousSerials;
 use crate::actors::central::error::CentralError;
@@ -42,7 +42,7 @@ impl Handle<ApplyChangeset> for CentralService {
                 }
             };
             match outcome {
-                Err(fault) if scan::is_needed(&fault) => self.scan(cx, prepared).await?,
+                Err(fault) if needs_more(&fault) => self.prepare_more(cx, prepared).await?,
                 outcome => break outcome?,
             }
         };
@@ -72,7 +72,7 @@ impl Handle<RollbackZone> for CentralService {
                 }
             };
             match outcome {
-                Err(fault) if scan::is_needed(&fault) => self.scan(cx, prepared).await?,
+                Err(fault) if needs_more(&fault) => self.prepare_more(cx, prepared).await?,
                 outcome => break outcome?,
             }
         };

@@ -15,5 +15,6 @@ pub(crate) mod rules;
 pub(crate) mod scan;
 mod signing_data;
 mod sink;
+mod targets;
 pub(crate) mod writer;
 mod writes;

@@ -5,12 +5,16 @@
 //!   its transaction.
 //! - Only a few large writes of a project run at a time. The others wait here, and not ahead of other projects in the
 //!   queue for SQLite's write connection.
+//! - A transaction can ask for more preparation, a [scan](super::scan) or [lookups](super::targets), each at most once.
+//!   The fault that says so never reaches the client.
 
+use futures::future::BoxFuture;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout_at;
 
 use super::rules::Source;
 use super::scan::Scan;
+use super::targets::Targets;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::error::CentralError;
@@ -29,6 +33,17 @@ const MAX_SMALL_BYTES: usize = 64 << 10;
 
 /// Large writes of one project that run or wait. Each holds one of the transport's permits, which all projects share.
 const MAX_LARGE_WRITES: usize = 16;
+
+const MORE_NEEDED: &str = "preparation_needed";
+
+/// The refusal of a write that must be tried again after [`CentralService::prepare_more`].
+pub(super) fn more_needed() -> Fault {
+    Fault::new(FaultCode::Internal, MORE_NEEDED)
+}
+
+pub(crate) fn needs_more(fault: &Fault) -> bool {
+    fault.kind == MORE_NEEDED
+}
 
 /// Limits the large writes of each project.
 #[derive(Debug)]
@@ -55,13 +70,14 @@ pub(crate) struct Prepared {
     /// The source of a submitted change set.
     pub(super) source: Source,
     pub(super) scan: Scan,
+    pub(super) targets: Targets,
     permit: Option<LargePermit>,
 }
 
 impl Prepared {
     /// `permit` is that of a large write.
     pub(super) fn new(access: WriteAccess, permit: Option<LargePermit>) -> Self {
-        Self { access, source: Source::Client, scan: Scan::default(), permit }
+        Self { access, source: Source::Client, scan: Scan::default(), targets: Targets::default(), permit }
     }
 
     /// For a write of the service itself, whose handler cannot try again.
@@ -126,6 +142,32 @@ impl CentralService {
             }
         }
         Ok(prepared)
+    }
+
+    /// Does what a transaction has asked for. It counts as a large write. Boxed, because few writes need it.
+    pub(crate) fn prepare_more<'a>(
+        &'a self,
+        cx: &'a Cx,
+        prepared: &'a Prepared,
+    ) -> BoxFuture<'a, Result<(), Fault>> {
+        Box::pin(async move {
+            if !prepared.targets.are_wanted() {
+                return self.scan(cx, prepared).await;
+            }
+            let _permit = self.permit_unless_large(cx, prepared, cx.caller.project.clone()).await?;
+            self.look_up_targets(cx, &prepared.targets).await;
+            Ok(())
+        })
+    }
+
+    /// The permit of a large write, for one that has none yet.
+    pub(super) async fn permit_unless_large(
+        &self,
+        cx: &Cx,
+        prepared: &Prepared,
+        project: Option<ProjectId>,
+    ) -> Result<Option<LargePermit>, Fault> {
+        if prepared.is_large() { Ok(None) } else { self.large_write_permit(cx, project).await.map(Some) }
     }
 
     /// Waits until `project` may run one more large write.

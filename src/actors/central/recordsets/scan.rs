@@ -4,18 +4,15 @@
 //! at such a write is therefore refused with a fault that asks for a scan. Its handler scans a snapshot and tries again.
 //! The second attempt reads only the names that the scan found, and those in the journal since.
 //!
-//! Invariants:
-//! - A write asks at most once, and the fault never reaches the client.
-//! - If the scan and the journal do not cover the write, it scans under the lock after all.
+//! Invariant: if the scan and the journal do not cover the write, it scans under the lock after all.
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::OnceLock;
 
-use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
 use super::occlusion::MAX_HIDDEN;
-use super::prepared::Prepared;
+use super::prepared::{self, Prepared};
 use super::writer::ZoneWriter;
 use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
@@ -26,11 +23,10 @@ use crate::domain::zone::generation::Generation;
 use crate::domain::zone::occlusion::{Additions, Conflict, Served};
 use crate::store::repo::{journal, occlusion, zones};
 use crate::store::{StoreError, Tx};
-use crate::transport::{Cx, Fault, FaultCode};
+use crate::transport::{Cx, Fault};
 
 /// A zone of up to this many recordsets is scanned under its lock. So many names are also read by key.
 const MAX_UNDER_LOCK: usize = 1000;
-const SCAN_NEEDED: &str = "scan_needed";
 
 /// The scan of one write.
 #[derive(Debug, Default)]
@@ -58,18 +54,13 @@ struct Scanned {
     is_complete: bool,
 }
 
-/// Whether a write was refused because it needs [`CentralService::scan`].
-pub(crate) fn is_needed(fault: &Fault) -> bool {
-    fault.kind == SCAN_NEEDED
-}
-
 impl Scan {
     /// For a write whose handler cannot try again. It never asks for a scan.
     pub(super) fn under_lock() -> Self {
         Self { wanted: Mutex::default(), done: OnceLock::from(Scanned::default()) }
     }
 
-    /// Like [`is_needed`], for a refused write whose fault is not at hand.
+    /// Like [`prepared::needs_more`], for a refused write whose fault is not at hand.
     pub(super) fn is_wanted(&self) -> bool {
         self.wanted.lock().is_some()
     }
@@ -94,7 +85,7 @@ impl Scan {
                     cuts: cuts.iter().copied().cloned().collect(),
                     limit: MAX_UNDER_LOCK + additions.removed_count(),
                 });
-                return Err(Fault::new(FaultCode::Internal, SCAN_NEEDED).into());
+                return Err(prepared::more_needed().into());
             };
             if cuts.iter().all(|cut| scanned.cuts.contains(*cut))
                 && let Some(generation) = scanned.generation
@@ -141,22 +132,16 @@ fn is_within(cuts: &HashSet<Name>, name: &Name) -> bool {
 }
 
 impl CentralService {
-    /// Runs the scan that a write has asked for. It counts as a large write. Boxed, because few writes need it.
-    pub(crate) fn scan<'a>(&'a self, cx: &'a Cx, prepared: &'a Prepared) -> BoxFuture<'a, Result<(), Fault>> {
-        Box::pin(async move {
-            let wanted = prepared.scan.wanted.lock().take();
-            let mut scanned = Scanned::default();
-            if let Some(wanted) = &wanted {
-                let _permit = match prepared.is_large() {
-                    true => None,
-                    false => Some(self.large_write_permit(cx, wanted.project.clone()).await?),
-                };
-                scanned =
-                    self.store.read(|tx| Box::pin(read(tx, wanted))).await.map_err(CentralError::Store)?;
-            }
-            prepared.scan.done.get_or_init(|| scanned);
-            Ok(())
-        })
+    /// Runs the scan that a write has asked for.
+    pub(super) async fn scan(&self, cx: &Cx, prepared: &Prepared) -> Result<(), Fault> {
+        let wanted = prepared.scan.wanted.lock().take();
+        let mut scanned = Scanned::default();
+        if let Some(wanted) = &wanted {
+            let _permit = self.permit_unless_large(cx, prepared, wanted.project.clone()).await?;
+            scanned = self.store.read(|tx| Box::pin(read(tx, wanted))).await.map_err(CentralError::Store)?;
+        }
+        prepared.scan.done.get_or_init(|| scanned);
+        Ok(())
     }
 }
 

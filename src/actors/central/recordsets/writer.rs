@@ -11,6 +11,7 @@
 mod aliases;
 mod name_servers;
 
+use super::targets::Targets;
 use crate::actors::central::CentralService;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::pools::ns_addresses;
@@ -62,6 +63,10 @@ impl ZoneWriter {
         Self { dry_run, ..self }
     }
 
+    pub(crate) const fn is_dry_run(&self) -> bool {
+        self.dry_run
+    }
+
     /// Says whether the zone had a DNAME recordset when it was locked. Without one, writes need fewer checks.
     pub(crate) fn with_dname(self, has_dname: bool) -> Self {
         Self { may_have_dname: has_dname, ..self }
@@ -104,6 +109,7 @@ impl ZoneWriter {
             earlier_sets: self.new_sets.len(),
             writer: self,
             request: None,
+            targets: None,
             now,
             has_generation: false,
         }
@@ -187,13 +193,19 @@ struct Request<'a> {
 pub(crate) struct ChangeWriter<'a> {
     writer: &'a mut ZoneWriter,
     request: Option<Request<'a>>,
+    targets: Option<&'a Targets>,
     now: Timestamp,
     has_generation: bool,
     /// The number of new recordsets that earlier changes left in the buffer.
     earlier_sets: usize,
 }
 
-impl ChangeWriter<'_> {
+impl<'a> ChangeWriter<'a> {
+    /// Lets new aliases start with the addresses that were looked up for them.
+    pub(super) const fn with_targets(self, targets: &'a Targets) -> Self {
+        Self { targets: Some(targets), ..self }
+    }
+
     /// Creates a recordset or replaces `old`. Returns it with its new version and status.
     pub(crate) async fn put(
         &mut self,

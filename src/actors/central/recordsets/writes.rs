@@ -32,7 +32,7 @@ impl CentralService {
         let request = Request { cx, prepared, source: Source::Call, writes: &writes, around: &around };
         self.validate_one(tx, writer, &request).await?;
         let [Write { before, after, .. }] = writes;
-        let mut change = writer.change_by(self, cx, now);
+        let mut change = writer.change_by(self, cx, now).with_targets(&prepared.targets);
         match (before, after) {
             (before, Some(new)) => Ok(change.put(tx, before.as_ref(), new).await?),
             (Some(old), None) => Ok(change.delete(tx, old).await?),

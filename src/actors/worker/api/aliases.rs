@@ -1,13 +1,19 @@
-//! The message for ALIAS records.
+//! The messages for ALIAS records.
 
 use serde::{Deserialize, Serialize};
 
+use std::time::Duration;
+
 use super::Worker;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::zone::alias::refresh::Lookup;
 use crate::rpcs;
 
 rpcs! { @visibility pub(crate), Worker;
-    "resolve_aliases" ResolveAliases => Option<u32>, repeatable;
+    "resolve_aliases" ResolveAliases => Option<u32>,         repeatable;
+    "look_up_targets" LookUpTargets  => Vec<(Name, Lookup)>, repeatable;
 }
 
 /// Looks up the targets of up to `limit` aliases that are due in these shards. Slow lookups go on after the reply.
@@ -16,4 +22,12 @@ rpcs! { @visibility pub(crate), Worker;
 pub(crate) struct ResolveAliases {
     pub(crate) leases: Vec<ShardLease>,
     pub(crate) limit: u32,
+}
+
+/// Looks up the targets of aliases that are about to be written. Returns the lookups that have ended within `wait`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LookUpTargets {
+    pub(crate) resolvers: Vec<HostPort>,
+    pub(crate) names: Vec<Name>,
+    pub(crate) wait: Duration,
 }

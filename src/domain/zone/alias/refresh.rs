@@ -67,7 +67,7 @@ pub(crate) struct State {
     pub(crate) failures: u32,
     /// Lookups in a row that found no address.
     pub(crate) empties: u32,
-    /// False while the addresses are those that the alias took over from a user's records or a zone file.
+    /// False while the addresses are those that the alias started with.
     pub(crate) has_resolved: bool,
     /// The last lookup found other addresses, which could not be written yet.
     pub(crate) is_delayed: bool,
@@ -156,6 +156,11 @@ impl Lookup {
             result.as_ref().err().map(|why| format!("The {kind} lookup failed: {why}"))
         };
         self.results().into_iter().find_map(failed)
+    }
+
+    /// The addresses that a new alias at `name` starts with. A target that leads back to that name gives none.
+    pub(crate) fn first_addresses(&self, name: &Name) -> Vec<IpAddr> {
+        if self.answers().any(|answer| answer.chain.contains(name)) { Vec::new() } else { self.merged(&[]) }
     }
 
     /// The addresses that were found, and the `published` ones of a type whose lookup failed. Sorted.

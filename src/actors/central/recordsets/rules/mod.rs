@@ -146,6 +146,7 @@ impl CentralService {
         }
         self.check_added_aliases(tx, writer.zone(), &sides).await?;
         record_bytes::check(tx, writer, around.quotas, &sides).await?;
+        prepared.targets.require(tx, writer, &sides).await?;
         Ok(Vec::new())
     }
 

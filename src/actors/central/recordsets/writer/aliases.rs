@@ -1,6 +1,7 @@
 //! Keeps an alias's managed recordsets and lookup state in step with its ALIAS recordset, in the same change.
 //!
-//! Invariant: a new alias takes over the addresses that its change has deleted, so no version lacks them.
+//! Invariant: a new alias takes over the addresses that its change has deleted, or else gets those that were
+//! looked up for it, so no version lacks them.
 
 use std::net::IpAddr;
 
@@ -20,8 +21,11 @@ impl ChangeWriter<'_> {
         old: Option<&Recordset>,
         alias: &Recordset,
     ) -> Result<(), StoreError> {
-        let taken_over = old.is_none().then(|| self.deleted_addresses(alias));
-        self.put_addresses(tx, alias, taken_over.as_deref()).await?;
+        let first = old.is_none().then(|| match (self.deleted_addresses(alias), self.targets) {
+            (deleted, Some(targets)) if deleted.is_empty() => targets.addresses(alias),
+            (deleted, _) => deleted,
+        });
+        self.put_addresses(tx, alias, first.as_deref()).await?;
         if old.is_none_or(|old| old.records != alias.records) {
             aliases::schedule(tx, alias, self.now).await?;
         }

@@ -1,0 +1,81 @@
+//! An ALIAS that replaces a CNAME, or takes its name from a wildcard, starts with its addresses.
+
+use std::time::Duration;
+
+use ordain::testing::{ServerBehaviour, run};
+use serde_json::json;
+use tokio::time::Instant;
+
+use crate::support::alias::{AliasZone, TARGET, WWW};
+use crate::support::changes::{delete, upsert};
+use crate::support::client::Client as _;
+use crate::support::powerdns::{self, ZONES};
+
+impl AliasZone {
+    /// Asserts that no change in the history has given the name a placeholder, and that it has its addresses now.
+    async fn assert_no_gap(&self, name: &str) {
+        assert_eq!(self.set(name, "A").await["records"], json!(["192.0.2.1"]));
+        assert_eq!(self.api().read("/changes?type=PTR").await["changes"], json!([]));
+    }
+}
+
+#[test]
+fn every_kind_of_request_writes_the_alias_with_its_addresses() {
+    run(async {
+        let site = AliasZone::with(|settings| settings.powerdns.enabled = true).await;
+        let back = [delete(WWW, "ALIAS"), upsert(WWW, "CNAME", &[TARGET])];
+        site.change(&back[1..]).await;
+        let aliased = site.change(&[delete(WWW, "CNAME"), upsert(WWW, "ALIAS", &[TARGET])]).await;
+        site.assert_no_gap(WWW).await;
+
+        site.change(&back).await;
+        site.roll_back(aliased).await;
+        site.assert_no_gap(WWW).await;
+
+        site.change(&back).await;
+        let rrsets = [powerdns::delete(WWW, "CNAME"), powerdns::replace(WWW, "ALIAS", &[TARGET])];
+        site.world.api().patch(&format!("{ZONES}/example.org."), json!({"rrsets": rrsets})).await.is(204);
+        site.assert_no_gap(WWW).await;
+
+        site.change(&[upsert("*.example.org.", "A", &["192.0.2.66"])]).await;
+        let name = "pay.eu.example.org.";
+        site.api()
+            .post("/recordsets", json!({"name": name, "type": "ALIAS", "records": [TARGET]}))
+            .await
+            .is(202);
+        site.assert_no_gap(name).await;
+        Ok(())
+    });
+}
+
+#[test]
+fn dead_target_delays_only_its_own_write_and_not_for_long() {
+    run(async {
+        let site = AliasZone::with(|settings| settings.alias.resolvers.extend_from_within(..)).await;
+        site.change(&[upsert(WWW, "CNAME", &[TARGET])]).await;
+        site.world.resolver().behave(ServerBehaviour::Silent);
+        let (start, swap) = (Instant::now(), [delete(WWW, "CNAME"), upsert(WWW, "ALIAS", &[TARGET])]);
+        let other = async {
+            site.world.advance(Duration::from_millis(200)).await;
+            site.change(&[upsert("other.example.org.", "A", &["192.0.2.9"])]).await;
+            assert!(site.world.resolver().queries() > 0 && site.set(WWW, "ALIAS").await.is_null());
+        };
+        tokio::join!(site.try_change(&swap), other).0.is(202);
+        assert!(start.elapsed() <= Duration::from_secs(6), "{:?}", start.elapsed());
+        assert!(site.set(WWW, "PTR").await.is_object());
+        Ok(())
+    });
+}
+
+#[test]
+fn refused_write_and_dry_run_look_nothing_up() {
+    run(async {
+        let site = AliasZone::start().await;
+        site.change(&[upsert(WWW, "CNAME", &[TARGET])]).await;
+        let swap = [delete(WWW, "CNAME"), upsert(WWW, "ALIAS", &[TARGET])];
+        site.api().post("/changesets", json!({"changes": swap, "dry_run": true})).await.is(200);
+        site.refuses(&[&swap[..], &[delete(WWW, "TXT")]].concat(), "Could not find").await;
+        assert_eq!(site.world.resolver().queries(), 0);
+        Ok(())
+    });
+}
