@@ -6,6 +6,7 @@
 pub(crate) mod alias;
 pub(crate) mod batch_window;
 pub mod changeset;
+pub(crate) mod check;
 pub(crate) mod delegation;
 pub(crate) mod deleted;
 pub mod delta;

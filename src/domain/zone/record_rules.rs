@@ -7,6 +7,7 @@
 
 use std::cell::OnceCell;
 use std::collections::HashSet;
+use std::net::IpAddr;
 
 use super::recordset_rules::{Volume, check_data};
 use crate::domain::dns::hostname::{OWNER_RULE, is_standard_name};
@@ -127,15 +128,20 @@ pub fn check_record(kind: RecordType, name: Option<&Name>, text: &str) -> Result
         _ => presentation_form(kind, text)?,
     };
     data.check_loadable()?;
+    check_content(name, &data).map(|()| data)
+}
+
+/// The rules for data that name servers load, but that clients cannot use. An import only warns of these.
+pub(crate) fn check_content(name: Option<&Name>, data: &RData) -> Result<(), String> {
     let is_digest = |kind: u8, octets: usize| matches!((kind, octets), (1, 32) | (2, 64) | (0 | 3.., _));
     let digest_rule = "matching type 1 needs 64 hexadecimal digits, and matching type 2 needs 128";
-    match &data {
+    match data {
         RData::Svcb(svcb) | RData::Https(svcb) => check_service(svcb)?,
         RData::Caa(caa) => caa.check_value()?,
         RData::Tlsa(tlsa) if !is_digest(tlsa.matching_type, tlsa.association.len()) => {
             return Err(digest_rule.into());
         }
-        RData::Other(other) if kind == RecordType::SMIMEA => match other.octets() {
+        RData::Other(other) if other.record_type() == RecordType::SMIMEA => match other.octets() {
             [_, _, matching, digest @ ..] if is_digest(*matching, digest.len()) => {}
             _ => return Err(digest_rule.into()),
         },
@@ -144,10 +150,10 @@ pub fn check_record(kind: RecordType, name: Option<&Name>, text: &str) -> Result
         }
         _ => {}
     }
-    if name.is_some_and(|name| check_data(name, &data).is_err()) {
+    if name.is_some_and(|name| check_data(name, data).is_err()) {
         return Err("below _dns a service needs alpn, and dohpath if it offers h2 or h3 (RFC 9461)".into());
     }
-    Ok(data)
+    Ok(())
 }
 
 const fn is_text(kind: RecordType) -> bool {
@@ -183,12 +189,19 @@ fn presentation_form(kind: RecordType, text: &str) -> Result<RData, String> {
         if let Some(target) = target_field(kind).and_then(|at| fields.get(at)) {
             let may_be_root =
                 !matches!(kind, RecordType::Cname | RecordType::Ns | RecordType::Ptr | RecordType::ALIAS);
+            if target.text.parse::<IpAddr>().is_ok() {
+                return Err(format!(
+                    "{} is an address; name a host that has it in an A or AAAA record",
+                    target.text
+                ));
+            }
+            if target.text == "." && !may_be_root {
+                return Err(format!("the target of {kind} cannot be the root"));
+            }
             if !target.text.ends_with('.') && fields.len() == target_field(kind).map_or(0, |at| at + 1) {
                 return Err(format!("the name {} must end with a dot", target.text));
             }
-            if target.text.ends_with('.')
-                && !(is_standard_name(target.text) || may_be_root && target.text == ".")
-            {
+            if target.text.ends_with('.') && !(is_standard_name(target.text) || target.text == ".") {
                 return Err(format!("in the name {}, {OWNER_RULE}", target.text));
             }
         }

@@ -3,8 +3,8 @@
 //! There are three groups of checks (owner syntax, creatable types, placement), because callers check policy, state and
 //! quotas between them. The order within a group determines which error clients see.
 //!
-//! Invariants: the checks are pure, with stored data passed in by the caller; names compare case-insensitively. Not
-//! checked: other data at or below a zone cut, CNAME chains and missing glue. The rules for DNAME are in `occlusion`.
+//! Invariants: the checks are pure, with stored data passed in by the caller; names compare case-insensitively. The rules
+//! for DNAME are in `occlusion`. Data below a delegation, CNAME chains and missing glue only get warnings, from `check`.
 
 use std::collections::HashSet;
 

@@ -50,7 +50,7 @@ fn single_calls_and_change_sets_name_the_broken_rule() {
             ("www", "ALIAS", &[TARGET, "other.example.net."], "exactly one record"),
             ("www", "ALIAS", &["WWW.example.org."], "its own name"),
             ("www", "ALIAS", &["app"], "must end with a dot"),
-            ("www", "ALIAS", &["."], "in the name ."),
+            ("www", "ALIAS", &["."], "cannot be the root"),
             ("www", "ALIAS", &["\\# 3 016100"], "one absolute name"),
         ];
         for (label, kind, records, cause) in refusals {

@@ -1,6 +1,7 @@
 //! The warnings and errors of one zone file.
 //!
-//! Invariant: memory is bounded. Each list holds the first [`MAX_FINDINGS`] entries and counts the rest.
+//! Invariant: memory is bounded. Each list holds the first [`MAX_FINDINGS`] entries and counts the rest, unless
+//! the client checks a file of its own.
 
 use std::fmt;
 
@@ -33,9 +34,33 @@ impl fmt::Display for Finding {
 pub struct Findings {
     listed: Vec<Finding>,
     total: u64,
+    /// There is no limit, and entries are in no order until [`Self::sort_if_listing_all`]. Only for a local file.
+    #[serde(skip)]
+    lists_all: bool,
 }
 
 impl Findings {
+    pub(super) fn listing_all(self, lists_all: bool) -> Self {
+        Self { lists_all, ..self }
+    }
+
+    pub(super) fn sort_if_listing_all(&mut self) {
+        if self.lists_all {
+            self.listed.sort_by_key(|finding| finding.line.unwrap_or(u32::MAX));
+        }
+    }
+
+    /// Adds an entry before all others, for a fact that must not be overlooked.
+    pub(crate) fn add_first(&mut self, message: impl Into<String>) {
+        self.insert(0, None, message.into());
+    }
+
+    /// Adds the entries of another list after all others.
+    pub(crate) fn append(&mut self, other: Self) {
+        self.total += other.total - other.listed.len() as u64;
+        other.listed.into_iter().for_each(|finding| self.add_last(finding.line, finding.message));
+    }
+
     /// Adds an entry in line order. Entries without a line come last.
     pub fn add(&mut self, line: Option<u32>, message: impl Into<String>) {
         let rank = |line: Option<u32>| line.unwrap_or(u32::MAX);
@@ -56,6 +81,9 @@ impl Findings {
 
     fn insert(&mut self, at: usize, line: Option<u32>, message: String) {
         self.total += 1;
+        if self.lists_all {
+            return self.listed.push(Finding { line, message });
+        }
         self.listed.insert(at, Finding { line, message });
         self.listed.truncate(MAX_FINDINGS);
     }
@@ -95,6 +123,13 @@ pub struct Report {
     /// What an import drops or changes.
     pub warnings: Findings,
     pub errors: Findings,
+}
+
+impl Report {
+    pub(super) fn listing_all(lists_all: bool) -> Self {
+        let empty = || Findings::default().listing_all(lists_all);
+        Self { warnings: empty(), errors: empty() }
+    }
 }
 
 /// Shortens a value for a message, and replaces control characters.

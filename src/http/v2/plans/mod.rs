@@ -138,7 +138,13 @@ async fn create(ctx: Ctx, mut stream: Streamed) -> Answer {
         let _permit = permit;
         // The other limits of the deployment apply to what changes, so the change set checks them.
         let held = current.as_ref().map(Current::size).unwrap_or_default();
-        let rules = Rules { quotas, held, zone_exists: current.is_some(), ..Rules::default() };
+        let rules = Rules {
+            quotas,
+            held,
+            zone_exists: current.is_some(),
+            is_partial: options.no_delete && current.is_some(),
+            ..Rules::default()
+        };
         let (file, mut report) = Import::check(text, &apex, &rules, &AtomicBool::new(false));
         let plan = file.map(|file| file_plan::plan(&file, current.as_ref(), &options));
         let zone = current.as_ref().map(|current| &current.zone);

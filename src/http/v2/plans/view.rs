@@ -88,7 +88,10 @@ impl<'a> View<'a> {
         if let Some(plan) = plan.filter(|plan| zone.is_some() && plan.total() > 0) {
             body = changeset(plan, limits).map_err(|message| report.errors.add(None, message)).ok();
         }
-        report.warnings.merge(plan.map(|plan| plan.warnings.clone()).unwrap_or_default());
+        // The plan's own come first, so that the checker's cannot push them out of the list.
+        let mut warnings = plan.map(|plan| plan.warnings.clone()).unwrap_or_default();
+        warnings.append(std::mem::take(&mut report.warnings));
+        report.warnings = warnings;
         let report: &'a Report = report;
         let summary = plan.map(|plan| Summary {
             create: plan.count(Step::Create),

@@ -4,6 +4,7 @@
 
 use std::hash::{BuildHasher as _, RandomState};
 
+use super::super::lexer::ALIAS_COMMENT;
 use super::super::scanner::{Source, reread};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
@@ -76,8 +77,34 @@ impl Index {
     }
 
     pub(super) fn add(&mut self, name: &Name, kind: RecordType, ttl: Option<Ttl>, line: u32, source: Source) {
-        let key = self.hasher.hash_one(name.key()) << TYPE_BITS | u64::from(kind.number());
+        let key = self.key(name, kind.number());
         self.slots.push(Slot { key, source, line, ttl: ttl.map_or(NO_TTL, Ttl::seconds) });
+    }
+
+    fn key(&self, name: &Name, kind: u16) -> u64 {
+        self.hasher.hash_one(name.key()) << TYPE_BITS | u64::from(kind)
+    }
+
+    /// The slots from a key on. The index must be sorted, and not yet validated.
+    fn slots_from(&self, key: u64) -> &[Slot] {
+        self.slots.get(self.slots.partition_point(|slot| slot.key < key)..).unwrap_or_default()
+    }
+
+    /// The slots of a recordset, and in rare cases those of a name with the same hash.
+    pub(super) fn find(&self, name: &Name, kind: RecordType) -> impl Iterator<Item = &Slot> + use<'_> {
+        let key = self.key(name, kind.number());
+        self.slots_from(key).iter().take_while(move |slot| slot.key == key)
+    }
+
+    /// Like [`Self::find`], for any type.
+    pub(super) fn has_owner(&self, name: &Name) -> bool {
+        let key = self.key(name, 0);
+        self.slots_from(key).first().is_some_and(|slot| slot.key >> TYPE_BITS == key >> TYPE_BITS)
+    }
+
+    /// Whether a record is written as the comment in which an export has an ALIAS.
+    pub(super) fn is_exported_alias(&self, slot: &Slot) -> bool {
+        self.text.get(..slot.source.at as usize).is_some_and(|before| before.ends_with(ALIAS_COMMENT))
     }
 
     /// Sorts by key, and records with equal keys in file order.

@@ -6,7 +6,7 @@
 //! Invariants:
 //! - Memory use is the text plus 24 bytes per record, however the records of a recordset are scattered.
 //! - Reading stops soon after a quota or a size limit is passed. Otherwise every error is reported.
-//! - Whatever is dropped, changed or not served has a warning.
+//! - Whatever is dropped, changed or not served has a warning. So have the mistakes that the zone checker knows.
 //! - Recordsets come in the order of their last records, which depends only on the text.
 
 mod aliases;
@@ -15,6 +15,7 @@ mod file_name;
 mod hidden;
 mod index;
 mod located;
+mod mistakes;
 mod scan;
 mod sets;
 
@@ -32,6 +33,7 @@ use crate::domain::dns::rdata::Soa;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::tenancy::quota::{QuotaRules, Quotas};
+pub use crate::domain::zone::check::CODES as WARNING_CODES;
 
 /// The limits of the deployment and the project that an import must respect.
 #[derive(Debug, Clone)]
@@ -48,6 +50,10 @@ pub struct Rules {
     pub children: Vec<Name>,
     /// The name servers that replace the file's own, the primary first. Empty if they are not known.
     pub servers: Vec<Name>,
+    /// The report lists all its findings, and not only the first [`super::MAX_FINDINGS`].
+    pub lists_all: bool,
+    /// The zone has records that the file lacks, so a target that is not in the file is no mistake.
+    pub is_partial: bool,
     /// The file is compared with an existing zone, whose signing it does not affect.
     pub(crate) zone_exists: bool,
     /// What that zone holds. The file may exceed the zone's quotas by as much, since it can repeat records that do not
@@ -65,6 +71,8 @@ impl Default for Rules {
             max_name_len: 255,
             children: Vec::new(),
             servers: Vec::new(),
+            lists_all: false,
+            is_partial: false,
             zone_exists: false,
             held: Size::default(),
         }
@@ -123,7 +131,9 @@ impl Import {
         check_key: Option<KeyCheck<'_>>,
         cancel: &AtomicBool,
     ) -> (Option<Self>, Report) {
-        let (checked, report) = scan::check(text, apex, rules, check_key, cancel);
+        let (checked, mut report) = scan::check(text, apex, rules, check_key, cancel);
+        report.warnings.sort_if_listing_all();
+        report.errors.sort_if_listing_all();
         let import = checked.filter(|_| report.errors.total() == 0).map(
             |Checked { mut index, size, soa, ttl, apex, aliases }| {
                 index.sort_for_writing();

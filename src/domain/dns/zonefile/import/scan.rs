@@ -5,19 +5,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::super::entry::{DNSKEY, TSIG, WINS};
 use super::super::error::Problem;
-use super::super::report::Report;
+use super::super::report::{Findings, Report};
 use super::super::scanner::{Event, Scanner, Source};
 use super::super::{MAX_RECORDS, ZoneRecord};
 use super::aliases::Aliases;
-use super::hidden;
 use super::index::Index;
 use super::located::ApexLines;
 use super::sets::{self, GENERATED_SETS};
 use super::{Apex, KeyCheck, Rules, Size};
+use super::{hidden, mistakes};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::{RData, Soa};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
+use crate::domain::zone::check::Site;
 
 /// Records after which the recordsets are checked even without a quota on the zone, to catch one that is too large.
 const EARLY_CHECK: usize = 65_536;
@@ -62,12 +63,13 @@ pub(super) fn check(
     let zone = apex.name();
     let mut scanner = Scanner::new(Some(zone.clone()), true);
     scanner.apex = apex.undotted.map(|at| (at, zone.clone()));
+    scanner.warnings = Findings::default().listing_all(rules.lists_all);
     scanner.expects_undotted_origin = apex.has_undotted_origin;
     let mut scan = Scan {
         zone,
         rules,
         check_key,
-        report: Report::default(),
+        report: Report::listing_all(rules.lists_all),
         soa: None,
         servers: Vec::new(),
         signed: None,
@@ -85,11 +87,16 @@ pub(super) fn check(
         return (None, report);
     }
     let cuts = hidden::cuts(&index, zone, rules);
+    let site = Site::new(zone.clone(), scan.soa.as_ref().and_then(|(_, ttl, _)| *ttl));
+    let servers: Vec<Name> = scan.servers.iter().map(|(server, ..)| server.clone()).collect();
+    let mistakes = mistakes::find(&mut index, &site, &servers, rules, cancel);
     let outcome = sets::check(&mut index, zone, rules, &scan.glue, None, cancel);
     hidden::warn(&index, &cuts, &mut report.warnings, cancel);
     report.warnings.merge(outcome.report.warnings);
     report.errors.merge(outcome.report.errors);
-    scan.finish(&mut report);
+    // A record with an error is missing from the index, so whatever points to it would get a false warning.
+    let mistakes = Some(mistakes).filter(|_| report.errors.total() == 0).unwrap_or_default();
+    scan.finish(&mut report, mistakes);
     let (size, servers, aliases) = (outcome.size, scan.servers, outcome.aliases);
     let checked = |(soa, ttl, soa_line)| Checked {
         index,
@@ -254,7 +261,7 @@ impl Scan<'_> {
     }
 
     /// Reports what is only known at the end of the file.
-    fn finish(&self, report: &mut Report) {
+    fn finish(&self, report: &mut Report, mistakes: Findings) {
         if let Some((line, counts)) = &self.signed {
             let total: u64 = counts.values().sum();
             let counts: Vec<String> = counts.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
@@ -269,6 +276,8 @@ impl Scan<'_> {
             let message = format!("{total} DNSSEC {subject} not imported ({}); {outcome}", counts.join(", "));
             report.warnings.add(Some(*line), message);
         }
+        // After what was dropped or changed, which must not be pushed out of the list.
+        report.warnings.append(mistakes);
         let Some((soa, ttl, line)) = &self.soa else {
             // A malformed SOA record has its own error.
             if !report.errors.listed().iter().any(|error| error.message.contains("valid SOA data")) {

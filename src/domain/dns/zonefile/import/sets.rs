@@ -55,6 +55,7 @@ pub(super) fn check(
 ) -> Outcome {
     index.sort();
     let (mut slots, mut outcome) = (std::mem::take(&mut index.slots), Outcome::default());
+    outcome.report = Report::listing_all(rules.lists_all);
     let at_least = if progress.is_some() { "at least " } else { "" };
     let mut members = Vec::new();
     for group in slots.chunk_by_mut(Slot::has_owner_hash_of) {
@@ -67,7 +68,7 @@ pub(super) fn check(
         for (alias, _) in
             sets.iter().zip(&keys).filter(|(set, key)| set.kind == RecordType::ALIAS && **key != DROPPED)
         {
-            outcome.add_alias(alias, &sets, zone);
+            outcome.add_alias(alias, &sets, zone, index.is_exported_alias(&alias.last));
         }
         for (slot, member) in group.iter_mut().zip(&members) {
             let Some((set, key)) = sets.get(*member as usize).zip(keys.get(*member as usize)) else {
@@ -140,10 +141,19 @@ fn assemble(index: &Index, group: &[Slot], members: &mut Vec<u32>) -> Vec<Set> {
 
 impl Outcome {
     /// Decides what a valid ALIAS starts with. `nearby` includes the other recordsets of its owner.
-    fn add_alias(&mut self, alias: &Set, nearby: &[Set], zone: &Name) {
+    fn add_alias(&mut self, alias: &Set, nearby: &[Set], zone: &Name, is_exported: bool) {
         let beside = || nearby.iter().filter(|other| other.name == alias.name);
         if alias.name != *zone && !beside().any(|other| DERIVED_TYPES.contains(&other.kind)) {
             self.aliases.give_placeholder(&alias.name);
+        }
+        // An export has the target's addresses there. PowerDNS has the owner's, and serves those instead.
+        for other in beside().filter(|other| !is_exported && ADDRESS_TYPES.contains(&other.kind)) {
+            let message = format!(
+                "{} {} does not last, because the ALIAS in line {} replaces all addresses of the name by its \
+                 target's; remove one of the two",
+                other.name, other.kind, alias.first_line
+            );
+            self.report.warnings.add(Some(other.first_line), message);
         }
     }
 

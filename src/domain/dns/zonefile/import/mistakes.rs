@@ -1,0 +1,93 @@
+//! Runs the [zone checker](check) on the records of a file.
+
+use std::collections::HashSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::super::report::Findings;
+use super::Rules;
+use super::index::{Index, Slot};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::rdata::RData;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::zone::check::{self, Code, Contents, Set, Site};
+use crate::domain::zone::recordset_rules::Volume;
+
+/// The records of a recordset that are parsed for each record that refers to it.
+const MAX_LOOKED_UP: usize = 64;
+
+/// A file whose index is sorted by owner and type.
+struct File<'a> {
+    index: &'a Index,
+    apex: &'a Name,
+    /// The apex NS records, which are not in the index.
+    servers: &'a [Name],
+    children: HashSet<&'a Name>,
+}
+
+/// Returns the checker's warnings. Call it before the index is validated.
+pub(super) fn find(
+    index: &mut Index,
+    site: &Site,
+    servers: &[Name],
+    rules: &Rules,
+    cancel: &AtomicBool,
+) -> Findings {
+    index.sort();
+    let file = File { index, apex: &site.apex, servers, children: rules.children.iter().collect() };
+    let mut findings = Findings::default().listing_all(rules.lists_all);
+    let groups = index.slots.chunk_by(|one, other| one.key == other.key);
+    for slots in groups.take_while(|_| !cancel.load(Ordering::Relaxed)) {
+        let Some((set, lines)) = file.set(slots) else { continue };
+        let mut warnings = check::by_itself(site, &set);
+        if !rules.is_partial {
+            warnings.extend(check::in_zone(site, &set, &file));
+        }
+        // The import has its own warning for each such record.
+        for warning in warnings.iter().filter(|warning| warning.code != Code::BelowDname.as_str()) {
+            findings.add(lines.get(warning.index).copied(), warning.to_string());
+        }
+    }
+    findings
+}
+
+impl File<'_> {
+    /// The recordset of slots with one key, and the line of each of its records.
+    fn set(&self, slots: &[Slot]) -> Option<(Set, Vec<u32>)> {
+        let (name, first) = self.index.record(slots.first()?)?;
+        let mut set = Set { name, kind: first.record_type(), ttl: slots.last()?.ttl(), records: vec![first] };
+        let mut lines = vec![slots.first()?.line];
+        if slots.len() > 1 {
+            let mut seen: HashSet<RData> = set.records.iter().cloned().collect();
+            for slot in slots.iter().skip(1).take(Volume::MAX_RECORDS) {
+                let (_, data) = self.index.record(slot)?;
+                if seen.insert(data.clone()) {
+                    set.records.push(data);
+                    lines.push(slot.line);
+                }
+            }
+        }
+        Some((set, lines))
+    }
+}
+
+impl Contents for File<'_> {
+    fn exists(&self, name: &Name) -> bool {
+        self.index.has_owner(name)
+    }
+
+    fn has(&self, name: &Name, kind: RecordType) -> bool {
+        self.index.find(name, kind).next().is_some()
+    }
+
+    fn records(&self, name: &Name, kind: RecordType) -> Vec<RData> {
+        if kind == RecordType::Ns && name == self.apex {
+            return self.servers.iter().cloned().map(RData::Ns).collect();
+        }
+        let slots = self.index.find(name, kind).take(MAX_LOOKED_UP);
+        slots.filter_map(|slot| Some(self.index.record(slot)?.1)).collect()
+    }
+
+    fn is_child_zone(&self, name: &Name) -> bool {
+        self.children.contains(name)
+    }
+}

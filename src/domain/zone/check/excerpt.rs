@@ -1,0 +1,93 @@
+//! A part of a zone that grows by the names which the checks ask for.
+//!
+//! A check that has met an unknown name is run again once that name is loaded. This keeps the checks pure, and lets the
+//! caller read many names in one statement.
+
+use std::cell::RefCell;
+use std::collections::{HashMap, HashSet};
+
+use super::Contents;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::rdata::RData;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::zonefile::read_stored;
+
+/// The records of a recordset that are parsed for [`Contents::records`].
+const MAX_RECORDS: usize = 64;
+
+/// A recordset that has records. They may be left out for the types that [`Contents::records`] is not asked for.
+#[derive(Debug)]
+pub(crate) struct Stored {
+    pub(crate) name: Name,
+    pub(crate) kind: RecordType,
+    pub(crate) records: Vec<String>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Excerpt {
+    /// The recordsets of each name that is loaded.
+    nodes: HashMap<Name, Vec<(RecordType, Vec<RData>)>>,
+    child_zones: HashSet<Name>,
+    /// Recordsets that count instead of the stored ones. One without records is deleted.
+    changed: HashMap<Name, Vec<(RecordType, Vec<RData>)>>,
+    missing: RefCell<HashSet<Name>>,
+}
+
+impl Excerpt {
+    /// Lays a change over the stored recordsets. Call it before any is added.
+    pub(crate) fn change(&mut self, name: &Name, kind: RecordType, records: &[RData]) {
+        let records = records.iter().take(MAX_RECORDS).cloned().collect();
+        self.changed.entry(name.clone()).or_default().push((kind, records));
+    }
+
+    /// The names that were asked for since the last call, and are not loaded.
+    pub(crate) fn take_missing(&mut self) -> Vec<Name> {
+        self.missing.take().into_iter().collect()
+    }
+
+    /// Adds all that the zone has at `names`.
+    pub(crate) fn add(&mut self, names: Vec<Name>, sets: Vec<Stored>, child_zones: Vec<Name>) {
+        self.child_zones.extend(child_zones);
+        for name in names {
+            let changed =
+                self.changed.get(&name).into_iter().flatten().filter(|(_, records)| !records.is_empty());
+            self.nodes.insert(name, changed.cloned().collect());
+        }
+        for Stored { name, kind, records } in sets {
+            if !self.changed.get(&name).into_iter().flatten().any(|(changed, _)| *changed == kind) {
+                let parsed = records.iter().take(MAX_RECORDS).filter_map(|text| read_stored(kind, text).ok());
+                self.nodes.entry(name).or_default().push((kind, parsed.collect()));
+            }
+        }
+    }
+
+    fn node(&self, name: &Name) -> &[(RecordType, Vec<RData>)] {
+        let node = self.nodes.get(name);
+        if node.is_none() {
+            self.missing.borrow_mut().insert(name.clone());
+        }
+        node.map(Vec::as_slice).unwrap_or_default()
+    }
+}
+
+impl Contents for Excerpt {
+    fn exists(&self, name: &Name) -> bool {
+        !self.node(name).is_empty()
+    }
+
+    fn has(&self, name: &Name, kind: RecordType) -> bool {
+        self.node(name).iter().any(|(own, _)| *own == kind)
+    }
+
+    fn records(&self, name: &Name, kind: RecordType) -> Vec<RData> {
+        self.node(name)
+            .iter()
+            .filter(|(own, _)| *own == kind)
+            .flat_map(|(_, records)| records.clone())
+            .collect()
+    }
+
+    fn is_child_zone(&self, name: &Name) -> bool {
+        self.child_zones.contains(name)
+    }
+}

@@ -1,0 +1,65 @@
+//! The zone checker: finds data that is legal, but almost surely not what its owner meant.
+//!
+//! [`by_itself`] judges one recordset, and [`in_zone`] judges it against the zone's other names. Both serve zone files,
+//! hosted zones and the replies to writes.
+//!
+//! Invariants:
+//! - A warning refuses nothing.
+//! - The work for one recordset does not grow with the zone: other recordsets are only looked up by name.
+//! - Nothing is said of names outside the zone, and no advice is given that most healthy zones would get.
+
+mod excerpt;
+mod mail;
+mod records;
+mod spf;
+mod targets;
+#[cfg(test)]
+mod tests;
+mod warning;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+pub(crate) use self::excerpt::{Excerpt, Stored};
+pub(crate) use self::targets::{Contents, in_zone, target_of};
+pub use self::warning::CODES;
+pub(crate) use self::warning::{Code, Warning};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::rdata::RData;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::ttl::Ttl;
+
+/// What the checks need to know of a zone as a whole.
+#[derive(Debug, Clone)]
+pub(crate) struct Site {
+    pub(crate) apex: Name,
+    /// The zone's own TTL, if it is known.
+    pub(crate) ttl: Option<Ttl>,
+    /// The addresses that the pool lists for its name servers, by the key of their names.
+    pub(crate) name_servers: BTreeMap<String, BTreeSet<IpAddr>>,
+}
+
+impl Site {
+    pub(crate) const fn new(apex: Name, ttl: Option<Ttl>) -> Self {
+        Self { apex, ttl, name_servers: BTreeMap::new() }
+    }
+}
+
+/// A recordset with its parsed records.
+#[derive(Debug, Clone)]
+pub(crate) struct Set {
+    pub(crate) name: Name,
+    pub(crate) kind: RecordType,
+    pub(crate) ttl: Option<Ttl>,
+    pub(crate) records: Vec<RData>,
+}
+
+/// The warnings that a recordset deserves whatever else its zone holds.
+pub(crate) fn by_itself(site: &Site, set: &Set) -> Vec<Warning> {
+    let mut found = Vec::new();
+    if !set.records.is_empty() {
+        records::check(site, set, &mut found);
+        mail::check(site, set, &mut found);
+    }
+    found
+}

@@ -1,0 +1,224 @@
+//! Checks a recordset against the other names of its zone: what it points to, and what hides it.
+
+use std::net::Ipv4Addr;
+
+use super::mail::is_spf_policy;
+use super::records::{address_as_target, is_malformed_target, is_reverse, relative};
+use super::{Code, Set, Site, Warning};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::rdata::RData;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::zone::alias::ADDRESS_TYPES;
+
+/// CNAME records that are followed in search of a loop.
+const MAX_CHAIN: usize = 8;
+/// A CNAME below these labels often points to a name that is only created when it is needed.
+const CREATED_LATER: [&str; 2] = ["_acme-challenge", "_domainkey"];
+
+/// Looks up the recordsets of a zone. One without records does not exist.
+pub(crate) trait Contents {
+    fn exists(&self, name: &Name) -> bool;
+    fn has(&self, name: &Name, kind: RecordType) -> bool;
+    /// The CNAME, NS or TXT records of a name, or the first few dozen of them.
+    fn records(&self, name: &Name, kind: RecordType) -> Vec<RData>;
+    /// Whether a hosted zone below this one has the name.
+    fn is_child_zone(&self, name: &Name) -> bool;
+}
+
+/// The name that a CNAME, MX, NS or SRV record points to.
+pub(crate) const fn target_of(data: &RData) -> Option<&Name> {
+    match data {
+        RData::Cname(name) | RData::Ns(name) => Some(name),
+        RData::Mx(mx) => Some(&mx.exchange),
+        RData::Srv(srv) => Some(&srv.target),
+        _ => None,
+    }
+}
+
+/// The warnings that a recordset deserves because of the zone's other recordsets.
+pub(crate) fn in_zone(site: &Site, set: &Set, contents: &dyn Contents) -> Vec<Warning> {
+    let zone = Zone { site, contents };
+    if set.records.is_empty() {
+        return Vec::new();
+    } else if let Some(hidden) = zone.hidden(set) {
+        return vec![hidden];
+    }
+    let mut found = Vec::from_iter(zone.lacks_companion(set));
+    for (index, data) in set.records.iter().enumerate() {
+        let target = target_of(data)
+            .filter(|name| name.is_within(&site.apex) && !is_malformed_target(site, set.kind, name));
+        let warning = target.and_then(|target| match set.kind {
+            RecordType::Cname => zone.cname(set, target),
+            _ => zone.host(set, target),
+        });
+        found.extend(warning.map(|warning| warning.at(index, data)));
+    }
+    found
+}
+
+struct Zone<'a> {
+    site: &'a Site,
+    contents: &'a dyn Contents,
+}
+
+/// A name at which the zone stops answering.
+enum Cut {
+    Delegation(Name),
+    Dname(Name),
+    /// A hosted zone that has no NS records here.
+    ChildZone,
+}
+
+impl Zone<'_> {
+    /// A name and its ancestors, up to the apex.
+    fn path(&self, name: &Name) -> Vec<Name> {
+        std::iter::successors(Some(name.clone()), Name::parent)
+            .take_while(|one| one.is_within(&self.site.apex))
+            .collect()
+    }
+
+    /// The highest cut that applies to a name.
+    fn cut(&self, name: &Name) -> Option<Cut> {
+        self.path(name).into_iter().rev().find_map(|above| {
+            if above != self.site.apex && self.contents.has(&above, RecordType::Ns) {
+                Some(Cut::Delegation(above))
+            } else if above != *name && self.contents.has(&above, RecordType::DNAME) {
+                Some(Cut::Dname(above))
+            } else {
+                self.contents.is_child_zone(&above).then_some(Cut::ChildZone)
+            }
+        })
+    }
+
+    /// The owner of the records that answer for a name: itself, or a wildcard. Names without records of their own are
+    /// not known, so a wildcard is taken to apply below them.
+    fn source(&self, name: &Name) -> Option<Name> {
+        let exists = |name: &Name| *name == self.site.apex || self.contents.exists(name);
+        if exists(name) {
+            return Some(name.clone());
+        }
+        for parent in self.path(name).iter().skip(1) {
+            let wildcard = Name::parse(&format!("*.{parent}")).ok().filter(exists);
+            if wildcard.is_some() || exists(parent) {
+                return wildcard;
+            }
+        }
+        None
+    }
+
+    fn has_address(&self, name: &Name) -> bool {
+        ADDRESS_TYPES.into_iter().chain([RecordType::ALIAS]).any(|kind| self.contents.has(name, kind))
+    }
+
+    fn hidden(&self, set: &Set) -> Option<Warning> {
+        match self.cut(&set.name)? {
+            Cut::Dname(dname) => {
+                let harm = format!("it is not served, because it is below the DNAME record at {dname}");
+                Some(set.warning(Code::BelowDname, harm, "delete one of the two"))
+            }
+            Cut::Delegation(cut) => {
+                let belongs_here = set.name == cut && matches!(set.kind, RecordType::Ns | RecordType::DS);
+                let names_it = |owner: &Name| {
+                    self.contents
+                        .records(owner, RecordType::Ns)
+                        .iter()
+                        .any(|data| target_of(data) == Some(&set.name))
+                };
+                let is_glue =
+                    || ADDRESS_TYPES.contains(&set.kind) && (names_it(&cut) || names_it(&self.site.apex));
+                (!belongs_here && !is_glue()).then(|| {
+                    let harm = format!("resolvers never see it, because NS records delegate {cut}");
+                    set.warning(Code::BelowDelegation, harm, "put it in that zone, or delete the NS records")
+                })
+            }
+            Cut::ChildZone => None,
+        }
+    }
+
+    /// A recordset that is of no use without another at its name.
+    fn lacks_companion(&self, set: &Set) -> Option<Warning> {
+        let has_policy = || self.contents.records(&set.name, RecordType::Txt).iter().any(is_spf_policy);
+        match set.kind {
+            RecordType::DS if !self.contents.has(&set.name, RecordType::Ns) => {
+                let harm = "there are no NS records beside it, so it secures nothing";
+                Some(set.warning(
+                    Code::DsWithoutNs,
+                    harm,
+                    "add the NS records of the child zone, or delete it",
+                ))
+            }
+            RecordType::Spf if !has_policy() => {
+                let harm = "receivers do not ask for this type, and find no policy in a TXT record";
+                Some(set.warning(Code::SpfTypeOnly, harm, "publish the policy as TXT"))
+            }
+            _ => None,
+        }
+    }
+
+    /// Checks the target of an MX, NS or SRV record.
+    fn host(&self, set: &Set, target: &Name) -> Option<Warning> {
+        if set.kind == RecordType::Ns && set.name != self.site.apex && target.is_within(&set.name) {
+            let harm = "the name server is inside the delegated zone and has no address here, so resolvers cannot reach it";
+            return (!self.has_address(target))
+                .then(|| set.warning(Code::MissingGlue, harm, format!("add A or AAAA records at {target}")));
+        } else if self.cut(target).is_some() {
+            return None;
+        }
+        match self.source(target) {
+            Some(owner) if self.has_address(&owner) => None,
+            Some(owner) if self.contents.has(&owner, RecordType::Cname) => {
+                let harm = match set.kind {
+                    RecordType::Ns => {
+                        "the target is a CNAME, which resolvers do not follow for a name server"
+                    }
+                    _ => {
+                        "the target is a CNAME, which is forbidden here, and which some clients do not follow"
+                    }
+                };
+                Some(set.warning(Code::TargetIsCname, harm, "name the host that has the addresses"))
+            }
+            _ => Some(self.missing(set, target, Code::TargetWithoutAddress, "has no A or AAAA record")),
+        }
+    }
+
+    fn cname(&self, set: &Set, target: &Name) -> Option<Warning> {
+        let mut next = target.clone();
+        for hop in 0..MAX_CHAIN {
+            if !next.is_within(&self.site.apex) || self.cut(&next).is_some() {
+                return None;
+            }
+            let Some(owner) = self.source(&next) else {
+                // A later CNAME of the chain gets a warning of its own.
+                return (hop == 0 && !self.may_dangle(&set.name, target))
+                    .then(|| self.missing(set, target, Code::DanglingCname, "does not exist"));
+            };
+            if owner == set.name {
+                let harm = "the CNAME records lead back to this one, so resolvers fail";
+                return Some(set.warning(Code::CnameLoop, harm, "point it to a name that has other records"));
+            }
+            next = self.contents.records(&owner, RecordType::Cname).first().and_then(target_of)?.clone();
+        }
+        None
+    }
+
+    /// A reverse zone may point to the classless zones of RFC 2317 before they are delegated.
+    fn may_dangle(&self, owner: &Name, target: &Name) -> bool {
+        let is_created_later =
+            |label: &str| CREATED_LATER.iter().any(|known| label.eq_ignore_ascii_case(known));
+        is_reverse(&self.site.apex) || owner.labels().chain(target.labels()).any(is_created_later)
+    }
+
+    /// The warning for a target that is not there. A zone file makes such names of addresses and of names without a dot.
+    fn missing(&self, set: &Set, target: &Name, code: Code, state: &str) -> Warning {
+        let typed = relative(target, &self.site.apex).unwrap_or_default();
+        if typed.parse::<Ipv4Addr>().is_ok() {
+            let (code, harm, correction) = address_as_target();
+            return set.warning(code, harm, correction);
+        }
+        let correction = match typed.contains('.') {
+            true => format!("add it, or write {typed}. with its final dot if that was meant"),
+            false => String::from("add it, or correct the target"),
+        };
+        set.warning(code, format!("the target {state} in this zone"), correction)
+    }
+}

@@ -1,0 +1,127 @@
+//! A warning of the checker, and the codes that identify its kinds.
+//!
+//! Invariants: a released code keeps its name and meaning. The text of a warning is printable ASCII.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::Set;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::rdata::RData;
+use crate::domain::dns::record_type::RecordType;
+
+/// Maximum characters of a record, or of a part of one, that a warning quotes.
+const MAX_QUOTED: usize = 80;
+
+macro_rules! codes {
+    ($($variant:ident $text:literal,)+) => {
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        pub(crate) enum Code { $($variant,)+ }
+
+        impl Code {
+            pub(crate) const fn as_str(self) -> &'static str {
+                match self { $(Self::$variant => $text,)+ }
+            }
+        }
+
+        /// The codes of the zone checker's warnings.
+        pub const CODES: &[&str] = &[$($text,)+];
+    };
+}
+
+codes! {
+    TwoSpfPolicies "two_spf_policies",
+    InvalidSpf "invalid_spf",
+    SpfLookups "spf_lookups",
+    SpfAllowsAll "spf_allows_all",
+    SpfTypeOnly "spf_type_only",
+    TwoDmarcPolicies "two_dmarc_policies",
+    InvalidDmarc "invalid_dmarc",
+    MisplacedDmarc "misplaced_dmarc",
+    InvalidDkim "invalid_dkim",
+    OddCharacters "odd_characters",
+    NullMx "null_mx",
+    MissingFinalDot "missing_final_dot",
+    AddressAsTarget "address_as_target",
+    AddressAsName "address_as_name",
+    NonAsciiTarget "non_ascii_target",
+    TargetWithoutAddress "target_without_address",
+    TargetIsCname "target_is_cname",
+    MissingGlue "missing_glue",
+    DanglingCname "dangling_cname",
+    CnameLoop "cname_loop",
+    BelowDelegation "below_delegation",
+    BelowDname "below_dname",
+    DsWithoutNs "ds_without_ns",
+    NameServerAddress "name_server_address",
+    PowerdnsAlias "powerdns_alias",
+    UnknownCaaTag "unknown_caa_tag",
+    UnusableData "unusable_data",
+    LowTtl "low_ttl",
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Warning {
+    /// One of [`CODES`]. It travels as text, so that an older process can pass on a newer code.
+    pub(crate) code: String,
+    pub(crate) name: Name,
+    pub(crate) kind: RecordType,
+    /// The start of the record's data. `None` if the warning is about the whole recordset.
+    pub(crate) record: Option<String>,
+    pub(crate) harm: String,
+    pub(crate) correction: String,
+    /// The record's index in its [`Set`].
+    #[serde(skip)]
+    pub(crate) index: usize,
+}
+
+impl fmt::Display for Warning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { code, name, kind, record, harm, correction, .. } = self;
+        let space = if record.is_some() { " " } else { "" };
+        write!(
+            f,
+            "{name} {kind}{space}{}: {harm}; {correction} [{code}]",
+            record.as_deref().unwrap_or_default()
+        )
+    }
+}
+
+impl Set {
+    /// A warning about the whole recordset.
+    pub(super) fn warning(
+        &self,
+        code: Code,
+        harm: impl Into<String>,
+        correction: impl Into<String>,
+    ) -> Warning {
+        Warning {
+            code: code.as_str().to_owned(),
+            name: self.name.clone(),
+            kind: self.kind,
+            record: None,
+            harm: harm.into(),
+            correction: correction.into(),
+            index: 0,
+        }
+    }
+}
+
+impl Warning {
+    /// Narrows the warning to one record of its recordset.
+    pub(super) fn at(self, index: usize, data: &RData) -> Self {
+        Self { index, record: Some(shortened(&data.to_string())), ..self }
+    }
+}
+
+/// A user's text for a message.
+pub(super) fn quoted(text: &str) -> String {
+    format!("'{}'", shortened(&text.as_bytes().escape_ascii().to_string()))
+}
+
+fn shortened(text: &str) -> String {
+    text.get(..MAX_QUOTED)
+        .filter(|start| start.len() < text.len())
+        .map_or_else(|| text.to_owned(), |start| format!("{start}..."))
+}
