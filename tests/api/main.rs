@@ -39,5 +39,6 @@ mod transfers;
 mod undelete;
 mod update_keys;
 mod validation;
+mod warnings;
 mod zone_tasks;
 mod zones;

@@ -26,6 +26,7 @@ mod tokens;
 mod transfer_accepts;
 mod transfer_requests;
 mod tsigkeys;
+mod warnings;
 mod zones;
 
 use actix_web::dev::HttpServiceFactory;

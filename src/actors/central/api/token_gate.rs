@@ -12,7 +12,7 @@ use super::outbox::EmitFault;
 use super::powerdns::{ChoosePowerdnsZone, FindPowerdnsZones, GetPowerdnsZone, PatchRrsets};
 use super::propagation::GetPropagation;
 use super::recordsets::{CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset};
-use super::warnings::GetZoneWarnings;
+use super::warnings::{CheckChanges, CheckZone, GetZoneWarnings};
 use super::zones::{FindZones, GetZone, GetZoneNameservers};
 use crate::domain::auth::identity::CallerFlags;
 use crate::domain::auth::restrictions::BEYOND_RULES;
@@ -30,6 +30,8 @@ const WITHIN_RULES: &[&str] = &[
     FindSigningStates::NAME,
     FindPreviousSerials::NAME,
     GetZoneWarnings::NAME,
+    CheckZone::NAME,
+    CheckChanges::NAME,
     GetZoneQuotas::NAME,
     GetPropagation::NAME,
     FindZoneChanges::NAME,

@@ -4,11 +4,16 @@ use serde::{Deserialize, Serialize};
 
 use super::Central;
 use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
+use crate::domain::zone::check::Warning;
+use crate::domain::zone::check::changes::Changed;
 use crate::rpcs;
 
 rpcs! { @visibility pub(crate), Central;
-    "get_zone_warnings" GetZoneWarnings => Vec<String>, repeatable;
+    "get_zone_warnings" GetZoneWarnings => Vec<String>,  repeatable;
+    "check_zone"        CheckZone       => CheckedPage,  repeatable;
+    "check_changes"     CheckChanges    => Vec<Warning>, repeatable;
 }
 
 /// Returns a sentence for each of the first 100 recordsets that a DNAME conflict keeps from being served,
@@ -19,4 +24,26 @@ pub(crate) struct GetZoneWarnings {
     pub zone_id: ZoneId,
     /// Limits them to the recordsets at and below this name.
     pub dname: Option<Name>,
+}
+
+/// Runs the zone checker on the next recordsets of a zone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CheckZone {
+    pub(crate) zone_id: ZoneId,
+    /// The `next` of the previous page.
+    pub(crate) after: Option<(Name, RecordType)>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CheckedPage {
+    pub(crate) warnings: Vec<Warning>,
+    /// The last recordset that was checked, unless the zone has no more.
+    pub(crate) next: Option<(Name, RecordType)>,
+}
+
+/// Runs the zone checker on changes that were made, or only tried.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CheckChanges {
+    pub(crate) zone_id: ZoneId,
+    pub(crate) changes: Vec<Changed>,
 }

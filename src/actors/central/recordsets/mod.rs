@@ -16,5 +16,6 @@ pub(crate) mod scan;
 mod signing_data;
 mod sink;
 mod targets;
+mod warnings;
 pub(crate) mod writer;
 mod writes;

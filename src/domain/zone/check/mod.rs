@@ -8,6 +8,7 @@
 //! - The work for one recordset does not grow with the zone: other recordsets are only looked up by name.
 //! - Nothing is said of names outside the zone, and no advice is given that most healthy zones would get.
 
+pub(crate) mod changes;
 mod excerpt;
 mod mail;
 mod records;
@@ -21,13 +22,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 pub(crate) use self::excerpt::{Excerpt, Stored};
-pub(crate) use self::targets::{Contents, in_zone, target_of};
+pub(crate) use self::targets::{Contents, target_of};
 pub use self::warning::CODES;
 pub(crate) use self::warning::{Code, Warning};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
+use crate::domain::dns::zonefile::read_stored;
 
 /// What the checks need to know of a zone as a whole.
 #[derive(Debug, Clone)]
@@ -52,6 +54,22 @@ pub(crate) struct Set {
     pub(crate) kind: RecordType,
     pub(crate) ttl: Option<Ttl>,
     pub(crate) records: Vec<RData>,
+    /// A warning whose code is in it is left out.
+    pub(crate) description: Option<String>,
+}
+
+impl Set {
+    /// Parses stored records.
+    pub(crate) fn read(name: Name, kind: RecordType, records: &[String]) -> Self {
+        let records = records.iter().filter_map(|text| read_stored(kind, text).ok()).collect();
+        Self { name, kind, ttl: None, records, description: None }
+    }
+
+    /// Removes the warnings that the recordset's owner has silenced.
+    fn unsilenced(&self, mut warnings: Vec<Warning>) -> Vec<Warning> {
+        warnings.retain(|warning| self.description.as_ref().is_none_or(|text| !text.contains(&warning.code)));
+        warnings
+    }
 }
 
 /// The warnings that a recordset deserves whatever else its zone holds.
@@ -61,5 +79,10 @@ pub(crate) fn by_itself(site: &Site, set: &Set) -> Vec<Warning> {
         records::check(site, set, &mut found);
         mail::check(site, set, &mut found);
     }
-    found
+    set.unsilenced(found)
+}
+
+/// The warnings that a recordset deserves because of the zone's other recordsets.
+pub(crate) fn in_zone(site: &Site, set: &Set, contents: &dyn Contents) -> Vec<Warning> {
+    set.unsilenced(targets::check(site, set, contents))
 }

@@ -16,7 +16,7 @@ const POWERDNS_ALIAS: RecordType = RecordType::Other(65401);
 const CAA_TAGS: [&str; 7] =
     ["issue", "issuewild", "iodef", "issuemail", "issuevmc", "contactemail", "contactphone"];
 /// A lower TTL on NS, MX or DS records lets no cache bridge an outage.
-const MIN_INFRASTRUCTURE_TTL: u32 = 30;
+pub(super) const MIN_INFRASTRUCTURE_TTL: u32 = 30;
 
 /// A code, the harm and the correction.
 type Flaw = (Code, String, String);

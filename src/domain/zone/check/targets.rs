@@ -35,8 +35,7 @@ pub(crate) const fn target_of(data: &RData) -> Option<&Name> {
     }
 }
 
-/// The warnings that a recordset deserves because of the zone's other recordsets.
-pub(crate) fn in_zone(site: &Site, set: &Set, contents: &dyn Contents) -> Vec<Warning> {
+pub(super) fn check(site: &Site, set: &Set, contents: &dyn Contents) -> Vec<Warning> {
     let zone = Zone { site, contents };
     if set.records.is_empty() {
         return Vec::new();

@@ -10,6 +10,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::recordsets::view::RecordsetView;
+use super::warnings::{self, WarningView};
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::domain::ids::{RecordsetId, ZoneId};
@@ -107,7 +108,7 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
     let read = body::changeset(&object, path.zone_id, supported, max_items)?;
     if read.violations.is_empty() {
         let applied = read.replacements.restore(ctx.central(read.message).await)?;
-        return Ok(respond(&ctx, &applied));
+        return Ok(respond(&ctx, &applied).await);
     }
     // Dry-run the well-formed items too, so that the client gets all errors in one response.
     let dry_run_error = match read.message.items.is_empty() {
@@ -124,14 +125,15 @@ async fn roll_back(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
     reject_in_query(&ctx, &["dry_run", "serial"])?;
     let message = body::rollback(&object, path.zone_id)?;
     let applied = ctx.central(message).await?;
-    Ok(respond(&ctx, &applied))
+    Ok(respond(&ctx, &applied).await)
 }
 
 /// Returns 202 if the zone changed, otherwise 200.
-fn respond(ctx: &Ctx, applied: &Applied) -> HttpResponse {
+async fn respond(ctx: &Ctx, applied: &Applied) -> HttpResponse {
     let pending = !applied.dry_run && applied.changes_anything();
     let status = if pending { StatusCode::ACCEPTED } else { StatusCode::OK };
-    json(&mut HttpResponse::build(status), &View::of(applied, &ctx.base))
+    let warnings = Some(warnings::of_applied(ctx, applied).await).filter(|all| !all.is_empty());
+    json(&mut HttpResponse::build(status), &View { warnings, ..View::of(applied, &ctx.base) })
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -150,6 +152,9 @@ struct View<'a> {
     /// True if this was a dry run and nothing was applied.
     dry_run: bool,
     changes: Vec<Changed<'a>>,
+    /// The first 100 probable mistakes that the changes leave. Present only if there are any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warnings: Option<Vec<WarningView>>,
     #[schemars(extend("properties" = link_properties(&["zone"]), "required" = ["zone"]))]
     links: Links<'a>,
 }
@@ -181,6 +186,7 @@ impl<'a> View<'a> {
             action: zone.progress.action.as_str(),
             dry_run: *dry_run,
             changes: effects.iter().map(changed).collect(),
+            warnings: None,
             links: Links::only("zone", Link::zone(base, zone.id)),
         }
     }

@@ -16,7 +16,7 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
 
 use self::view::RecordsetView;
-use super::{Answer, method_not_allowed};
+use super::{Answer, method_not_allowed, warnings};
 use crate::actors::central::api::lookups::FindExactFirst;
 use crate::actors::central::api::recordsets::{
     DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset,
@@ -122,6 +122,7 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
     let recordset = ctx.central(message).await?;
     let mut response = HttpResponse::build(accepted_if_any(&recordset, StatusCode::CREATED));
     view::link(&recordset, &ctx.base).locate(&mut response);
+    warnings::add_headers(&ctx, &mut response, &recordset, false).await;
     Ok(json(&mut response, &RecordsetView::of(&recordset, &ctx.base)))
 }
 
@@ -151,13 +152,16 @@ async fn update(ctx: Ctx, path: RecordsetPath, object: Result<Object, ApiError>)
     let message = UpdateRecordset { zone_id: path.zone_id, id: path.recordset_id, changes };
     let recordset = ctx.central(message).await?;
     let mut response = HttpResponse::build(accepted_if_any(&recordset, StatusCode::OK));
+    warnings::add_headers(&ctx, &mut response, &recordset, false).await;
     Ok(json(&mut response, &RecordsetView::of(&recordset, &ctx.base)))
 }
 
 async fn delete(ctx: Ctx, path: RecordsetPath) -> Answer {
     let message = DeleteRecordset { zone_id: path.zone_id, id: path.recordset_id };
     let recordset = ctx.central(message).await?;
-    Ok(json(&mut HttpResponse::Accepted(), &RecordsetView::of(&recordset, &ctx.base)))
+    let mut response = HttpResponse::Accepted();
+    warnings::add_headers(&ctx, &mut response, &recordset, true).await;
+    Ok(json(&mut response, &RecordsetView::of(&recordset, &ctx.base)))
 }
 
 async fn find_in_zone(ctx: Ctx, path: ZonePath) -> Answer {

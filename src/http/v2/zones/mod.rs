@@ -93,6 +93,7 @@ pub(super) fn routes(routes: &mut Routes) {
     });
     propagation::routes(routes);
     apex::routes(routes);
+    super::warnings::routes(routes);
     dnssec::routes(routes);
     deleted::routes(routes);
     routes.at("/zones/{zone_id}/nameservers/{name}", method_not_allowed);

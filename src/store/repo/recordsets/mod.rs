@@ -7,6 +7,7 @@
 
 mod change_context;
 mod changeset_context;
+pub(crate) mod checked;
 mod find;
 mod generated;
 mod indexes;

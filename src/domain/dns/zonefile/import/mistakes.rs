@@ -54,7 +54,13 @@ impl File<'_> {
     /// The recordset of slots with one key, and the line of each of its records.
     fn set(&self, slots: &[Slot]) -> Option<(Set, Vec<u32>)> {
         let (name, first) = self.index.record(slots.first()?)?;
-        let mut set = Set { name, kind: first.record_type(), ttl: slots.last()?.ttl(), records: vec![first] };
+        let mut set = Set {
+            name,
+            kind: first.record_type(),
+            ttl: slots.last()?.ttl(),
+            records: vec![first],
+            description: None,
+        };
         let mut lines = vec![slots.first()?.line];
         if slots.len() > 1 {
             let mut seen: HashSet<RData> = set.records.iter().cloned().collect();

@@ -1,0 +1,153 @@
+//! Runs the [zone checker](check) on hosted zones, and on the changes of a write.
+//!
+//! Invariants: each request reads one snapshot, and a bounded part of it. It takes no lock, and follows the write's
+//! transaction, so warnings never delay or refuse a write.
+
+use std::collections::HashSet;
+
+use crate::actors::central::CentralService;
+use crate::actors::central::api::warnings::{CheckChanges, CheckZone, CheckedPage};
+use crate::actors::central::error::CentralError;
+use crate::domain::auth::policy::Target;
+use crate::domain::auth::policy::rules::Rule;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::pool::ns_addresses;
+use crate::domain::zone::alias::ADDRESS_TYPES;
+use crate::domain::zone::check::changes::{Changed, MAX_CHANGES, MAX_WARNINGS, Vacated};
+use crate::domain::zone::check::{self, Excerpt, Set, Site, Warning};
+use crate::domain::zone::{Zone, ZoneKind, edit};
+use crate::store::repo::pools;
+use crate::store::repo::recordsets::{self, Place, checked};
+use crate::store::{StoreError, Tx};
+use crate::transport::{Cx, Fault, Handle};
+
+/// Recordsets per page of a zone's warnings.
+const PAGE_SIZE: u16 = 1000;
+/// A page ends with the recordset that reaches this number of warnings.
+const PAGE_WARNINGS: usize = 200;
+/// Statements that load names. A chain of CNAME records needs one or two for each link.
+const MAX_ROUNDS: usize = 20;
+/// Names that one request loads.
+const MAX_NAMES: usize = 50_000;
+
+impl Handle<CheckZone> for CentralService {
+    async fn handle(&self, cx: &Cx, m: CheckZone) -> Result<CheckedPage, Fault> {
+        let zone = &self.visible_zone(cx, m.zone_id).await?;
+        self.allow(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))?;
+        if zone.kind != ZoneKind::Primary {
+            return Ok(CheckedPage::default());
+        }
+        let after = m.after.as_ref().map(|(name, kind)| Place::of(name, *kind));
+        let after = after.as_ref();
+        self.searches
+            .list(&self.store, cx, |tx, _| Box::pin(async move { Ok(page(tx, zone, after).await?) }))
+            .await
+    }
+}
+
+impl Handle<CheckChanges> for CentralService {
+    async fn handle(&self, cx: &Cx, m: CheckChanges) -> Result<Vec<Warning>, Fault> {
+        let zone = self.visible_zone(cx, m.zone_id).await?;
+        let changes: Vec<Set> = m.changes.iter().take(MAX_CHANGES).map(Changed::parse).collect();
+        // The other warnings would show recordsets to a caller who may only write.
+        if !self.is_allowed(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))? {
+            let site = Site::new(zone.name, Some(zone.ttl));
+            return Ok(changes
+                .iter()
+                .flat_map(|set| check::by_itself(&site, set))
+                .take(MAX_WARNINGS)
+                .collect());
+        }
+        let found = self.store.read(|tx| Box::pin(of_changes(tx, &zone, &changes))).await;
+        Ok(found.map_err(CentralError::Store)?)
+    }
+}
+
+async fn page(tx: &mut dyn Tx, zone: &Zone, after: Option<&Place>) -> Result<CheckedPage, StoreError> {
+    let mut stored = recordsets::page_after(tx, zone, after, PAGE_SIZE.into()).await?;
+    let next = stored
+        .last()
+        .filter(|_| stored.len() == usize::from(PAGE_SIZE))
+        .map(|set| (set.name.clone(), set.kind));
+    // The owner cannot correct a managed recordset, but can give the name servers their addresses.
+    stored.retain(|set| !set.managed || edit::is_pool_ns(zone, set));
+    let sets: Vec<Set> = stored.iter().map(|set| Changed::of(set, false).parse()).collect();
+    let site = site(tx, zone, &sets).await?;
+    let mut warnings = Vec::new();
+    for (set, related) in sets.iter().zip(in_zone(tx, zone, &site, &sets, Excerpt::default()).await?) {
+        warnings.extend(check::by_itself(&site, set).into_iter().chain(related));
+        if warnings.len() >= PAGE_WARNINGS {
+            return Ok(CheckedPage { warnings, next: Some((set.name.clone(), set.kind)) });
+        }
+    }
+    Ok(CheckedPage { warnings, next })
+}
+
+async fn of_changes(tx: &mut dyn Tx, zone: &Zone, changes: &[Set]) -> Result<Vec<Warning>, StoreError> {
+    let (site, vacated) = (site(tx, zone, changes).await?, Vacated::by(changes));
+    let mut known: HashSet<_> = changes.iter().map(|set| (set.name.clone(), set.kind)).collect();
+    let mut sets = changes.to_vec();
+    for (other, description) in
+        checked::pointing(tx, zone.id, vacated.referring_types(), &vacated.suffixes()).await?
+    {
+        if known.insert((other.name.clone(), other.kind)) {
+            sets.push(Set { description, ..Set::read(other.name, other.kind, &other.records) });
+        }
+    }
+    let mut excerpt = Excerpt::default();
+    changes.iter().for_each(|set| excerpt.change(&set.name, set.kind, &set.records));
+    let mut warnings = Vec::new();
+    for (at, (set, related)) in sets.iter().zip(in_zone(tx, zone, &site, &sets, excerpt).await?).enumerate() {
+        match at < changes.len() {
+            true => warnings.extend(check::by_itself(&site, set).into_iter().chain(related)),
+            false => {
+                warnings.extend(related.into_iter().filter(|warning| vacated.explains(&site, set, warning)))
+            }
+        }
+        warnings.truncate(MAX_WARNINGS);
+    }
+    Ok(warnings)
+}
+
+/// Reads the pool only if one of `sets` has the addresses of a name server of the zone.
+async fn site(tx: &mut dyn Tx, zone: &Zone, sets: &[Set]) -> Result<Site, StoreError> {
+    let mut site = Site::new(zone.name.clone(), Some(zone.ttl));
+    let hosts: HashSet<_> =
+        sets.iter().filter(|set| ADDRESS_TYPES.contains(&set.kind)).map(|set| set.name.key()).collect();
+    if !hosts.is_empty()
+        && let Some(servers) = recordsets::by_name_type(tx, zone.id, &zone.name, RecordType::Ns).await?
+        && servers.records.iter().any(|server| hosts.contains(&server.to_ascii_lowercase()))
+        && let Some(pool) = pools::get(tx, zone.pool_id).await?
+    {
+        site.name_servers = ns_addresses::listed(&pool);
+    }
+    Ok(site)
+}
+
+/// Runs [`check::in_zone`] on each recordset, and loads the names that it asks for. One whose names are not all loaded
+/// within the limits gets no warning.
+async fn in_zone(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    site: &Site,
+    sets: &[Set],
+    mut excerpt: Excerpt,
+) -> Result<Vec<Vec<Warning>>, StoreError> {
+    let (mut found, mut room): (Vec<Option<Vec<Warning>>>, _) = (vec![None; sets.len()], MAX_NAMES);
+    for _ in 0..MAX_ROUNDS {
+        let mut wanted = HashSet::new();
+        for (set, slot) in sets.iter().zip(&mut found).filter(|(_, slot)| slot.is_none()) {
+            let (warnings, missing) = (check::in_zone(site, set, &excerpt), excerpt.take_missing());
+            *slot = missing.is_empty().then_some(warnings);
+            wanted.extend(missing.into_iter().take(room.saturating_sub(wanted.len())));
+        }
+        if wanted.is_empty() {
+            break;
+        }
+        room -= wanted.len();
+        let names = Vec::from_iter(wanted);
+        let (stored, children) = checked::at_names(tx, zone.id, &names).await?;
+        excerpt.add(names, stored, children);
+    }
+    Ok(found.into_iter().map(Option::unwrap_or_default).collect())
+}

@@ -1,0 +1,87 @@
+//! Reads what the [zone checker](crate::domain::zone::check) asks for.
+//!
+//! Invariant: the work of each statement is bounded by its arguments, and not by the size of the zone.
+
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::ids::ZoneId;
+use crate::domain::zone::check::Stored;
+use crate::store::driver::Tx;
+use crate::store::error::StoreError;
+use crate::store::row::Row;
+use crate::store::sql::Query;
+use crate::store::value::Value;
+
+/// Maximum names per statement.
+const BATCH_SIZE: usize = 512;
+/// The recordsets of each type among which [`pointing`] looks.
+const MAX_CANDIDATES: usize = 500;
+/// Beyond this number of names, [`pointing`] returns all candidates instead of comparing each with every name.
+const MAX_COMPARED: usize = 8;
+
+fn stored(mut row: Row) -> Result<Stored, StoreError> {
+    Ok(Stored { name: row.name("name")?, kind: row.record_type("kind")?, records: row.json("records")? })
+}
+
+/// The recordsets that have records at `names`, and those of the names at which a hosted child zone starts. The
+/// addresses of an ALIAS are left out, because they go when it does.
+pub(crate) async fn at_names(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    names: &[Name],
+) -> Result<(Vec<Stored>, Vec<Name>), StoreError> {
+    let (mut sets, mut children) = (Vec::new(), Vec::new());
+    for names in names.chunks(BATCH_SIZE) {
+        let keys = || names.iter().map(|name| Value::from(name.key())).collect();
+        let mut own = Query::new(
+            "SELECT r.name, r.kind, CASE WHEN r.kind IN ('CNAME', 'NS', 'TXT') THEN r.records ELSE '[]' END AS records \
+             FROM recordsets r WHERE r.records <> '[]' AND NOT (r.managed AND r.kind IN ('A', 'AAAA', 'PTR') AND EXISTS \
+             (SELECT 1 FROM aliases a WHERE a.name_key = r.name_key AND a.zone_id = r.zone_id)) AND r.zone_id = ",
+        );
+        own.bind(zone).push(" AND r.name_key IN ").bind_set(keys());
+        let mut below = Query::new("SELECT name FROM zones WHERE deleted = '0' AND parent_id = ");
+        below.bind(zone).push(" AND name_key IN ").bind_set(keys());
+        let queries = vec![(own.sql.into(), own.args), (below.sql.into(), below.args)];
+        let mut results = tx.query_all(queries).await?.into_iter();
+        for row in results.next().unwrap_or_default() {
+            sets.push(stored(row)?);
+        }
+        for mut row in results.next().unwrap_or_default() {
+            children.push(row.name("name")?);
+        }
+    }
+    Ok((sets, children))
+}
+
+/// Recordsets of these types whose records may end in one of `names`, each with its description.
+pub(crate) async fn pointing(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    kinds: &[RecordType],
+    names: &[Name],
+) -> Result<Vec<(Stored, Option<String>)>, StoreError> {
+    let query = |kind: &RecordType| {
+        let mut query = Query::new(
+            "SELECT * FROM (SELECT name, kind, records, description FROM recordsets WHERE zone_id = ",
+        );
+        // `name <> ''` and the order select the index on zone and type.
+        query.bind(zone).push(" AND kind = ").bind(*kind).push(" AND name <> '' ORDER BY kind, id LIMIT ");
+        query.bind(MAX_CANDIDATES).push(") c");
+        if names.len() <= MAX_COMPARED {
+            let contains = |name: &Name| {
+                format!(
+                    "replace(lower(records), CAST({} AS TEXT), '') <> lower(records)",
+                    query.argument(name.key())
+                )
+            };
+            let any = names.iter().map(contains).collect::<Vec<_>>().join(" OR ");
+            query.push(" WHERE ").push(&any);
+        }
+        (query.sql.into(), query.args)
+    };
+    if names.is_empty() {
+        return Ok(Vec::new());
+    }
+    let rows = tx.query_all(kinds.iter().map(query).collect()).await?.into_iter().flatten();
+    rows.map(|mut row| row.text_opt("description").and_then(|text| Ok((stored(row)?, text)))).collect()
+}
