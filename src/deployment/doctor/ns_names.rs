@@ -1,11 +1,15 @@
-//! Checks that the names in each pool's NS records have addresses: in Ordain's own zones, or else for the resolver.
+//! Checks that the names in each pool's NS records have addresses: in Ordain's own zones, or else for the resolver. Those
+//! in its own zones must be among the addresses that the pool lists.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use super::{Process, Report, all, limited, resolve};
 use crate::deployment::native_pool;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::pool::Pool;
 use crate::domain::pool::survey::PoolSurvey;
+use crate::domain::pool::{Pool, ns_addresses};
 use crate::store::repo::{recordsets, zones};
 use crate::store::{StoreError, Tx};
 
@@ -30,8 +34,18 @@ async fn check_name(process: &Process<'_>, pool: &Pool, name: &Name) -> Report {
     };
     let rename = "change `ns_records` in the pool file";
     match limited(store.read(|tx| Box::pin(in_own_zones(tx, pool, name)))).await {
-        Ok(Some((zone, kinds))) if kinds.contains(&RecordType::A) || kinds.contains(&RecordType::Aaaa) => {
-            Report::passed(CHECK, format!("{place} has an address in the zone {zone}"))
+        Ok(Some((zone, served))) if !served.is_empty() => {
+            let listed = ns_addresses::listed(pool).remove(&name.key());
+            match listed.and_then(|listed| ns_addresses::mismatch(&served, &listed)) {
+                None => Report::passed(CHECK, format!("{place} has an address in the zone {zone}")),
+                Some(problem) => Report::problem(
+                    CHECK,
+                    format!("{place} is in the zone {zone}, and {problem}"),
+                    format!(
+                        "run `ordain record delete {zone} {name} A`, or AAAA, or correct `ns_addresses` of the pool"
+                    ),
+                ),
+            }
         }
         Ok(Some((zone, _))) => Report::problem(
             CHECK,
@@ -50,28 +64,35 @@ async fn check_name(process: &Process<'_>, pool: &Pool, name: &Name) -> Report {
     }
 }
 
-/// The closest zone that contains `name` and the types that it has there, unless it has delegated the name.
+/// The closest zone that contains `name` and the addresses that it has for it, unless it has delegated the name.
 async fn in_own_zones(
     tx: &mut dyn Tx,
     pool: &Pool,
     name: &Name,
-) -> Result<Option<(Name, Vec<RecordType>)>, StoreError> {
+) -> Result<Option<(Name, BTreeSet<IpAddr>)>, StoreError> {
     let mut around = zones::by_name(tx, name).await?;
     around.extend(zones::ancestors(tx, name).await?);
     let live = around.into_iter().filter(|zone| !zone.progress.is_deleting());
     let Some(zone) = live.max_by_key(|zone| (zone.name.label_count(), zone.pool_id == pool.id)) else {
         return Ok(None);
     };
-    let mut kinds = recordsets::kinds_at(tx, zone.id, name).await?;
+    let mut source = (!recordsets::kinds_at(tx, zone.id, name).await?.is_empty()).then(|| name.clone());
     let within: Vec<Name> = [name.clone()].into_iter().chain(name.ancestors()).collect();
     for owner in within.iter().filter(|owner| owner.is_below(&zone.name)) {
         if recordsets::kinds_at(tx, zone.id, owner).await?.contains(&RecordType::Ns) {
             return Ok(None);
         }
         let wildcard = owner.parent().and_then(|parent| Name::parse(&format!("*.{parent}")).ok());
-        if let Some(wildcard) = wildcard.filter(|_| kinds.is_empty()) {
-            kinds = recordsets::kinds_at(tx, zone.id, &wildcard).await?;
+        if let Some(wildcard) = wildcard.filter(|_| source.is_none())
+            && !recordsets::kinds_at(tx, zone.id, &wildcard).await?.is_empty()
+        {
+            source = Some(wildcard);
         }
     }
-    Ok(Some((zone.name, kinds)))
+    let mut served = BTreeSet::new();
+    for kind in ns_addresses::KINDS {
+        let set = recordsets::by_name_type(tx, zone.id, source.as_ref().unwrap_or(name), kind).await?;
+        served.extend(set.iter().flat_map(|set| &set.records).filter_map(|text| text.parse::<IpAddr>().ok()));
+    }
+    Ok(Some((zone.name, served)))
 }

@@ -45,6 +45,13 @@ pub(crate) fn listed(pool: &Pool) -> BTreeMap<String, BTreeSet<IpAddr>> {
     found
 }
 
+/// Says how the addresses that a zone has for a name server differ from those that the pool lists, if it has others.
+pub(crate) fn mismatch(served: &BTreeSet<IpAddr>, listed: &BTreeSet<IpAddr>) -> Option<String> {
+    let list = |all: &BTreeSet<IpAddr>| Vec::from_iter(all.iter().map(IpAddr::to_string)).join(", ");
+    (!served.is_subset(listed))
+        .then(|| format!("has the address {} in this zone, but is at {}", list(served), list(listed)))
+}
+
 /// What a zone has at a name server's name.
 #[derive(Debug)]
 pub(crate) struct Host {
@@ -110,16 +117,12 @@ impl Host {
     pub(crate) fn warning(&self, addresses: Option<&BTreeSet<IpAddr>>) -> Option<String> {
         let records = self.sets.iter().flat_map(|set| &set.records);
         let served: BTreeSet<IpAddr> = records.filter_map(|text| text.parse().ok()).collect();
-        let list = |all: &BTreeSet<IpAddr>| Vec::from_iter(all.iter().map(IpAddr::to_string)).join(", ");
-        let problem = match addresses {
-            _ if self.kinds.contains(&RecordType::Cname) => {
+        let problem = match () {
+            () if self.kinds.contains(&RecordType::Cname) => {
                 String::from("is a CNAME, which resolvers do not follow for a name server")
             }
-            _ if served.is_empty() => String::from("has no A or AAAA record in this zone; add its address"),
-            Some(wanted) if !served.is_subset(wanted) => {
-                format!("has the address {} in this zone, but is at {}", list(&served), list(wanted))
-            }
-            _ => return None,
+            () if served.is_empty() => String::from("has no A or AAAA record in this zone; add its address"),
+            () => mismatch(&served, addresses?)?,
         };
         Some(format!("the name server {} {problem}", self.name))
     }

@@ -341,7 +341,7 @@ impl CentralService {
                             .add_last(None, format!("the serial {own} becomes {}, {reason}", zone.serial));
                     }
                     for warning in ns_addresses::warnings(tx, zone).await? {
-                        report.warnings.add(None, warning);
+                        report.warnings.add_first(warning);
                     }
                     imports::set_report(tx, held.task.id, &report).await?;
                     let warning =

@@ -114,15 +114,25 @@ async fn describe(tx: &mut dyn Tx, zone: &Zone, may_add: bool) -> Result<ZoneNs,
     let mut warnings: Vec<String> = missing
         .map(|host| format!("{host} is missing from the NS recordset. Set the extra name servers again"))
         .collect();
-    let mut glue = Vec::new();
+    let pool = pools::get(tx, zone.pool_id).await?;
+    let (listed, mut glue) = (pool.as_ref().map(ns_addresses::listed).unwrap_or_default(), Vec::new());
     for host in hosts.into_iter().filter(|host| host.is_within(&zone.name)).take(MAX_GLUE_NAMES) {
         let found = addresses(tx, &host, Some(zone.pool_id)).await?;
         if found.is_empty() {
             warnings.push(format!("The name server {host} is inside the zone and has no A or AAAA record"));
         }
+        let served = found.iter().filter_map(|text| text.parse().ok()).collect();
+        if let Some(problem) =
+            listed.get(&host.key()).and_then(|listed| ns_addresses::mismatch(&served, listed))
+        {
+            warnings.push(format!(
+                "The name server {host} {problem}. Do not give that glue to the registrar; delete its A and AAAA \
+                 recordsets, and the pool's addresses take their place"
+            ));
+        }
         glue.push((host, found));
     }
-    let pool = pools::get(tx, zone.pool_id).await?.as_ref().map(soa::ns_records).unwrap_or_default();
+    let pool = pool.as_ref().map(soa::ns_records).unwrap_or_default();
     let is_pending = zone.progress.status == Status::Pending;
     Ok(ZoneNs { records, pool, extra, glue, may_add, warnings, is_pending })
 }
