@@ -39,6 +39,7 @@ use futures::future::LocalBoxFuture;
 use ordain::config::Config;
 use ordain::config::load::ConfigError;
 use ordain::deployment::{StartError, singleton};
+use ordain::domain::dns::zonefile::decode;
 use ordain::store::Store;
 
 use self::configured::Configured;
@@ -234,4 +235,11 @@ fn run_boxed(work: LocalBoxFuture<'_, anyhow::Result<()>>) -> anyhow::Result<()>
 /// Reads a file, adding its path to any error.
 fn read(path: &Path) -> anyhow::Result<String> {
     std::fs::read_to_string(path).with_context(|| format!("failed to read {}", path.display()))
+}
+
+/// Like [`read`], for a file that an editor on Windows may have saved: with a byte-order mark, or as UTF-16.
+fn read_text(path: &Path) -> anyhow::Result<String> {
+    let read = || decode(std::fs::read(path)?).map_err(|finding| anyhow::anyhow!(finding.to_string()));
+    let text = read().with_context(|| format!("failed to read {}", path.display()))?;
+    Ok(text.trim_start_matches('\u{feff}').to_owned())
 }

@@ -2,14 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::Context as _;
 use clap::Args;
 use serde_json::{Map, Value, json};
 
+use crate::cli::read_text;
+
 #[derive(Debug, Default, Args)]
 pub(in crate::cli) struct ForeignKeys {
-    /// A key of the previous signer in BIND's format: its .key or .private file, with the other beside it. Repeat it for
-    /// all keys of the zone.
+    /// A key of the previous signer in BIND's format: its .key or .private file, with the other beside it. Or a .pem
+    /// file of Knot, whose DNSKEY record is in the zone file or in a .key file beside it. Repeat it for all keys.
     #[arg(long = "key", value_name = "FILE")]
     keys: Vec<PathBuf>,
     /// A DNSKEY record of another signer, to publish with the zone's own. Repeat it for all of them.
@@ -32,15 +33,19 @@ impl ForeignKeys {
     }
 }
 
-/// Reads both files of a key. `path` may also be their common stem, which `dnssec-keygen` prints.
+/// Reads the files of a key. `path` may also be their common stem, which `dnssec-keygen` prints.
 fn files(path: &Path) -> anyhow::Result<Value> {
-    let has_suffix = path.extension().is_some_and(|suffix| suffix == "key" || suffix == "private");
+    let has_suffix =
+        path.extension().is_some_and(|suffix| ["key", "private", "pem"].iter().any(|known| suffix == *known));
     let stem = if has_suffix { path.with_extension("") } else { path.to_owned() };
-    let read = |suffix: &str| {
+    let [public, private, pem] = [".key", ".private", ".pem"].map(|suffix| {
         let mut file = stem.clone().into_os_string();
         file.push(suffix);
-        std::fs::read_to_string(&file)
-            .with_context(|| format!("failed to read {}", Path::new(&file).display()))
-    };
-    Ok(json!({"dnskey": read(".key")?, "private": read(".private")?}))
+        PathBuf::from(file)
+    });
+    if path == pem || !private.exists() && pem.exists() {
+        let dnskey = if public.exists() { read_text(&public)? } else { String::new() };
+        return Ok(json!({"dnskey": dnskey, "private": read_text(&pem)?}));
+    }
+    Ok(json!({"dnskey": read_text(&public)?, "private": read_text(&private)?}))
 }

@@ -94,7 +94,7 @@ pub(in crate::cli) enum ZoneRequest {
         name: Option<String>,
         #[command(flatten)]
         foreign: ForeignKeys,
-        /// Sign the zone from its first version on, with this denial type. Keys imply nsec.
+        /// Sign the zone from its first version on, with this denial type. With keys, the default is that of the file.
         #[arg(long, value_parser = PossibleValuesParser::new(Denial::NAMES))]
         denial: Option<String>,
         #[command(flatten)]

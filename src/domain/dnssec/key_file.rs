@@ -1,14 +1,17 @@
 //! Reads BIND's key files: the DNSKEY record of a `.key` file, and the `Name: value` lines of a `.private` file.
+//! A private key may also be in [PEM format](pem).
 //!
 //! Invariant: no error quotes its input, since the two files are easily swapped.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use jiff::tz::TimeZone;
 
-use super::Algorithm;
 use super::key::{Dnskey, PROTOCOL, Secret, ZONE_KEY_FLAG};
 use super::pair::{Pair, rsa_public, secret_of};
+use super::{Algorithm, pem};
 use crate::domain::dns::name::Name;
+use crate::domain::time::Timestamp;
 
 /// An RSA key of 4096 bits with the longest exponent has 1027 octets.
 const MAX_PUBLIC_OCTETS: usize = 1100;
@@ -18,7 +21,8 @@ const RSA_FIELDS: [&str; 6] =
 
 /// Reads a DNSKEY record or only its data. Returns its owner too, if it has one.
 pub(crate) fn read_public(text: &str) -> Result<(Option<Name>, Dnskey), String> {
-    let lines = text.trim_start_matches('\u{feff}').lines().filter_map(|line| line.split(';').next());
+    let lines =
+        text.trim_start_matches('\u{feff}').split(['\n', '\r']).filter_map(|line| line.split(';').next());
     let words = lines.flat_map(|line| line.split(|c: char| c.is_whitespace() || c == '(' || c == ')'));
     let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
     let mut parts = words.split(|word| word.eq_ignore_ascii_case("DNSKEY"));
@@ -35,6 +39,24 @@ pub(crate) fn read_public(text: &str) -> Result<(Option<Name>, Dnskey), String> 
         return Err(format!("its flags are {}, not 256 or 257", key.flags));
     }
     Ok((owner, key))
+}
+
+/// The value of a line `Name: value`.
+fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+    let mut fields = text.split(['\n', '\r']).filter_map(|line| line.split_once(':'));
+    fields.find(|(own, _)| own.trim().eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())
+}
+
+/// One of the times that BIND keeps in a private file, such as `Inactive`.
+pub(super) fn read_time(private: &str, name: &str) -> Result<Option<Timestamp>, String> {
+    let read = |value| {
+        let time = jiff::civil::DateTime::strptime("%Y%m%d%H%M%S", value)
+            .and_then(|time| time.to_zoned(TimeZone::UTC));
+        let time =
+            time.map_err(|_| format!("the line {name} of its private file is not a time as YYYYMMDDHHMMSS"))?;
+        Ok(Timestamp::from_micros(time.timestamp().as_microsecond()))
+    };
+    field(private, name).map(read).transpose()
 }
 
 /// Reads the fields of DNSKEY data.
@@ -56,13 +78,14 @@ pub(super) fn is_too_small(key: &Dnskey, algorithm: Algorithm) -> bool {
 /// Reads the private half of `key`, and signs with it once.
 pub(super) fn read_private(text: &str, key: &Dnskey, algorithm: Algorithm) -> Result<Secret, String> {
     let number = |name: &&str| {
-        let mut fields = text.lines().filter_map(|line| line.split_once(':'));
-        let field = fields.find(|(own, _)| own.trim().eq_ignore_ascii_case(name));
-        let (_, value) = field.ok_or_else(|| format!("its private file has no line {name}"))?;
-        BASE64.decode(value.trim()).map_err(|_| format!("the line {name} of its private file is not base64"))
+        let value = field(text, name).ok_or_else(|| format!("its private file has no line {name}"))?;
+        BASE64.decode(value).map_err(|_| format!("the line {name} of its private file is not base64"))
     };
     let fields = if algorithm.is_rsa() { &RSA_FIELDS[..] } else { &["PrivateKey"] };
-    let secret = secret_of(&fields.iter().map(number).collect::<Result<Vec<_>, _>>()?);
+    let secret = secret_of(&match pem::is_pem(text) {
+        true => pem::numbers(&pem::read(text)?, algorithm).unwrap_or_default(),
+        false => fields.iter().map(number).collect::<Result<Vec<_>, _>>()?,
+    });
     let pair = Pair::read(algorithm, &secret, &BASE64.decode(&key.public).unwrap_or_default());
     if pair.is_some_and(|pair| pair.sign(b"test").is_ok()) {
         return Ok(secret);

@@ -149,13 +149,13 @@ impl Lifecycle {
         };
         match imported {
             None => new.add_keys(options.scheme.roles(), Cohort::Current, at)?,
-            Some(ImportedKeys { algorithm, pairs, too_small, .. }) => {
+            Some(ImportedKeys { algorithm, pairs, idle, .. }) => {
                 for (record, role, secret) in pairs {
                     let key = Key::imported(record, role, algorithm, at.now);
                     new.new_secrets.push((key.id, secret));
                     new.keys.push((key, Cohort::Current));
                 }
-                new.extra.splice(..0, too_small);
+                new.extra.splice(..0, idle);
             }
         }
         new.extra = new.foreign(new.extra.clone());

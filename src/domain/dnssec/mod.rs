@@ -2,6 +2,7 @@
 
 pub(crate) mod canonical;
 pub(crate) mod extent;
+pub(crate) mod given_keys;
 pub(crate) mod key;
 pub(crate) mod key_file;
 pub(crate) mod lifecycle;
@@ -9,6 +10,7 @@ pub(crate) mod move_in;
 pub(crate) mod newer_copy;
 pub(crate) mod owner;
 mod pair;
+mod pem;
 pub(crate) mod schedule;
 pub(crate) mod served;
 pub(crate) mod signer;

@@ -5,15 +5,19 @@
 use serde::{Deserialize, Serialize};
 
 use super::canonical::fits_nsec3;
-use super::key::{Dnskey, Secret, ZONE_KEY_FLAG};
-use super::key_file::{is_too_small, read_private, read_public};
+use super::given_keys::Known;
+use super::key::{Dnskey, Secret};
+use super::key_file::{data_of, read_public};
 use super::lifecycle::Lifecycle;
 use super::start::{ImportedKeys, Start};
-use super::{Algorithm, Denial, Options, Role, Scheme};
+use super::{Algorithm, Denial, Options, Scheme};
 use crate::domain::dns::name::Name;
+use crate::domain::dns::zonefile::Report;
+use crate::domain::dns::zonefile::import::SigningData;
+use crate::domain::time::Timestamp;
 
 /// The limit of imported keys, and that of extra keys.
-const MAX_KEYS: usize = 8;
+pub(super) const MAX_KEYS: usize = 8;
 const NO_RSA_KEYS: &str = "RSA keys cannot be generated; import them, or choose another algorithm";
 
 /// How the owner asks for a zone to be signed. What is `None` stays as it is.
@@ -28,9 +32,56 @@ pub(crate) struct Choices {
 }
 
 impl Choices {
-    /// For a zone without keys. Without its name, what depends on that is not checked.
-    pub(crate) fn start(&self, old: Options, apex: Option<&Name>) -> Result<Start, String> {
-        let imported = ImportedKeys::read(&self.keys, apex)?;
+    /// Checks what can be checked before the zone's file is read.
+    pub(crate) fn check_for_import(&self, apex: Option<&Name>, now: Timestamp) -> Result<(), String> {
+        match self.keys.iter().any(KeyFiles::lacks_record) {
+            true => self.options(Options::default(), apex).map(drop),
+            false => self.start(Options::default(), Known { apex, published: &[], now }).map(drop),
+        }
+    }
+
+    /// For a zone that is imported from a file with this `data`. Adds its errors and warnings to `report`.
+    pub(crate) fn start_import(
+        &self,
+        apex: &Name,
+        data: &SigningData,
+        now: Timestamp,
+        report: &mut Report,
+    ) -> Option<Start> {
+        let read = |(line, fields): &(u32, Vec<String>)| {
+            Some((*line, data_of(&Vec::from_iter(fields.iter().map(String::as_str)))?))
+        };
+        let (lines, published): (Vec<u32>, Vec<Dnskey>) = data.dnskeys.iter().filter_map(read).unzip();
+        let denial = if data.has_nsec3 && fits_nsec3(apex) { Denial::Nsec3 } else { Denial::Nsec };
+        let start = self.start(
+            Options { denial, ..Options::default() },
+            Known { apex: Some(apex), published: &published, now },
+        );
+        let start = start.map_err(|reason| report.errors.add(None, reason)).ok()?;
+        // Caches or the parent may need such a key.
+        for (line, key) in lines.into_iter().zip(&published).filter(|(_, key)| !start.publishes(key)) {
+            let message = format!(
+                "the key with tag {} is not among the given ones; add it to keys or extra_dnskeys, or remove it from \
+                 the file if nothing depends on it",
+                key.tag()
+            );
+            report.errors.add(Some(line), message);
+        }
+        if let Some(keys) = &start.imported {
+            if published.is_empty() && keys.scheme == Scheme::Split {
+                report.warnings.add_first(
+                    "the file has no DNSKEY records, so it is not known whether resolvers have the zone-signing keys; \
+                     compare the zone's DNSKEY records with the old server's before you move it",
+                );
+            }
+            keys.notes.iter().rev().for_each(|note| report.warnings.add_first(note));
+        }
+        Some(start).filter(|_| report.errors.total() == 0)
+    }
+
+    /// For a zone without keys.
+    pub(crate) fn start(&self, old: Options, known: Known<'_>) -> Result<Start, String> {
+        let (imported, apex) = (ImportedKeys::read(&self.keys, known)?, known.apex);
         let extra = read_extra(self.extra.as_deref().unwrap_or_default(), apex)?;
         let mut options = self.options(old, apex)?;
         if let Some(ImportedKeys { algorithm, scheme, .. }) = imported {
@@ -53,10 +104,15 @@ impl Choices {
     }
 
     /// For a zone with keys. Returns its options and its extra keys.
-    pub(crate) fn change(&self, old: &Lifecycle, apex: &Name) -> Result<(Options, Vec<Dnskey>), String> {
+    pub(crate) fn change(
+        &self,
+        old: &Lifecycle,
+        apex: &Name,
+        now: Timestamp,
+    ) -> Result<(Options, Vec<Dnskey>), String> {
         // A request that is repeated has the keys that the zone was started with.
-        let imported = ImportedKeys::read(&self.keys, Some(apex))?;
-        let (pairs, too_small) = imported.map(|keys| (keys.pairs, keys.too_small)).unwrap_or_default();
+        let imported = ImportedKeys::read(&self.keys, Known { apex: Some(apex), published: &[], now })?;
+        let (pairs, idle) = imported.map(|keys| (keys.pairs, keys.idle)).unwrap_or_default();
         if !pairs.iter().all(|(given, ..)| old.keys.iter().any(|(own, _)| own.record() == *given)) {
             return Err(
                 "The zone has other keys already; keys can be imported only while it is unsigned".to_owned()
@@ -64,7 +120,7 @@ impl Choices {
         }
         let options = self.options(old.options, Some(apex))?;
         let extra = match &self.extra {
-            Some(texts) => old.foreign([too_small, read_extra(texts, Some(apex))?].concat()),
+            Some(texts) => old.foreign([idle, read_extra(texts, Some(apex))?].concat()),
             None => old.extra.clone(),
         };
         let needs_new_keys = !old.keys_match(options);
@@ -89,14 +145,14 @@ impl Choices {
     }
 }
 
-/// The contents of a key's two files.
+/// The contents of a key's two files. `dnskey` may be empty beside a PEM file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KeyFiles {
     pub(crate) dnskey: String,
     pub(crate) private: Secret,
 }
 
-fn read_record(text: &str, apex: Option<&Name>) -> Result<Dnskey, String> {
+pub(super) fn read_record(text: &str, apex: Option<&Name>) -> Result<Dnskey, String> {
     match (read_public(text)?, apex) {
         ((Some(owner), _), Some(apex)) if owner != *apex => {
             Err(format!("it is a key of {owner}, not of {apex}"))
@@ -114,55 +170,6 @@ fn read_extra(texts: &[String], apex: Option<&Name>) -> Result<Vec<Dnskey>, Stri
         read_record(text, apex).map_err(|cause| format!("extra_dnskeys[{at}] cannot be used: {cause}"))
     };
     texts.iter().enumerate().map(read).collect()
-}
-
-impl ImportedKeys {
-    /// Returns `None` without files. Their owners are checked if `apex` is known.
-    fn read(files: &[KeyFiles], apex: Option<&Name>) -> Result<Option<Self>, String> {
-        if files.len() > MAX_KEYS {
-            return Err(format!("keys has more than {MAX_KEYS} keys"));
-        }
-        let (mut common, mut pairs, mut too_small) = (None, Vec::<(Dnskey, Secret)>::new(), Vec::new());
-        for (at, file) in files.iter().enumerate() {
-            let refused = |cause: String| format!("keys[{at}] cannot be used: {cause}");
-            let key = read_record(&file.dnskey, apex).map_err(refused)?;
-            let algorithm = Algorithm::from_number(key.algorithm).ok_or_else(|| {
-                refused(format!("its algorithm is {}, not 8, 10, 13, 14 or 15", key.algorithm))
-            })?;
-            if *common.get_or_insert(algorithm) != algorithm {
-                return Err(refused(
-                    "it has another algorithm than keys[0]; finish that rollover first".into(),
-                ));
-            } else if pairs.iter().any(|(other, _)| other.tag() == key.tag()) {
-                return Err(refused(format!("an earlier key has its tag {}", key.tag())));
-            } else if !is_too_small(&key, algorithm) {
-                let secret = read_private(&file.private.0, &key, algorithm).map_err(refused)?;
-                pairs.push((key, secret));
-            } else if key.flags == ZONE_KEY_FLAG {
-                too_small.push(key);
-            } else {
-                return Err(refused(
-                    "it has fewer than 2048 bits; replace it at the old signer first".into(),
-                ));
-            }
-        }
-        let Some(algorithm) = common else { return Ok(None) };
-        let is_entry_point = |key: &Dnskey| key.flags != ZONE_KEY_FLAG;
-        let entry_points = pairs.iter().filter(|(key, _)| is_entry_point(key)).count();
-        if pairs.is_empty() {
-            return Err("keys has no key of at least 2048 bits".to_owned());
-        }
-        let scheme = if (1..pairs.len()).contains(&entry_points) { Scheme::Split } else { Scheme::Single };
-        let with_role = |(key, secret): (Dnskey, Secret)| {
-            let role = match scheme {
-                Scheme::Single => Role::Csk,
-                Scheme::Split if is_entry_point(&key) => Role::Ksk,
-                Scheme::Split => Role::Zsk,
-            };
-            (key, role, secret)
-        };
-        Ok(Some(Self { algorithm, scheme, pairs: pairs.into_iter().map(with_role).collect(), too_small }))
-    }
 }
 
 /// Refuses extra keys of another algorithm than the zone's, since each algorithm must sign everything (RFC 4035, 2.2).

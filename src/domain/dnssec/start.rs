@@ -1,7 +1,6 @@
 //! What a zone is switched on with: its options, and any keys from a previous signer.
 
 use super::key::{Dnskey, Secret};
-use super::key_file::data_of;
 use super::{Algorithm, Denial, Options, Role, Scheme};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -16,19 +15,11 @@ impl Start {
         Self { options: Options { denial, ..Options::default() }, ..Self::default() }
     }
 
-    /// Refuses a DNSKEY record of the zone's file, given by its fields, that would vanish. Caches or the parent may need it.
-    pub(crate) fn check_published(&self, fields: &[String]) -> Result<(), String> {
-        let imported = self.imported.iter();
+    /// Whether the zone's DNSKEY set will have this key.
+    pub(super) fn publishes(&self, key: &Dnskey) -> bool {
         let imported =
-            imported.flat_map(|keys| keys.pairs.iter().map(|(key, ..)| key).chain(&keys.too_small));
-        match data_of(&fields.iter().map(String::as_str).collect::<Vec<_>>()) {
-            Some(key) if imported.chain(&self.extra).all(|given| *given != key) => Err(format!(
-                "the key with tag {} is not among the given ones; add it to keys or extra_dnskeys, or remove it from \
-                 the file if nothing depends on it",
-                key.tag()
-            )),
-            _ => Ok(()),
-        }
+            self.imported.iter().flat_map(|keys| keys.pairs.iter().map(|(key, ..)| key).chain(&keys.idle));
+        imported.chain(&self.extra).any(|given| given == key)
     }
 }
 
@@ -38,6 +29,8 @@ pub(super) struct ImportedKeys {
     pub(super) algorithm: Algorithm,
     pub(super) scheme: Scheme,
     pub(super) pairs: Vec<(Dnskey, Role, Secret)>,
-    /// Zone-signing keys that are too small to sign. They stay published for their signatures in caches.
-    pub(super) too_small: Vec<Dnskey>,
+    /// Zone-signing keys that are not active, or too small to sign. They stay published for their signatures in caches.
+    pub(super) idle: Vec<Dnskey>,
+    /// A sentence for each given key that does not sign.
+    pub(super) notes: Vec<String>,
 }

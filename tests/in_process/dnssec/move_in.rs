@@ -56,7 +56,9 @@ fn imported_zone_is_never_served_unsigned() {
             async |text: &'static str| world.store().transact(|tx| tx.execute(text.into(), Vec::new())).await;
         sql("CREATE TRIGGER stop BEFORE INSERT ON dnssec_owners BEGIN SELECT RAISE(ABORT, 'stopped'); END")
             .await?;
-        let task = import(&world, &format!("@ DNSKEY {}\n", public(1, 257)), keys).await;
+        let task =
+            import(&world, &format!("@ DNSKEY {}\n@ DNSKEY {}\n", public(1, 257), public(2, 256)), keys)
+                .await;
         let task = finished(&world, task).await;
         assert!(
             task["status"] == "COMPLETE" && task["message"].as_str().unwrap().contains("signed again"),
@@ -257,4 +259,38 @@ fn extra_keys_pause_rollovers_and_cds() {
         );
         Ok(())
     });
+}
+
+#[test]
+fn keys_that_resolvers_cannot_have_do_not_sign() {
+    let retired = |seed, flags, times: &str| {
+        let mut key = files(seed, flags);
+        key["private"] =
+            format!("{}Publish: 20000101000000\nActivate: 20000101000000\n{times}", private(seed)).into();
+        key
+    };
+    let (inactive, deleted) =
+        ("Inactive: 20010101000000\n", "Inactive: 20010101000000\nDelete: 20010201000000\n");
+    let live = format!("@ DNSKEY {}\n", public(1, 257));
+    let both = format!("{live}@ DNSKEY {}\n@ NSEC3PARAM 1 0 0 -\n", public(2, 256));
+    for (lines, others, note, extra) in [
+        (live.as_str(), vec![files(2, 256), files(3, 257)], "the zone file does not have it", 0),
+        ("", vec![retired(2, 256, deleted), retired(3, 257, deleted)], "its Delete time has passed", 0),
+        (&both, vec![retired(2, 256, inactive)], "only published", 1),
+    ] {
+        run(async {
+            let world = World::start(Spec::all_in_one()).await?;
+            let keys = [others, vec![files(1, 257)]].concat();
+            let task = finished(&world, import(&world, lines, json!({ "keys": keys })).await).await;
+            assert!(task["status"] == "COMPLETE" && task["message"].to_string().contains(note), "{task}");
+            let shown = status(&world, task["zone_id"].as_str().unwrap()).await;
+            let keys = Vec::from_iter(
+                shown["keys"].as_array().unwrap().iter().map(|key| [&key["dnskey"], &key["role"]]),
+            );
+            assert_eq!(json!(keys), json!([[public(1, 257), "csk"]]));
+            assert_eq!(world.resolve(ZONE, RecordType::DNSKEY).await?.len(), 1 + extra);
+            assert_eq!(world.resolve(ZONE, RecordType::NSEC3PARAM).await?.len(), extra);
+            Ok(())
+        });
+    }
 }

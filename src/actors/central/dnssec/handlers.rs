@@ -11,6 +11,7 @@ use crate::actors::central::zones::handlers::lock_visible;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name::Name;
+use crate::domain::dnssec::given_keys::Known;
 use crate::domain::dnssec::lifecycle::{Event, Lifecycle, Moment, Wait};
 use crate::domain::dnssec::move_in::Choices;
 use crate::domain::ids::ZoneId;
@@ -175,7 +176,9 @@ impl CentralService {
 /// Gives keys to a zone. It has an `old` state until the removal of its previous keys is published.
 fn start(old: Option<State>, choices: &Choices, apex: &Name, at: &Moment) -> Result<State, CentralError> {
     let options = old.as_ref().map(|old| old.lifecycle.options).unwrap_or_default();
-    let start = choices.start(options, Some(apex)).map_err(|reason| refusals::bad_request(&reason))?;
+    let start = choices
+        .start(options, Known { apex: Some(apex), published: &[], now: at.now })
+        .map_err(|reason| refusals::bad_request(&reason))?;
     let mut state = State::new(Lifecycle::start(start, at)?);
     if let Some(old) = old {
         state.lifecycle.revision += old.lifecycle.revision;
@@ -191,7 +194,7 @@ fn apply(state: &mut State, request: &Request, apex: &Name, at: &Moment) -> Resu
     match (request, fault) {
         (Request::Configure { enabled, choices }, _) => {
             let (options, extra) =
-                choices.change(lifecycle, apex).map_err(|reason| refusals::bad_request(&reason))?;
+                choices.change(lifecycle, apex, at.now).map_err(|reason| refusals::bad_request(&reason))?;
             // First, so that caches drop the extra keys before a rollover starts.
             let changed_extra = lifecycle.set_extra(extra, at);
             Ok(lifecycle.configure(*enabled, options, at)?.or(changed_extra))

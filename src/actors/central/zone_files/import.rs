@@ -26,7 +26,7 @@ use crate::domain::auth::identity::Identity;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::soa;
-use crate::domain::dns::zonefile::import::{Apex, Import, ImportedSet, KeyCheck, Rules};
+use crate::domain::dns::zonefile::import::{Apex, Import, ImportedSet, Rules};
 use crate::domain::dns::zonefile::{Finding, Report, decode, needs_conversion};
 use crate::domain::ids::{ProjectId, RecordsetId, TaskId, ZoneId};
 use crate::domain::tenancy::quota::Quotas;
@@ -140,24 +140,21 @@ impl CentralService {
             masters: Vec::new(),
         };
         let (admitted, rules) = self.admit_import(&project, privileges, &request).await?;
-        let signing = match signing {
-            Some(sealed) => Some(self.open_signing(held.task.id, &sealed, apex.name()).await?),
+        let choices = match signing {
+            Some(sealed) => Some(self.open_signing(held.task.id, &sealed).await?),
             None => None,
         };
-        let max_bytes = record_bytes::limit(&rules.quotas);
-        let (line, start) = (apex.line(), signing.clone());
+        let (max_bytes, line, now) = (record_bytes::limit(&rules.quotas), apex.line(), self.clock.now());
         let check = move |cancel: &AtomicBool| {
-            let check_key = start.map(|start| move |fields: &[String]| start.check_published(fields));
-            Import::check_signed(
-                text,
-                &apex,
-                &rules,
-                check_key.as_ref().map(|check| check as KeyCheck<'_>),
-                cancel,
-            )
+            let rules = Rules { is_signed: choices.is_some(), ..rules };
+            let (file, mut report) = Import::check(text, &apex, &rules, cancel);
+            let start = choices.zip(file.as_ref()).and_then(|(choices, file)| {
+                choices.start_import(apex.name(), file.signing_data(), now, &mut report)
+            });
+            (file.filter(|_| report.errors.total() == 0), start, report)
         };
-        let file;
-        (file, *report) = run_blocking(check).await?;
+        let (file, signing);
+        (file, signing, *report) = run_blocking(check).await?;
         let admitted = admitted.inspect_err(|fault| {
             let cause = message(fault);
             match fault.kind.as_ref() {

@@ -8,10 +8,7 @@ use crate::actors::central::error::CentralError;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
-use crate::domain::dns::name::Name;
-use crate::domain::dnssec::Options;
 use crate::domain::dnssec::move_in::Choices;
-use crate::domain::dnssec::start::Start;
 use crate::domain::ids::TaskId;
 use crate::domain::zone::task::Task;
 use crate::store::repo::admin::secrets;
@@ -26,10 +23,6 @@ pub(super) async fn seal(tx: &mut dyn Tx, job: TaskId, choices: &Choices) -> Res
     secrets::seal(tx, &Kind::ImportJob.context(job), &text, None).await
 }
 
-fn start(choices: &Choices, apex: Option<&Name>) -> Result<Start, Fault> {
-    choices.start(Options::default(), apex).map_err(|reason| refusals::bad_request(&reason))
-}
-
 impl Handle<StartSignedImport> for CentralService {
     async fn handle(
         &self,
@@ -41,7 +34,9 @@ impl Handle<StartSignedImport> for CentralService {
         if !choices.keys.is_empty() {
             self.allow(cx, Rule::ImportZoneDnssecKeys, &own)?;
         }
-        start(&choices, import.name.as_ref())?;
+        choices
+            .check_for_import(import.name.as_ref(), self.clock.now())
+            .map_err(|reason| refusals::bad_request(&reason))?;
         let request = CreateImport { zonefile: String::new(), attributes: import.attributes };
         self.accept_import::<StartSignedImport>(cx, request, import.name, Some(import.last), Some(choices))
             .await
@@ -49,13 +44,11 @@ impl Handle<StartSignedImport> for CentralService {
 }
 
 impl CentralService {
-    /// The inverse of [`seal`], with the checks that need the zone's name.
-    pub(super) async fn open_signing(&self, job: TaskId, sealed: &str, apex: &Name) -> Result<Start, Fault> {
+    /// The inverse of [`seal`].
+    pub(super) async fn open_signing(&self, job: TaskId, sealed: &str) -> Result<Choices, Fault> {
         let context = Kind::ImportJob.context(job);
         let opened = self.store.read(|tx| Box::pin(async move { tx.vault().open(&context, sealed) }));
         let text = opened.await.map_err(CentralError::Store)?;
-        let choices = serde_json::from_str(&text)
-            .map_err(|_| Fault::internal("unknown", "the job's keys are damaged"))?;
-        start(&choices, Some(apex))
+        serde_json::from_str(&text).map_err(|_| Fault::internal("unknown", "the job's keys are damaged"))
     }
 }

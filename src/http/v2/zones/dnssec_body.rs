@@ -21,14 +21,15 @@ pub(super) struct Given {
     pub(super) choices: Choices,
 }
 
-/// A key pair in the file format of BIND.
+/// A key pair in the file format of BIND, or with a private key in PEM format.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "DnssecKeyFiles")]
 pub(crate) struct GivenKey {
-    /// The text of the `.key` file.
+    /// The text of the `.key` file. An import finds the record of a PEM key in its zone file.
+    #[serde(default)]
     dnskey: String,
-    /// The text of the `.private` file. It is never returned.
+    /// The text of the `.private` or `.pem` file. It is never returned.
     private: String,
 }
 

@@ -54,6 +54,8 @@ pub struct Rules {
     pub lists_all: bool,
     /// The zone has records that the file lacks, so a target that is not in the file is no mistake.
     pub is_partial: bool,
+    /// The zone will be signed.
+    pub is_signed: bool,
     /// The file is compared with an existing zone, whose signing it does not affect.
     pub(crate) zone_exists: bool,
     /// What that zone holds. The file may exceed the zone's quotas by as much, since it can repeat records that do not
@@ -73,6 +75,7 @@ impl Default for Rules {
             servers: Vec::new(),
             lists_all: false,
             is_partial: false,
+            is_signed: false,
             zone_exists: false,
             held: Size::default(),
         }
@@ -99,8 +102,13 @@ pub struct ImportedSet {
     pub records: Vec<String>,
 }
 
-/// Checks the fields of a DNSKEY record at the apex, and returns the error for its line.
-pub(crate) type KeyCheck<'a> = &'a dyn Fn(&[String]) -> Result<(), String>;
+/// What a file shows of the way in which its zone is signed.
+#[derive(Debug, Default)]
+pub(crate) struct SigningData {
+    /// The line and the fields of each DNSKEY record at the apex, if [`Rules::is_signed`] is set.
+    pub(crate) dnskeys: Vec<(u32, Vec<String>)>,
+    pub(crate) has_nsec3: bool,
+}
 
 /// A zone file without errors.
 #[derive(Debug)]
@@ -111,6 +119,7 @@ pub struct Import {
     ttl: Option<Ttl>,
     apex: ApexLines,
     aliases: Aliases,
+    signing: SigningData,
     /// The number of index entries that [`Self::next_sets`] has passed.
     position: usize,
 }
@@ -120,24 +129,13 @@ impl Import {
     /// `cancel` ends it with an error.
     #[must_use]
     pub fn check(text: String, apex: &Apex, rules: &Rules, cancel: &AtomicBool) -> (Option<Self>, Report) {
-        Self::check_signed(text, apex, rules, None, cancel)
-    }
-
-    /// Like [`Self::check`]. With `check_key`, the zone will be signed.
-    pub(crate) fn check_signed(
-        text: String,
-        apex: &Apex,
-        rules: &Rules,
-        check_key: Option<KeyCheck<'_>>,
-        cancel: &AtomicBool,
-    ) -> (Option<Self>, Report) {
-        let (checked, mut report) = scan::check(text, apex, rules, check_key, cancel);
+        let (checked, mut report) = scan::check(text, apex, rules, cancel);
         report.warnings.sort_if_listing_all();
         report.errors.sort_if_listing_all();
         let import = checked.filter(|_| report.errors.total() == 0).map(
-            |Checked { mut index, size, soa, ttl, apex, aliases }| {
+            |Checked { mut index, size, soa, ttl, apex, aliases, signing }| {
                 index.sort_for_writing();
-                Self { index, size, soa, ttl, apex, aliases, position: 0 }
+                Self { index, size, soa, ttl, apex, aliases, signing, position: 0 }
             },
         );
         (import, report)
@@ -152,6 +150,10 @@ impl Import {
     #[must_use]
     pub const fn soa(&self) -> (&Soa, Option<Ttl>) {
         (&self.soa, self.ttl)
+    }
+
+    pub(crate) const fn signing_data(&self) -> &SigningData {
+        &self.signing
     }
 
     pub(crate) const fn aliases(&self) -> &Aliases {

@@ -12,7 +12,7 @@ use super::aliases::Aliases;
 use super::index::Index;
 use super::located::ApexLines;
 use super::sets::{self, GENERATED_SETS};
-use super::{Apex, KeyCheck, Rules, Size};
+use super::{Apex, Rules, SigningData, Size};
 use super::{hidden, mistakes};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::{RData, Soa};
@@ -26,12 +26,13 @@ const EARLY_CHECK: usize = 65_536;
 const SPARE_RECORDS: usize = 100_000;
 /// Bounds the apex NS records that are remembered for a warning.
 const MAX_SERVERS: usize = 16;
+/// Bounds the DNSKEY records that given keys are compared with.
+const MAX_DNSKEYS: usize = 32;
 
 struct Scan<'r> {
     zone: &'r Name,
     rules: &'r Rules,
-    /// Set if the zone will be signed.
-    check_key: Option<KeyCheck<'r>>,
+    signing: SigningData,
     report: Report,
     /// The SOA record, its TTL and its line.
     soa: Option<(Soa, Option<Ttl>, u32)>,
@@ -51,13 +52,13 @@ pub(super) struct Checked {
     pub(super) ttl: Option<Ttl>,
     pub(super) apex: ApexLines,
     pub(super) aliases: Aliases,
+    pub(super) signing: SigningData,
 }
 
 pub(super) fn check(
     text: String,
     apex: &Apex,
     rules: &Rules,
-    check_key: Option<KeyCheck<'_>>,
     cancel: &AtomicBool,
 ) -> (Option<Checked>, Report) {
     let zone = apex.name();
@@ -68,7 +69,7 @@ pub(super) fn check(
     let mut scan = Scan {
         zone,
         rules,
-        check_key,
+        signing: SigningData::default(),
         report: Report::listing_all(rules.lists_all),
         soa: None,
         servers: Vec::new(),
@@ -97,7 +98,7 @@ pub(super) fn check(
     // A record with an error is missing from the index, so whatever points to it would get a false warning.
     let mistakes = Some(mistakes).filter(|_| report.errors.total() == 0).unwrap_or_default();
     scan.finish(&mut report, mistakes);
-    let (size, servers, aliases) = (outcome.size, scan.servers, outcome.aliases);
+    let (size, servers, aliases, signing) = (outcome.size, scan.servers, outcome.aliases, scan.signing);
     let checked = |(soa, ttl, soa_line)| Checked {
         index,
         size,
@@ -105,6 +106,7 @@ pub(super) fn check(
         ttl,
         apex: ApexLines { soa_line, servers },
         aliases,
+        signing,
     };
     (scan.soa.map(checked), report)
 }
@@ -151,9 +153,12 @@ impl Scan<'_> {
                 Event::Range(..) => {}
                 Event::Skipped(line, kind) => self.skipped(line, kind),
                 Event::Key(line, name, fields) => {
-                    let check = self.check_key.filter(|_| name == *self.zone);
-                    if let Some(Err(message)) = check.map(|check| check(&fields)) {
-                        self.error(line, message);
+                    if self.rules.is_signed && name == *self.zone {
+                        match self.signing.dnskeys.len() < MAX_DNSKEYS {
+                            true => self.signing.dnskeys.push((line, fields)),
+                            false => self
+                                .error(line, format!("the zone has more than {MAX_DNSKEYS} DNSKEY records")),
+                        }
                     }
                     self.skipped(line, DNSKEY);
                 }
@@ -254,6 +259,7 @@ impl Scan<'_> {
                 self.warn(line, "WINS and WINSR records only work on Windows DNS; this one was not imported");
             }
             _ => {
+                self.signing.has_nsec3 |= matches!(kind.mnemonic(), Some("NSEC3" | "NSEC3PARAM"));
                 *self.signed.get_or_insert((line, BTreeMap::new())).1.entry(kind.to_string()).or_default() +=
                     1;
             }
@@ -266,10 +272,10 @@ impl Scan<'_> {
             let total: u64 = counts.values().sum();
             let counts: Vec<String> = counts.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
             let subject = if total == 1 { "record was" } else { "records were" };
-            let outcome = match self.check_key {
+            let outcome = match self.rules.is_signed {
                 _ if self.rules.zone_exists => "the zone keeps its own DNSSEC settings",
-                Some(_) => "the zone is signed again",
-                None => {
+                true => "the zone is signed again",
+                false => {
                     "the zone is served unsigned, so remove its DS record from the parent zone first, or import it with its keys"
                 }
             };
