@@ -78,10 +78,10 @@ fn failed_file_changes_nothing_and_the_others_go_on() {
     ] {
         assert!(output.contains(expected), "{expected}: {output}");
     }
-    // An import accepts this record, and the API does not.
-    shell.write_zone("a.example", "x TXT fine\nx HTTPS 1 .\n HTTPS 2 . alpn=own\n");
+    // Only the change set knows that this name has other records.
+    shell.write_zone("a.example", "x TXT fine\ny TXT fine\nh1 CNAME x\n");
     for option in ["--dry-run", "--wait"] {
-        let error = "nothing was changed: line 5: cannot create x.a.example. HTTPS";
+        let error = "nothing was changed: line 5: cannot create h1.a.example. CNAME";
         shell.expect(1, &format!("zone apply a.example --no-delete {option}"), error);
     }
     assert_eq!(shell.changes("a.example"), before);
@@ -150,4 +150,20 @@ fn token_with_rules_applies_a_file_within_them() {
     for zone in ["example.net", id.as_str().unwrap()] {
         assert!(!shell.run(1, &format!("zone apply example.net --zone {zone} {token}")).contains("secret"));
     }
+}
+
+#[test]
+fn export_can_be_applied_whatever_an_import_has_created() {
+    let shell = Shell::new();
+    let odd =
+        "a-* TXT owner\nblocked CNAME .\nempty CNAME *.\nx HTTPS 2 . alpn=own\nplain SRV 1 1 1 a.example.\n";
+    shell.write_zone("example.org", odd);
+    shell.run(0, "zone import example.org");
+    let export = shell.run(0, "zone export example.org");
+    std::fs::write(shell.folder.path().join("export"), &export).unwrap();
+    shell.write_zone("example.org", "");
+    shell.run(0, "zone apply example.org --force");
+    shell.expect(1, "record add example.org blocked CNAME .", "cannot be the root");
+    shell.expect(0, "zone apply export", "5 created");
+    shell.expect(0, "zone apply export --exit-code", "[unusable_data]");
 }

@@ -14,6 +14,7 @@ pub(crate) mod deleted_zones;
 pub(crate) mod deployment;
 pub(crate) mod details;
 pub mod dnssec;
+pub(crate) mod file_changes;
 pub mod floating_ips;
 pub mod imports;
 pub mod inbox;
@@ -75,6 +76,7 @@ tables! {
     deployment,
     details,
     dnssec,
+    file_changes,
     floating_ips,
     imports,
     inbox,

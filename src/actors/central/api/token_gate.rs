@@ -7,6 +7,7 @@ use super::apex::{GetZoneNs, GetZoneSoa};
 use super::changes::{ApplyChangeset, FindZoneChanges};
 use super::details::{FindPreviousSerials, FindSigningStates, GetNameserverNames, GetZoneQuotas};
 use super::dnssec::FindDnssecEvents;
+use super::file_changes::ApplyFileChanges;
 use super::lookups::{CancelSearch, FindExactFirst};
 use super::outbox::EmitFault;
 use super::powerdns::{ChoosePowerdnsZone, FindPowerdnsZones, GetPowerdnsZone, PatchRrsets};
@@ -43,6 +44,7 @@ const WITHIN_RULES: &[&str] = &[
     UpdateRecordset::NAME,
     DeleteRecordset::NAME,
     ApplyChangeset::NAME,
+    ApplyFileChanges::NAME,
     FindPowerdnsZones::NAME,
     GetPowerdnsZone::NAME,
     ChoosePowerdnsZone::NAME,

@@ -1,8 +1,10 @@
 //! Handlers for [`crate::actors::central::api::changes`].
 
 use super::prepared::needs_more;
+use super::rules::Source;
 use crate::actors::central::api::changes::{ApplyChangeset, FindZoneChanges, RollbackZone};
 use crate::actors::central::api::details::FindPreviousSerials;
+use crate::actors::central::api::file_changes::ApplyFileChanges;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::zones::wakeup::Lag;
 use crate::actors::central::{CentralService, refusals};
@@ -18,10 +20,23 @@ use crate::transport::{Cx, Fault, Handle, Message as _};
 
 impl Handle<ApplyChangeset> for CentralService {
     async fn handle(&self, cx: &Cx, m: ApplyChangeset) -> Result<Applied, Fault> {
+        self.apply_changeset(cx, m, Source::Client).await
+    }
+}
+
+impl Handle<ApplyFileChanges> for CentralService {
+    async fn handle(&self, cx: &Cx, m: ApplyFileChanges) -> Result<Applied, Fault> {
+        self.apply_changeset(cx, m.0, Source::File).await
+    }
+}
+
+impl CentralService {
+    async fn apply_changeset(&self, cx: &Cx, m: ApplyChangeset, source: Source) -> Result<Applied, Fault> {
         if m.items.len() > self.config.max_changeset_items {
             return Err(refusals::changeset_size(self.config.max_changeset_items));
         }
-        let prepared = self.prepare_changeset(cx, &m).await?;
+        let mut prepared = self.prepare_changeset(cx, &m).await?;
+        prepared.source = source;
         // A large change set gets a transaction of its own, so that it does not delay other zones' changes.
         if !m.dry_run && !prepared.is_large() {
             return self.apply_batched(cx, prepared, m).await;

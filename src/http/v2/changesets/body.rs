@@ -21,13 +21,18 @@ use crate::http::extract::value::{
 use crate::http::v2::recordsets::body::{self, NEW_RECORDSET};
 use crate::transport::{Fault, FaultCode};
 
-/// The serial and the `dry_run` flag of a body.
-type Given = (Option<Serial>, bool);
+/// The members of a body, apart from its changes.
+#[derive(Default)]
+pub(super) struct Given {
+    serial: Option<Serial>,
+    dry_run: bool,
+    is_from_file: bool,
+}
 
 const MAX_SERIAL: i64 = u32::MAX as i64;
 const DRY_RUN: Field<Given> = field("dry_run")
     .typed::<Option<bool>>("Validate the request and return the result without applying it.")
-    .set(|(_, to), input| boolean(input.value, "dry_run").map(|flag| *to = flag));
+    .set(|to, input| boolean(input.value, "dry_run").map(|flag| to.dry_run = flag));
 pub(super) const CHANGESET: FieldSet<Given> = FieldSet {
     resource: "changeset",
     read_only: &[],
@@ -37,11 +42,16 @@ pub(super) const CHANGESET: FieldSet<Given> = FieldSet {
             .typed::<Option<u32>>(
                 "Apply only if the zone has no unpublished changes and its serial equals this value.",
             )
-            .set(|(to, _), input| match input.value {
+            .set(|to, input| match input.value {
                 Value::Null => Ok(()),
-                value => put(to, serial(value, "if_serial")),
+                value => put(&mut to.serial, serial(value, "if_serial")),
             }),
         DRY_RUN,
+        field("from_zone_file")
+            .typed::<Option<bool>>(
+                "Also accept the names and the data that only an import of a zone file does.",
+            )
+            .set(|to, input| boolean(input.value, "from_zone_file").map(|flag| to.is_from_file = flag)),
         field("changes").required().typed::<super::Changes>("").deferred(),
     ],
 };
@@ -53,7 +63,7 @@ pub(super) const ROLLBACK: FieldSet<Given> = FieldSet {
             .required()
             .range(0, MAX_SERIAL)
             .typed::<u32>("The earlier serial to restore.")
-            .set(|(to, _), input| put(to, serial(input.value, "serial"))),
+            .set(|to, input| put(&mut to.serial, serial(input.value, "serial"))),
         DRY_RUN,
     ],
 };
@@ -68,6 +78,7 @@ pub(crate) struct ParsedChangeset {
     /// Errors in the remaining items.
     pub(crate) violations: Vec<Violation>,
     pub(crate) replacements: Replacements,
+    pub(crate) is_from_file: bool,
 }
 
 /// The `upsert` items whose names only an import or a dynamic update can create, each with the error for creating it.
@@ -109,7 +120,7 @@ pub(crate) fn changeset(
     supported: &[RecordType],
     max_items: usize,
 ) -> Result<ParsedChangeset, ApiError> {
-    let (if_serial, dry_run) = CHANGESET.read(object).map_err(plain)?;
+    let Given { serial: if_serial, dry_run, is_from_file } = CHANGESET.read(object).map_err(plain)?;
     let given = match object.get("changes").unwrap_or(&Value::Null) {
         Value::Array(given) if !given.is_empty() && given.len() <= max_items => given,
         Value::Array(given) if given.is_empty() => {
@@ -128,7 +139,7 @@ pub(crate) fn changeset(
     let mut violations = Vec::new();
     let mut replacements = Replacements::default();
     for (at, value) in (0_u32..).zip(given) {
-        let read = |upsert| item(at, value, zone_id, supported, upsert).map_err(plain);
+        let read = |upsert| item(at, value, zone_id, supported, upsert, is_from_file).map_err(plain);
         match read(Step::Upsert) {
             Ok(item) => items.push(item),
             Err(ApiError::Fault(fault)) => match read(Step::Replace) {
@@ -145,11 +156,12 @@ pub(crate) fn changeset(
         message: ApplyChangeset { zone_id, if_serial, dry_run, items },
         violations,
         replacements,
+        is_from_file,
     })
 }
 
 pub(crate) fn rollback(object: &Object, zone_id: ZoneId) -> Result<RollbackZone, ApiError> {
-    let (Some(serial), dry_run) = ROLLBACK.read(object).map_err(plain)? else {
+    let Given { serial: Some(serial), dry_run, .. } = ROLLBACK.read(object).map_err(plain)? else {
         return Err(Fault::violations(vec![Violation {
             path: vec![name_at("serial")],
             message: "'serial' is a required property".to_owned(),
@@ -168,6 +180,7 @@ fn item(
     zone_id: ZoneId,
     supported: &[RecordType],
     upsert_as: Step,
+    is_from_file: bool,
 ) -> Result<Item, ApiError> {
     let Value::Object(members) = value else {
         return Err(ApiError::invalid_object("Provided object is not a JSON object"));
@@ -191,7 +204,9 @@ fn item(
     }
     let Some(id) = get("id") else {
         let step = if step == Step::Upsert { upsert_as } else { step };
-        let set = body::named_recordset(&Object::of(&set_fields), zone_id, supported, step)?;
+        // A replacement may have any name and any data that can be stored. Central checks the rest.
+        let parsed_as = if is_from_file { Step::Replace } else { step };
+        let set = body::named_recordset(&Object::of(&set_fields), zone_id, supported, parsed_as)?;
         let (subject, ttl, description) =
             (Subject::Named(set.name, set.kind), set.ttl, Some(set.description));
         return Ok(Item { at, step, subject, ttl, description, records: set.records, if_version });

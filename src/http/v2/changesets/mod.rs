@@ -13,6 +13,7 @@ use super::recordsets::view::RecordsetView;
 use super::warnings::{self, WarningView};
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::changes::ApplyChangeset;
+use crate::actors::central::api::file_changes::ApplyFileChanges;
 use crate::domain::ids::{RecordsetId, ZoneId};
 use crate::domain::zone::changeset::{Applied, Effected};
 use crate::http::context::Ctx;
@@ -106,17 +107,20 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
     let settings = &ctx.api.settings;
     let (supported, max_items) = (&settings.supported_types, settings.max_changeset_items);
     let read = body::changeset(&object, path.zone_id, supported, max_items)?;
+    let send = async |message| match read.is_from_file {
+        true => ctx.central(ApplyFileChanges(message)).await,
+        false => ctx.central(message).await,
+    };
     if read.violations.is_empty() {
-        let applied = read.replacements.restore(ctx.central(read.message).await)?;
+        let applied = read.replacements.restore(send(read.message).await)?;
         return Ok(respond(&ctx, &applied).await);
     }
     // Dry-run the well-formed items too, so that the client gets all errors in one response.
     let dry_run_error = match read.message.items.is_empty() {
         true => None,
-        false => read
-            .replacements
-            .restore(ctx.central(ApplyChangeset { dry_run: true, ..read.message }).await)
-            .err(),
+        false => {
+            read.replacements.restore(send(ApplyChangeset { dry_run: true, ..read.message }).await).err()
+        }
     };
     Err(body::merge_errors(read.violations, dry_run_error))
 }

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::domain::dns::hostname::parse_owner;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::dns::zonefile::Report;
@@ -13,11 +14,13 @@ use crate::domain::ids::ZoneId;
 use crate::domain::zone::Zone;
 use crate::domain::zone::changeset::Step;
 use crate::domain::zone::file_plan::{Difference, Limits, Plan};
+use crate::domain::zone::record_rules::{Held, check_records};
+use crate::domain::zone::recordset_rules::{check_creatable, check_owner};
 use crate::http::openapi::StepSchema;
 use crate::http::v2::imports::{FindingView, findings};
 
-/// Room for the members that a client adds to the change set, such as `dry_run`.
-const SPARE_BYTES: usize = 64;
+/// Room for the change set's other members, such as the `dry_run` that a client adds.
+const SPARE_BYTES: usize = 96;
 
 /// The difference between a zone file and its zone.
 #[derive(Serialize, JsonSchema)]
@@ -158,7 +161,24 @@ fn changeset(plan: &Plan<'_>, limits: Limits) -> Result<serde_json::Map<String, 
             "the changed recordsets take {bytes} bytes, but a change set holds at most {body}"
         )));
     }
-    Ok(serde_json::Map::from_iter([("changes".to_owned(), changes)]))
+    let mut body = serde_json::Map::from_iter([("changes".to_owned(), changes)]);
+    // Only if it is needed, because a process of release 0.3.0 refuses the member.
+    if plan.differences.iter().any(needs_rules_of_import) {
+        body.insert("from_zone_file".to_owned(), true.into());
+    }
+    Ok(body)
+}
+
+/// Whether a difference has a name or a record that an ordinary change set would refuse.
+fn needs_rules_of_import(Difference { name, kind, old, new }: &Difference<'_>) -> bool {
+    let Some(new) = new else { return false };
+    let is_creatable = || {
+        parse_owner(name.as_str(), "name").is_ok()
+            && check_creatable(*kind, name).and(check_owner(*kind, name)).is_ok()
+    };
+    let held = Held::Records(old.map(|old| old.records.as_slice()).unwrap_or_default());
+    let texts = new.records.iter().map(|text| Ok(text.as_str()));
+    old.is_none() && !is_creatable() || !check_records(*kind, Some(name), texts, held).violations.is_empty()
 }
 
 /// The id and the version make an item fail if, and only if, another writer has changed its recordset.
