@@ -15,16 +15,30 @@ use crate::domain::zone::powerdns::content;
 #[derive(Serialize)]
 pub(super) struct ZoneView<'a> {
     account: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    api_rectify: Option<bool>,
     catalog: &'a str,
     dnssec: bool,
     edited_serial: u32,
     id: String,
     kind: &'static str,
+    last_check: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    master_tsig_key_ids: Option<[(); 0]>,
     masters: Vec<String>,
     name: String,
+    notified_serial: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    nsec3narrow: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    nsec3param: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     rrsets: Option<Vec<RrsetView<'a>>>,
     serial: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    slave_tsig_key_ids: Option<[(); 0]>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    soa_edit: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     soa_edit_api: Option<&'a str>,
     url: String,
@@ -54,7 +68,23 @@ struct RecordView<'a> {
 }
 
 impl<'a> ZoneView<'a> {
+    /// A zone by itself. Clients index the members that PowerDNS always sends, so those without a meaning here are
+    /// constants.
     pub(super) fn of(zone: &'a ZoneSummary, rrsets: Option<&'a [Rrset]>) -> Self {
+        Self {
+            api_rectify: Some(false),
+            master_tsig_key_ids: Some([]),
+            nsec3narrow: Some(false),
+            nsec3param: Some(""),
+            rrsets: rrsets.map(|rrsets| rrsets.iter().map(RrsetView::of).collect()),
+            slave_tsig_key_ids: Some([]),
+            soa_edit: Some(""),
+            ..Self::listed(zone)
+        }
+    }
+
+    /// A zone in a list.
+    pub(super) fn listed(zone: &'a ZoneSummary) -> Self {
         let (id, echoed) = (zone_id::encode(&zone.name), &zone.echoed);
         Self {
             account: &echoed.account,
@@ -70,8 +100,16 @@ impl<'a> ZoneView<'a> {
             },
             masters: zone.masters.iter().map(ToString::to_string).collect(),
             name: zone.name.key(),
-            rrsets: rrsets.map(|rrsets| rrsets.iter().map(RrsetView::of).collect()),
             serial: zone.serial.number(),
+            last_check: 0,
+            notified_serial: zone.serial.number(),
+            api_rectify: None,
+            master_tsig_key_ids: None,
+            nsec3narrow: None,
+            nsec3param: None,
+            rrsets: None,
+            slave_tsig_key_ids: None,
+            soa_edit: None,
             // DNSControl's library refuses an empty one.
             soa_edit_api: Some(echoed.soa_edit_api.as_str()).filter(|text| !text.is_empty()),
         }

@@ -54,8 +54,9 @@ impl ZoneBody {
             return Err(ApiError::bad_request("A Slave zone gets its rrsets from its masters"));
         }
         let mut changes = rrsets::changes(self.rrsets(), &name, supported, Some(ChangeType::Replace))?;
-        // A client cannot know the SOA record before the zone exists, because its refresh timer is random.
-        changes.retain(|change| change.kind != RecordType::Soa || change.name != name);
+        // The pool provides both. A tool that copies a zone sends those of its source.
+        changes
+            .retain(|change| !matches!(change.kind, RecordType::Soa | RecordType::Ns) || change.name != name);
         // Central has a default for a name that is no mail domain.
         let email = Some(format!("hostmaster@{}", name.key().trim_end_matches('.')))
             .filter(|email| kind == ZoneKind::Primary && check_email(email).is_ok());

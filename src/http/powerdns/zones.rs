@@ -39,7 +39,7 @@ struct PatchBody {
 
 pub(super) async fn list(ctx: Ctx) -> Answer {
     let found = ctx.search(FindPowerdnsZones { name: name_parameter(&ctx, "zone")? }).await?;
-    let views: Vec<_> = found.iter().map(|zone| ZoneView::of(zone, None)).collect();
+    let views: Vec<_> = found.iter().map(ZoneView::listed).collect();
     Ok(json(&mut HttpResponse::Ok(), &views))
 }
 
