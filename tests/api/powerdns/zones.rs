@@ -37,12 +37,12 @@ fn creation_is_atomic_and_fields_are_echoed(wire: &Wire) {
         let address = replace(WWW, "A", &["192.0.2.1"]);
         let conflict = zone(&[address.clone(), replace(WWW, "CNAME", &["host.example.net."])]);
         member.post(ZONES, conflict).await.is(422).says("RRset www.example.org. IN CNAME");
-        let body = zone(&[replace(ORIGIN, "NS", &["ns.example.com."])]);
-        member.post(ZONES, body).await.is(422).says("ns1.example.net.");
         assert_eq!(native(member).await, json!([]));
 
         let soa = replace(ORIGIN, "SOA", &["ns.example.com. a.example.com. 1 2 3 4 5"]);
-        member.post(ZONES, zone(&[address, soa])).await.is(201);
+        let servers = replace(ORIGIN, "NS", &["ns.example.com."]);
+        let created = member.post(ZONES, zone(&[address, soa, servers])).await.is(201);
+        assert!(!created.text.contains("ns.example.com."), "{created:?}");
         member.post(ZONES, new(ORIGIN)).await.is(409).says("Duplicate");
         assert_eq!(records(member).await, ["www.example.org. A 192.0.2.1"]);
         let stored = &native(member).await[0];

@@ -1,5 +1,7 @@
 //! The differences from PowerDNS that `docs/powerdns-api.md` lists, each tried on both.
 
+use std::mem::discriminant;
+
 use serde_json::{Value, json};
 
 use super::comparison::Pair;
@@ -50,6 +52,13 @@ fn statuses_differ_as_the_manual_says() {
         ("Slave", ("PUT", zone.clone(), json!({"kind": "Slave"}))),
         ("`dnssec`", ("PUT", zone.clone(), json!({"kind": "Native", "dnssec": true}))),
         ("unknown `kind`", ("POST", ZONES.to_owned(), json!({"name": "example.com.", "kind": "Other"}))),
+        ("root", patch(&[replace("blocked.example.org.", "CNAME", &["."])])),
+        ("auto", patch(&[replace("auto.example.org.", "HTTPS", &["1 . ipv4hint=auto"])])),
+        ("ANY", patch(&[delete(NEW, "ANY")])),
+        (
+            "as it was read",
+            ("PUT", zone.clone(), json!({"kind": "Native", "rrsets": [replace(NEW, "A", &["192.0.2.1"])]})),
+        ),
         ("below", ("DELETE", zone.clone(), Value::Null)),
     ];
     for api in [&pair.ordain, &pair.powerdns] {
@@ -86,4 +95,18 @@ fn data_differs_as_the_manual_says() {
     });
     assert_eq!(theirs, json!([[["ns.example.com."], ["2001:db8::1"], ["first", "second"]], "ada"]));
     assert_eq!(ours, json!([[["ns1.example.net.", "ns2.example.net."], ["2001:DB8:0::1"], ["first"]], ""]));
+}
+
+#[test]
+fn zones_have_all_members_that_powerdns_sends() {
+    let pair = Pair::start();
+    let [ours, theirs] = [&pair.ordain, &pair.powerdns].map(|api| {
+        api.post(ZONES, json!({"name": ORIGIN, "kind": "Native", "soa_edit_api": "DEFAULT"})).is(201);
+        [api.read(ZONES)[0].take(), api.read(&format!("{ZONES}/{ORIGIN}"))]
+    });
+    for (ours, theirs) in ours.iter().zip(&theirs) {
+        for (member, value) in theirs.as_object().unwrap() {
+            assert_eq!(discriminant(&ours[member]), discriminant(value), "{member} in {ours}");
+        }
+    }
 }

@@ -1,6 +1,7 @@
 //! Clients of the PowerDNS API, set up with the recipes of `docs/powerdns-api.md`.
 
 mod acme_sh;
+mod copies;
 mod dnscontrol;
 mod external_dns;
 mod lego;
