@@ -7,7 +7,7 @@ use hyper::Method;
 use serde_json::{Map, Value, json};
 
 use super::output::{Column, printable, table, text};
-use super::{Changing, Client, absolute, path};
+use super::{Changing, Client, absolute, names, path};
 
 const TIMER_COLUMNS: [Column; 4] =
     [("TIMER", "timer"), ("SECONDS", "seconds"), ("MIN", "min"), ("MAX", "max")];
@@ -18,16 +18,16 @@ pub(in crate::cli) struct SoaRequest {
     /// The zone's name or id.
     zone: String,
     /// Seconds between a secondary's checks of the serial.
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS", value_parser = names::seconds)]
     refresh: Option<u32>,
     /// Seconds before a failed check is repeated.
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS", value_parser = names::seconds)]
     retry: Option<u32>,
     /// Seconds for which a secondary serves the zone without a successful check.
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS", value_parser = names::seconds)]
     expire: Option<u32>,
     /// Seconds for which resolvers cache that a name or type does not exist.
-    #[arg(long, visible_alias = "negative-ttl", value_name = "SECONDS")]
+    #[arg(long, visible_alias = "negative-ttl", value_name = "SECONDS", value_parser = names::seconds)]
     minimum: Option<u32>,
     #[command(flatten)]
     options: Changing,

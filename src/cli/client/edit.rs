@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use super::output::{items, printable, text};
 use super::refusal::Refusal;
-use super::{Client, path};
+use super::{Client, names, path};
 
 const MAX_RETRY_DELAY_MS: u64 = 100;
 
@@ -26,6 +26,7 @@ pub(super) struct Target<'a> {
     pub(super) kind: String,
 }
 
+/// The records are as they were typed.
 pub(super) enum Edit {
     /// Replaces everything.
     Set {
@@ -51,7 +52,7 @@ impl Target<'_> {
                 (Ok(old), _) => (self.item(edit, old.as_ref())?, old),
                 // Policy may allow the write and not the list.
                 (Err(error), Edit::Set { records, ttl, description }) if is_forbidden(&error) => {
-                    (self.named("upsert", records, *ttl, description.as_deref()), None)
+                    (self.named("upsert", &self.completed(records)?, *ttl, description.as_deref()), None)
                 }
                 (Err(error), _) => return Err(error),
             };
@@ -100,10 +101,10 @@ impl Target<'_> {
                 Edit::Set { records, ttl, description } => {
                     // The API does not report a concurrently created CNAME as a duplicate.
                     let op = if self.kind == "CNAME" { "upsert" } else { "create" };
-                    Ok(self.named(op, records, *ttl, description.as_deref()))
+                    Ok(self.named(op, &self.completed(records)?, *ttl, description.as_deref()))
                 }
                 Edit::Add { records, ttl } => {
-                    Ok(self.named("create", &self.union(Vec::new(), records), *ttl, None))
+                    Ok(self.named("create", &self.union(Vec::new(), &self.completed(records)?), *ttl, None))
                 }
                 Edit::Remove { .. } => anyhow::bail!("there is no recordset {subject}"),
             };
@@ -113,11 +114,15 @@ impl Target<'_> {
         let (id, version) = (old.get("id"), old.get("version"));
         let (old_ttl, old_description) = (json!(old.get("ttl")), json!(old.get("description")));
         let (records, ttl, description) = match edit {
-            Edit::Set { records, ttl, description } => (records.clone(), json!(ttl), json!(description)),
+            Edit::Set { records, ttl, description } => {
+                (self.completed_unless_held(records, &held)?, json!(ttl), json!(description))
+            }
             Edit::Add { records, ttl } => {
-                (self.union(held, records), ttl.map_or(old_ttl, Value::from), old_description)
+                let added = self.completed_unless_held(records, &held)?;
+                (self.union(held, &added), ttl.map_or(old_ttl, Value::from), old_description)
             }
             Edit::Remove { records } => {
+                let records = &self.completed_unless_held(records, &held)?;
                 for record in records {
                     ensure!(
                         self.contains(&held, record),
@@ -136,6 +141,19 @@ impl Target<'_> {
         Ok(json!({
             "op": "replace", "id": id, "if_match": version, "records": records, "ttl": ttl, "description": description,
         }))
+    }
+
+    pub(super) fn completed(&self, typed: &[String]) -> anyhow::Result<Vec<String>> {
+        self.completed_unless_held(typed, &[])
+    }
+
+    /// An imported record may have a form that the API takes only because the recordset has it.
+    fn completed_unless_held(&self, typed: &[String], held: &[String]) -> anyhow::Result<Vec<String>> {
+        let complete = |data: &String| match held.contains(data) {
+            true => Ok(data.clone()),
+            false => names::record(&self.kind, data, &text(self.zone, "name")),
+        };
+        typed.iter().map(complete).collect()
     }
 
     fn union(&self, mut all: Vec<String>, more: &[String]) -> Vec<String> {

@@ -80,8 +80,8 @@ pub(super) struct Changing {
 }
 
 fn read_token(path: &Path) -> anyhow::Result<String> {
-    let text = super::read(path)?;
-    let token = text.trim_start_matches('\u{feff}').trim();
+    let text = super::read_text(path)?;
+    let token = text.trim();
     ensure!(!token.is_empty(), "the token file {} is empty", path.display());
     Ok(token.to_owned())
 }

@@ -10,14 +10,14 @@ use ipnet::IpNet;
 use ordain::domain::dns::hostname::parse_zone_name;
 use ordain::domain::dns::idna::from_typed;
 use ordain::domain::dns::name::Name;
+use ordain::domain::dns::rdata::parse_seconds;
+use ordain::domain::zone::typed;
 
 use super::absolute;
 use super::output::printable;
 
 const IPV4_SUFFIX: &str = "in-addr.arpa.";
 const IPV6_SUFFIX: &str = "ip6.arpa.";
-/// The types whose data ends with a domain name.
-const TARGET_TYPES: [&str; 7] = ["ALIAS", "CNAME", "DNAME", "MX", "NS", "PTR", "SRV"];
 
 /// Converts the international labels of a name or pattern.
 pub(super) fn ascii(text: &str) -> anyhow::Result<String> {
@@ -59,13 +59,17 @@ pub(super) fn email(text: &str) -> anyhow::Result<String> {
     }
 }
 
-/// Converts the international name that the data of a record points to.
-pub(super) fn record(kind: &str, data: &str) -> anyhow::Result<String> {
-    match data.rsplit_once(' ') {
-        _ if !TARGET_TYPES.contains(&kind) => Ok(data.to_owned()),
-        Some((before, target)) => Ok(format!("{before} {}", ascii(target)?)),
-        None => ascii(data),
-    }
+/// Completes the data of a record in `zone`. An unknown type is left for the API to refuse.
+pub(super) fn record(kind: &str, data: &str, zone: &str) -> anyhow::Result<String> {
+    let Ok(kind) = kind.parse() else { return Ok(data.to_owned()) };
+    typed::record(kind, data, zone)
+        .with_context(|| format!("{} has no valid international name", printable(data)))
+}
+
+/// Seconds, as a number or with units as in `1h30m`.
+pub(super) fn seconds(text: &str) -> Result<u32, String> {
+    let seconds = text.parse().ok().or_else(|| parse_seconds(text));
+    seconds.ok_or_else(|| String::from("expected seconds, or units as in 90s, 5m, 1h30m, 1d or 1w"))
 }
 
 /// The absolute name of a recordset in `zone`. `kind` is its type, if that is known.
@@ -76,10 +80,8 @@ pub(super) fn owner(text: &str, kind: Option<&str>, zone: &str) -> anyhow::Resul
     let is_ipv6_zone = is_in(zone, IPV6_SUFFIX);
     // In an IPv6 zone, 1.0.0.0 is four hexadecimal digits. Block lists have address-like names in forward zones.
     let is_nibbles = is_ipv6_zone && text.split('.').all(|label| label.len() == 1);
-    if let Ok(address) = text.parse::<IpAddr>()
-        && !is_nibbles
-        && (is_ipv6_zone || is_in(zone, IPV4_SUFFIX) || kind == Some("PTR"))
-    {
+    let is_reverse = is_ipv6_zone || is_in(zone, IPV4_SUFFIX);
+    if let Some(address) = host_address(text).filter(|_| !is_nibbles && (is_reverse || kind == Some("PTR"))) {
         let name = match address {
             IpAddr::V4(address) => in_classless_zone(address, zone),
             IpAddr::V6(_) => None,
@@ -91,13 +93,28 @@ pub(super) fn owner(text: &str, kind: Option<&str>, zone: &str) -> anyhow::Resul
         );
         return Ok(name);
     }
-    let name = ascii(text)?;
+    let is_numeric = text.bytes().all(|b| b.is_ascii_digit() || b == b'.' || b == b'/');
+    let is_almost_address = text.contains(':') || is_numeric && !is_ipv6_zone && text.split('.').count() >= 4;
+    ensure!(
+        !(is_reverse && is_almost_address) || text.ends_with('.'),
+        "{} is not the address of a host, such as 192.0.2.7 or 2001:db8::7; if you mean a name, write all of it",
+        printable(text)
+    );
+    let name = typed::name(text)
+        .with_context(|| format!("{} is not a valid international name", printable(text)))?;
     Ok(match name.as_str() {
         "@" => zone.to_owned(),
         _ if name.ends_with('.') => name,
         _ if is_in(&absolute(&name), zone) => absolute(&name),
         _ => format!("{name}.{zone}"),
     })
+}
+
+/// An address, also with the prefix length that `ip address` prints. `None` for a whole network.
+fn host_address(text: &str) -> Option<IpAddr> {
+    let is_host = |net: &IpNet| net.prefix_len() == net.max_prefix_len() || net.addr() != net.network();
+    let (address, _) = text.split_once('/').unwrap_or((text, ""));
+    address.parse().ok().filter(|_| address == text || text.parse().is_ok_and(|net| is_host(&net)))
 }
 
 /// The reverse name of the first `labels` octets of an IPv4 address, or hexadecimal digits of an IPv6 address.
@@ -187,9 +204,19 @@ mod tests {
             ("192.0.2.26", "0.192.in-addr.arpa.", "26.2.0.192.in-addr.arpa."),
             ("192.0.2.70", "64/26.2.0.192.in-addr.arpa.", "70.64/26.2.0.192.in-addr.arpa."),
             ("192.0.2.70", "64-127.2.0.192.in-addr.arpa.", "70.64-127.2.0.192.in-addr.arpa."),
+            ("192.0.2.7/32", "2.0.192.in-addr.arpa.", "7.2.0.192.in-addr.arpa."),
+            ("192.0.2.7/24", "2.0.192.in-addr.arpa.", "7.2.0.192.in-addr.arpa."),
+            ("7.0/26", "2.0.192.in-addr.arpa.", "7.0/26.2.0.192.in-addr.arpa."),
+            ("Büro._ipp._tcp", "example.org.", "B\\195\\188ro._ipp._tcp.example.org."),
             ("1.0.0.0", "2.ip6.arpa.", "1.0.0.0.2.ip6.arpa."),
         ] {
             assert_eq!(outcome(owner(text, None, zone)), expected);
+        }
+        for text in ["192.0.2.007", "192.0.2.256", "192.0.2.0/24", "2001:db8:::1"] {
+            assert!(
+                outcome(owner(text, None, "2.0.192.in-addr.arpa.")).contains("not the address"),
+                "{text}"
+            );
         }
         let name = owner("2001:db8::1a", None, "8.b.d.0.1.0.0.2.ip6.arpa.").unwrap();
         assert_eq!(name, format!("a.1.{}8.b.d.0.1.0.0.2.ip6.arpa.", "0.".repeat(22)));

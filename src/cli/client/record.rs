@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::edit::{Edit, Target};
 use super::output::{Column, printable, table, text};
+use super::refusal::Refusal;
 use super::{Changing, Connection, names, path};
 
 const COLUMNS: [Column; 5] =
@@ -31,11 +32,11 @@ pub(in crate::cli) enum RecordCommand {
     Add {
         #[command(flatten)]
         set: Recordset,
-        /// One argument for each record, such as '10 mail.example.org.'.
+        /// One argument for each record, such as '10 mail.example.org' or 'v=spf1 mx -all'.
         #[arg(required = true)]
         records: Vec<String>,
-        /// TTL in seconds for the whole recordset. By default it stays as it is.
-        #[arg(long)]
+        /// TTL for the whole recordset, in seconds or as in 1h. By default it stays as it is.
+        #[arg(long, value_parser = names::seconds)]
         ttl: Option<u32>,
         #[command(flatten)]
         options: Changing,
@@ -54,16 +55,16 @@ pub(in crate::cli) enum RecordCommand {
     Set {
         #[command(flatten)]
         set: Recordset,
-        /// One argument for each record, such as '10 mail.example.org.'.
+        /// One argument for each record, such as '10 mail.example.org' or 'v=spf1 mx -all'.
         #[arg(required = true)]
         records: Vec<String>,
-        /// TTL in seconds. Defaults to the zone's.
-        #[arg(long)]
+        /// TTL, in seconds or as in 1h. Defaults to the zone's.
+        #[arg(long, value_parser = names::seconds)]
         ttl: Option<u32>,
         /// A free-form description.
         #[arg(long)]
         description: Option<String>,
-        /// In the same change, delete the name's A and AAAA recordsets for an ALIAS, or its ALIAS for A or AAAA.
+        /// In the same change, delete the name's A, AAAA or CNAME for an ALIAS, or its ALIAS for one of those.
         #[arg(long)]
         replace: bool,
         #[command(flatten)]
@@ -110,52 +111,53 @@ impl RecordCommand {
                 }
                 Ok(())
             }),
-            Self::Add { set, records, ttl, options } => {
-                set.edit(&Edit::Add { records: set.records(&records)?, ttl }, options)
-            }
-            Self::Remove { set, records, options } => {
-                set.edit(&Edit::Remove { records: set.records(&records)? }, options)
-            }
+            Self::Add { set, records, ttl, options } => set.edit(&Edit::Add { records, ttl }, options),
+            Self::Remove { set, records, options } => set.edit(&Edit::Remove { records }, options),
             Self::Set { set, records, ttl, description, replace: true, options } => {
-                let records = set.records(&records)?;
-                set.replace(&json!({"records": records, "ttl": ttl, "description": description}), options)
+                set.replace(&records, &json!({"ttl": ttl, "description": description}), options)
             }
             Self::Set { set, records, ttl, description, replace: false, options } => {
-                set.edit(&Edit::Set { records: set.records(&records)?, ttl, description }, options)
+                set.edit(&Edit::Set { records, ttl, description }, options)
             }
             Self::Delete { set, options } => options.api.run(async |client| {
                 let zone = client.zone(&set.zone).await?;
                 let Target { name, kind, .. } = set.target(&zone)?;
                 let body = json!({"changes": [{"op": "delete", "name": name, "type": kind}]});
-                client.change(&zone, "changesets", body, options.wait).await
+                let deleted = client.change(&zone, "changesets", body, options.wait).await;
+                deleted.map_err(|error| match error.downcast_ref().is_some_and(Refusal::is_conflict) {
+                    true => anyhow::anyhow!("there is no recordset {}", printable(&format!("{name} {kind}"))),
+                    false => error,
+                })
             }),
         }
     }
 }
 
 impl Recordset {
-    fn records(&self, given: &[String]) -> anyhow::Result<Vec<String>> {
-        given.iter().map(|data| names::record(&self.kind.to_uppercase(), data)).collect()
-    }
-
     fn target<'a>(&self, zone: &'a Value) -> anyhow::Result<Target<'a>> {
         let kind = self.kind.to_uppercase();
         Ok(Target { zone, name: names::owner(&self.name, Some(&kind), &text(zone, "name"))?, kind })
     }
 
     /// Upserts the recordset with the fields of `content`, and deletes what ALIAS excludes or is excluded by.
-    fn replace(&self, content: &Value, Changing { wait, api }: Changing) -> anyhow::Result<()> {
+    fn replace(
+        &self,
+        records: &[String],
+        content: &Value,
+        Changing { wait, api }: Changing,
+    ) -> anyhow::Result<()> {
         api.run(async |client| {
             let zone = client.zone(&self.zone).await?;
-            let Target { name, kind, .. } = self.target(&zone)?;
+            let target = self.target(&zone)?;
+            let (records, Target { name, kind, .. }) = (target.completed(records)?, target);
             let list = format!("{}/recordsets", path("/zones", &zone));
             let mut present =
                 client.list(&list, &[("name", Some(name.as_str()))], ("recordsets", "id")).await?;
             present.retain(|set| text(set, "name").eq_ignore_ascii_case(&name));
             let has = |kind: &str| present.iter().any(|set| text(set, "type") == kind);
             let excluded: &[&str] = match kind.as_str() {
-                "ALIAS" if !has("ALIAS") => &["A", "AAAA"],
-                "A" | "AAAA" => &["ALIAS"],
+                "ALIAS" if !has("ALIAS") => &["A", "AAAA", "CNAME"],
+                "A" | "AAAA" | "CNAME" => &["ALIAS"],
                 _ => &[],
             };
             let delete = |kind: &&str| json!({"op": "delete", "name": name, "type": kind});
@@ -164,6 +166,7 @@ impl Recordset {
             for (field, value) in [("op", "upsert"), ("name", name.as_str()), ("type", kind.as_str())] {
                 upsert.insert(field.into(), value.into());
             }
+            upsert.insert("records".into(), records.into());
             changes.push(upsert.into());
             client.change(&zone, "changesets", json!({ "changes": changes }), wait).await
         })
@@ -194,7 +197,7 @@ impl Recordset {
 }
 
 /// A line about an ALIAS that does not have its target's addresses.
-fn alias_note(set: &Value) -> Option<String> {
+pub(super) fn alias_note(set: &Value) -> Option<String> {
     let (name, error) = (text(set, "name"), text(set, "alias/error"));
     match text(set, "alias/state").as_str() {
         "" | "resolved" => None,

@@ -41,7 +41,9 @@ fn message(error: &Value) -> String {
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut parts = vec![self.status.to_string(), text(&self.body, "type"), message(&self.body)];
+        // The commands send change sets, which their users need not know.
+        let kind = Some(text(&self.body, "type")).filter(|kind| kind != "invalid_changeset");
+        let mut parts = vec![self.status.to_string(), kind.unwrap_or_default(), message(&self.body)];
         parts.extend(self.details().iter().map(message));
         if self.status == StatusCode::UNAUTHORIZED {
             parts.push(String::from("pass a valid --token or set ORDAIN_TOKEN"));

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use anyhow::ensure;
-use clap::Subcommand;
 use clap::builder::PossibleValuesParser;
+use clap::{ArgGroup, Subcommand};
 use hyper::Method;
 use ordain::domain::dnssec::Denial;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::apex::{NsRequest, SoaRequest};
 use super::dnssec::DnssecRequest;
@@ -55,8 +55,8 @@ pub(in crate::cli) enum ZoneRequest {
         /// The contact in the SOA record. Defaults to hostmaster@NAME.
         #[arg(long)]
         email: Option<String>,
-        /// The default TTL in seconds.
-        #[arg(long)]
+        /// The default TTL, in seconds or as in 1h.
+        #[arg(long, value_parser = names::seconds)]
         ttl: Option<u32>,
         /// A free-form description.
         #[arg(long)]
@@ -64,6 +64,23 @@ pub(in crate::cli) enum ZoneRequest {
         /// Create a secondary zone that is transferred from this server; repeatable.
         #[arg(long = "master", value_name = "HOST[:PORT]", conflicts_with_all = ["email", "ttl"])]
         masters: Vec<String>,
+        #[command(flatten)]
+        options: Changing,
+    },
+    /// Change a zone's default TTL, its contact or its description.
+    #[command(group = ArgGroup::new("fields").required(true).multiple(true))]
+    Set {
+        /// The zone's name or id.
+        zone: String,
+        /// The TTL of the recordsets that have none of their own, in seconds or as in 1h.
+        #[arg(long, group = "fields", value_parser = names::seconds)]
+        ttl: Option<u32>,
+        /// The contact in the SOA record.
+        #[arg(long, group = "fields")]
+        email: Option<String>,
+        /// A free-form description. An empty one removes it.
+        #[arg(long, group = "fields")]
+        description: Option<String>,
         #[command(flatten)]
         options: Changing,
     },
@@ -184,6 +201,23 @@ impl ZoneRequest {
                     client.print(&zone, || table(&COLUMNS, std::slice::from_ref(&zone)))
                 })
             }
+            Self::Set { zone, ttl, email, description, options } => options.api.run(async |client| {
+                let email = email.as_deref().map(names::email).transpose()?;
+                let description = description.map(|text| json!(Some(text).filter(|text| !text.is_empty())));
+                let given = [
+                    ("ttl", ttl.map(Value::from)),
+                    ("email", email.map(Value::from)),
+                    ("description", description),
+                ];
+                let body: Map<_, _> =
+                    given.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
+                let path = path("/zones", &client.zone(&zone).await?);
+                let mut zone = client.call(Method::PATCH, &path, Some(body.into())).await?;
+                if options.wait {
+                    zone = client.until_active(&path).await?;
+                }
+                client.print(&zone, || fields(&zone))
+            }),
             Self::Delete { zone, yes, options } => {
                 options.api.run(async |client| deletion::delete(client, &zone, yes, options.wait).await)
             }

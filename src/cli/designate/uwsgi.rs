@@ -44,7 +44,7 @@ impl Uwsgi {
             .map_err(|source| ConfigError::Unreadable { path: path.clone(), source })?;
         let is_root = std::fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0);
         let mut listeners = Listeners { is_root, ..Listeners::default() };
-        listeners.read_file(&path.to_string_lossy(), &text);
+        listeners.read_file(&path.to_string_lossy(), text.trim_start_matches('\u{feff}'));
         // uWSGI takes any option from a variable too.
         for (name, value) in std::env::vars_os() {
             let name = name.to_string_lossy();

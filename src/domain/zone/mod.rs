@@ -30,6 +30,7 @@ pub(crate) mod serial_check;
 pub mod status;
 pub mod task;
 pub(crate) mod timers;
+pub mod typed;
 pub mod update;
 
 use std::collections::BTreeMap;

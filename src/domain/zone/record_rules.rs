@@ -156,7 +156,7 @@ pub(crate) fn check_content(name: Option<&Name>, data: &RData) -> Result<(), Str
     Ok(())
 }
 
-const fn is_text(kind: RecordType) -> bool {
+pub(super) const fn is_text(kind: RecordType) -> bool {
     matches!(kind, RecordType::Txt | RecordType::Spf)
 }
 
@@ -210,7 +210,7 @@ fn presentation_form(kind: RecordType, text: &str) -> Result<RData, String> {
 }
 
 /// The index of the field that names a host.
-fn target_field(kind: RecordType) -> Option<usize> {
+pub(super) fn target_field(kind: RecordType) -> Option<usize> {
     match kind {
         RecordType::Cname | RecordType::Ns | RecordType::Ptr | RecordType::DNAME | RecordType::ALIAS => {
             Some(0)

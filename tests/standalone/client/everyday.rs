@@ -103,3 +103,28 @@ fn admin_raises_the_quota_of_another_project() {
     shell.run(0, "zone create example.org");
     shell.expect(0, "quota show", "2     example.org.\n");
 }
+
+#[test]
+fn values_are_completed_as_in_the_console() {
+    let shell = Shell::new();
+    shell.run(0, "zone create example.org --ttl 1d");
+    shell.expect(0, "record add example.org @ TXT v=spf1~mx~-all --ttl 1h", "3600  \"v=spf1 mx -all\"\n");
+    shell.expect(0, "record add example.org @ TXT v=spf1~mx~-all", "unchanged");
+    shell.expect(0, "record remove example.org @ TXT v=spf1~mx~-all", "deleted");
+    shell.expect(0, &format!("record set example.org long TXT {}", "k".repeat(300)), "k\" \"k");
+    shell.expect(0, "record set example.org www CNAME pages.example.net", "pages.example.net.\n");
+    shell.expect(0, "record set example.org @ MX 10~mail", "10 mail.example.org.\n");
+    shell.expect(1, "record set example.org @ MX 10~192.0.2.1", "192.0.2.1 is an address");
+    shell.run(2, "record set example.org @ MX 10~mail --ttl 1x");
+
+    shell.run(0, "zone set example.org --ttl 5m --email dns@bücher.example --description ours --wait");
+    let zone = shell.json("zone set example.org --description=");
+    let fields = json!([zone["ttl"], zone["email"], zone["description"]]);
+    assert_eq!(fields, json!([300, "dns@xn--bcher-kva.example", null]));
+    shell.run(2, "zone set example.org");
+
+    let token = format!("\u{feff}{}\r\n", shell.token.trim());
+    let token: Vec<u8> = token.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    std::fs::write(shell.folder.path().join("token"), token).unwrap();
+    shell.run(0, "zone list --token wrong --token-file token");
+}

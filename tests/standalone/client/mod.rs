@@ -202,7 +202,7 @@ fn failures_name_their_cause() {
     shell.run(0, "zone create example.org");
     shell.expect(1, "zone create example.org", "409 Conflict: duplicate_zone");
     shell.expect(1, "record set example.org www A 192.0.2.300", "'192.0.2.300' is not a 'A' Record");
-    shell.expect(1, "record delete example.org www A", "Could not find RecordSet");
+    shell.expect(1, "record delete example.org www A", "there is no recordset www.example.org. A");
     shell.expect(
         1,
         &format!("zone create example.net --master {closed} --wait --timeout 1"),

@@ -61,9 +61,11 @@ export function reverseZone(text) {
  * @param {string} zone
  */
 export function reverseName(text, zone) {
-  const address = parsed(text);
   // In an IPv6 zone, 1.0.0.0 is a relative name.
-  if (!address || (/^(\d\.){3}\d$/.test(text) && isWithin(zone, V6.suffix))) return null;
+  if (/^([\da-f]\.)+[\da-f]$/i.test(text) && isWithin(zone, V6.suffix)) return null;
+  const address = parsed(text.replace(/(?<=^[\d.]+)\/32$|\/128$/, ''));
+  if (!address && isReverse(zone) && /^([\d/]+\.){3,}[\d/]+$|:/.test(text)) throw new Error(`${text} is not the address of a host.`);
+  if (!address) return null;
   const [name, last] = [nameOf(address), address.digits.at(-1) ?? 0];
   if (isWithin(name, zone)) return name;
   // RFC 2317 leaves the first label open: 64/26 and 64-26 have a prefix length, and 64-127 is a range.
