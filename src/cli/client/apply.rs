@@ -12,10 +12,13 @@ use std::process::ExitCode;
 use anyhow::{anyhow, bail, ensure};
 use clap::Args;
 use hyper::{Method, StatusCode};
+use ordain::domain::dns::name::Name;
+use ordain::domain::dns::zonefile::import::Rules;
 use ordain::domain::ids::ZoneId;
 use ordain::remote::http::encoded;
 use serde_json::{Map, Value, json};
 
+use super::local::{LocalZone, Reading, Remarks, file_name};
 use super::output::{items, printable, table, text};
 use super::refusal::Refusal;
 use super::{Changing, Client, files, names};
@@ -59,6 +62,8 @@ struct Request {
     /// Apply a plan that deletes more than 30 % of a zone's recordsets.
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    reading: Reading,
 }
 
 impl Apply {
@@ -124,36 +129,48 @@ impl Run<'_> {
     /// Returns the status and the message of a file. Stores the plan as soon as it is known.
     async fn apply(&mut self, file: &Path, plan: &mut Value) -> anyhow::Result<(&'static str, String)> {
         let Request { dry_run, force, .. } = *self.request;
-        let content = files::read(file)?;
-        let url = format!("/zones/tasks/plan?{}&file_name={}", self.query, encoded(&files::file_name(file)));
-        *plan = self.client.upload_zone_file(&url, content.clone()).await.map_err(explain_missing_route)?;
+        let local = LocalZone::read(file, self.zone_name().await?, &self.request.reading)?;
+        let mut rules = Rules::default();
+        rules.is_partial = self.request.no_delete;
+        local.admit(rules.clone())?;
+        let mut url = format!("/zones/tasks/plan?{}&file_name={}", self.query, encoded(&file_name(file)));
+        if let Some(name) = local.name.as_ref().filter(|_| self.request.zone.is_none()) {
+            write!(url, "&name={}", encoded(name.as_str()))?;
+        }
+        *plan = self.client.upload_zone_file(&url, local.content()).await.map_err(explain_missing_route)?;
         let plan = &*plan;
         let (name, id) = (text(plan, "zone_name"), text(plan, "zone_id"));
         if let Some(other) = self.seen.get(&name.to_ascii_lowercase()).filter(|_| !name.is_empty()) {
             bail!("{} is for the same zone", other.display());
         }
         self.seen.insert(name.to_ascii_lowercase(), file.to_owned());
-        self.show(&describe(file, plan))?;
-        if let Some(first) = items(plan, "errors").first() {
-            let more = plan.get("total_errors").and_then(Value::as_u64).unwrap_or(1).saturating_sub(1);
+        let remarks = local.remarks_in(plan, rules.clone());
+        self.show(&describe(file, plan, &remarks))?;
+        if let Some((first, more)) = remarks.errors.split_first() {
             bail!(
-                "{}{}",
-                finding(first),
-                if more > 0 { format!(" (and {more} more)") } else { String::new() }
+                "{first}{}",
+                if more.is_empty() { String::new() } else { format!(" (and {} more)", more.len()) }
             );
         }
         if id.is_empty() {
             if dry_run {
                 return Ok(("PLANNED", format!("a new zone: {}", summary(plan))));
             }
-            let task =
-                files::import_content(self.client, content, Some(&name), &Map::new(), self.wait).await?;
-            ensure!(text(&task, "status") == "COMPLETE", "{}", text(&task, "message"));
-            return Ok(("CREATED", text(&task, "message")));
+            let task = files::import(self.client, &local, Some(&name), &Map::new()).await?;
+            self.show_further(&local, local.remarks_in(&task, rules).warnings, &remarks);
+            ensure!(text(&task, "status") == "COMPLETE", "{}", local.localized(&text(&task, "message")));
+            if self.wait {
+                files::until_imported(self.client, &task).await?;
+            }
+            return Ok((
+                "CREATED",
+                if self.client.json { text(&task, "message") } else { files::imported(&task) },
+            ));
         }
         let zone = format!("/zones/{}", encoded(&id));
         let body = plan.get("changeset").and_then(Value::as_object).cloned();
         let is_unchanged = body.is_none();
+        let mut done = Value::Null;
         if let Some(mut body) = body {
             ensure!(
                 force || text(plan, "mass_deletion") != "true",
@@ -163,11 +180,17 @@ impl Run<'_> {
             );
             body.insert("dry_run".into(), dry_run.into());
             let sent = self.client.call(Method::POST, &format!("{zone}/changesets"), Some(body.into())).await;
-            sent.map_err(|error| locate(error, plan))?;
+            done = sent.map_err(|error| locate(error, plan, &local))?;
+            let warnings = items(&done, "warnings").iter().map(|warning| text(warning, "message"));
+            self.show_further(
+                &local,
+                warnings.filter(|text| self.request.reading.shows(text)).collect(),
+                &remarks,
+            );
         }
         // A repeated run must not succeed while the change of the first has not arrived.
         if self.wait {
-            self.client.until_active(&zone).await?;
+            self.client.until_served(&zone, Some(&done)).await?;
         }
         let status = match (is_unchanged, dry_run) {
             (true, _) => UNCHANGED,
@@ -175,6 +198,22 @@ impl Run<'_> {
             (false, false) => "APPLIED",
         };
         Ok((status, summary(plan)))
+    }
+
+    /// The name of the zone that `--zone` gives.
+    async fn zone_name(&self) -> anyhow::Result<Option<Name>> {
+        let Some(zone) = &self.request.zone else { return Ok(None) };
+        Ok(Some(Name::parse(&match zone.parse::<ZoneId>() {
+            Ok(_) => text(&self.client.zone(zone).await?, "name"),
+            Err(_) => names::zone(zone)?,
+        })?))
+    }
+
+    /// Prints the warnings that the plan did not have, because they depend on the pool or on records outside the file.
+    fn show_further(&self, local: &LocalZone<'_>, mut warnings: Vec<String>, shown: &Remarks) {
+        warnings
+            .retain(|text| !self.client.json && !shown.warnings.iter().any(|other| other.ends_with(text)));
+        local.print(&Remarks { errors: Vec::new(), warnings });
     }
 
     fn show(&self, lines: &[String]) -> anyhow::Result<()> {
@@ -196,7 +235,7 @@ fn explain_missing_route(error: anyhow::Error) -> anyhow::Error {
 }
 
 /// Restates the errors of a change set's items with their recordsets and lines.
-fn locate(error: anyhow::Error, plan: &Value) -> anyhow::Error {
+fn locate(error: anyhow::Error, plan: &Value, local: &LocalZone<'_>) -> anyhow::Error {
     let Some(refusal) = error.downcast_ref::<Refusal>().filter(|refusal| !refusal.details().is_empty())
     else {
         return error;
@@ -210,7 +249,8 @@ fn locate(error: anyhow::Error, plan: &Value) -> anyhow::Error {
         let line = items(difference, "lines").get(index(3).unwrap_or(0));
         let subject =
             format!("{} {} {}", text(difference, "op"), text(difference, "name"), text(difference, "type"));
-        finding(&json!({"line": line, "message": format!("cannot {subject}: {message}")}))
+        let place = line.map(|line| format!("line {line}: ")).unwrap_or_default();
+        local.localized(&format!("{place}cannot {subject}: {message}"))
     };
     let mut parts: Vec<String> = refusal.details().iter().map(located).collect();
     if refusal.is_conflict() {
@@ -219,13 +259,6 @@ fn locate(error: anyhow::Error, plan: &Value) -> anyhow::Error {
         parts.push("use --ignore for the recordsets that this token may not change".into());
     }
     anyhow!("nothing was changed: {}", parts.join("; "))
-}
-
-fn finding(finding: &Value) -> String {
-    match (text(finding, "line"), text(finding, "message")) {
-        (line, message) if line.is_empty() => message,
-        (line, message) => format!("line {line}: {message}"),
-    }
 }
 
 /// The numbers of recordsets.
@@ -243,7 +276,7 @@ fn summary(plan: &Value) -> String {
 }
 
 /// A plan as lines of a diff, followed by its findings. Empty if there is nothing to say.
-fn describe(file: &Path, plan: &Value) -> Vec<String> {
+fn describe(file: &Path, plan: &Value, remarks: &Remarks) -> Vec<String> {
     let mut lines = Vec::new();
     for difference in items(plan, "differences") {
         let (name, kind) = (text(difference, "name"), text(difference, "type"));
@@ -261,9 +294,7 @@ fn describe(file: &Path, plan: &Value) -> Vec<String> {
             new.iter().map(|record| format!("{} {record}", if old.contains(record) { ' ' } else { '+' })),
         );
     }
-    for (label, member) in [("warning", "warnings"), ("error", "errors")] {
-        lines.extend(items(plan, member).iter().map(|one| format!("{label}: {}", finding(one))));
-    }
+    lines.extend(remarks.lines());
     if !lines.is_empty() {
         lines.insert(0, format!("{}: {}", file.display(), text(plan, "zone_name")).trim_end().to_owned());
     }

@@ -9,44 +9,56 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, ensure};
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
+use ordain::domain::dns::name::Name;
 use ordain::domain::dns::zonefile::decode;
-use ordain::domain::dns::zonefile::import::Apex;
+use ordain::domain::dns::zonefile::import::Rules;
 use ordain::remote::http::encoded;
 use serde_json::{Map, Value, json};
 
+use super::local::{LocalZone, Reading, Remarks};
 use super::output::{printable, table, text};
 use super::refusal::Refusal;
-use super::{Client, names, path};
+use super::{Client, path};
 
 const IMPORTS: &str = "/zones/tasks/imports";
 const EXPORTS: &str = "/zones/tasks/exports";
 
-/// The last part of a path.
-pub(in crate::cli) fn file_name(file: &Path) -> String {
-    file.file_name().unwrap_or_default().to_string_lossy().into_owned()
-}
-
-pub(super) fn read(file: &Path) -> anyhow::Result<Vec<u8>> {
-    ensure!(!file.is_dir(), "this is a directory; name its files, as in {}", file.join("*").display());
-    std::fs::read(file).context("failed to read the file")
-}
-
 pub(super) async fn import_all(
     client: &Client,
     files: &[PathBuf],
-    name: Option<&str>,
+    name: Option<&Name>,
     dnssec: &Map<String, Value>,
+    reading: &Reading,
     wait: bool,
 ) -> anyhow::Result<()> {
+    let mut rules = Rules::default();
+    rules.is_signed = !dnssec.is_empty();
     let mut results = Vec::new();
     for file in files {
-        let (status, message, task) = match import(client, file, name, dnssec, wait).await {
-            Ok(task) => (text(&task, "status"), text(&task, "message"), task),
-            Err(error) => (String::from("ERROR"), crate::cli::format_error_chain(&error), Value::Null),
+        let import = async {
+            let local = LocalZone::read(file, name.cloned(), reading)?.with_soa();
+            local.admit(rules.clone())?;
+            let task = import(client, &local, local.name.as_ref().map(Name::as_str), dnssec).await?;
+            let remarks = local.remarks_in(&task, rules.clone());
+            if !client.json {
+                local.print(&remarks);
+            }
+            if wait {
+                until_imported(client, &task).await?;
+            }
+            let message = match text(&task, "status").as_str() {
+                "COMPLETE" if !client.json => imported(&task),
+                _ => local.localized(&text(&task, "message")),
+            };
+            anyhow::Ok((text(&task, "status"), message, remarks, task))
         };
-        results.push(
-            json!({"file": file.to_string_lossy(), "status": status, "message": message, "task": task}),
-        );
+        let (status, message, Remarks { errors, warnings }, task) = import.await.unwrap_or_else(|error| {
+            (String::from("ERROR"), crate::cli::format_error_chain(&error), Remarks::default(), Value::Null)
+        });
+        results.push(json!({
+            "file": file.to_string_lossy(), "status": status, "message": message, "errors": errors, "warnings": warnings,
+            "task": task,
+        }));
     }
     client.print(&results, || {
         table(&[("FILE", "file"), ("STATUS", "status"), ("MESSAGE", "message")], &results)
@@ -56,42 +68,35 @@ pub(super) async fn import_all(
     Ok(())
 }
 
-/// Returns the finished task.
-async fn import(
-    client: &Client,
-    file: &Path,
-    name: Option<&str>,
-    dnssec: &Map<String, Value>,
-    wait: bool,
-) -> anyhow::Result<Value> {
-    let content = read(file)?;
-    // The import reports a file that cannot be decoded.
-    let from_file_name = || Apex::name_from_file_name(&decode(content.clone()).ok()?, &file_name(file));
-    let name = name.map(names::zone).transpose()?.or_else(|| from_file_name().map(|name| name.to_string()));
-    import_content(client, content, name.as_deref(), dnssec, wait).await
+/// The message of a complete import without its first warning, which is printed with the others.
+pub(super) fn imported(task: &Value) -> String {
+    text(task, "message").rsplit("; ").next().unwrap_or_default().to_owned()
 }
 
 /// Returns the finished task. `name` is absolute.
-pub(super) async fn import_content(
+pub(super) async fn import(
     client: &Client,
-    content: Vec<u8>,
+    local: &LocalZone<'_>,
     name: Option<&str>,
     dnssec: &Map<String, Value>,
-    wait: bool,
 ) -> anyhow::Result<Value> {
     let query = name.map(|name| format!("?name={}", encoded(name))).unwrap_or_default();
     let url = format!("{IMPORTS}{query}");
     let task = if dnssec.is_empty() {
-        client.upload_zone_file(&url, content).await?
+        client.upload_zone_file(&url, local.content()).await?
     } else {
-        let text = decode(content).map_err(|finding| anyhow::anyhow!(finding.message))?;
+        let text = decode(local.content()).map_err(|finding| anyhow::anyhow!(finding.message))?;
         client.call(Method::POST, &url, Some(json!({"zonefile": text, "dnssec": dnssec}))).await?
     };
-    let task = client.poll(&path(IMPORTS, &task)).await?.context("the import was cancelled")?;
-    if wait && text(&task, "status") == "COMPLETE" {
-        client.until_active(&format!("/zones/{}", encoded(&text(&task, "zone_id")))).await?;
+    client.poll(&path(IMPORTS, &task)).await?.context("the import was cancelled")
+}
+
+/// Waits until the zone of a finished import is served, if it has made one.
+pub(super) async fn until_imported(client: &Client, task: &Value) -> anyhow::Result<()> {
+    match text(task, "status") == "COMPLETE" {
+        true => client.until_served(&format!("/zones/{}", encoded(&text(task, "zone_id"))), None).await,
+        false => Ok(()),
     }
-    Ok(task)
 }
 
 pub(super) async fn export(client: &Client, zone: &str) -> anyhow::Result<()> {

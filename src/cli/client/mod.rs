@@ -4,14 +4,17 @@
 //! - The token is sent only to `--url`: links in responses are not followed.
 //! - A zone name selects exactly one zone, and is never a pattern.
 
+mod aliases;
 mod apex;
 pub(super) mod apply;
+pub(super) mod check;
 mod creator;
 mod deletion;
 mod dnssec;
 mod edit;
-pub(super) mod files;
+mod files;
 mod keys;
+mod local;
 pub(super) mod names;
 mod output;
 pub(super) mod quota;
@@ -21,6 +24,7 @@ pub(super) mod token;
 mod update_key;
 pub(super) mod zone;
 
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -252,8 +256,11 @@ impl Client {
             ("TTL", "recordset/ttl"),
             ("RECORDS", "recordset/records"),
         ];
+        for warning in output::items(done, "warnings") {
+            crate::cli::warn(printable(&text(warning, "message")));
+        }
         if wait {
-            self.until_active(&path("/zones", zone)).await?;
+            self.until_served(&path("/zones", zone), Some(done)).await?;
         }
         self.print(done, || table(&COLUMNS, output::items(done, "changes")))
     }
@@ -272,6 +279,11 @@ fn path(collection: &str, resource: &Value) -> String {
 fn because(resource: &Value, field: &str) -> String {
     let reason = text(resource, field);
     if reason.is_empty() { reason } else { format!(": {}", printable(&reason)) }
+}
+
+/// Prints a line on standard error.
+fn note(line: impl std::fmt::Display) {
+    drop(writeln!(std::io::stderr(), "{line}"));
 }
 
 fn absolute(name: &str) -> String {

@@ -12,6 +12,7 @@ use serde_json::{Map, Value, json};
 use super::apex::{NsRequest, SoaRequest};
 use super::dnssec::DnssecRequest;
 use super::keys::ForeignKeys;
+use super::local::Reading;
 use super::output::{Column, fields, printable, table, text};
 use super::update_key::UpdateKeyRequest;
 use super::{Changing, Client, Connection, deletion, files, names, path};
@@ -114,6 +115,8 @@ pub(in crate::cli) enum ZoneRequest {
         /// Sign the zone from its first version on, with this denial type. With keys, the default is that of the file.
         #[arg(long, value_parser = PossibleValuesParser::new(Denial::NAMES))]
         denial: Option<String>,
+        #[command(flatten)]
+        reading: Reading,
         #[command(flatten)]
         options: Changing,
     },
@@ -225,8 +228,9 @@ impl ZoneRequest {
                 let zone = deletion::undelete(client, &zone, options.wait).await?;
                 client.print(&zone, || table(&COLUMNS, std::slice::from_ref(&zone)))
             }),
-            Self::Import { files, name, foreign, denial, options } => {
+            Self::Import { files, name, foreign, denial, reading, options } => {
                 ensure!(name.is_none() || files.len() == 1, "--name needs exactly one file");
+                let name = name.as_deref().map(names::new_zone).transpose()?;
                 let mut dnssec = foreign.members()?;
                 ensure!(
                     dnssec.is_empty() || files.len() == 1,
@@ -234,7 +238,7 @@ impl ZoneRequest {
                 );
                 dnssec.extend(denial.map(|denial| (String::from("denial"), denial.into())));
                 options.api.run(async |client| {
-                    files::import_all(client, &files, name.as_deref(), &dnssec, options.wait).await
+                    files::import_all(client, &files, name.as_ref(), &dnssec, &reading, options.wait).await
                 })
             }
             Self::Soa(request) => request.run(),

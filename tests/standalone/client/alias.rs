@@ -40,6 +40,18 @@ async fn alias_replaces_addresses_and_back() -> Result<(), Failure> {
     std::fs::write(&file, succeeds("zone export example.org"))?;
     succeeds(&format!("zone apply {} --exit-code", file.path().display()));
 
+    // --wait covers the lookup.
+    succeeds("record set example.org www CNAME app.example.net");
+    for name in ["www", "new"] {
+        succeeds(&format!("record set example.org {name} ALIAS app.example.net --replace --wait"));
+        assert_eq!(world.resolve(&format!("{name}.example.org."), RecordType::A).await?, ["192.0.2.1"]);
+    }
+    let (is_success, text) = ordain("record set example.org pay ALIAS typo.example.net --wait");
+    assert!(
+        !is_success && text.contains("accepted, but the ALIAS at pay.example.org. has no addresses"),
+        "{text}"
+    );
+
     succeeds("record set example.org @ A 198.51.100.2 --replace");
     serves("198.51.100.2").await
 }

@@ -2,6 +2,7 @@
 
 mod alias;
 mod apply;
+mod check;
 mod everyday;
 mod refusals;
 

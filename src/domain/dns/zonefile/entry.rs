@@ -35,7 +35,7 @@ impl From<Problem> for Failure {
             Problem::Type { word } => format!("'{}' is not a TTL, a class or a record type", excerpt(word)),
             Problem::Refused { directive } => {
                 format!(
-                    "{directive} is not allowed in a zone file; paste the content of the other file instead"
+                    "{directive} is not allowed in a zone file; paste the content of the other file instead, or use `ordain zone import`"
                 )
             }
             Problem::Directive { directive } => match directive.to_ascii_uppercase().as_str() {

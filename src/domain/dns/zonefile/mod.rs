@@ -2,7 +2,8 @@
 //!
 //! The parser supports `$ORIGIN`, `$TTL`, `$GENERATE`, parentheses, comments, quotes, escapes, relative names, omitted
 //! owners, TTL and class in either order, TTL units and `\# length hex` (RFC 3597). It rejects `$INCLUDE`, so that
-//! uploads cannot read local files. [`import`] validates a whole zone and reports every error.
+//! uploads cannot read local files; a client replaces it with [`Joined`].
+//! [`import`] validates a whole zone and reports every error.
 //!
 //! Invariants:
 //! - Parsing never panics and takes time linear in the input plus the generated records.
@@ -14,6 +15,7 @@ mod entry;
 mod error;
 mod generate;
 pub mod import;
+mod joined;
 mod lexer;
 mod parser;
 mod report;
@@ -31,6 +33,7 @@ use super::ttl::Ttl;
 pub(crate) use self::encoding::needs_conversion;
 pub use self::encoding::{decode, is_utf16};
 pub use self::error::{Problem, ZoneFileError};
+pub use self::joined::Joined;
 pub(crate) use self::lexer::{ALIAS_COMMENT, split_record};
 pub use self::parser::{Reader, parse};
 pub use self::report::{Finding, Findings, MAX_FINDINGS, Report};

@@ -1,0 +1,257 @@
+//! A zone file on the client's machine: follows its `$INCLUDE` lines, checks it, and reports findings by its own lines.
+//!
+//! Invariant: only files below the zone file's folder or `--include-root` are included. A file that someone else wrote
+//! could otherwise send any file of this machine to the server, or print it in a CI job's log.
+
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+
+use anyhow::{Context as _, anyhow, ensure};
+use clap::Args;
+use clap::builder::PossibleValuesParser;
+use ordain::domain::dns::name::Name;
+use ordain::domain::dns::zonefile::import::{Apex, Import, Rules, Size, WARNING_CODES};
+use ordain::domain::dns::zonefile::{Finding, Findings, Joined, Report, decode};
+use serde_json::Value;
+
+use super::output::{items, printable, text};
+use crate::cli::read_text;
+
+/// Stands for the warnings that have no code.
+const UNCODED: &str = "file";
+const ADDED_SOA: &str =
+    "the file has no SOA record, so the zone gets the default timers and the contact hostmaster";
+
+/// How zone files are read, and what their warnings mean.
+#[derive(Debug, Default, Args)]
+pub(in crate::cli) struct Reading {
+    /// Count a file or zone that has warnings as failed. Such a file is not sent.
+    #[arg(long)]
+    fail_on_warnings: bool,
+    /// Leave out the warnings with this code, or with `file` those without one. Repeatable.
+    #[arg(long, value_name = "CODE", hide_possible_values = true,
+        value_parser = PossibleValuesParser::new(WARNING_CODES.iter().copied().chain([UNCODED])))]
+    allow: Vec<String>,
+    /// Let $INCLUDE read the files below this folder too, and look for relative names there.
+    #[arg(long, value_name = "DIR")]
+    include_root: Option<PathBuf>,
+}
+
+impl Reading {
+    /// Whether a warning with this message is shown.
+    pub(super) fn shows(&self, message: &str) -> bool {
+        let code = message
+            .strip_suffix(']')
+            .and_then(|rest| rest.rsplit_once(" ["))
+            .map_or(UNCODED, |(_, code)| code);
+        !self.allow.iter().any(|allowed| allowed == code)
+    }
+
+    pub(super) const fn fails(&self, warnings: usize) -> bool {
+        self.fail_on_warnings && warnings > 0
+    }
+
+    /// Reads an included file. A relative name is looked for beside the file that has it, and then in the two roots.
+    fn include(&self, main: &Path, name: &str, from: &Path) -> anyhow::Result<(PathBuf, String)> {
+        let folder = |file: &Path| Path::new(".").join(file.parent().unwrap_or(file));
+        let roots = Vec::from_iter([folder(main)].into_iter().chain(self.include_root.clone()));
+        let mut places =
+            [folder(from)].into_iter().chain(roots.iter().cloned()).map(|folder| folder.join(name));
+        let path = places.find(|path| path.is_file()).with_context(|| {
+            format!(
+                "there is no file {}; name the folder that it is relative to with --include-root",
+                printable(name)
+            )
+        })?;
+        let path = path.canonicalize()?;
+        ensure!(
+            roots.iter().any(|root| root.canonicalize().is_ok_and(|root| path.starts_with(root))),
+            "{} is outside the zone file's folder; allow it with --include-root",
+            printable(name)
+        );
+        Ok((path.clone(), read_text(&path)?))
+    }
+}
+
+pub(super) struct LocalZone<'a> {
+    pub(super) path: &'a Path,
+    /// The name that was given, or that only the file's name tells.
+    pub(super) name: Option<Name>,
+    bytes: Vec<u8>,
+    /// `Err` if the file is not text.
+    joined: Result<Joined, Finding>,
+    has_added_soa: bool,
+    reading: &'a Reading,
+}
+
+/// The findings about a file, as lines to print.
+#[derive(Debug, Default)]
+pub(super) struct Remarks {
+    pub(super) errors: Vec<String>,
+    pub(super) warnings: Vec<String>,
+}
+
+impl Remarks {
+    pub(super) fn lines(&self) -> impl Iterator<Item = String> {
+        let errors = self.errors.iter().map(|text| format!("error: {}", printable(text)));
+        errors.chain(self.warnings.iter().map(|text| format!("warning: {}", printable(text))))
+    }
+}
+
+/// The last part of a path.
+pub(super) fn file_name(file: &Path) -> String {
+    file.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+fn read(file: &Path) -> anyhow::Result<Vec<u8>> {
+    if file.as_os_str() == "-" && !file.exists() {
+        let mut bytes = Vec::new();
+        return std::io::stdin()
+            .read_to_end(&mut bytes)
+            .map(|_| bytes)
+            .context("failed to read standard input");
+    }
+    ensure!(!file.is_dir(), "this is a directory; name its files, as in {}", file.join("*").display());
+    std::fs::read(file).with_context(|| format!("failed to read {}", file.display()))
+}
+
+impl<'a> LocalZone<'a> {
+    pub(super) fn read(path: &'a Path, given: Option<Name>, reading: &'a Reading) -> anyhow::Result<Self> {
+        let bytes = read(path)?;
+        let mut local =
+            Self { path, name: given, bytes, joined: Ok(Joined::default()), has_added_soa: false, reading };
+        let text = match decode(local.bytes.clone()) {
+            Ok(text) => text,
+            Err(finding) => return Ok(Self { joined: Err(finding), ..local }),
+        };
+        let from_file_name = |text: &str| Apex::name_from_file_name(text, &file_name(path));
+        let zone = local.name.clone().or_else(|| from_file_name(&text)).or_else(|| named_in(&text));
+        let mut include = |name: &str, from: &Path| {
+            reading.include(path, name, from).map_err(|error| crate::cli::format_error_chain(&error))
+        };
+        let joined = Joined::new(path, &text, zone.as_ref(), &mut include).map_err(|cause| anyhow!(cause))?;
+        // An included file may set an origin before the SOA record, which must not be taken for the zone's name.
+        let is_named_here = joined.included().is_empty() && from_file_name(&text).is_none();
+        local.name = local.name.or(zone.filter(|_| !is_named_here));
+        Ok(Self { joined: Ok(joined), ..local })
+    }
+
+    /// Supplies the SOA record that some providers leave out of their exports.
+    pub(super) fn with_soa(mut self) -> Self {
+        if let Ok(joined) = &mut self.joined
+            && let Some(zone) = self.name.clone().or_else(|| named_in(joined.text()))
+            && joined.add_missing_soa(&zone)
+        {
+            (self.has_added_soa, self.name) = (true, Some(zone));
+        }
+        self
+    }
+
+    pub(super) fn has_soa(&self) -> bool {
+        self.joined.as_ref().is_ok_and(Joined::has_soa) && !self.has_added_soa
+    }
+
+    pub(super) fn included(&self) -> &[PathBuf] {
+        self.joined.as_ref().map(Joined::included).unwrap_or_default()
+    }
+
+    /// What is sent to the server. That is the file as it is, unless something had to be added.
+    pub(super) fn content(&self) -> Vec<u8> {
+        match &self.joined {
+            Ok(joined) if self.has_added_soa || !joined.included().is_empty() => joined.text().into(),
+            _ => self.bytes.clone(),
+        }
+    }
+
+    /// Checks the file as an import would. Returns the zone's name and size if it has no errors.
+    pub(super) fn check(
+        &self,
+        mut rules: Rules,
+        is_allowed: impl Fn(&Name) -> bool,
+    ) -> (Option<(Name, Size)>, Remarks) {
+        let (mut report, mut verdict) = (Report::default(), None);
+        let text = self.joined.as_ref().map(Joined::text).map_err(Finding::clone);
+        rules.lists_all = true;
+        match text.and_then(|text| Ok((text, Apex::find_allowing(text, self.name.as_ref(), is_allowed)?))) {
+            Ok((text, apex)) => {
+                let import;
+                (import, report) = Import::check(text.to_owned(), &apex, &rules, &AtomicBool::new(false));
+                verdict = import.map(|import| (apex.name().clone(), import.size()));
+            }
+            Err(error) => report.errors.add(error.line, error.message),
+        }
+        let listed = |findings: &Findings| findings.listed().to_vec();
+        (verdict, self.remarks(&listed(&report.errors), &listed(&report.warnings)))
+    }
+
+    /// With `--fail-on-warnings`, prints the file's warnings and fails if there are any.
+    pub(super) fn admit(&self, rules: Rules) -> anyhow::Result<()> {
+        if !self.reading.fail_on_warnings {
+            return Ok(());
+        }
+        let (_, mut remarks) = self.check(rules, |_| true);
+        remarks.errors.clear();
+        self.print(&remarks);
+        let count = remarks.warnings.len();
+        ensure!(count == 0, "the file was not sent, because of --fail-on-warnings; warnings: {count}");
+        Ok(())
+    }
+
+    /// The findings of an import or a plan. The server lists only the first ones, so the others come from a check here.
+    pub(super) fn remarks_in(&self, reply: &Value, rules: Rules) -> Remarks {
+        let finding =
+            |one: &Value| Finding { line: text(one, "line").parse().ok(), message: text(one, "message") };
+        let [errors, warnings] =
+            ["errors", "warnings"].map(|list| Vec::from_iter(items(reply, list).iter().map(finding)));
+        let is_cut =
+            |total: &str, listed: usize| text(reply, total).parse().is_ok_and(|total: usize| total > listed);
+        let mut remarks = self.remarks(&errors, &warnings);
+        if is_cut("total_errors", errors.len()) || is_cut("total_warnings", warnings.len()) {
+            let (_, own) = self.check(rules, |_| true);
+            for (listed, more) in [(&mut remarks.errors, own.errors), (&mut remarks.warnings, own.warnings)] {
+                let known = listed.clone();
+                listed.extend(more.into_iter().filter(|text| !known.contains(text)));
+            }
+        }
+        remarks
+    }
+
+    fn remarks(&self, errors: &[Finding], warnings: &[Finding]) -> Remarks {
+        let is_written = |line| self.joined.as_ref().is_ok_and(|joined| joined.source(line).is_some());
+        let warnings = warnings.iter().filter(|warning| warning.line.is_none_or(is_written));
+        let warnings = warnings.map(|warning| self.localized(&warning.to_string()));
+        let warnings = self.has_added_soa.then(|| ADDED_SOA.to_owned()).into_iter().chain(warnings);
+        Remarks {
+            errors: errors.iter().map(|error| self.localized(&error.to_string())).collect(),
+            warnings: warnings.filter(|text| self.reading.shows(text)).collect(),
+        }
+    }
+
+    /// Replaces each "line N" of the text that was sent by the line of the file that it came from.
+    pub(super) fn localized(&self, message: &str) -> String {
+        let Some(joined) = self.joined.as_ref().ok().filter(|joined| !joined.included().is_empty()) else {
+            return message.to_owned();
+        };
+        let mut parts = message.split("line ");
+        let start = parts.next().unwrap_or_default().to_owned();
+        parts.fold(start, |done, part| {
+            let rest = part.trim_start_matches(|c: char| c.is_ascii_digit());
+            match part.strip_suffix(rest).and_then(|digits| joined.source(digits.parse().ok()?)) {
+                Some((Some(file), line)) => format!("{done}line {line} of {}{rest}", file_name(file)),
+                Some((None, line)) => format!("{done}line {line}{rest}"),
+                None => format!("{done}line {part}"),
+            }
+        })
+    }
+
+    /// Prints on standard error, because scripts read the table.
+    pub(super) fn print(&self, remarks: &Remarks) {
+        remarks.lines().for_each(|line| super::note(format_args!("{}: {line}", self.path.display())));
+    }
+}
+
+/// The zone that a text names by itself.
+fn named_in(text: &str) -> Option<Name> {
+    Apex::find_allowing(text, None, |_| true).ok().map(|apex| apex.name().clone())
+}

@@ -1,0 +1,72 @@
+//! Warnings on the command line, `$INCLUDE`, and files without an SOA record.
+
+use super::Shell;
+
+const SOA: &str = "$TTL 60\n@ SOA ns.example. a.example.org. 1 3600 600 86400 60\n";
+
+impl Shell {
+    fn write(&self, file: &str, text: &str) {
+        let path = self.folder.path().join(file);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, text).unwrap();
+    }
+}
+
+#[test]
+fn every_command_prints_every_warning_and_can_fail_on_them() {
+    let shell = Shell::new();
+    shell.write("zones/example.org", &format!("{SOA}$GENERATE 1-150 h$ CNAME gone\n"));
+    shell.write("zones/more/example.net.zone", &format!("{SOA}www A 192.0.2.1\n"));
+    shell.write("zones/README", "Our zones.\n");
+    let count = |code: i32, command: &str| shell.run(code, command).matches("[dangling_cname]").count();
+    assert_eq!(count(0, "zone check zones"), 150);
+    shell.expect(
+        0,
+        "zone check zones --fail-on-warnings --allow dangling_cname",
+        "example.net. can be imported",
+    );
+    shell.run(2, "zone check zones --allow dangling");
+    for command in ["check zones", "import zones/example.org", "apply zones/example.org"] {
+        assert_eq!(count(1, &format!("zone {command} --fail-on-warnings")), 150, "{command}");
+    }
+    shell.expect(1, "zone show example.org", "there is no zone");
+
+    for command in ["import zones/example.org", "apply zones/example.org", "check --hosted"] {
+        assert_eq!(count(0, &format!("zone {command}")), 150, "{command}");
+    }
+    shell.run(1, "zone check --hosted example.org --fail-on-warnings");
+    shell.run(0, "record add example.org gone TXT v=spf1~mx~-all");
+    shell.expect(0, "zone check --hosted example.org --fail-on-warnings", "warnings: 0");
+    shell.expect(0, "record add example.org gone TXT v=spf1~a~-all", "[two_spf_policies]");
+}
+
+#[test]
+fn included_files_are_read_here_and_keep_their_lines() {
+    let shell = Shell::new();
+    shell.write("zones/example.org.zone", &format!("{SOA}$INCLUDE parts/hosts.zone lab\nwww A 192.0.2.1\n"));
+    shell.write("zones/parts/hosts.zone", "a A 192.0.2.2\nb CNAME c\n");
+    let checked = shell.run(0, "zone check zones");
+    assert!(
+        checked.contains("line 2 of hosts.zone: b.lab.example.org.") && checked.lines().count() == 2,
+        "{checked}"
+    );
+    shell.expect(0, "zone import zones/example.org.zone", "line 2 of hosts.zone: b.lab.example.org.");
+    shell.expect(0, "zone apply zones/example.org.zone --exit-code", "3 unchanged");
+
+    shell.write("secret", "private words\n");
+    shell.write("zones/parts/hosts.zone", "$INCLUDE ../../secret\n");
+    let refused = shell.run(1, "zone apply zones/example.org.zone");
+    assert!(refused.contains("outside the zone file's folder") && !refused.contains("words"), "{refused}");
+    shell.expect(1, "zone check zones/example.org.zone --include-root .", "line 1 of secret: 'words'");
+}
+
+#[test]
+fn file_without_soa_is_imported_but_not_applied() {
+    let shell = Shell::new();
+    shell.write("example.org.txt", "www 300 A 192.0.2.1\n");
+    shell.write("example.net.txt", "; Transfer failed.\n");
+    shell.expect(0, "zone import example.org.txt --wait", "the file has no SOA record");
+    assert_eq!(shell.json("zone show example.org")["email"], "hostmaster@example.org");
+    shell.expect(1, "zone apply example.org.txt", "An SOA record is required");
+    shell.expect(1, "zone import example.net.txt", "An SOA record is required");
+}
