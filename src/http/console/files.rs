@@ -63,6 +63,7 @@ const FILES: &[(&str, &str)] = embedded! {
     "zone/review.js"
     "zone/settings.js"
     "zone/values.js"
+    "zone/warnings.js"
 };
 
 const SWITCHED_OFF: &str = "<!DOCTYPE html><title>Not Found</title><h1>404 Not Found</h1>\

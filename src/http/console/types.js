@@ -65,6 +65,7 @@
  *   recordsets: Difference[], dnssec?: string, previous_serial?: number}} Change
  * @typedef {{path: (string | number)[], message: string, validator: string}} Violation
  * @typedef {{line: number | null, message: string}} Finding
+ * @typedef {{code: string, name: string, type: string, record: string | null, harm: string, correction: string}} Warning
  * @typedef {{errors?: Finding[], warnings?: Finding[], total_errors?: number, total_warnings?: number}} Findings
  * @typedef {Findings & {id: string, status: string, message: string | null, zone_id: string | null}} Task
  * @typedef {Required<Findings> & {zone_id: string | null, zone_name: string | null, mass_deletion: boolean,

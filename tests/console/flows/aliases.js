@@ -34,8 +34,8 @@ export function aliasTests() {
       await row(page, 'Addresses of the ALIAS record').getByRole('img', { name: 'Managed by Ordain' }).waitFor();
       await enter(page, { 'Filter by type': '' });
       await click(page, 'Add record');
-      await refuses(page, { Values: '192.0.2.9' }, 'Add to changes', 'gets its addresses from an ALIAS');
-      await refuses(page, { Type: 'ALIAS', Values: 'other.example.net' }, 'Add to changes', 'only one ALIAS record');
+      await refuses(page, { Values: '192.0.2.9' }, 'Add to changes', 'provides the A and AAAA records');
+      await refuses(page, { Type: 'ALIAS', Values: 'other.example.net' }, 'Add to changes', 'exactly one record');
       await click(page, 'Cancel');
 
       await click(page, 'Delete @ ALIAS');

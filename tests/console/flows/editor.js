@@ -21,7 +21,7 @@ export function editorTests() {
       await refuses(page, { Values: 'v=spf1 mx -all' }, 'Add to changes', 'already has this value');
       await refuses(page, { Values: 'v=spf1 a -all' }, 'Add to changes', 'two SPF policies');
       await refuses(page, { Type: 'NS', Values: 'ns.example.com' }, 'Add to changes', 'Further name servers are under Settings');
-      await refuses(page, { Name: 'www', Type: 'CNAME' }, 'Add to changes', 'only one CNAME record');
+      await refuses(page, { Name: 'www', Type: 'CNAME' }, 'Add to changes', 'more than one record');
       await complete(page, { Name: '@', Type: 'TXT', Values: 'site-verification=abc' }, 'Add to changes');
       await addRecord(page, '@', 'TXT', MARKUP);
       await applyDraft(page, 'Apply 1 change');

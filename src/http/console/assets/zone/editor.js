@@ -52,13 +52,13 @@ async function present(page, draft, set) {
 }
 
 /**
- * The address recordsets that a new ALIAS replaces.
+ * The recordsets that a new ALIAS replaces.
  * @param {ZonePage} page
  * @param {Draft} draft
  * @param {{name: string, type: string}} set
  */
 async function displaced(page, draft, { name, type }) {
-  const sets = await Promise.all((type === 'ALIAS' ? ADDRESS_TYPES : []).map((one) => present(page, draft, { name, type: one })));
+  const sets = await Promise.all((type === 'ALIAS' ? [...ADDRESS_TYPES, 'CNAME'] : []).map((one) => present(page, draft, { name, type: one })));
   return sets.filter((edit) => edit.new);
 }
 
@@ -67,13 +67,10 @@ async function displaced(page, draft, { name, type }) {
  * @param {Edit} earlier
  * @param {string[]} added
  */
-function merged({ name, type, new: content }, added) {
+function merged({ name, new: content }, added) {
   const had = content?.records ?? [];
-  const isPolicy = (/** @type {string} */ record) => /^"?v=spf1\b/i.test(record);
   const fresh = added.filter((record) => !had.includes(record));
   if (fresh.length === 0) throw new Error(`${readable(name)} already has ${added.length > 1 ? 'these values' : 'this value'}.`);
-  if (had.length > 0 && SINGLE_VALUED.includes(type)) throw new Error(`A name can have only one ${type} record. Edit it to change its target.`);
-  if (had.some(isPolicy) && fresh.some(isPolicy)) throw new Error('Mail servers reject two SPF policies at one name. Edit the present one.');
   return [...had, ...fresh];
 }
 
@@ -112,7 +109,8 @@ export function openEditor(page, draft, start, saved) {
       const effect = SINGLE_VALUED.includes(set.type) ? 'This name already has its one value:' : 'Your values are added to these:';
       fill(remark, notice('', h('div', {}, effect, lines(earlier))));
     } else if (replaced.length > 0) {
-      fill(remark, notice('warn', h('div', {}, 'It replaces these addresses, which are served until its target has some:', replaced.map(lines))));
+      const what = replaced[0]?.type === 'CNAME' ? 'this CNAME' : 'these addresses, which are served until its target has some';
+      fill(remark, notice('warn', h('div', {}, `It replaces ${what}:`, replaced.map(lines))));
     }
     if (earlier.new?.ttl) ttl.placeholder = `${earlier.new.ttl} (as now)`;
   };
@@ -148,9 +146,6 @@ export function openEditor(page, draft, start, saved) {
     if (!isOpen(page, set)) throw new Error(`The rules of your token do not cover ${set.type} records at ${set.name}`);
     const typed = values.read().map((line) => (content?.records.includes(line) ? line : completed(set.type, line, zone.name)));
     if (typed.length === 0) throw new Error('Enter at least one value.');
-    if (!start && ADDRESS_TYPES.includes(set.type) && (await present(page, draft, { ...set, type: 'ALIAS' })).new) {
-      throw new Error(`${readable(set.name)} gets its addresses from an ALIAS. Delete that first; both can be in one change.`);
-    }
     const earlier = start ?? await present(page, draft, set);
     const kept = start ? null : earlier.new;
     const now = {

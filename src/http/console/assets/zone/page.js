@@ -15,6 +15,7 @@ import { historyTab } from './history.js';
 import { keysTab } from './keys.js';
 import { recordsTab } from './records.js';
 import { settingsTab } from './settings.js';
+import { zoneWarnings } from './warnings.js';
 
 /** @type {{name: string, title: string, view: (page: ZonePage) => Child, needs?: string, primaryOnly?: boolean}[]} */
 const TABS = [
@@ -131,6 +132,7 @@ export async function zonePage(page, id, tabName) {
       session.permissions.create_zone_export && button([icon('download'), label('Export')], () => download(context))),
     about ? h('p', { class: 'lead' }, about) : null,
     h('div', { class: 'state' }, propagation.element),
+    zone.type === 'PRIMARY' ? zoneWarnings(context) : null,
     h('nav', { class: 'tabs', 'aria-label': 'Zone' }, tabs.map((tab) =>
       h('a', { href: `#/zones/${id}/${tab.name}`, 'aria-current': tab === current && 'page', 'data-key': tab.name }, tab.title))),
     current ? current.view(context) : empty('There is no such tab', 'Choose one above.'),

@@ -1,0 +1,50 @@
+// The probable mistakes that the server finds in a zone, or in the draft.
+
+/** @import {Warning, ZonePage} from '../../types.js' */
+import { ApiError } from '../lib/api.js';
+import { h } from '../lib/dom.js';
+import { count } from '../lib/format.js';
+import { readable } from '../lib/idn.js';
+import { live } from '../lib/live.js';
+import { notice } from '../lib/ui.js';
+
+/** The server checks 1000 recordsets for each page. */
+const MAX_PAGES = 5;
+/** More warnings than these start folded, so that the records stay in view. */
+const MAX_UNFOLDED = 3;
+
+/** @param {Warning} warning */
+export const warningView = ({ name, type, record, harm, correction }) => notice('warn', h('div', {},
+  h('code', { class: 'line' }, [readable(name), type, record].filter(Boolean).join(' ')),
+  `${harm.charAt(0).toUpperCase()}${harm.slice(1)}; ${correction}.`));
+
+/**
+ * The warnings of the whole zone, which are read again after each change.
+ * @param {ZonePage} page
+ */
+export function zoneWarnings({ call, onChange, signal }) {
+  const load = async (/** @type {AbortSignal} */ own) => {
+    /** @type {{warnings: Warning[], marker?: string}} */
+    const found = { warnings: [] };
+    for (let pages = 0; pages === 0 || (found.marker && pages < MAX_PAGES); pages += 1) {
+      const page = await call('GET', '/warnings', { query: { marker: found.marker }, signal: own }).catch((error) => {
+        // The user may be allowed to see the zone without its records.
+        if (error instanceof ApiError && error.status === 403) return { warnings: [] };
+        throw error;
+      });
+      found.warnings.push(...page.warnings);
+      found.marker = page.marker ?? undefined;
+    }
+    return found;
+  };
+  const view = (/** @type {{warnings: Warning[], marker?: string}} */ { warnings, marker }) => warnings.length > 0 &&
+    h('details', { class: 'warnings', open: warnings.length <= MAX_UNFOLDED },
+      h('summary', { 'data-key': 'warnings' }, `${count(warnings.length, 'probable mistake')} in the records`),
+      h('div', { class: 'stack tight' }, warnings.map(warningView),
+        marker && h('p', { class: 'hint' }, 'Only a part of this zone was checked. For all of it, run ', h('code', {}, 'ordain zone check --hosted'))));
+  const region = live(signal, load, view);
+  // Most zones have no warning, so nothing stands in for them while they load.
+  region.element.lastElementChild?.replaceChildren();
+  onChange(() => region.reload());
+  return region.element;
+}
