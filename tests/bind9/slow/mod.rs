@@ -1,6 +1,7 @@
 //! Tests that run only in `scripts/test --full`.
 
 mod after_restore;
+mod alias;
 mod clients;
 mod dnssec;
 mod four_servers;
