@@ -10,6 +10,7 @@ mod edns;
 mod encrypted;
 mod following;
 mod imports;
+mod key_import;
 mod lost_versions;
 mod mdns;
 mod mistakes;

@@ -46,7 +46,12 @@ impl Product {
 
 /// Returns the code block of a page in `docs/nameservers/` whose info string has `tag` after the language.
 pub(crate) fn snippet(page: &str, tag: &str) -> Option<String> {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("docs/nameservers/{page}.md"));
+    manual_snippet(&format!("nameservers/{page}"), tag)
+}
+
+/// Like [`snippet`], for any page of the manual.
+pub(crate) fn manual_snippet(page: &str, tag: &str) -> Option<String> {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("docs/{page}.md"));
     let text = fs::read_to_string(file).unwrap();
     let mut blocks = text.split("```").skip(1).step_by(2).filter_map(|block| block.split_once('\n'));
     blocks.find(|(info, _)| info.split(' ').nth(1) == Some(tag)).map(|(_, code)| code.to_owned())
