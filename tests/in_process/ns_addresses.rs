@@ -217,6 +217,10 @@ fn imported_export_has_the_addresses_as_its_own_and_warns_when_the_pool_has_othe
         assert_eq!(served(&world, zone, NS1).await?, ["192.0.2.1", "2001:db8::1"]);
         let warned = warnings(&world, zone).await;
         assert!(warned.contains("but is at 192.0.2.11"), "{warned}");
+        for (path, expected) in [("ns", "Do not give that glue"), ("warnings", "[name_server_address]")] {
+            let flagged = api.get(&format!("/v2/zones/{zone}/{path}")).await["warnings"].to_string();
+            assert!(flagged.contains("192.0.2.11") && flagged.contains(expected), "{flagged}");
+        }
         Ok(())
     });
 }

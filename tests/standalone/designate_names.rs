@@ -256,7 +256,9 @@ fn uwsgi_serves_the_api_as_its_file_says() {
     let folder = installation.0.path();
     certificates(folder, secure);
     let uwsgi = |options: &str, arguments: &[&str]| {
-        std::fs::write(folder.join("api.ini"), format!("[uwsgi]\nmaster = true\n{options}\n")).unwrap();
+        // Some editors start a file with a byte-order mark.
+        std::fs::write(folder.join("api.ini"), format!("\u{feff}[uwsgi]\nmaster = true\n{options}\n"))
+            .unwrap();
         let mut command = installation.command("uwsgi");
         command.args(arguments);
         command

@@ -70,3 +70,18 @@ fn file_without_soa_is_imported_but_not_applied() {
     shell.expect(1, "zone apply example.org.txt", "An SOA record is required");
     shell.expect(1, "zone import example.net.txt", "An SOA record is required");
 }
+
+#[test]
+fn aliases_of_powerdns_lose_no_address_without_a_warning() {
+    let shell = Shell::new();
+    let records = "pin ALIAS both.example.\npin A 192.0.2.200\n@ TYPE65401 \\# 11 0161076578616d706c6500\n";
+    shell.write("example.org", &format!("{SOA}{records}"));
+    for expected in ["line 4: pin.example.org. A does not last", "ALIAS a.example.", "[powerdns_alias]"] {
+        shell.expect(1, "zone check example.org --fail-on-warnings", expected);
+    }
+    shell.write(
+        "example.org",
+        &format!("{SOA}pin A 192.0.2.200\n; ordain-alias: pin 60 IN ALIAS both.example.\n"),
+    );
+    assert!(!shell.run(0, "zone check example.org").contains("does not last"));
+}
