@@ -26,7 +26,7 @@ fn move_in(old: &NameServer, signer: &str, folder: &Path) {
     let commands = ["transfer", signer].map(|tag| manual_snippet("dnssec-moving", tag).unwrap()).concat();
     // The script's own paths would be taken for the manual's.
     let prelude = folder.join("prelude");
-    let function = format!("ordain() {{ '{}' \"$@\" --url http://{}; }}", program().display(), home.api());
+    let function = format!("ordain() {{ '{}' \"$@\" --url http://{}; }}", program(), home.api());
     std::fs::write(&prelude, function).unwrap();
     let said = old.shell(&format!("cd {}; . ./prelude; mkdir move; cd move\n{commands}", folder.display()));
     assert!(said.contains("was left out, because"), "{said}");

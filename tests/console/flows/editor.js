@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { MARKUP, addRecord, applyDraft, click, complete, enter, open, refuses, row, shows, texts } from '../support/browser.js';
+import { MARKUP, addRecord, applyDraft, click, complete, editRecord, enter, open, refuses, row, shows, texts } from '../support/browser.js';
 import { Server } from '../support/server.js';
 
 export function editorTests() {
@@ -19,7 +19,6 @@ export function editorTests() {
       await enter(page.getByRole('dialog'), { Type: 'TXT' });
       await shows(page.getByRole('dialog'), /Your values are added to these:.*v=spf1 mx -all/);
       await refuses(page, { Values: 'v=spf1 mx -all' }, 'Add to changes', 'already has this value');
-      await refuses(page, { Values: 'v=spf1 a -all' }, 'Add to changes', 'two SPF policies');
       await refuses(page, { Type: 'NS', Values: 'ns.example.com' }, 'Add to changes', 'Further name servers are under Settings');
       await refuses(page, { Name: 'www', Type: 'CNAME' }, 'Add to changes', 'more than one record');
       await complete(page, { Name: '@', Type: 'TXT', Values: 'site-verification=abc' }, 'Add to changes');
@@ -28,6 +27,19 @@ export function editorTests() {
       await server.resolves('add.example', 'TXT', policy, '"site-verification=abc"', `"${MARKUP}"`);
       const { ttl, description } = await server.api('GET', `${zone}/recordsets/${id}`);
       assert.deepEqual([ttl, description], [300, 'mail']);
+    });
+  });
+
+  test('a probable mistake shows in the review, and on the page until it is corrected', async () => {
+    await open(server, await server.zone('warn.example.', [['@', 'TXT', '"v=spf1 mx -all"']]), async (page) => {
+      await addRecord(page, '@', 'TXT', 'v=spf1 a -all');
+      await click(page, 'Review');
+      await page.getByRole('dialog').locator('.notice', { hasText: 'SPF' }).waitFor();
+      await click(page, 'Apply 1 change');
+      await shows(page, '1 probable mistake in the records');
+      await editRecord(page, '@ TXT', { Values: 'v=spf1 a mx -all' });
+      await applyDraft(page, 'Apply 1 change');
+      await page.locator('.warnings').waitFor({ state: 'detached' });
     });
   });
 
