@@ -33,7 +33,7 @@ use super::fault::Fault;
 use super::inbox::{Delivery, Direct, DirectStart, Inbox, LiveActor, Shared};
 use super::layers::admit::{Admission, Permit, QueueLimits};
 use super::layers::deadline;
-use super::layers::lanes::{LaneGuard, Lanes};
+use super::layers::lanes::{self, LaneGuard, Lanes};
 use super::layers::meter::Meter;
 use super::layers::trace;
 use super::payload::{Parcel, Payload};
@@ -317,7 +317,8 @@ impl Core {
                 Some(lane_guard) if self.is_batchable(&delivery) => {
                     self.run_concurrently(delivery, lane_guard).await;
                 }
-                _ => self.execute(delivery).await,
+                Some(_) => Arc::clone(&self).execute_in_lane(delivery).await,
+                None => self.execute(delivery).await,
             }
             next = lane_guard.as_mut().and_then(LaneGuard::next);
         }
@@ -329,8 +330,7 @@ impl Core {
         let (mut running, mut next) = (JoinSet::new(), vec![first]);
         loop {
             for delivery in next {
-                let core = Arc::clone(self);
-                let mut work = async move { core.execute(delivery).await }.boxed();
+                let mut work = Arc::clone(self).execute_in_lane(delivery).boxed();
                 // Poll once here, since spawned tasks may start in any order. Then spawn, so that it does not delay
                 // other replies.
                 if poll!(&mut work).is_pending() {
@@ -344,6 +344,14 @@ impl Core {
             }
             let free_slots = MAX_LANE_CONCURRENCY.saturating_sub(running.len());
             next = lane_guard.next_while(free_slots, |delivery| self.is_batchable(delivery));
+        }
+    }
+
+    /// Returns once the handler has ended, or has [left its lane](lanes::leave).
+    async fn execute_in_lane(self: Arc<Self>, delivery: Delivery) {
+        let core = Arc::clone(&self);
+        if let Some(rest) = lanes::until_left(async move { core.execute(delivery).await }.boxed()).await {
+            drop(self.executor.runtime().spawn(rest));
         }
     }
 

@@ -67,6 +67,7 @@ pub use host::{Host, HostConfig};
 pub use in_process::InProcess;
 pub use inbox::{Delivery, Drained, Inbox, Refused};
 pub use layers::admit::QueueLimits;
+pub(crate) use layers::lanes::leave as leave_lane;
 pub use layers::meter::Reading;
 pub use layers::retry::RetryPolicy;
 pub use message::{Handle, LaneKey, Message, Older, Service};

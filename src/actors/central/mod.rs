@@ -85,6 +85,7 @@ pub struct CentralService {
     /// Limits them per project.
     jobs_per_project: Arc<KeyedSemaphore<Option<ProjectId>>>,
     large_writes: Arc<recordsets::prepared::LargeWrites>,
+    lookup_turns: Arc<recordsets::targets::LookupTurns>,
     changes: Queues<recordsets::batch::ChangeQueue>,
     updates: Queues<recordsets::dynamic_update::UpdateQueue>,
     new_zones: Queues<zones::create_batch::CreateQueue>,
@@ -110,6 +111,7 @@ impl CentralService {
         Self {
             work: Arc::new(ZoneWork::new(store.clone(), clock)),
             large_writes: Arc::new(recordsets::prepared::LargeWrites::new(&store)),
+            lookup_turns: Arc::default(),
             store,
             clock,
             policy: policy.into(),

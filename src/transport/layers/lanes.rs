@@ -6,9 +6,13 @@
 //! - Queued messages are bounded per lane, in total and in waiting time.
 //! - A lane exists only while one of its messages is running.
 
+use std::cell::Cell;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
+use std::task::Poll;
 
+use futures::FutureExt as _;
+use futures::future::{BoxFuture, poll_fn};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -20,6 +24,29 @@ use crate::transport::message::LaneKey;
 
 /// Total capacity of all lanes, as a multiple of one lane's capacity.
 const TOTAL_CAPACITY_FACTOR: usize = 64;
+
+tokio::task_local! {
+    static HAS_LEFT: Cell<bool>;
+}
+
+/// Lets the next messages of the running handler's lane start, because the handler is about to wait for an outside
+/// system. It also gives up its permit, so the caller must bound the number of handlers that do this.
+pub(crate) fn leave() {
+    let _outside_a_lane = HAS_LEFT.try_with(|has_left| has_left.set(true));
+}
+
+/// Runs a handler. Returns the rest of it if it has called [`leave`].
+pub(in crate::transport) async fn until_left(
+    mut work: BoxFuture<'static, ()>,
+) -> Option<BoxFuture<'static, ()>> {
+    let has_left = poll_fn(|task| {
+        HAS_LEFT.sync_scope(Cell::new(false), || match work.poll_unpin(task) {
+            Poll::Pending if HAS_LEFT.with(Cell::get) => Poll::Ready(true),
+            poll => poll.map(|()| false),
+        })
+    });
+    has_left.await.then_some(work)
+}
 
 /// The lanes of one instance.
 #[derive(Debug)]

@@ -57,6 +57,8 @@ fn dead_target_delays_only_its_own_write_and_not_for_long() {
         let (start, swap) = (Instant::now(), [delete(WWW, "CNAME"), upsert(WWW, "ALIAS", &[TARGET])]);
         let other = async {
             site.world.advance(Duration::from_millis(200)).await;
+            // Unlike a change set, this request does not run beside others of its zone.
+            site.api().patch("", json!({"ttl": 600})).await.succeeds();
             site.change(&[upsert("other.example.org.", "A", &["192.0.2.9"])]).await;
             assert!(site.world.resolver().queries() > 0 && site.set(WWW, "ALIAS").await.is_null());
         };

@@ -15,7 +15,7 @@ pub(crate) mod rules;
 pub(crate) mod scan;
 mod signing_data;
 mod sink;
-mod targets;
+pub(super) mod targets;
 mod warnings;
 pub(crate) mod writer;
 mod writes;

@@ -9,6 +9,7 @@
 //!   The fault that says so never reaches the client.
 
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout_at;
 
@@ -71,13 +72,22 @@ pub(crate) struct Prepared {
     pub(super) source: Source,
     pub(super) scan: Scan,
     pub(super) targets: Targets,
-    permit: Option<LargePermit>,
+    is_large: bool,
+    permit: Mutex<Option<LargePermit>>,
 }
 
 impl Prepared {
     /// `permit` is that of a large write.
     pub(super) fn new(access: WriteAccess, permit: Option<LargePermit>) -> Self {
-        Self { access, source: Source::Client, scan: Scan::default(), targets: Targets::default(), permit }
+        let (is_large, permit) = (permit.is_some(), Mutex::new(permit));
+        Self {
+            access,
+            source: Source::Client,
+            scan: Scan::default(),
+            targets: Targets::default(),
+            is_large,
+            permit,
+        }
     }
 
     /// For a write of the service itself, whose handler cannot try again.
@@ -86,7 +96,7 @@ impl Prepared {
     }
 
     pub(super) const fn is_large(&self) -> bool {
-        self.permit.is_some()
+        self.is_large
     }
 
     /// Matches a recordset against the caller's rules, and lets other tasks run after that.
@@ -144,7 +154,7 @@ impl CentralService {
         Ok(prepared)
     }
 
-    /// Does what a transaction has asked for. It counts as a large write. Boxed, because few writes need it.
+    /// Does what a transaction has asked for. A scan counts as a large write. Boxed, because few writes need it.
     pub(crate) fn prepare_more<'a>(
         &'a self,
         cx: &'a Cx,
@@ -154,8 +164,12 @@ impl CentralService {
             if !prepared.targets.are_wanted() {
                 return self.scan(cx, prepared).await;
             }
-            let _permit = self.permit_unless_large(cx, prepared, cx.caller.project.clone()).await?;
+            drop(prepared.permit.lock().take());
             self.look_up_targets(cx, &prepared.targets).await;
+            if prepared.is_large {
+                let permit = self.large_write_permit(cx, cx.caller.project.clone()).await?;
+                *prepared.permit.lock() = Some(permit);
+            }
             Ok(())
         })
     }

@@ -5,7 +5,8 @@
 //! its addresses, so no version of the zone lacks them.
 //!
 //! Invariants:
-//! - Only the write itself waits, without a lock and for at most [`MAX_WAIT`]. It then goes on without addresses.
+//! - Only the write itself waits, without a lock or its lane, and for at most [`MAX_WAIT`]. It then goes on without
+//!   addresses.
 //! - Nothing is looked up for a write that is refused, or for a dry run.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -14,6 +15,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::timeout_at;
 
 use super::prepared;
 use super::writer::ZoneWriter;
@@ -22,18 +24,38 @@ use crate::actors::central::error::CentralError;
 use crate::actors::worker::api::aliases::LookUpTargets;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
+use crate::domain::ids::ProjectId;
 use crate::domain::zone::alias::refresh::Lookup;
 use crate::domain::zone::alias::{self, ADDRESS_TYPES};
 use crate::domain::zone::occlusion::{Served, Write};
 use crate::domain::zone::recordset::Recordset;
 use crate::store::Tx;
 use crate::store::repo::occlusion;
-use crate::transport::Cx;
+use crate::sync::keyed_semaphore::KeyedSemaphore;
+use crate::transport::{Cx, Fault, leave_lane};
 
 /// Long enough for a second resolver to answer after the first has timed out.
 const MAX_WAIT: Duration = Duration::from_secs(5);
 /// The part of that time which is left for the worker's reply to arrive.
 const REPLY_TIME: Duration = Duration::from_millis(500);
+
+/// Writes of one project that wait for lookups. Further ones go on without addresses.
+const MAX_WAITING: usize = 64;
+/// Those of them whose lookups run, so that one project's dead targets leave room at the worker.
+const MAX_LOOKING_UP: usize = 8;
+
+/// Limits the writes of each project that wait for lookups.
+#[derive(Debug)]
+pub(crate) struct LookupTurns {
+    waiting: KeyedSemaphore<Option<ProjectId>>,
+    running: KeyedSemaphore<Option<ProjectId>>,
+}
+
+impl Default for LookupTurns {
+    fn default() -> Self {
+        Self { waiting: KeyedSemaphore::new(MAX_WAITING), running: KeyedSemaphore::new(MAX_LOOKING_UP) }
+    }
+}
 
 /// The lookups of one write.
 #[derive(Debug, Default)]
@@ -97,10 +119,17 @@ impl CentralService {
     pub(super) async fn look_up_targets(&self, cx: &Cx, targets: &Targets) {
         let mut names = Vec::from_iter(std::mem::take(&mut *targets.wanted.lock()));
         names.sort_unstable();
-        let limit = MAX_WAIT.min(cx.remaining() / 2);
-        let wait = limit.saturating_sub(REPLY_TIME);
-        let message = LookUpTargets { resolvers: self.alias.resolver_addresses(), names, wait };
-        let found = self.worker.call(&cx.as_system().within(limit), message).await.unwrap_or_else(|fault| {
+        let (cx, project) = (cx.within(MAX_WAIT.min(cx.remaining() / 2)), &cx.caller.project);
+        let look_up = async {
+            let _waiting =
+                self.lookup_turns.waiting.try_acquire(project.clone()).ok_or_else(Fault::timeout)?;
+            leave_lane();
+            let _running = timeout_at(cx.deadline, self.lookup_turns.running.acquire(project.clone())).await;
+            let wait = cx.remaining().saturating_sub(REPLY_TIME);
+            let message = LookUpTargets { resolvers: self.alias.resolver_addresses(), names, wait };
+            self.worker.call(&cx.as_system(), message).await
+        };
+        let found = look_up.await.unwrap_or_else(|fault| {
             tracing::warn!(%fault, "failed to look up new aliases; they have no addresses until their next lookup");
             Vec::new()
         });
