@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use super::list::counts::Counts;
 use super::shards;
@@ -28,6 +29,9 @@ const LIVE: &str =
     "aliases a CROSS JOIN zones z WHERE z.id = a.zone_id AND z.deleted = '0' AND z.action <> 'DELETE'";
 /// Maximum ids per statement.
 const BATCH_SIZE: usize = 512;
+/// How long the lookup of a target in the alias's own zone waits for the name servers to have the alias. The same
+/// change may have written the target, and a resolver would cache its earlier state.
+const MAX_PROPAGATION_WAIT: Duration = Duration::from_secs(60);
 
 /// An alias and the zone that it is in.
 #[derive(Debug, Clone)]
@@ -90,7 +94,9 @@ pub(crate) async fn due(
     limit: u32,
 ) -> Result<Vec<Due>, StoreError> {
     let mut query = Query::new(
-        "SELECT c.recordset_id, c.revision, c.failures, c.name_key, \
+        "SELECT c.recordset_id, c.revision, c.failures, c.name_key, c.due_at, \
+         (SELECT z.name FROM recordsets r CROSS JOIN zones z WHERE r.id = c.recordset_id AND z.id = c.zone_id \
+         AND r.generation > z.propagated_generation) AS lagging_zone, \
          (SELECT r.records FROM recordsets r WHERE r.id = c.recordset_id) AS records FROM (SELECT d.*, \
          row_number() OVER (PARTITION BY d.project_id ORDER BY d.failures > 0, d.due_at, d.zone_id, d.name_key) \
          AS turn FROM (",
@@ -107,6 +113,12 @@ pub(crate) async fn due(
     let mut found = Vec::new();
     for mut row in tx.rows(query.sql, query.args).await? {
         if let Ok(target) = alias::target(&row.name("name_key")?, &row.json::<Vec<String>>("records")?) {
+            let lagging_zone = row.text_opt("lagging_zone")?.and_then(|name| Name::parse(&name).ok());
+            let due_at = row.time("due_at")?;
+            let is_recent = (due_at..due_at.plus(MAX_PROPAGATION_WAIT)).contains(&now);
+            if is_recent && lagging_zone.is_some_and(|zone| target.is_within(&zone)) {
+                continue;
+            }
             let (id, revision) = (row.id("recordset_id")?, row.number("revision")?);
             found.push(Due { id, revision, target, failures: row.number("failures")? });
         }

@@ -81,3 +81,21 @@ fn refused_write_and_dry_run_look_nothing_up() {
         Ok(())
     });
 }
+
+#[test]
+fn target_that_the_same_change_writes_is_not_asked_of_a_resolver() {
+    run(async {
+        let site = AliasZone::start().await;
+        site.change(&[upsert(WWW, "CNAME", &[TARGET])]).await;
+        let (step, balancer) = ("step.example.org.", "lb.example.org.");
+        site.change(&[
+            delete(WWW, "CNAME"),
+            upsert(WWW, "ALIAS", &[step]),
+            upsert(step, "CNAME", &[balancer]),
+            upsert(balancer, "A", &["192.0.2.1"]),
+        ])
+        .await;
+        site.assert_no_gap(WWW).await;
+        Ok(())
+    });
+}

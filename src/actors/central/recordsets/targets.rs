@@ -26,11 +26,11 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ProjectId;
 use crate::domain::zone::alias::refresh::Lookup;
-use crate::domain::zone::alias::{self, ADDRESS_TYPES};
+use crate::domain::zone::alias::{self, ADDRESS_TYPES, MAX_ADDRESSES};
 use crate::domain::zone::occlusion::{Served, Write};
 use crate::domain::zone::recordset::Recordset;
-use crate::store::Tx;
-use crate::store::repo::occlusion;
+use crate::store::repo::{occlusion, recordsets};
+use crate::store::{StoreError, Tx};
 use crate::sync::keyed_semaphore::KeyedSemaphore;
 use crate::transport::{Cx, Fault, leave_lane};
 
@@ -39,6 +39,8 @@ const MAX_WAIT: Duration = Duration::from_secs(5);
 /// The part of that time which is left for the worker's reply to arrive.
 const REPLY_TIME: Duration = Duration::from_millis(500);
 
+/// The CNAME and ALIAS records that are followed within a zone.
+const MAX_CHAIN: usize = 8;
 /// Writes of one project that wait for lookups. Further ones go on without addresses.
 const MAX_WAITING: usize = 64;
 /// Those of them whose lookups run, so that one project's dead targets leave room at the worker.
@@ -62,6 +64,15 @@ impl Default for LookupTurns {
 pub(crate) struct Targets {
     wanted: Mutex<HashSet<Name>>,
     found: OnceLock<HashMap<Name, Lookup>>,
+    /// By the name of the alias, as of the write's last attempt.
+    starts: Mutex<HashMap<Name, Start>>,
+}
+
+/// Where a new alias gets its first addresses from.
+#[derive(Debug)]
+enum Start {
+    Zone(Vec<IpAddr>),
+    Lookup(Name),
 }
 
 impl Targets {
@@ -71,9 +82,14 @@ impl Targets {
 
     /// The addresses that were found for a new ALIAS recordset.
     pub(super) fn addresses(&self, set: &Recordset) -> Vec<IpAddr> {
-        let target = alias::target(&set.name, &set.records).ok();
-        let lookup = target.and_then(|target| self.found.get()?.get(&target));
-        lookup.map(|lookup| lookup.first_addresses(&set.name)).unwrap_or_default()
+        let addresses = match self.starts.lock().get(&set.name) {
+            Some(Start::Zone(addresses)) => Some(addresses.clone()),
+            Some(Start::Lookup(target)) => {
+                self.found.get().and_then(|found| Some(found.get(target)?.first_addresses(&set.name)))
+            }
+            None => None,
+        };
+        addresses.unwrap_or_default()
     }
 
     /// Fails if valid writes must be tried again after [`CentralService::look_up_targets`].
@@ -85,7 +101,7 @@ impl Targets {
     ) -> Result<(), CentralError> {
         let created = writes.iter().filter_map(|(before, after)| after.filter(|_| before.is_none()));
         let mut aliases: Vec<&Recordset> = created.filter(|set| set.kind == RecordType::ALIAS).collect();
-        if aliases.is_empty() || writer.is_dry_run() || self.found.get().is_some() {
+        if aliases.is_empty() || writer.is_dry_run() {
             return Ok(());
         }
         let deleted = || writes.iter().filter_map(|(before, after)| before.filter(|_| after.is_none()));
@@ -108,10 +124,59 @@ impl Targets {
         let covers = |name: &Name| vacated.contains(name) || wildcards.contains(&wildcard_key(name));
         aliases.retain(|set| vacated.contains(&set.name) || above(set).iter().any(covers));
 
-        let targets = aliases.iter().filter_map(|set| alias::target(&set.name, &set.records).ok());
-        *self.wanted.lock() = targets.collect();
+        let written = writes.iter().filter_map(|(before, after)| {
+            let set = before.or(*after)?;
+            Some(((set.name.clone(), set.kind), after.map(|set| set.records.as_slice()).unwrap_or_default()))
+        });
+        let (written, mut starts) = (written.collect(), HashMap::new());
+        for set in aliases {
+            starts.insert(set.name.clone(), follow(tx, set, &written).await?);
+        }
+        if self.found.get().is_none() {
+            let outside = starts.values().filter_map(|start| match start {
+                Start::Lookup(target) => Some(target.clone()),
+                Start::Zone(_) => None,
+            });
+            *self.wanted.lock() = outside.collect();
+        }
+        *self.starts.lock() = starts;
         if self.are_wanted() { Err(prepared::more_needed().into()) } else { Ok(()) }
     }
+}
+
+/// Follows the target of an alias for as long as its own zone has records for it, because a resolver cannot know yet
+/// what the same request writes.
+async fn follow(
+    tx: &mut dyn Tx,
+    set: &Recordset,
+    written: &HashMap<(Name, RecordType), &[String]>,
+) -> Result<Start, StoreError> {
+    let mut next = alias::target(&set.name, &set.records).ok();
+    for _ in 0..MAX_CHAIN {
+        let Some(name) = next.take() else { break };
+        if !name.is_within(&set.zone_name) {
+            return Ok(Start::Lookup(name));
+        }
+        let mut sets = Vec::new();
+        for kind in [RecordType::A, RecordType::Aaaa, RecordType::Cname, RecordType::ALIAS] {
+            let records = match written.get(&(name.clone(), kind)) {
+                Some(records) => Some(records.to_vec()),
+                None => recordsets::by_name_type(tx, set.zone_id, &name, kind).await?.map(|set| set.records),
+            };
+            sets.push((kind, records.unwrap_or_default()));
+        }
+        let mut addresses = alias::addresses(sets.iter().map(|(kind, records)| (*kind, records)));
+        if !addresses.is_empty() {
+            addresses.truncate(MAX_ADDRESSES);
+            return Ok(Start::Zone(addresses));
+        }
+        next = sets.iter().find_map(|(_, records)| Name::parse(records.first()?).ok());
+        if next.is_none() {
+            // A wildcard or a child zone may answer for it.
+            return Ok(Start::Lookup(name));
+        }
+    }
+    Ok(Start::Zone(Vec::new()))
 }
 
 impl CentralService {
