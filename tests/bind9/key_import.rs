@@ -51,7 +51,7 @@ fn retired_keys_of_bind_are_left_out() {
     let (generate, retired) = ("dnssec-keygen -q -a 13", "-P -400d -A -400d -I -60d -D -30d");
     old.shell(&format!(
         "cd /var/cache/bind; {generate} -f KSK {ORIGIN}; {generate} -f KSK {retired} {ORIGIN}; {generate} {retired} {ORIGIN}
-         dnssec-signzone -S -z -n 1 -o {ORIGIN} {file}"
+         dnssec-signzone -S -z -n 1 -o {ORIGIN} {file}; dnssec-keygen -q -a 15 {ORIGIN}"
     ));
     old.kill();
     old.start_again();

@@ -92,6 +92,12 @@ impl DnssecRequest {
                 if let Some(body) = body.as_object_mut() {
                     body.extend(foreign.members()?);
                 }
+                if body.pointer("/keys/1").is_some() {
+                    crate::cli::warn(
+                        "without the signed zone file, only BIND's times tell which of these keys resolvers have; \
+                         compare the zone's DNSKEY records with the old server's before you move it",
+                    );
+                }
                 (zone, options, Method::PUT, "", Some(body))
             }
             Self::Disable { zone, options } => {

@@ -17,7 +17,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::time::Timestamp;
 
 /// The limit of given keys, including those that are left out.
-const MAX_GIVEN: usize = 32;
+pub(super) const MAX_GIVEN: usize = 32;
 
 /// What is known of the zone that the keys are for.
 #[derive(Debug, Clone, Copy)]
@@ -65,6 +65,14 @@ impl KeyFiles {
     /// A PEM file is given without its DNSKEY record if that is in the zone's file.
     pub(super) fn lacks_record(&self) -> bool {
         self.dnskey.trim().is_empty() && pem::is_pem(&self.private.0)
+    }
+
+    /// Whether both files can be read, as far as the key's algorithm and size are supported.
+    pub(super) fn is_intact(&self, apex: Option<&Name>) -> bool {
+        read_record(&self.dnskey, apex).is_ok_and(|key| {
+            let algorithm = Algorithm::from_number(key.algorithm).filter(|own| !is_too_small(&key, *own));
+            algorithm.is_none_or(|own| read_private(&self.private.0, &key, own).is_ok())
+        })
     }
 
     /// `None` if the key comes without its record, and is none of the published ones.

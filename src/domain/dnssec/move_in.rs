@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::canonical::fits_nsec3;
-use super::given_keys::Known;
+use super::given_keys::{Known, MAX_GIVEN};
 use super::key::{Dnskey, Secret};
 use super::key_file::{data_of, read_public};
 use super::lifecycle::Lifecycle;
@@ -34,10 +34,19 @@ pub(crate) struct Choices {
 impl Choices {
     /// Checks what can be checked before the zone's file is read.
     pub(crate) fn check_for_import(&self, apex: Option<&Name>, now: Timestamp) -> Result<(), String> {
-        match self.keys.iter().any(KeyFiles::lacks_record) {
-            true => self.options(Options::default(), apex).map(drop),
-            false => self.start(Options::default(), Known { apex, published: &[], now }).map(drop),
+        if self.keys.iter().any(KeyFiles::lacks_record) {
+            return self.options(Options::default(), apex).map(drop);
         }
+        let known = Known { apex, published: &[], now };
+        let check = |choices: &Self| choices.start(Options::default(), known).map(drop);
+        // The file may leave out the keys that do not fit the others, such as those of an earlier algorithm.
+        let is_usable = |key: &KeyFiles| check(&Self { keys: vec![key.clone()], ..self.clone() }).is_ok();
+        check(self).or_else(|error| {
+            let may_work = self.keys.len() <= MAX_GIVEN
+                && self.keys.iter().all(|key| key.is_intact(apex))
+                && self.keys.iter().any(is_usable);
+            if may_work { Ok(()) } else { Err(error) }
+        })
     }
 
     /// For a zone that is imported from a file with this `data`. Adds its errors and warnings to `report`.
