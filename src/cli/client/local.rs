@@ -3,6 +3,7 @@
 //! Invariant: only files below the zone file's folder or `--include-root` are included. A file that someone else wrote
 //! could otherwise send any file of this machine to the server, or print it in a CI job's log.
 
+use std::collections::HashSet;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
@@ -15,6 +16,7 @@ use ordain::domain::dns::zonefile::import::{Apex, Import, Rules, Size, WARNING_C
 use ordain::domain::dns::zonefile::{Finding, Findings, Joined, Report, decode};
 use serde_json::Value;
 
+use super::absolute;
 use super::output::{items, printable, text};
 use crate::cli::read_text;
 
@@ -52,12 +54,11 @@ impl Reading {
         self.fail_on_warnings && warnings > 0
     }
 
-    /// Reads an included file. A relative name is looked for beside the file that has it, and then in the two roots.
+    /// Reads an included file. BIND takes a relative name from its working folder, so the roots are searched first.
     fn include(&self, main: &Path, name: &str, from: &Path) -> anyhow::Result<(PathBuf, String)> {
         let folder = |file: &Path| Path::new(".").join(file.parent().unwrap_or(file));
-        let roots = Vec::from_iter([folder(main)].into_iter().chain(self.include_root.clone()));
-        let mut places =
-            [folder(from)].into_iter().chain(roots.iter().cloned()).map(|folder| folder.join(name));
+        let roots = Vec::from_iter(self.include_root.clone().into_iter().chain([folder(main)]));
+        let mut places = roots.iter().cloned().chain([folder(from)]).map(|folder| folder.join(name));
         let path = places.find(|path| path.is_file()).with_context(|| {
             format!(
                 "there is no file {}; name the folder that it is relative to with --include-root",
@@ -81,6 +82,7 @@ pub(super) struct LocalZone<'a> {
     bytes: Vec<u8>,
     /// `Err` if the file is not text.
     joined: Result<Joined, Finding>,
+    may_get_soa: bool,
     has_added_soa: bool,
     reading: &'a Reading,
 }
@@ -119,37 +121,54 @@ fn read(file: &Path) -> anyhow::Result<Vec<u8>> {
 impl<'a> LocalZone<'a> {
     pub(super) fn read(path: &'a Path, given: Option<Name>, reading: &'a Reading) -> anyhow::Result<Self> {
         let bytes = read(path)?;
-        let mut local =
-            Self { path, name: given, bytes, joined: Ok(Joined::default()), has_added_soa: false, reading };
+        let mut local = Self {
+            path,
+            name: given,
+            bytes,
+            joined: Ok(Joined::default()),
+            may_get_soa: false,
+            has_added_soa: false,
+            reading,
+        };
         let text = match decode(local.bytes.clone()) {
             Ok(text) => text,
             Err(finding) => return Ok(Self { joined: Err(finding), ..local }),
         };
-        let from_file_name = |text: &str| Apex::name_from_file_name(text, &file_name(path));
-        let zone = local.name.clone().or_else(|| from_file_name(&text)).or_else(|| named_in(&text));
+        let naming_part = Joined::naming_part(&text);
+        let from_file_name = Apex::name_from_file_name(naming_part, &file_name(path));
+        // Without an SOA record, `hosts.include` is more likely a part of a zone than a zone of that name.
+        let is_doubtful = local.name.is_none()
+            && from_file_name
+                .as_ref()
+                .is_some_and(|name| name.key() == absolute(&file_name(path)).to_lowercase());
+        local.name = local.name.or(from_file_name);
+        let zone = local.name.clone().or_else(|| named_in(naming_part));
         let mut include = |name: &str, from: &Path| {
             reading.include(path, name, from).map_err(|error| crate::cli::format_error_chain(&error))
         };
         let joined = Joined::new(path, &text, zone.as_ref(), &mut include).map_err(|cause| anyhow!(cause))?;
         // An included file may set an origin before the SOA record, which must not be taken for the zone's name.
-        let is_named_here = joined.included().is_empty() && from_file_name(&text).is_none();
-        local.name = local.name.or(zone.filter(|_| !is_named_here));
-        Ok(Self { joined: Ok(joined), ..local })
+        if !joined.included().is_empty() || !joined.has_soa() {
+            local.name = zone;
+        }
+        Ok(Self { joined: Ok(joined), may_get_soa: !is_doubtful, ..local })
     }
 
     /// Supplies the SOA record that some providers leave out of their exports.
     pub(super) fn with_soa(mut self) -> Self {
-        if let Ok(joined) = &mut self.joined
-            && let Some(zone) = self.name.clone().or_else(|| named_in(joined.text()))
-            && joined.add_missing_soa(&zone)
-        {
-            (self.has_added_soa, self.name) = (true, Some(zone));
+        if let (Ok(joined), Some(zone), true) = (&mut self.joined, &self.name, self.may_get_soa) {
+            self.has_added_soa = joined.add_missing_soa(zone);
         }
         self
     }
 
+    /// Whether it has an SOA record, even a malformed one.
     pub(super) fn has_soa(&self) -> bool {
-        self.joined.as_ref().is_ok_and(Joined::has_soa) && !self.has_added_soa
+        let is_soa = |line: &str| {
+            let mut words = line.split_whitespace().skip_while(|word| !word.eq_ignore_ascii_case("SOA"));
+            words.nth(1).is_some_and(|server| server.contains(['.', '@', '(']))
+        };
+        self.joined.as_ref().is_ok_and(|joined| joined.has_soa() || joined.text().lines().any(is_soa))
     }
 
     pub(super) fn included(&self) -> &[PathBuf] {
@@ -210,7 +229,7 @@ impl<'a> LocalZone<'a> {
         if is_cut("total_errors", errors.len()) || is_cut("total_warnings", warnings.len()) {
             let (_, own) = self.check(rules, |_| true);
             for (listed, more) in [(&mut remarks.errors, own.errors), (&mut remarks.warnings, own.warnings)] {
-                let known = listed.clone();
+                let known: HashSet<String> = listed.iter().cloned().collect();
                 listed.extend(more.into_iter().filter(|text| !known.contains(text)));
             }
         }

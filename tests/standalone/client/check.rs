@@ -85,3 +85,17 @@ fn aliases_of_powerdns_lose_no_address_without_a_warning() {
     );
     assert!(!shell.run(0, "zone check example.org").contains("does not last"));
 }
+
+#[test]
+fn zone_is_not_named_by_a_later_origin_nor_by_a_fragment_and_a_broken_one_is_not_skipped() {
+    let shell = Shell::new();
+    shell.write("zones/soa.include", SOA);
+    shell.write("zones/example.org.zone", "$INCLUDE soa.include\n$ORIGIN lab.example.org.\nh A 192.0.2.1\n");
+    shell.expect(0, "zone apply zones/example.org.zone", "example.org.  CREATED");
+    shell.expect(0, "record list example.org --type A", "h.lab.example.org.");
+
+    shell.write("hosts.include", "h 60 A 192.0.2.1\n");
+    shell.expect(1, "zone import hosts.include", "An SOA record is required");
+    shell.write("zones/db.example.net", "@ SOA ns.example. a.example. ( 1 2 3 4 5\n");
+    shell.expect(1, "zone check zones", "db.example.net cannot be imported");
+}

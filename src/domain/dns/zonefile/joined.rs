@@ -61,6 +61,29 @@ impl Joined {
         Ok(joined)
     }
 
+    /// The part of a zone file that may name its zone: all of it if it has an SOA record, and otherwise the directives
+    /// before its first record or `$INCLUDE`. A later `$ORIGIN` is only for a part of the zone.
+    #[must_use]
+    pub fn naming_part(text: &str) -> &str {
+        let text = text.trim_start_matches('\u{feff}');
+        let (mut lexer, mut fields, mut end) = (Lexer::in_file(text, 0, 1), Vec::new(), None);
+        loop {
+            let entry = match lexer.next_entry(&mut fields) {
+                Ok(Some(entry)) => entry,
+                Ok(None) => return text.get(..end.unwrap_or(text.len())).unwrap_or(text),
+                // The import reports the error, with the name that it finds.
+                Err(_) => return text,
+            };
+            let head = fields.get(usize::from(!entry.is_indented)..).and_then(|rest| read_head(rest).ok());
+            let is = |name: &&str| fields.first().is_some_and(|first| first.text.eq_ignore_ascii_case(name));
+            if head.is_some_and(|head| head.rtype == RecordType::Soa) && !is(&"$INCLUDE") {
+                return text;
+            } else if !["$ORIGIN", "$TTL"].iter().any(is) {
+                end = end.or(Some(entry.at));
+            }
+        }
+    }
+
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text
@@ -114,8 +137,9 @@ impl Joined {
         self.files.push(path.to_owned());
         open.push(path.to_owned());
         let (mut lexer, mut fields) = (Lexer::in_file(text, 0, 1), Vec::new());
-        // The text before `copied` is done, and the open span starts at `first_line`.
-        let (mut copied, mut first_line, mut follows_include) = (0, 1, false);
+        // The text before `copied` is done, and the open span starts at `first_line`. The first record of an included
+        // file may follow another include too.
+        let (mut copied, mut first_line, mut follows_include) = (0, 1, file > 0);
         self.spans.push(Span { start: self.lines + 1, source: Some((file, first_line)) });
         loop {
             let entry = match lexer.next_entry(&mut fields) {
@@ -204,8 +228,10 @@ impl Joined {
             inner.origin = Some(origin);
         }
         self.add_file(&path, &text, &mut inner, open, read)?;
-        if inner.origin != state.origin {
-            self.add_line(&format!("$ORIGIN {}", state.origin.as_ref().ok_or_else(unnamed)?));
+        match &state.origin {
+            Some(origin) => self.add_line(&format!("$ORIGIN {origin}")),
+            None if inner.origin.is_some() => return Err(unnamed()),
+            None => {}
         }
         Ok(())
     }
@@ -227,6 +253,7 @@ mod tests {
             let text = match name {
                 "hosts" => "\u{feff}a A 192.0.2.1\r\n$ORIGIN deep\r\nb A 192.0.2.2",
                 "nested" => "\n$include \"hosts\" lab\n",
+                "ownerless" => " MX 10 mail\n$ORIGIN z.example\n",
                 "loop" => "$INCLUDE loop\n",
                 _ => return Err(format!("no {name}")),
             };
@@ -253,6 +280,26 @@ mod tests {
             "last.z.example. :5",
         ];
         assert_eq!(found.collect::<Vec<_>>(), expected);
+    }
+
+    #[test]
+    fn one_include_passes_nothing_on_to_the_next() {
+        let main = "$ORIGIN z.example.\n@ 1 TXT t\n$INCLUDE hosts\n$INCLUDE ownerless\nwww TXT t";
+        let records = parse(join(main).unwrap().text(), None).unwrap().records;
+        let owners = Vec::from_iter(records.iter().skip(3).map(|record| record.name.as_str()));
+        assert_eq!(owners, ["z.example.", "www.z.example."]);
+    }
+
+    #[test]
+    fn origin_after_a_record_or_an_include_names_no_zone() {
+        let with_soa = "$INCLUDE ttl\n$ORIGIN a.example.\n@ SOA a b 1 1 1 1 1";
+        for (text, expected) in [
+            ("$TTL 1\n$INCLUDE soa\n$ORIGIN lab.a.example.\n", "$TTL 1\n"),
+            ("$ORIGIN a.example.\nwww A 192.0.2.1\n$ORIGIN lab\n", "$ORIGIN a.example.\n"),
+            (with_soa, with_soa),
+        ] {
+            assert_eq!(Joined::naming_part(text), expected);
+        }
     }
 
     #[test]
