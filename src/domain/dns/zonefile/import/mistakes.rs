@@ -1,6 +1,7 @@
 //! Runs the [zone checker](check) on the records of a file.
 
-use std::collections::HashSet;
+use std::cell::RefCell;
+use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::super::report::Findings;
@@ -14,6 +15,7 @@ use crate::domain::zone::recordset_rules::Volume;
 
 /// The records of a recordset that are parsed for each record that refers to it.
 const MAX_LOOKED_UP: usize = 64;
+const MAX_REMEMBERED: usize = 1 << 16;
 
 /// A file whose index is sorted by owner and type.
 struct File<'a> {
@@ -22,6 +24,8 @@ struct File<'a> {
     /// The apex NS records, which are not in the index.
     servers: &'a [Name],
     children: HashSet<&'a Name>,
+    /// Many records may refer to one whose line is very long.
+    parsed: RefCell<HashMap<(Name, RecordType), Vec<RData>>>,
 }
 
 /// Returns the checker's warnings. Call it before the index is validated.
@@ -33,7 +37,13 @@ pub(super) fn find(
     cancel: &AtomicBool,
 ) -> Findings {
     index.sort();
-    let file = File { index, apex: &site.apex, servers, children: rules.children.iter().collect() };
+    let file = File {
+        index,
+        apex: &site.apex,
+        servers,
+        children: rules.children.iter().collect(),
+        parsed: RefCell::default(),
+    };
     let mut findings = Findings::default().listing_all(rules.lists_all);
     let groups = index.slots.chunk_by(|one, other| one.key == other.key);
     for slots in groups.take_while(|_| !cancel.load(Ordering::Relaxed)) {
@@ -89,8 +99,16 @@ impl Contents for File<'_> {
         if kind == RecordType::Ns && name == self.apex {
             return self.servers.iter().cloned().map(RData::Ns).collect();
         }
+        if !self.has(name, kind) {
+            return Vec::new();
+        }
+        let mut parsed = self.parsed.borrow_mut();
+        if parsed.len() >= MAX_REMEMBERED {
+            parsed.clear();
+        }
         let slots = self.index.find(name, kind).take(MAX_LOOKED_UP);
-        slots.filter_map(|slot| Some(self.index.record(slot)?.1)).collect()
+        let parse = || slots.filter_map(|slot| Some(self.index.record(slot)?.1)).collect();
+        parsed.entry((name.clone(), kind)).or_insert_with(parse).clone()
     }
 
     fn is_child_zone(&self, name: &Name) -> bool {
