@@ -14,6 +14,8 @@ use crate::domain::zone::alias::ADDRESS_TYPES;
 const MAX_CHAIN: usize = 8;
 /// A CNAME below these labels often points to a name that is only created when it is needed.
 const CREATED_LATER: [&str; 2] = ["_acme-challenge", "_domainkey"];
+/// Top-level domains that are rarely labels within a zone.
+const COMMON_TLDS: [&str; 4] = ["com", "net", "org", "io"];
 
 /// Looks up the recordsets of a zone. One without records does not exist.
 pub(crate) trait Contents {
@@ -46,9 +48,12 @@ pub(super) fn check(site: &Site, set: &Set, contents: &dyn Contents) -> Vec<Warn
     for (index, data) in set.records.iter().enumerate() {
         let target = target_of(data)
             .filter(|name| name.is_within(&site.apex) && !is_malformed_target(site, set.kind, name));
-        let warning = target.and_then(|target| match set.kind {
-            RecordType::Cname => zone.cname(set, target),
-            _ => zone.host(set, target),
+        let warning = target.and_then(|target| {
+            match set.kind {
+                RecordType::Cname => zone.cname(set, target),
+                _ => zone.host(set, target),
+            }
+            .or_else(|| zone.lacks_final_dot(set, target))
         });
         found.extend(warning.map(|warning| warning.at(index, data)));
     }
@@ -198,6 +203,16 @@ impl Zone<'_> {
             next = self.contents.records(&owner, RecordType::Cname).first().and_then(target_of)?.clone();
         }
         None
+    }
+
+    /// A target that looks like a whole name or an address, even if a wildcard answers for it.
+    fn lacks_final_dot(&self, set: &Set, target: &Name) -> Option<Warning> {
+        let typed = relative(target, &self.site.apex)?;
+        let (_, last) = typed.rsplit_once('.')?;
+        let is_whole = typed.parse::<Ipv4Addr>().is_ok() && !is_reverse(&self.site.apex)
+            || COMMON_TLDS.iter().any(|tld| last.eq_ignore_ascii_case(tld));
+        (is_whole && !self.contents.exists(target) && self.cut(target).is_none())
+            .then(|| self.missing(set, target, Code::MissingFinalDot, "has no records of its own"))
     }
 
     /// A reverse zone may point to the classless zones of RFC 2317 before they are delegated.
