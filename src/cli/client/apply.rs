@@ -4,7 +4,7 @@
 //! - A zone changes in one change set or not at all, and is never deleted.
 //! - A failure of one file does not stop the others.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -71,7 +71,7 @@ impl Apply {
         let Self { request, exit_code, options: Changing { wait, api } } = self;
         let (query, mut results) = (request.query()?, Vec::new());
         api.run(async |client| {
-            let mut run = Run { client, request: &request, query, wait, seen: HashMap::new() };
+            let mut run = Run { client, request: &request, query, wait, seen: HashMap::new(), warnings: Vec::new() };
             for file in &request.files {
                 let mut plan = Value::Null;
                 let outcome = run.apply(file, &mut plan).await;
@@ -79,7 +79,7 @@ impl Apply {
                     outcome.unwrap_or_else(|error| (ERROR, crate::cli::format_error_chain(&error)));
                 let (file, zone) = (file.to_string_lossy(), plan.get("zone_name"));
                 results.push(
-                    json!({"file": file, "zone": zone, "status": status, "message": message, "plan": plan}),
+                    json!({"file": file, "zone": zone, "status": status, "message": message, "plan": plan, "warnings": std::mem::take(&mut run.warnings)}),
                 );
             }
             let columns = [("FILE", "file"), ("ZONE", "zone"), ("STATUS", "status"), ("MESSAGE", "message")];
@@ -123,6 +123,8 @@ struct Run<'a> {
     wait: bool,
     /// The file of each zone so far, by the zone's name.
     seen: HashMap<String, PathBuf>,
+    /// Those of the current file.
+    warnings: Vec<String>,
 }
 
 impl Run<'_> {
@@ -146,19 +148,22 @@ impl Run<'_> {
         self.seen.insert(name.to_ascii_lowercase(), file.to_owned());
         let remarks = local.remarks_in(plan, rules.clone());
         self.show(&describe(file, plan, &remarks))?;
+        self.warnings = remarks.warnings;
         if let Some((first, more)) = remarks.errors.split_first() {
             bail!(
                 "{first}{}",
                 if more.is_empty() { String::new() } else { format!(" (and {} more)", more.len()) }
             );
         }
+        self.ensure_no_warnings("nothing was changed")?;
         if id.is_empty() {
             if dry_run {
                 return Ok(("PLANNED", format!("a new zone: {}", summary(plan))));
             }
             let task = files::import(self.client, &local, Some(&name), &Map::new()).await?;
-            self.show_further(&local, local.remarks_in(&task, rules).warnings, &remarks);
+            self.show_further(&local, local.remarks_in(&task, rules).warnings);
             ensure!(text(&task, "status") == "COMPLETE", "{}", local.localized(&text(&task, "message")));
+            self.ensure_no_warnings("the zone was created")?;
             if self.wait {
                 files::until_imported(self.client, &task).await?;
             }
@@ -178,15 +183,24 @@ impl Run<'_> {
                  --ignore, --no-delete or --force",
                 text(plan, "summary/delete")
             );
-            body.insert("dry_run".into(), dry_run.into());
-            let sent = self.client.call(Method::POST, &format!("{zone}/changesets"), Some(body.into())).await;
-            done = sent.map_err(|error| locate(error, plan, &local))?;
-            let warnings = items(&done, "warnings").iter().map(|warning| text(warning, "message"));
-            self.show_further(
-                &local,
-                warnings.filter(|text| self.request.reading.shows(text)).collect(),
-                &remarks,
-            );
+            // Only the server knows some warnings, so a dry run must find them before anything is changed.
+            let checks_first = self.request.reading.fails(1) && !dry_run;
+            for dry_run in checks_first.then_some(true).into_iter().chain([dry_run]) {
+                body.insert("dry_run".into(), dry_run.into());
+                let sent = self
+                    .client
+                    .call(Method::POST, &format!("{zone}/changesets"), Some(body.clone().into()))
+                    .await;
+                done = sent.map_err(|error| locate(error, plan, &local))?;
+                let warnings = items(&done, "warnings").iter().map(|warning| text(warning, "message"));
+                let warnings = warnings.filter(|text| self.request.reading.shows(text)).collect();
+                self.show_further(&local, warnings);
+                self.ensure_no_warnings(if dry_run {
+                    "nothing was changed"
+                } else {
+                    "the zone was changed"
+                })?;
+            }
         }
         // A repeated run must not succeed while the change of the first has not arrived.
         if self.wait {
@@ -210,10 +224,24 @@ impl Run<'_> {
     }
 
     /// Prints the warnings that the plan did not have, because they depend on the pool or on records outside the file.
-    fn show_further(&self, local: &LocalZone<'_>, mut warnings: Vec<String>, shown: &Remarks) {
-        warnings
-            .retain(|text| !self.client.json && !shown.warnings.iter().any(|other| other.ends_with(text)));
-        local.print(&Remarks { errors: Vec::new(), warnings });
+    fn show_further(&mut self, local: &LocalZone<'_>, mut warnings: Vec<String>) {
+        let without_line = self.warnings.iter().filter_map(|text| Some(text.split_once(": ")?.1));
+        let shown: HashSet<&str> = self.warnings.iter().map(String::as_str).chain(without_line).collect();
+        warnings.retain(|text| !shown.contains(text.as_str()));
+        let further = Remarks { errors: Vec::new(), warnings };
+        if !self.client.json {
+            local.print(&further);
+        }
+        self.warnings.extend(further.warnings);
+    }
+
+    fn ensure_no_warnings(&self, state: &str) -> anyhow::Result<()> {
+        let count = self.warnings.len();
+        ensure!(
+            !self.request.reading.fails(count),
+            "failed because of --fail-on-warnings, and {state}; warnings: {count}"
+        );
+        Ok(())
     }
 
     fn show(&self, lines: &[String]) -> anyhow::Result<()> {

@@ -43,8 +43,13 @@ pub(super) async fn import_all(
             if !client.json {
                 local.print(&remarks);
             }
-            if wait {
-                until_imported(client, &task).await?;
+            let waited = if wait { until_imported(client, &task).await } else { Ok(()) };
+            if let Err(error) = waited {
+                return Ok((String::from("ERROR"), crate::cli::format_error_chain(&error), remarks, task));
+            } else if reading.fails(remarks.warnings.len()) && text(&task, "status") == "COMPLETE" {
+                let message =
+                    String::from("the zone was created, but has warnings that only the server could find");
+                return Ok((String::from("ERROR"), message, remarks, task));
             }
             let message = match text(&task, "status").as_str() {
                 "COMPLETE" if !client.json => imported(&task),

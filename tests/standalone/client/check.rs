@@ -99,3 +99,15 @@ fn zone_is_not_named_by_a_later_origin_nor_by_a_fragment_and_a_broken_one_is_not
     shell.write("zones/db.example.net", "@ SOA ns.example. a.example. ( 1 2 3 4 5\n");
     shell.expect(1, "zone check zones", "db.example.net cannot be imported");
 }
+
+#[test]
+fn warnings_that_only_the_server_knows_fail_a_job_too() {
+    let shell = Shell::new();
+    shell.run(0, "zone create example.org --ttl 60 --email a@example.org");
+    shell.run(0, "record set example.org mail CNAME mx.example.net");
+    shell.write("example.org.zone", &format!("{SOA}@ MX 10 mail\n"));
+    let apply = "zone apply example.org.zone --no-delete --allow file";
+    shell.expect(1, &format!("{apply} --fail-on-warnings"), "[target_is_cname]");
+    assert_eq!(shell.json("record list example.org --type MX"), serde_json::json!([]));
+    assert!(shell.json(apply)[0]["warnings"].to_string().contains("[target_is_cname]"));
+}
