@@ -83,7 +83,7 @@ async function report(file, { errors = [], warnings = [], total_errors: errorCou
   return [
     findings.filter(({ line }) => line === null).map(({ tone, message }) => notice(tone, message)),
     findings.length > 0 && listing(await readLines(file), findings),
-    omitted > 0 && h('p', { class: 'hint' }, `${count(omitted, 'more finding')} not shown.`),
+    omitted > 0 && h('p', { class: 'hint' }, `${count(omitted, 'more finding')} not shown. For all, run `, h('code', {}, 'ordain zone check FILE')),
   ];
 }
 

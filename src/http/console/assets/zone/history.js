@@ -1,22 +1,23 @@
 // A zone's history as diffs, and the rollback to an earlier serial.
 
-/** @import {Change, Content, Difference, Recordset, ZonePage} from '../../types.js' */
+/** @import {Change, Content, Difference, Recordset, Warning, ZonePage} from '../../types.js' */
 import { diffs } from '../lib/diff.js';
 import { fill, h, icon } from '../lib/dom.js';
 import { time } from '../lib/format.js';
 import { paged } from '../lib/live.js';
 import { ask, badge, button, empty, toast } from '../lib/ui.js';
 import { keyOf } from './draft.js';
+import { warningView } from './warnings.js';
 
 /**
  * What a rollback would change now. The dry run has the outcome; the present state is in the later history.
  * @param {ZonePage} page
  * @param {number} serial
- * @returns {Promise<Difference[]>}
+ * @returns {Promise<{differences: Difference[], warnings: Warning[]}>}
  */
 async function preview({ call }, serial) {
-  /** @type {{changes: {result: string, recordset: Recordset}[]}} */
-  const { changes } = await call('POST', '/tasks/rollback', { body: { serial, dry_run: true } });
+  /** @type {{changes: {result: string, recordset: Recordset}[], warnings?: Warning[]}} */
+  const { changes, warnings = [] } = await call('POST', '/tasks/rollback', { body: { serial, dry_run: true } });
   /** @type {Map<string, Content | null>} */
   const present = new Map();
   for (let marker, more = true; more;) {
@@ -25,11 +26,12 @@ async function preview({ call }, serial) {
     for (const set of later.changes.flatMap((change) => change.recordsets)) present.set(keyOf(set), set.new);
     [marker, more] = [later.changes.at(-1)?.generation, !!later.links.next];
   }
-  return changes.filter(({ result }) => result !== 'unchanged').map(({ result, recordset }) => {
+  const differences = changes.filter(({ result }) => result !== 'unchanged').map(({ result, recordset }) => {
     const { name, type, ttl, records } = recordset;
     if (result === 'deleted') return { name, type, old: { ttl, records }, new: null };
     return { name, type, old: present.get(keyOf(recordset)) ?? null, new: { ttl, records } };
   });
+  return { differences, warnings };
 }
 
 /**
@@ -39,16 +41,18 @@ async function preview({ call }, serial) {
 async function rollBack(page, serial) {
   let shown = await preview(page, serial);
   if (page.signal.aborted) return;
-  if (shown.length === 0) {
+  if (shown.differences.length === 0) {
     toast('The records are already as they were then');
     return;
   }
-  const list = h('div', {}, diffs(shown));
+  const view = () => [shown.warnings.map(warningView), diffs(shown.differences)];
+  const list = h('div', { class: 'stack tight' }, view());
   const hint = h('p', { class: 'hint' }, 'This makes the following changes under a new serial, so it can be undone too.');
   ask({ title: `Roll back to serial ${serial}`, label: 'Roll back' }, [hint, list], async () => {
     const now = await preview(page, serial);
     if (JSON.stringify(now) !== JSON.stringify(shown)) {
-      fill(list, diffs((shown = now)));
+      shown = now;
+      fill(list, view());
       throw new Error('Conflict: someone else has changed the zone meanwhile. Check the updated list.');
     }
     await page.call('POST', '/tasks/rollback', { body: { serial } });
