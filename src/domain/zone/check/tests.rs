@@ -137,6 +137,7 @@ fn warning_has_the_line_the_record_the_harm_and_the_correction() {
 fn manual_lists_every_code() {
     let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/zone-checks.md")).unwrap();
     let (_, page) = page.split_once("## The codes").unwrap();
+    let (page, _) = page.split_once("\n## ").unwrap();
     let listed =
         page.lines().filter_map(|line| line.strip_prefix("| `")?.split_once("` |")).map(|(code, _)| code);
     assert_eq!(listed.collect::<Vec<_>>(), CODES);
