@@ -52,8 +52,13 @@ pub(super) fn find(
         if !rules.is_partial {
             warnings.extend(check::in_zone(site, &set, &file));
         }
-        // The import has its own warning for each such record.
-        for warning in warnings.iter().filter(|warning| warning.code != Code::BelowDname.as_str()) {
+        // The import has its own warning for a record below a DNAME or in a hosted child zone.
+        let is_in_child =
+            || set.name.ancestors().chain([set.name.clone()]).any(|name| file.is_child_zone(&name));
+        let is_said = |code: &str| {
+            code == Code::BelowDname.as_str() || code == Code::BelowDelegation.as_str() && is_in_child()
+        };
+        for warning in warnings.iter().filter(|warning| !is_said(&warning.code)) {
             findings.add(lines.get(warning.index).copied(), warning.to_string());
         }
     }

@@ -78,7 +78,16 @@ fn ttls_follow_bind() {
         "d.example.net. 0 A 192.0.2.1",
     ];
     assert_eq!(lines, expected);
-    assert_found(&report.warnings, &[(2, "TTL 7 becomes 8"), (5, "TTL 9 becomes 0"), (7, "becomes 0")]);
+    assert_found(
+        &report.warnings,
+        &[
+            (2, "TTL 7 becomes 8"),
+            (5, "TTL 9 becomes 0"),
+            (7, "becomes 0"),
+            (4, "[low_ttl]"),
+            (7, "[low_ttl]"),
+        ],
+    );
 }
 
 #[test]
