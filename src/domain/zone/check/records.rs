@@ -177,7 +177,7 @@ fn low_ttl(site: &Site, set: &Set) -> Option<Flaw> {
         set.name.labels().next().is_some_and(|label| label.eq_ignore_ascii_case("_acme-challenge"));
     let is_infrastructure = matches!(set.kind, RecordType::Ns | RecordType::Mx | RecordType::DS);
     let note = if seconds == 1 { " (in an export of Cloudflare, 1 means automatic)" } else { "" };
-    (!is_challenge && seconds < if is_infrastructure { MIN_INFRASTRUCTURE_TTL } else { 2 }).then(|| {
+    (!is_challenge && seconds < if is_infrastructure { MIN_INFRASTRUCTURE_TTL } else { 1 }).then(|| {
         let harm = format!("with a TTL of {seconds} s, no cache bridges an outage{note}");
         (Code::LowTtl, harm, String::from("use at least 60, or the zone's TTL"))
     })

@@ -82,7 +82,8 @@ fn each_mistake_gets_its_code() {
         ("_25._tcp TLSA 4 1 0 ab", "unusable_data"),
         ("_25._tcp TLSA 3 1 1 ab", "unusable_data"),
         ("@ HTTPS 0 a.example. | @ HTTPS 1 .", "unusable_data"),
-        ("www 1 A 192.0.2.1", "low_ttl"),
+        ("www 0 A 192.0.2.1", "low_ttl"),
+        ("www 1 A 192.0.2.1", ""),
         ("@ 5 MX 10 mx.example.net.", "low_ttl"),
     ] {
         assert_eq!(codes("example.org.", lines), expected, "{lines}");
