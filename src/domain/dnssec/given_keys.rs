@@ -5,6 +5,7 @@
 //!
 //! Invariants:
 //! - If the zone's file has DNSKEY records, exactly those keys are published. Otherwise the keys' own times decide.
+//! - If neither tells whether a zone-signing key is published, it signs only if the owner asks for the split scheme.
 //! - A published key-signing key signs whatever its times say, because the parent's DS record may still name it.
 //! - Each key that is not used as it was given has a note.
 
@@ -34,6 +35,8 @@ enum Usage {
     Signs,
     /// It is published, for signatures in caches or for its own introduction.
     Idle,
+    /// Nothing shows whether resolvers have this zone-signing key, as with the files of Knot and PowerDNS.
+    Unproven,
     /// With the reason.
     LeftOut(&'static str),
 }
@@ -57,6 +60,7 @@ fn usage(is_entry_point: bool, is_in_file: Option<bool>, times: Times) -> Usage 
         _ if times.inactive == Some(true) || times.activate == Some(false) => Usage::Idle,
         // A key with a Publish time and no Activate time is a standby key.
         _ if times.publish.is_some() && times.activate.is_none() => Usage::Idle,
+        None if times.publish.is_none() && times.activate.is_none() => Usage::Unproven,
         _ => Usage::Signs,
     }
 }
@@ -108,8 +112,12 @@ impl KeyFiles {
 }
 
 impl ImportedKeys {
-    /// Returns `None` without files.
-    pub(super) fn read(files: &[KeyFiles], known: Known<'_>) -> Result<Option<Self>, String> {
+    /// Returns `None` without files. `wanted` is the scheme that the owner has asked for.
+    pub(super) fn read(
+        files: &[KeyFiles],
+        wanted: Option<Scheme>,
+        known: Known<'_>,
+    ) -> Result<Option<Self>, String> {
         if files.is_empty() {
             return Ok(None);
         } else if files.len() > MAX_GIVEN {
@@ -134,6 +142,9 @@ impl ImportedKeys {
         if used.len() > MAX_KEYS {
             return Err(format!("keys has more than {MAX_KEYS} keys that are in use"));
         }
+        // Resolvers have the key of the parent's DS record, so its signatures validate in any case.
+        let spares_unproven =
+            wanted != Some(Scheme::Split) && used.iter().any(|(_, _, key, _)| key.flags != ZONE_KEY_FLAG);
         let (mut common, mut pairs, mut idle) = (None, Vec::<(Dnskey, Secret)>::new(), Vec::new());
         for (at, file, key, usage) in used {
             let (refused, tag) = (refusal(at), key.tag());
@@ -150,6 +161,12 @@ impl ImportedKeys {
             } else if usage == Usage::Idle {
                 notes.push(format!(
                     "the key with tag {tag} is not active, so it is only published, as an extra key"
+                ));
+                idle.push(key);
+            } else if usage == Usage::Unproven && spares_unproven {
+                notes.push(format!(
+                    "the key with tag {tag} is only published, as an extra key, because neither its times nor DNSKEY \
+                     records in the zone file show that resolvers have it"
                 ));
                 idle.push(key);
             } else if !is_too_small(&key, algorithm) {
@@ -205,7 +222,9 @@ mod tests {
             (true, None, "<<<<", "left out"),
             (false, None, "<<<<", "left out"),
             (false, None, ">>--", "left out"),
-            (false, None, "----", "signs"),
+            (false, None, "<<--", "signs"),
+            (true, None, "----", "signs"),
+            (false, None, "----", "unproven"),
         ] {
             let time =
                 |at: usize| Some(times.as_bytes()[at]).filter(|mark| *mark != b'-').map(|mark| mark == b'<');
@@ -213,6 +232,7 @@ mod tests {
             let found = match usage(is_entry_point, is_in_file, times) {
                 Usage::Signs => "signs",
                 Usage::Idle => "idle",
+                Usage::Unproven => "unproven",
                 Usage::LeftOut(_) => "left out",
             };
             assert_eq!(found, expected, "{is_entry_point} {is_in_file:?} {times:?}");

@@ -90,7 +90,7 @@ impl Choices {
 
     /// For a zone without keys.
     pub(crate) fn start(&self, old: Options, known: Known<'_>) -> Result<Start, String> {
-        let (imported, apex) = (ImportedKeys::read(&self.keys, known)?, known.apex);
+        let (imported, apex) = (ImportedKeys::read(&self.keys, self.scheme, known)?, known.apex);
         let extra = read_extra(self.extra.as_deref().unwrap_or_default(), apex)?;
         let mut options = self.options(old, apex)?;
         if let Some(ImportedKeys { algorithm, scheme, .. }) = imported {
@@ -120,7 +120,8 @@ impl Choices {
         now: Timestamp,
     ) -> Result<(Options, Vec<Dnskey>), String> {
         // A request that is repeated has the keys that the zone was started with.
-        let imported = ImportedKeys::read(&self.keys, Known { apex: Some(apex), published: &[], now })?;
+        let imported =
+            ImportedKeys::read(&self.keys, self.scheme, Known { apex: Some(apex), published: &[], now })?;
         let (pairs, idle) = imported.map(|keys| (keys.pairs, keys.idle)).unwrap_or_default();
         if !pairs.iter().all(|(given, ..)| old.keys.iter().any(|(own, _)| own.record() == *given)) {
             return Err(

@@ -29,7 +29,7 @@ pub(super) struct ImportedKeys {
     pub(super) algorithm: Algorithm,
     pub(super) scheme: Scheme,
     pub(super) pairs: Vec<(Dnskey, Role, Secret)>,
-    /// Zone-signing keys that are not active, or too small to sign. They stay published for their signatures in caches.
+    /// Zone-signing keys that are not known to be active, or too small to sign. They stay published for their signatures in caches.
     pub(super) idle: Vec<Dnskey>,
     /// A sentence for each given key that does not sign.
     pub(super) notes: Vec<String>,

@@ -276,6 +276,7 @@ fn keys_that_resolvers_cannot_have_do_not_sign() {
     for (lines, others, note, extra) in [
         (live.as_str(), vec![files(2, 256), files(3, 257)], "the zone file does not have it", 0),
         ("", vec![retired(2, 256, deleted), retired(3, 257, deleted)], "its Delete time has passed", 0),
+        ("", vec![files(2, 256)], "neither its times nor DNSKEY records", 1),
         (&both, vec![retired(2, 256, inactive)], "only published", 1),
     ] {
         run(async {
@@ -289,7 +290,32 @@ fn keys_that_resolvers_cannot_have_do_not_sign() {
             );
             assert_eq!(json!(keys), json!([[public(1, 257), "csk"]]));
             assert_eq!(world.resolve(ZONE, RecordType::DNSKEY).await?.len(), 1 + extra);
-            assert_eq!(world.resolve(ZONE, RecordType::NSEC3PARAM).await?.len(), extra);
+            assert_eq!(
+                world.resolve(ZONE, RecordType::NSEC3PARAM).await?.len(),
+                lines.matches("NSEC3").count()
+            );
+            Ok(())
+        });
+    }
+}
+
+#[test]
+fn zsk_without_times_signs_only_on_request() {
+    for (scheme, roles, extra) in [(None, json!(["csk"]), 1), (Some("split"), json!(["ksk", "zsk"]), 0)] {
+        run(async {
+            let world = World::start(Spec::all_in_one()).await?;
+            let zone = world.api().create_zone(ZONE).await?.id;
+            let mut body = json!({"keys": [files(1, 257), files(2, 256)]});
+            if let Some(scheme) = scheme {
+                body["key_scheme"] = scheme.into();
+            }
+            // A repeated request changes nothing.
+            for _ in 0..2 {
+                let shown = sign(&world, &zone, body.clone()).await.is(200).body;
+                let found = Vec::from_iter(shown["keys"].as_array().unwrap().iter().map(|key| &key["role"]));
+                assert_eq!(json!(found), roles);
+                assert_eq!(shown["extra_dnskeys"].as_array().unwrap().len(), extra);
+            }
             Ok(())
         });
     }
