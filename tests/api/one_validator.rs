@@ -163,3 +163,28 @@ fn deletion_is_refused_for_soa_then_by_policy_then_as_managed() {
         Ok(())
     });
 }
+
+#[test]
+fn change_sets_keep_the_errors_of_earlier_releases() {
+    run(async {
+        let settings = "central.quotas.zone_recordsets = 3\ncentral.quotas.zone_records = 1";
+        let world = World::start(Spec::all_in_one().with_toml(settings)?).await?;
+        let api = world.api().in_zone(&world.api().create_zone("example.org.").await?.id);
+        let create = async |name: &str, kind: &str, record: &str| {
+            let item = json!({"op": "create", "name": name, "type": kind, "records": [record]});
+            api.post("/changesets", json!({"changes": [item]})).await
+        };
+        create("a.example.org.", "A", "192.0.2.1").await.is(202);
+        create("b.example.org.", "A", "192.0.2.1").await.mentions("zone_records, zone_recordsets");
+
+        let id = api.read("/recordsets?type=NS").await["recordsets"][0]["id"].take();
+        let admin = api.with_headers(&[("X-Designate-Edit-Managed-Records", "true")]);
+        admin.delete(&format!("/recordsets/{}", id.as_str().unwrap())).await.is(202);
+        // With this recordset, the zone is at its quota again.
+        api.post("/recordsets", json!({"name": "b.example.org.", "type": "A", "records": []}))
+            .await
+            .succeeds();
+        create("example.org.", "NS", "ns.example.net.").await.is(409);
+        Ok(())
+    });
+}

@@ -59,6 +59,8 @@ fn single_calls_and_change_sets_name_the_broken_rule() {
             site.api().post("/recordsets", &body).await.is(400).mentions(cause);
         }
         site.refuses(&[upsert(&name("alias"), "A", &["192.0.2.9"])], "Managed records").await;
+        let create = json!({"op": "create", "name": name("alias"), "type": "A", "records": ["192.0.2.9"]});
+        site.try_change(&[create]).await.is(409).mentions("provides the A and AAAA");
         site.refuses(&[delete(&name("alias"), "A")], "Managed records").await;
 
         let secondary = json!({"name": "example.com.", "type": "SECONDARY", "masters": ["192.0.2.53"]});

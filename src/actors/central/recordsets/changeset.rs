@@ -158,12 +158,14 @@ impl<'a> Changeset<'a> {
             };
             let before = place.as_ref().and_then(|place| self.existing.rows.get(place));
             let before = before.filter(|set| !released.contains(&set.id));
-            let after = match place.is_none_or(|place| seen.insert(place)) {
+            let is_first = place.is_none_or(|place| seen.insert(place));
+            let is_second_creation = is_first && item.step == Step::Create && before.is_some();
+            let after = match is_first {
                 true => self.result_of(zone, item, before, now),
                 false => Err(refusals::duplicate_change()),
             };
             let (after, unmet) = after.map_or_else(|fault| (None, Some(fault)), |after| (after, None));
-            Write { before: before.cloned(), after, given: &item.records, unmet, named }
+            Write { before: before.cloned(), after, given: &item.records, unmet, is_second_creation, named }
         };
         self.items.iter().map(write).collect()
     }
@@ -207,7 +209,7 @@ fn already_exists(set: &Recordset) -> Fault {
     if set.kind == RecordType::Cname {
         refused(&PlacementError::CnameNotAlone)
     } else if alias::is_addresses(set) {
-        Fault::invalid(AliasError::BesideAddresses.kind(), AliasError::BesideAddresses.to_string())
+        refusals::duplicate_recordset().with_message(AliasError::BesideAddresses.to_string())
     } else {
         refusals::duplicate_recordset()
     }

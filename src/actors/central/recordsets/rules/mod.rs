@@ -34,7 +34,7 @@ use crate::transport::{Cx, Fault};
 type OwnRule = fn(&Judge<'_>, &Write<'_>) -> Result<(), Fault>;
 
 /// The rules for a caller's write by itself.
-const OWN_RULES: [OwnRule; 9] = [
+const OWN_RULES: [OwnRule; 10] = [
     own::token_rules,
     own::precondition,
     own::protected_recordset,
@@ -43,6 +43,7 @@ const OWN_RULES: [OwnRule; 9] = [
     own::managed_deletion,
     own::new_name,
     own::minimum_ttl,
+    own::pool_ns,
     own::record_data,
 ];
 
@@ -91,6 +92,8 @@ pub(crate) struct Write<'a> {
     pub(crate) given: &'a [String],
     /// Why the request does not fit what is stored, such as a wrong version. Such a write has no `after`.
     pub(crate) unmet: Option<Fault>,
+    /// The request creates a recordset that exists. The caller learns that only if it may create one.
+    pub(crate) is_second_creation: bool,
     /// The name and type in the request, for a recordset that does not exist.
     pub(crate) named: Option<(&'a Name, RecordType)>,
 }

@@ -22,7 +22,10 @@ pub(super) fn token_rules(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fa
     check_write(&judge.request.prepared.access, name, kind)
 }
 
-pub(super) fn precondition(_: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
+pub(super) fn precondition(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
+    if write.is_second_creation {
+        judge.central.allow_zone(judge.request.cx, Rule::CreateRecordset, judge.zone)?;
+    }
     write.unmet.clone().map_or(Ok(()), Err)
 }
 
@@ -73,6 +76,11 @@ pub(super) fn minimum_ttl(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fa
     Ok(judge.central.recordset_ttl(judge.request.cx, new.ttl, old.and_then(|old| old.ttl))?)
 }
 
+/// A change set has this error before those of its records. A single call has it later, as in Designate.
+pub(super) fn pool_ns(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
+    if judge.request.source == Source::Call { Ok(()) } else { judge.check_pool_ns(write) }
+}
+
 /// The error lists every invalid record, unless there are more than the quota allows: then none is parsed.
 pub(super) fn record_data(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
     let source = judge.request.source;
@@ -96,8 +104,18 @@ pub(super) fn record_data(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fa
 }
 
 impl Judge<'_> {
-    pub(super) fn edits_managed(&self) -> bool {
+    fn edits_managed(&self) -> bool {
         self.request.cx.caller.flags.edit_managed_records
+    }
+
+    /// The pool manages the apex NS recordset even after it was deleted, so only a privileged user may create it.
+    pub(super) fn check_pool_ns(&self, write: &Write<'_>) -> Result<(), Fault> {
+        match write.sides() {
+            (None, Some(set)) if edit::is_pool_ns(self.zone, set) && !self.edits_managed() => {
+                Err(refusals::duplicate_recordset())
+            }
+            _ => Ok(()),
+        }
     }
 }
 

@@ -3,13 +3,13 @@
 use std::cell::RefCell;
 use std::collections::{HashMap, HashSet};
 
-use super::{Judge, Write, refused};
+use super::{Judge, Source, Write, refused};
 use crate::actors::central::refusals;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::tenancy::quota::{Quotas, Resource};
 use crate::domain::zone::alias::{self, ADDRESS_TYPES};
-use crate::domain::zone::edit::{self, Counts};
+use crate::domain::zone::edit::Counts;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules::{Placement, name_servers};
 use crate::store::repo::recordsets::{self, ChangeContext, ChangesetContext};
@@ -134,10 +134,17 @@ impl<'a> Resulting<'a> {
     }
 }
 
+/// The error of a change set also names the quota of the zone's records if that is exceeded too.
 pub(super) fn recordset_quota(resulting: &Resulting<'_>) -> Result<(), Fault> {
-    match resulting.writes.iter().any(|write| write.before.is_none()) {
-        true => resulting.check_quotas(&[(Resource::ZoneRecordsets, resulting.counts.recordsets)]),
-        false => Ok(()),
+    if resulting.writes.iter().all(|write| write.before.is_some()) {
+        return Ok(());
+    }
+    let recordsets = (Resource::ZoneRecordsets, resulting.counts.recordsets);
+    match resulting.check_quotas(&[recordsets]) {
+        Err(_) if resulting.judge.request.source != Source::Call => {
+            resulting.check_quotas(&[recordsets, (Resource::ZoneRecords, resulting.counts.records)])
+        }
+        verdict => verdict,
     }
 }
 
@@ -171,13 +178,8 @@ pub(super) fn alias(resulting: &Resulting<'_>, write: &Write<'_>, set: &Recordse
         .map_err(|error| Fault::invalid(error.kind(), error.to_string()))
 }
 
-/// The pool manages the apex NS recordset even after it was deleted, so only a privileged user may create it.
-pub(super) fn pool_ns(resulting: &Resulting<'_>, write: &Write<'_>, set: &Recordset) -> Result<(), Fault> {
-    let judge = resulting.judge;
-    match write.before.is_none() && edit::is_pool_ns(judge.zone, set) && !judge.edits_managed() {
-        true => Err(refusals::duplicate_recordset()),
-        false => Ok(()),
-    }
+pub(super) fn pool_ns(resulting: &Resulting<'_>, write: &Write<'_>, _: &Recordset) -> Result<(), Fault> {
+    resulting.judge.check_pool_ns(write)
 }
 
 /// As in Designate, its error also names the quota of the zone's records if that is exceeded too.
