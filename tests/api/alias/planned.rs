@@ -99,3 +99,27 @@ fn target_that_the_same_change_writes_is_not_asked_of_a_resolver() {
         Ok(())
     });
 }
+
+#[test]
+fn wildcard_that_the_same_change_writes_gives_the_first_addresses() {
+    run(async {
+        let site = AliasZone::start().await;
+        site.change(&[upsert(WWW, "CNAME", &[TARGET])]).await;
+        let wildcard = upsert("*.lb.example.org.", "A", &["192.0.2.1"]);
+        site.change(&[delete(WWW, "CNAME"), upsert(WWW, "ALIAS", &["app.lb.example.org."]), wildcard]).await;
+        site.assert_no_gap(WWW).await;
+        Ok(())
+    });
+}
+
+#[test]
+fn record_below_a_delegation_gives_no_address() {
+    run(async {
+        let (site, hidden) = (AliasZone::start().await, "app.sub.example.org.");
+        site.change(&[upsert(WWW, "CNAME", &[hidden]), upsert(hidden, "A", &["192.0.2.9"])]).await;
+        site.change(&[upsert("sub.example.org.", "NS", &["ns.example.net."])]).await;
+        site.change(&[delete(WWW, "CNAME"), upsert(WWW, "ALIAS", &[hidden])]).await;
+        assert!(site.set(WWW, "A").await.is_null());
+        Ok(())
+    });
+}

@@ -29,6 +29,7 @@ use crate::domain::zone::alias::refresh::Lookup;
 use crate::domain::zone::alias::{self, ADDRESS_TYPES, MAX_ADDRESSES};
 use crate::domain::zone::occlusion::{Served, Write};
 use crate::domain::zone::recordset::Recordset;
+use crate::store::repo::recordsets::checked;
 use crate::store::repo::{occlusion, recordsets};
 use crate::store::{StoreError, Tx};
 use crate::sync::keyed_semaphore::KeyedSemaphore;
@@ -144,39 +145,71 @@ impl Targets {
     }
 }
 
+/// The records that a request leaves in each recordset that it writes.
+type Written<'a> = HashMap<(Name, RecordType), &'a [String]>;
+
 /// Follows the target of an alias for as long as its own zone has records for it, because a resolver cannot know yet
 /// what the same request writes.
-async fn follow(
-    tx: &mut dyn Tx,
-    set: &Recordset,
-    written: &HashMap<(Name, RecordType), &[String]>,
-) -> Result<Start, StoreError> {
+async fn follow(tx: &mut dyn Tx, set: &Recordset, written: &Written<'_>) -> Result<Start, StoreError> {
     let mut next = alias::target(&set.name, &set.records).ok();
     for _ in 0..MAX_CHAIN {
         let Some(name) = next.take() else { break };
-        if !name.is_within(&set.zone_name) {
+        let Some(owner) = answering_owner(tx, set, &name, written).await? else {
             return Ok(Start::Lookup(name));
-        }
+        };
         let mut sets = Vec::new();
         for kind in [RecordType::A, RecordType::Aaaa, RecordType::Cname, RecordType::ALIAS] {
-            let records = match written.get(&(name.clone(), kind)) {
+            let records = match written.get(&(owner.clone(), kind)) {
                 Some(records) => Some(records.to_vec()),
-                None => recordsets::by_name_type(tx, set.zone_id, &name, kind).await?.map(|set| set.records),
+                None => recordsets::by_name_type(tx, set.zone_id, &owner, kind).await?.map(|set| set.records),
             };
             sets.push((kind, records.unwrap_or_default()));
         }
-        let mut addresses = alias::addresses(sets.iter().map(|(kind, records)| (*kind, records)));
+        let of_family = |(kind, records): &(RecordType, Vec<String>)| {
+            alias::addresses([(*kind, records)]).into_iter().take(MAX_ADDRESSES)
+        };
+        let addresses: Vec<IpAddr> = sets.iter().flat_map(of_family).collect();
         if !addresses.is_empty() {
-            addresses.truncate(MAX_ADDRESSES);
             return Ok(Start::Zone(addresses));
         }
         next = sets.iter().find_map(|(_, records)| Name::parse(records.first()?).ok());
-        if next.is_none() {
-            // A wildcard or a child zone may answer for it.
-            return Ok(Start::Lookup(name));
-        }
     }
     Ok(Start::Zone(Vec::new()))
+}
+
+/// The owner whose recordsets answer for `name` after the request: itself, or a wildcard that the request writes. `None`
+/// if only a resolver can tell.
+async fn answering_owner(
+    tx: &mut dyn Tx,
+    set: &Recordset,
+    name: &Name,
+    written: &Written<'_>,
+) -> Result<Option<Name>, StoreError> {
+    let apex = &set.zone_name;
+    if !name.is_within(apex) {
+        return Ok(None);
+    }
+    let above = Vec::from_iter(name.ancestors().take_while(|parent| parent.is_within(apex)));
+    let wildcard = |parent: &Name| Name::parse(&format!("*.{parent}")).ok();
+    let path = Vec::from_iter(above.iter().chain([name]).cloned());
+    let names = Vec::from_iter(path.iter().cloned().chain(above.iter().filter_map(wildcard)));
+    let (stored, children) = checked::at_names(tx, set.zone_id, &names).await?;
+    let kept = stored.into_iter().map(|set| (set.name, set.kind)).filter(|key| !written.contains_key(key));
+    let added = written.iter().filter(|(_, records)| !records.is_empty()).map(|(key, _)| key.clone());
+    let served: HashSet<(Name, RecordType)> = kept.chain(added).collect();
+    let has = |owner: &Name, kind| served.contains(&(owner.clone(), kind));
+    if path.iter().any(|owner| children.contains(owner) || owner != apex && has(owner, RecordType::Ns))
+        || above.iter().any(|owner| has(owner, RecordType::DNAME))
+    {
+        return Ok(None);
+    }
+    let owners: HashSet<&Name> = served.iter().map(|(owner, _)| owner).collect();
+    if owners.contains(name) {
+        return Ok(Some(name.clone()));
+    }
+    let wildcard_below = |parent: &Name| wildcard(parent).filter(|owner| owners.contains(owner));
+    let encloser = above.iter().find(|parent| owners.contains(parent) || wildcard_below(parent).is_some());
+    Ok(encloser.and_then(wildcard_below).filter(|owner| written.keys().any(|(own, _)| own == owner)))
 }
 
 impl CentralService {
