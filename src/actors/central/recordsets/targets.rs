@@ -44,8 +44,8 @@ const REPLY_TIME: Duration = Duration::from_millis(500);
 const MAX_CHAIN: usize = 8;
 /// Writes of one project that wait for lookups. Further ones go on without addresses.
 const MAX_WAITING: usize = 64;
-/// Those of them whose lookups run, so that one project's dead targets leave room at the worker.
-const MAX_LOOKING_UP: usize = 8;
+/// Those of them with several targets whose lookups run, so that one project's dead targets leave room at the worker.
+const MAX_LOOKING_UP: usize = 4;
 
 /// Limits the writes of each project that wait for lookups.
 #[derive(Debug)]
@@ -222,7 +222,8 @@ impl CentralService {
             let _waiting =
                 self.lookup_turns.waiting.try_acquire(project.clone()).ok_or_else(Fault::timeout)?;
             leave_lane();
-            let _running = timeout_at(cx.deadline, self.lookup_turns.running.acquire(project.clone())).await;
+            let turn = || timeout_at(cx.deadline, self.lookup_turns.running.acquire(project.clone()));
+            let _running = if names.len() > 1 { Some(turn().await) } else { None };
             let wait = cx.remaining().saturating_sub(REPLY_TIME);
             let message = LookUpTargets { resolvers: self.alias.resolver_addresses(), names, wait };
             self.worker.call(&cx.as_system(), message).await
