@@ -40,7 +40,8 @@ impl Choices {
         let known = Known { apex, published: &[], now };
         let check = |choices: &Self| choices.start(Options::default(), known).map(drop);
         // The file may leave out the keys that do not fit the others, such as those of an earlier algorithm.
-        let is_usable = |key: &KeyFiles| check(&Self { keys: vec![key.clone()], ..self.clone() }).is_ok();
+        let is_usable =
+            |key: &KeyFiles| check(&Self { keys: vec![key.clone()], scheme: None, ..self.clone() }).is_ok();
         check(self).or_else(|error| {
             let may_work = self.keys.len() <= MAX_GIVEN
                 && self.keys.iter().all(|key| key.is_intact(apex))
