@@ -165,8 +165,14 @@ impl<'a> LocalZone<'a> {
     /// Whether it has an SOA record, even a malformed one.
     pub(super) fn has_soa(&self) -> bool {
         let is_soa = |line: &str| {
-            let mut words = line.split_whitespace().skip_while(|word| !word.eq_ignore_ascii_case("SOA"));
-            words.nth(1).is_some_and(|server| server.contains(['.', '@', '(']))
+            let words = line.split([';', '#']).next().unwrap_or_default().split_whitespace();
+            let mut data = words.skip_while(|word| !word.eq_ignore_ascii_case("SOA")).skip(1);
+            // A sentence or a script that speaks of an SOA record has no two names after it.
+            let is_name = |word: &str| word == "@" || word.trim_end_matches('.').contains('.');
+            match (data.next(), data.next()) {
+                (Some(server), Some(contact)) => server == "(" || is_name(server) && is_name(contact),
+                (server, _) => server == Some("("),
+            }
         };
         self.joined.as_ref().is_ok_and(|joined| joined.has_soa() || joined.text().lines().any(is_soa))
     }

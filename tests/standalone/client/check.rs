@@ -17,7 +17,7 @@ fn every_command_prints_every_warning_and_can_fail_on_them() {
     let shell = Shell::new();
     shell.write("zones/example.org", &format!("{SOA}$GENERATE 1-150 h$ CNAME gone\n"));
     shell.write("zones/more/example.net.zone", &format!("{SOA}www A 192.0.2.1\n"));
-    shell.write("zones/README", "Our zones.\n");
+    shell.write("zones/README", "Each file needs an SOA record. Try:\ndig +short SOA example.org\n");
     let count = |code: i32, command: &str| shell.run(code, command).matches("[dangling_cname]").count();
     assert_eq!(count(0, "zone check zones"), 150);
     shell.expect(
