@@ -134,7 +134,7 @@ impl Run<'_> {
         let local = LocalZone::read(file, self.zone_name().await?, &self.request.reading)?;
         let mut rules = Rules::default();
         rules.is_partial = self.request.no_delete;
-        local.admit(rules.clone())?;
+        local.admit(rules.clone(), &mut self.warnings)?;
         let mut url = format!("/zones/tasks/plan?{}&file_name={}", self.query, encoded(&file_name(file)));
         if let Some(name) = local.name.as_ref().filter(|_| self.request.zone.is_none()) {
             write!(url, "&name={}", encoded(name.as_str()))?;

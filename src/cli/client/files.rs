@@ -35,9 +35,10 @@ pub(super) async fn import_all(
     rules.is_signed = !dnssec.is_empty();
     let mut results = Vec::new();
     for file in files {
+        let mut refused = Remarks::default();
         let import = async {
             let local = LocalZone::read(file, name.cloned(), reading)?.with_soa();
-            local.admit(rules.clone())?;
+            local.admit(rules.clone(), &mut refused.warnings)?;
             let task = import(client, &local, local.name.as_ref().map(Name::as_str), dnssec).await?;
             let remarks = local.remarks_in(&task, rules.clone());
             if !client.json {
@@ -57,8 +58,9 @@ pub(super) async fn import_all(
             };
             anyhow::Ok((text(&task, "status"), message, remarks, task))
         };
-        let (status, message, Remarks { errors, warnings }, task) = import.await.unwrap_or_else(|error| {
-            (String::from("ERROR"), crate::cli::format_error_chain(&error), Remarks::default(), Value::Null)
+        let outcome = import.await;
+        let (status, message, Remarks { errors, warnings }, task) = outcome.unwrap_or_else(|error| {
+            (String::from("ERROR"), crate::cli::format_error_chain(&error), refused, Value::Null)
         });
         results.push(json!({
             "file": file.to_string_lossy(), "status": status, "message": message, "errors": errors, "warnings": warnings,

@@ -210,8 +210,8 @@ impl<'a> LocalZone<'a> {
         (verdict, self.remarks(&listed(&report.errors), &listed(&report.warnings)))
     }
 
-    /// With `--fail-on-warnings`, prints the file's warnings and fails if there are any.
-    pub(super) fn admit(&self, rules: Rules) -> anyhow::Result<()> {
+    /// With `--fail-on-warnings`, prints the file's warnings, puts them into `found`, and fails if there are any.
+    pub(super) fn admit(&self, rules: Rules, found: &mut Vec<String>) -> anyhow::Result<()> {
         if !self.reading.fail_on_warnings {
             return Ok(());
         }
@@ -219,6 +219,7 @@ impl<'a> LocalZone<'a> {
         remarks.errors.clear();
         self.print(&remarks);
         let count = remarks.warnings.len();
+        *found = remarks.warnings;
         ensure!(count == 0, "the file was not sent, because of --fail-on-warnings; warnings: {count}");
         Ok(())
     }

@@ -29,6 +29,10 @@ fn every_command_prints_every_warning_and_can_fail_on_them() {
     for command in ["check zones", "import zones/example.org", "apply zones/example.org"] {
         assert_eq!(count(1, &format!("zone {command} --fail-on-warnings")), 150, "{command}");
     }
+    for command in ["import", "apply"] {
+        // Once on standard error, and once in the JSON.
+        assert_eq!(count(1, &format!("zone {command} zones/example.org --fail-on-warnings --json")), 300);
+    }
     shell.expect(1, "zone show example.org", "there is no zone");
 
     for command in ["import zones/example.org", "apply zones/example.org", "check --hosted"] {
