@@ -31,6 +31,8 @@ pub struct Joined {
     files: Vec<PathBuf>,
     spans: Vec<Span>,
     included_bytes: usize,
+    /// The number of `$ORIGIN` lines that the files have.
+    origin_lines: usize,
     has_soa: bool,
     has_records: bool,
 }
@@ -155,7 +157,8 @@ impl Joined {
             };
             match fields.as_slice() {
                 [first, value] if is(first, "$ORIGIN") => {
-                    state.origin = new_origin(value.text, state.origin.as_ref())
+                    state.origin = new_origin(value.text, state.origin.as_ref());
+                    self.origin_lines += 1;
                 }
                 [first, values @ ..] if is(first, "$INCLUDE") => {
                     self.text.push_str(text.get(copied..entry.at).unwrap_or_default());
@@ -219,7 +222,7 @@ impl Joined {
         let unnamed = || {
             String::from("the origin at this $INCLUDE is not known; name the zone, or add $ORIGIN above it")
         };
-        let mut inner = state.clone();
+        let (mut inner, origin_lines) = (state.clone(), self.origin_lines);
         if let Some(text) = origin {
             let origin = complete_name(text, Some(state.origin.as_ref().ok_or_else(unnamed)?));
             let origin =
@@ -228,10 +231,8 @@ impl Joined {
             inner.origin = Some(origin);
         }
         self.add_file(&path, &text, &mut inner, open, read)?;
-        match &state.origin {
-            Some(origin) => self.add_line(&format!("$ORIGIN {origin}")),
-            None if inner.origin.is_some() => return Err(unnamed()),
-            None => {}
+        if origin.is_some() || self.origin_lines > origin_lines {
+            self.add_line(&format!("$ORIGIN {}", state.origin.as_ref().ok_or_else(unnamed)?));
         }
         Ok(())
     }
@@ -254,6 +255,7 @@ mod tests {
                 "hosts" => "\u{feff}a A 192.0.2.1\r\n$ORIGIN deep\r\nb A 192.0.2.2",
                 "nested" => "\n$include \"hosts\" lab\n",
                 "ownerless" => " MX 10 mail\n$ORIGIN z.example\n",
+                "ttl" => "$TTL 1\n",
                 "loop" => "$INCLUDE loop\n",
                 _ => return Err(format!("no {name}")),
             };
@@ -300,6 +302,11 @@ mod tests {
         ] {
             assert_eq!(Joined::naming_part(text), expected);
         }
+    }
+
+    #[test]
+    fn include_that_keeps_the_origin_adds_no_line() {
+        assert_eq!(join("$INCLUDE ttl\n$ORIGIN z.example\n").unwrap().text(), "$TTL 1\n$ORIGIN z.example\n");
     }
 
     #[test]
