@@ -1,7 +1,6 @@
 //! `ordain zone apply` and `ordain zone export --all`.
 
 use hickory_proto::rr::RecordType;
-use serde_json::Value;
 
 use super::Shell;
 use crate::support::dns::answer;
@@ -116,7 +115,10 @@ fn exports_of_all_zones_apply_without_a_change() {
     assert_eq!(files[0], "out/zones/64_26.100.51.198.in-addr.arpa.zone");
     assert_eq!(std::fs::read_dir(shell.folder.path().join("out/zones")).unwrap().count(), 3);
     for result in shell.json(&format!("zone apply {} --exit-code", files.join(" "))).as_array().unwrap() {
-        assert_eq!(result["plan"]["warnings"], Value::Array(Vec::new()));
+        // The child zone hides www.lab, which is the only thing to warn of.
+        let warnings = result["plan"]["warnings"].as_array().unwrap();
+        assert_eq!(warnings.len(), usize::from(result["zone"] == "example.org."), "{result}");
+        assert!(warnings.iter().all(|one| one["message"].as_str().unwrap().ends_with("[below_delegation]")));
     }
     shell.write_zone("example.net", "");
     shell.expect(1, "zone apply example.net", "example.net. is not a primary zone");
