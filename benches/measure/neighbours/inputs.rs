@@ -212,6 +212,7 @@ pub(super) fn all() -> Vec<Input> {
 
         input(Heavy, "GET /v2/zones/{zone_id}/recordsets?limit=max&sort_key=ttl", 200, "a heavy zone, sorted"),
         input(Heavy, "GET /v2/zones/{zone_id}/recordsets/{recordset_id}", 200, "the largest record"),
+        input(Heavy, "GET /v2/zones/{zone_id}/warnings", 200, "a heavy zone"),
         input(Heavy, "GET /v2/recordsets/{recordset_id}", 301, "the largest record"),
         input(Heavy, "GET /v2/zones/tasks/exports/{complete_export}/export", 200, "a heavy zone"),
         input(Heavy, "GET /admin/zones/export/{zone_id}", 200, "a heavy zone").admin(),
@@ -236,6 +237,7 @@ pub(super) fn all() -> Vec<Input> {
         input(Rewritten, "DELETE /v2/zones/{zone_id}", 202, "a zone with 150 rewrites"),
 
         input(Deep, "GET /v2/zones/{zone_id}/recordsets?name={name_pattern}", 200, "64 wildcards, 4096 patterns").by(Ruled),
+        input(Deep, "GET /v2/zones/{zone_id}/warnings", 200, "a zone of long names"),
         input(Deep, "POST /v2/zones/{zone_id}/recordsets", 400, "23 000 invalid records").says("is not a 'A' Record")
             .body(|_| recordset("A", &invalid(BODY))),
         input(Deep, "POST /v2/zones/{zone_id}/recordsets", 400, "17 000 records").says("octets")
