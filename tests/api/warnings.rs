@@ -100,7 +100,28 @@ fn pages_have_every_warning_once(wire: &Wire) {
     });
 }
 
+fn costly_recordsets_end_a_page_early_and_lose_no_warning(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let api = rig.member().in_zone(&rig.member().zone(APEX).await);
+        // Only the last ones have a mistake, so no page ends because of its warnings.
+        let set = |n| {
+            let target = if n < 190 { "host.example.net." } else { MAIL };
+            upsert(&format!("{}n{n:03}.{APEX}", "a.".repeat(40)), "CNAME", &[target])
+        };
+        api.post("/changesets", json!({"changes": Vec::from_iter((0..200).map(set))})).await.is(202);
+        let (mut counts, mut path) = (Vec::new(), Some(String::from("/warnings")));
+        while let Some(next) = path {
+            let page = api.get(&next).await.is(200);
+            counts.push(codes(&page).len());
+            path = page["marker"].as_str().map(|marker| format!("/warnings?marker={marker}"));
+        }
+        assert!(counts.len() > 1 && counts.iter().sum::<usize>() == 10, "{counts:?}");
+    });
+}
+
 on_every_wire!(
+    costly_recordsets_end_a_page_early_and_lose_no_warning,
     change_set_is_judged_by_its_result,
     single_call_has_its_warnings_in_a_header,
     pages_have_every_warning_once

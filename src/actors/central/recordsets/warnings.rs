@@ -27,8 +27,10 @@ const PAGE_SIZE: u16 = 1000;
 const PAGE_WARNINGS: usize = 200;
 /// Statements that load names. A chain of CNAME records needs one or two for each link.
 const MAX_ROUNDS: usize = 20;
-/// Names that one request loads.
-const MAX_NAMES: usize = 50_000;
+/// Lookups of names in one round, which holds a thread of the runtime. An ordinary recordset needs fewer than ten.
+const MAX_ROUND_LOOKUPS: usize = 10_000;
+/// Lookups after which a request checks only the recordsets before the first unfinished one, or else that one.
+const MAX_LOOKUPS: usize = 50_000;
 
 impl Handle<CheckZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: CheckZone) -> Result<CheckedPage, Fault> {
@@ -73,10 +75,11 @@ async fn page(tx: &mut dyn Tx, zone: &Zone, after: Option<&Place>) -> Result<Che
     stored.retain(|set| !set.managed || edit::is_pool_ns(zone, set));
     let sets: Vec<Set> = stored.iter().map(|set| Changed::of(set, false).parse()).collect();
     let site = site(tx, zone, &sets).await?;
-    let mut warnings = Vec::new();
-    for (set, related) in sets.iter().zip(in_zone(tx, zone, &site, &sets, Excerpt::default()).await?) {
+    let (mut warnings, found) = (Vec::new(), in_zone(tx, zone, &site, &sets, Excerpt::default()).await?);
+    let checked = found.len();
+    for (count, (set, related)) in (1..).zip(sets.iter().zip(found)) {
         warnings.extend(check::by_itself(&site, set).into_iter().chain(related));
-        if warnings.len() >= PAGE_WARNINGS {
+        if warnings.len() >= PAGE_WARNINGS || count == checked && checked < sets.len() {
             return Ok(CheckedPage { warnings, next: Some((set.name.clone(), set.kind)) });
         }
     }
@@ -97,7 +100,9 @@ async fn of_changes(tx: &mut dyn Tx, zone: &Zone, changes: &[Set]) -> Result<Vec
     let mut excerpt = Excerpt::default();
     changes.iter().for_each(|set| excerpt.change(&set.name, set.kind, &set.records));
     let mut warnings = Vec::new();
-    for (at, (set, related)) in sets.iter().zip(in_zone(tx, zone, &site, &sets, excerpt).await?).enumerate() {
+    let found =
+        in_zone(tx, zone, &site, &sets, excerpt).await?.into_iter().chain(std::iter::repeat(Vec::new()));
+    for (at, (set, related)) in sets.iter().zip(found).enumerate() {
         match at < changes.len() {
             true => warnings.extend(check::by_itself(&site, set).into_iter().chain(related)),
             false => {
@@ -124,8 +129,8 @@ async fn site(tx: &mut dyn Tx, zone: &Zone, sets: &[Set]) -> Result<Site, StoreE
     Ok(site)
 }
 
-/// Runs [`check::in_zone`] on each recordset, and loads the names that it asks for. One whose names are not all loaded
-/// within the limits gets no warning.
+/// Runs [`check::in_zone`] on as many of the first recordsets as the limits allow, which is at least one, and loads the
+/// names that they ask for. One whose names are not all loaded after the last round gets no warning.
 async fn in_zone(
     tx: &mut dyn Tx,
     zone: &Zone,
@@ -133,18 +138,27 @@ async fn in_zone(
     sets: &[Set],
     mut excerpt: Excerpt,
 ) -> Result<Vec<Vec<Warning>>, StoreError> {
-    let (mut found, mut room): (Vec<Option<Vec<Warning>>>, _) = (vec![None; sets.len()], MAX_NAMES);
+    let (mut found, mut room): (Vec<Option<Vec<Warning>>>, _) = (vec![None; sets.len()], MAX_LOOKUPS);
     for _ in 0..MAX_ROUNDS {
-        let mut wanted = HashSet::new();
-        for (set, slot) in sets.iter().zip(&mut found).filter(|(_, slot)| slot.is_none()) {
+        let (mut wanted, mut lookups, mut end) = (HashSet::new(), 0, found.len());
+        for (at, (set, slot)) in
+            sets.iter().zip(&mut found).enumerate().filter(|(_, (_, slot))| slot.is_none())
+        {
+            if at > 0 && lookups >= room.min(MAX_ROUND_LOOKUPS) {
+                end = at;
+                break;
+            }
             let (warnings, missing) = (check::in_zone(site, set, &excerpt), excerpt.take_missing());
             *slot = missing.is_empty().then_some(warnings);
-            wanted.extend(missing.into_iter().take(room.saturating_sub(wanted.len())));
+            wanted.extend(missing);
+            lookups += excerpt.take_lookups();
         }
+        found.truncate(end);
         if wanted.is_empty() {
             break;
         }
-        room -= wanted.len();
+        room = room.saturating_sub(lookups);
+        tokio::task::yield_now().await;
         let names = Vec::from_iter(wanted);
         let (stored, children) = checked::at_names(tx, zone.id, &names).await?;
         excerpt.add(names, stored, children);

@@ -3,7 +3,7 @@
 //! A check that has met an unknown name is run again once that name is loaded. This keeps the checks pure, and lets the
 //! caller read many names in one statement.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{HashMap, HashSet};
 
 use super::Contents;
@@ -31,6 +31,7 @@ pub(crate) struct Excerpt {
     /// Recordsets that count instead of the stored ones. One without records is deleted.
     changed: HashMap<Name, Vec<(RecordType, Vec<RData>)>>,
     missing: RefCell<HashSet<Name>>,
+    lookups: Cell<usize>,
 }
 
 impl Excerpt {
@@ -43,6 +44,11 @@ impl Excerpt {
     /// The names that were asked for since the last call, and are not loaded.
     pub(crate) fn take_missing(&mut self) -> Vec<Name> {
         self.missing.take().into_iter().collect()
+    }
+
+    /// The number of lookups since the last call, as a measure of the checks' work.
+    pub(crate) fn take_lookups(&mut self) -> usize {
+        self.lookups.take()
     }
 
     /// Adds all that the zone has at `names`.
@@ -62,6 +68,7 @@ impl Excerpt {
     }
 
     fn node(&self, name: &Name) -> &[(RecordType, Vec<RData>)] {
+        self.lookups.set(self.lookups.get() + 1);
         let node = self.nodes.get(name);
         if node.is_none() {
             self.missing.borrow_mut().insert(name.clone());

@@ -12,6 +12,8 @@ use crate::domain::zone::alias::ADDRESS_TYPES;
 
 /// CNAME records that are followed in search of a loop.
 const MAX_CHAIN: usize = 8;
+/// Targets with more labels below the apex are not judged, because each label costs several lookups.
+const MAX_TARGET_DEPTH: usize = 10;
 /// A CNAME below these labels often points to a name that is only created when it is needed.
 const CREATED_LATER: [&str; 2] = ["_acme-challenge", "_domainkey"];
 /// Top-level domains that are rarely labels within a zone.
@@ -46,8 +48,8 @@ pub(super) fn check(site: &Site, set: &Set, contents: &dyn Contents) -> Vec<Warn
     }
     let mut found = Vec::from_iter(zone.lacks_companion(set));
     for (index, data) in set.records.iter().enumerate() {
-        let target = target_of(data)
-            .filter(|name| name.is_within(&site.apex) && !is_malformed_target(site, set.kind, name));
+        let target =
+            target_of(data).filter(|name| zone.can_judge(name) && !is_malformed_target(site, set.kind, name));
         let warning = target.and_then(|target| {
             match set.kind {
                 RecordType::Cname => zone.cname(set, target),
@@ -74,6 +76,11 @@ enum Cut {
 }
 
 impl Zone<'_> {
+    fn can_judge(&self, target: &Name) -> bool {
+        target.is_within(&self.site.apex)
+            && target.label_count() <= self.site.apex.label_count() + MAX_TARGET_DEPTH
+    }
+
     /// A name and its ancestors, up to the apex.
     fn path(&self, name: &Name) -> Vec<Name> {
         std::iter::successors(Some(name.clone()), Name::parent)
@@ -188,7 +195,7 @@ impl Zone<'_> {
     fn cname(&self, set: &Set, target: &Name) -> Option<Warning> {
         let mut next = target.clone();
         for hop in 0..MAX_CHAIN {
-            if !next.is_within(&self.site.apex) || self.cut(&next).is_some() {
+            if !self.can_judge(&next) || self.cut(&next).is_some() {
                 return None;
             }
             let Some(owner) = self.source(&next) else {
