@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use serde::{Deserialize, Serialize};
 
+use super::records::named_host;
 use super::{Code, Set, Site, Warning, target_of};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
@@ -52,7 +53,7 @@ impl Set {
     /// [`super::by_itself`] does not give. Most writes are of that kind, and are then answered without a query.
     pub(crate) fn needs_zone(&self, apex: &Name) -> bool {
         let is_deep = self.name.parent().is_some_and(|parent| parent.is_below(apex));
-        let points_inside = self.records.iter().filter_map(target_of).any(|target| target.is_within(apex));
+        let points_inside = self.records.iter().filter_map(named_host).any(|target| target.is_within(apex));
         let is_paired =
             matches!(self.kind, RecordType::Cname | RecordType::Ns | RecordType::DS | RecordType::Spf);
         // The zone's own TTL decides whether a low one is a mistake.

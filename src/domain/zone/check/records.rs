@@ -39,7 +39,7 @@ pub(super) fn is_malformed_target(site: &Site, kind: RecordType, name: &Name) ->
     target(site, kind, name).is_some()
 }
 
-fn named_host(data: &RData) -> Option<Name> {
+pub(super) fn named_host(data: &RData) -> Option<Name> {
     match data {
         RData::Ptr(name) => Some(name.clone()),
         RData::Svcb(service) | RData::Https(service) => Some(service.target.clone()),

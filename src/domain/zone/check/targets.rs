@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 use super::mail::is_spf_policy;
-use super::records::{address_as_target, is_malformed_target, is_reverse, relative};
+use super::records::{address_as_target, is_malformed_target, is_reverse, named_host, relative};
 use super::{Code, Set, Site, Warning};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
@@ -48,12 +48,15 @@ pub(super) fn check(site: &Site, set: &Set, contents: &dyn Contents) -> Vec<Warn
     }
     let mut found = Vec::from_iter(zone.lacks_companion(set));
     for (index, data) in set.records.iter().enumerate() {
-        let target =
-            target_of(data).filter(|name| zone.can_judge(name) && !is_malformed_target(site, set.kind, name));
-        let warning = target.and_then(|target| {
+        let target = named_host(data).filter(|name| {
+            set.kind != RecordType::Ptr && zone.can_judge(name) && !is_malformed_target(site, set.kind, name)
+        });
+        let warning = target.as_ref().and_then(|target| {
             match set.kind {
                 RecordType::Cname => zone.cname(set, target),
-                _ => zone.host(set, target),
+                RecordType::Mx | RecordType::Ns | RecordType::Srv => zone.host(set, target),
+                RecordType::ALIAS => zone.alias(set, target),
+                _ => None,
             }
             .or_else(|| zone.lacks_final_dot(set, target))
         });
@@ -190,6 +193,13 @@ impl Zone<'_> {
             }
             _ => Some(self.missing(set, target, Code::TargetWithoutAddress, "has no A or AAAA record")),
         }
+    }
+
+    /// Unlike a host, the target of an ALIAS may be a CNAME.
+    fn alias(&self, set: &Set, target: &Name) -> Option<Warning> {
+        let answers = |owner: Name| self.has_address(&owner) || self.contents.has(&owner, RecordType::Cname);
+        (self.cut(target).is_none() && !self.source(target).is_some_and(answers))
+            .then(|| self.missing(set, target, Code::TargetWithoutAddress, "has no A or AAAA record"))
     }
 
     fn cname(&self, set: &Set, target: &Name) -> Option<Warning> {
