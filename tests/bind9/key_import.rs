@@ -34,6 +34,12 @@ fn move_in(old: &NameServer, signer: &str, folder: &Path) {
     let after = transfer(home.dns().port, ORIGIN);
     assert_eq!(data(&after, "DNSKEY"), data(&before, "DNSKEY"));
     assert_eq!(data(&after, "NSEC3PARAM").len(), data(&before, "NSEC3PARAM").len());
+    let signers = |records| {
+        BTreeSet::from_iter(
+            data(records, "RRSIG").iter().map(|data| data.split(' ').nth(6).unwrap().to_owned()),
+        )
+    };
+    assert_eq!(signers(&after), signers(&before));
     verify(folder, ORIGIN, &after);
 }
 
@@ -85,6 +91,21 @@ fn unpublished_key_of_powerdns_is_left_out() {
          {tool} add-zone-key {ORIGIN} zsk inactive unpublished ecdsa256"
     ));
     // It caches the list of its zones.
+    old.kill();
+    old.start_again();
+    move_in(&old, "powerdns", folder.path());
+}
+
+#[test]
+fn published_key_that_powerdns_does_not_sign_with_does_not_sign() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut old = NameServer::start(Product::PowerDns, free_port().port());
+    let (tool, file) = ("pdnsutil --config-dir=/etc/powerdns", plain_file(folder.path()));
+    old.shell(&format!(
+        "{tool} load-zone {ORIGIN} {file}; {tool} secure-zone {ORIGIN}
+         {tool} add-zone-key {ORIGIN} zsk inactive unpublished ecdsa256
+         {tool} add-zone-key {ORIGIN} zsk inactive published ecdsa256"
+    ));
     old.kill();
     old.start_again();
     move_in(&old, "powerdns", folder.path());

@@ -5,7 +5,8 @@
 //!
 //! Invariants:
 //! - If the zone's file has DNSKEY records, exactly those keys are published. Otherwise the keys' own times decide.
-//! - If neither tells whether a zone-signing key is published, it signs only if the owner asks for the split scheme.
+//! - If the file has signatures, a zone-signing key that made none of them does not sign.
+//! - If nothing tells whether a zone-signing key is published, it signs only if the owner asks for the split scheme.
 //! - A published key-signing key signs whatever its times say, because the parent's DS record may still name it.
 //! - Each key that is not used as it was given has a note.
 
@@ -27,7 +28,15 @@ pub(crate) struct Known<'a> {
     pub(crate) apex: Option<&'a Name>,
     /// The DNSKEY records of its file.
     pub(crate) published: &'a [Dnskey],
+    /// The tags of the keys that have signed its file.
+    pub(crate) signers: &'a [u16],
     pub(crate) now: Timestamp,
+}
+
+impl<'a> Known<'a> {
+    pub(crate) const fn without_file(apex: Option<&'a Name>, now: Timestamp) -> Self {
+        Self { apex, published: &[], signers: &[], now }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -107,7 +116,12 @@ impl KeyFiles {
             delete: has_come("Delete")?,
         };
         let is_in_file = (!known.published.is_empty()).then(|| known.published.contains(key));
-        Ok(usage(key.flags != ZONE_KEY_FLAG, is_in_file, times))
+        // Caches may lack a key that the old signer has only just published.
+        let is_unused = !known.signers.is_empty() && !known.signers.contains(&key.tag());
+        Ok(match usage(key.flags != ZONE_KEY_FLAG, is_in_file, times) {
+            Usage::Signs | Usage::Unproven if key.flags == ZONE_KEY_FLAG && is_unused => Usage::Idle,
+            usage => usage,
+        })
     }
 }
 

@@ -37,7 +37,7 @@ impl Choices {
         if self.keys.iter().any(KeyFiles::lacks_record) {
             return self.options(Options::default(), apex).map(drop);
         }
-        let known = Known { apex, published: &[], now };
+        let known = Known::without_file(apex, now);
         let check = |choices: &Self| choices.start(Options::default(), known).map(drop);
         // The file may leave out the keys that do not fit the others, such as those of an earlier algorithm.
         let is_usable =
@@ -65,7 +65,12 @@ impl Choices {
         let denial = if data.has_nsec3 && fits_nsec3(apex) { Denial::Nsec3 } else { Denial::Nsec };
         let start = self.start(
             Options { denial, ..Options::default() },
-            Known { apex: Some(apex), published: &published, now },
+            Known {
+                apex: Some(apex),
+                published: &published,
+                signers: &Vec::from_iter(data.signers.iter().copied()),
+                now,
+            },
         );
         let start = start.map_err(|reason| report.errors.add(None, reason)).ok()?;
         // Caches or the parent may need such a key.
@@ -121,8 +126,7 @@ impl Choices {
         now: Timestamp,
     ) -> Result<(Options, Vec<Dnskey>), String> {
         // A request that is repeated has the keys that the zone was started with.
-        let imported =
-            ImportedKeys::read(&self.keys, self.scheme, Known { apex: Some(apex), published: &[], now })?;
+        let imported = ImportedKeys::read(&self.keys, self.scheme, Known::without_file(Some(apex), now))?;
         let (pairs, idle) = imported.map(|keys| (keys.pairs, keys.idle)).unwrap_or_default();
         if !pairs.iter().all(|(given, ..)| old.keys.iter().any(|(own, _)| own.record() == *given)) {
             return Err(

@@ -177,7 +177,7 @@ impl CentralService {
 fn start(old: Option<State>, choices: &Choices, apex: &Name, at: &Moment) -> Result<State, CentralError> {
     let options = old.as_ref().map(|old| old.lifecycle.options).unwrap_or_default();
     let start = choices
-        .start(options, Known { apex: Some(apex), published: &[], now: at.now })
+        .start(options, Known::without_file(Some(apex), at.now))
         .map_err(|reason| refusals::bad_request(&reason))?;
     let mut state = State::new(Lifecycle::start(start, at)?);
     if let Some(old) = old {

@@ -64,7 +64,11 @@ impl Reader {
                     self.zone.clone_from(&self.scanner.origin);
                 }
                 Event::Error(line, failure) => return Err(failure.at(line)),
-                Event::Origin | Event::Range(..) | Event::Skipped(..) | Event::Key(..) => {}
+                Event::Origin
+                | Event::Range(..)
+                | Event::Skipped(..)
+                | Event::Key(..)
+                | Event::Signature(..) => {}
             }
         }
         Ok(None)

@@ -42,6 +42,8 @@ pub(super) enum Event {
     Skipped(u32, RecordType),
     /// A skipped DNSKEY record, with its owner and the fields of its data.
     Key(u32, Name, Vec<String>),
+    /// A skipped RRSIG record, with the tag of its key.
+    Signature(u32, RecordType, u16),
     Error(u32, Failure),
 }
 
@@ -228,7 +230,12 @@ impl Scanner {
                 let fields = head.values.iter().map(|field| field.text.to_owned());
                 return Ok(Event::Key(entry.line, name, fields.collect()));
             }
-            return Ok(Event::Skipped(entry.line, head.rtype));
+            // The tag is the seventh field (RFC 4034, section 3.2).
+            let tag = head.values.get(6).filter(|_| head.rtype.mnemonic() == Some("RRSIG"));
+            return Ok(match tag.and_then(|field| field.text.parse().ok()) {
+                Some(tag) => Event::Signature(entry.line, head.rtype, tag),
+                None => Event::Skipped(entry.line, head.rtype),
+            });
         }
         let (data, was_split) = read_data(&head, self.origin.as_ref())?;
         if was_split {

@@ -19,6 +19,7 @@ mod mistakes;
 mod scan;
 mod sets;
 
+use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 
 pub(crate) use self::aliases::Aliases;
@@ -107,6 +108,8 @@ pub struct ImportedSet {
 pub(crate) struct SigningData {
     /// The line and the fields of each DNSKEY record at the apex, if [`Rules::is_signed`] is set.
     pub(crate) dnskeys: Vec<(u32, Vec<String>)>,
+    /// The tags of the keys that made its RRSIG records.
+    pub(crate) signers: BTreeSet<u16>,
     pub(crate) has_nsec3: bool,
 }
 

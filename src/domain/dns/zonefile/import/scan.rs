@@ -152,6 +152,10 @@ impl Scan<'_> {
                 }
                 Event::Range(..) => {}
                 Event::Skipped(line, kind) => self.skipped(line, kind),
+                Event::Signature(line, kind, tag) => {
+                    self.signing.signers.insert(tag);
+                    self.skipped(line, kind);
+                }
                 Event::Key(line, name, fields) => {
                     if self.rules.is_signed && name == *self.zone {
                         match self.signing.dnskeys.len() < MAX_DNSKEYS {
