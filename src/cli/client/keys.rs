@@ -45,7 +45,9 @@ fn files(path: &Path) -> anyhow::Result<Value> {
     });
     if path == pem || !private.exists() && pem.exists() {
         let dnskey = if public.exists() { read_text(&public)? } else { String::new() };
-        return Ok(json!({"dnskey": dnskey, "private": read_text(&pem)?}));
+        let private = read_text(&pem)?;
+        anyhow::ensure!(private.contains("-----BEGIN "), "{} is not in PEM format", pem.display());
+        return Ok(json!({"dnskey": dnskey, "private": private}));
     }
     Ok(json!({"dnskey": read_text(&public)?, "private": read_text(&private)?}))
 }

@@ -115,3 +115,12 @@ fn warnings_that_only_the_server_knows_fail_a_job_too() {
     assert_eq!(shell.json("record list example.org --type MX"), serde_json::json!([]));
     assert!(shell.json(apply)[0]["warnings"].to_string().contains("[target_is_cname]"));
 }
+
+#[test]
+fn no_break_spaces_and_an_empty_pem_file_are_named() {
+    let shell = Shell::new();
+    shell.write("example.org", &format!("{SOA}www\u{a0}A\u{a0}192.0.2.1\n"));
+    shell.expect(1, "zone check example.org", "line 3: no-break spaces");
+    shell.write("key.pem", "");
+    shell.expect(1, "zone import example.org --key key.pem", "key.pem is not in PEM format");
+}

@@ -197,7 +197,9 @@ impl Scanner {
             if self.is_import {
                 self.owner_origin = Some((offset(entry), origin.clone()));
             }
-            if !owner.text.is_ascii() {
+            if owner.text.contains('\u{a0}') {
+                self.warn(entry, "no-break spaces do not separate fields; use ordinary spaces");
+            } else if !owner.text.is_ascii() {
                 let message =
                     "has non-ASCII characters, which stay raw octets; browsers look up its xn-- form";
                 self.warn(entry, format!("the name '{}' {message}", excerpt(owner.text)));
