@@ -18,7 +18,7 @@ use ordain::domain::ids::ZoneId;
 use ordain::remote::http::encoded;
 use serde_json::{Map, Value, json};
 
-use super::local::{LocalZone, Reading, Remarks, file_name};
+use super::local::{LocalZone, Reading, Remarks, file_name, without_parts};
 use super::output::{items, printable, table, text};
 use super::refusal::Refusal;
 use super::{Changing, Client, files, names};
@@ -72,7 +72,7 @@ impl Apply {
         let (query, mut results) = (request.query()?, Vec::new());
         api.run(async |client| {
             let mut run = Run { client, request: &request, query, wait, seen: HashMap::new(), warnings: Vec::new() };
-            for file in &request.files {
+            for file in &without_parts(&request.files, &request.reading) {
                 let mut plan = Value::Null;
                 let outcome = run.apply(file, &mut plan).await;
                 let (status, message) =

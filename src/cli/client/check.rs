@@ -14,7 +14,7 @@ use ordain::domain::dns::zonefile::import::Rules;
 use ordain::remote::http::encoded;
 use serde_json::{Value, json};
 
-use super::local::{LocalZone, Reading, Remarks, file_name};
+use super::local::{LocalZone, Reading, Remarks, file_name, without_parts};
 use super::output::{items, printable, text};
 use super::{Client, Connection, names, path};
 use crate::cli::{Configured, format_error_chain, print_stdout};
@@ -100,7 +100,7 @@ impl Check {
         if self.quotas {
             rules.quotas = central.quotas;
         }
-        for subject in &self.subjects {
+        for subject in &without_parts(&self.subjects, &self.reading) {
             let files =
                 if subject.is_dir() { zone_files(subject, &self.reading)? } else { vec![subject.clone()] };
             for file in files {

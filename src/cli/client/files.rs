@@ -15,7 +15,7 @@ use ordain::domain::dns::zonefile::import::Rules;
 use ordain::remote::http::encoded;
 use serde_json::{Map, Value, json};
 
-use super::local::{LocalZone, Reading, Remarks};
+use super::local::{LocalZone, Reading, Remarks, without_parts};
 use super::output::{printable, table, text};
 use super::refusal::Refusal;
 use super::{Client, path};
@@ -33,8 +33,8 @@ pub(super) async fn import_all(
 ) -> anyhow::Result<()> {
     let mut rules = Rules::default();
     rules.is_signed = !dnssec.is_empty();
-    let mut results = Vec::new();
-    for file in files {
+    let (files, mut results) = (without_parts(files, reading), Vec::new());
+    for file in &files {
         let mut refused = Remarks::default();
         let import = async {
             let local = LocalZone::read(file, name.cloned(), reading)?.with_soa();

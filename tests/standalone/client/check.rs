@@ -124,3 +124,16 @@ fn no_break_spaces_and_an_empty_pem_file_are_named() {
     shell.write("key.pem", "");
     shell.expect(1, "zone import example.org --key key.pem", "key.pem is not in PEM format");
 }
+
+#[test]
+fn included_file_that_is_given_too_becomes_no_zone() {
+    let shell = Shell::new();
+    shell.write("corp.example.zone", &format!("{SOA}$INCLUDE lab.corp.example.zone\n"));
+    shell.write("lab.corp.example.zone", "pc1.lab 60 A 192.0.2.1\n");
+    for command in ["check", "import", "apply"] {
+        let command = format!("zone {command} corp.example.zone lab.corp.example.zone");
+        shell.expect(0, &command, "lab.corp.example.zone: not a zone of its own");
+    }
+    shell.expect(0, "record list corp.example --type A", "pc1.lab.corp.example.");
+    shell.expect(1, "zone show lab.corp.example", "there is no zone");
+}
