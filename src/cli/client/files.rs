@@ -101,7 +101,10 @@ pub(super) async fn import(
 /// Waits until the zone of a finished import is served, if it has made one.
 pub(super) async fn until_imported(client: &Client, task: &Value) -> anyhow::Result<()> {
     match text(task, "status") == "COMPLETE" {
-        true => client.until_served(&format!("/zones/{}", encoded(&text(task, "zone_id"))), None).await,
+        true => client
+            .until_served(&format!("/zones/{}", encoded(&text(task, "zone_id"))), None)
+            .await
+            .context("the zone was created, but is not served in full"),
         false => Ok(()),
     }
 }
