@@ -73,13 +73,14 @@ fn imported_alias_exists_from_the_first_version_on_and_exports_no_placeholder() 
 }
 
 #[test]
-fn next_lookup_adds_a_missing_placeholder() {
+fn placeholder_takes_the_place_of_a_deleted_ptr_record() {
     run(async {
         let site = AliasZone::start().await;
         site.change(&[upsert(WWW, "PTR", &[TARGET]), upsert(WWW, "ALIAS", &[NOWHERE])]).await;
         site.becomes(WWW, "failing").await;
         assert_eq!(site.set(WWW, "PTR").await["records"], json!([TARGET]));
         site.change(&[delete(WWW, "PTR")]).await;
+        assert_eq!(site.set(WWW, "PTR").await["records"], json!(["alias-without-addresses.invalid."]));
         site.world.advance(ROUND).await;
         site.assert_exists_without_data(WWW).await;
         Ok(())

@@ -250,6 +250,9 @@ impl<'a> ChangeWriter<'a> {
         recordsets::delete_deferred(tx, &old).await?;
         let set = edit::deleted(old, self.now);
         self.emit(tx, Event::RecordsetDeleted(&set)).await?;
+        if set.kind == RecordType::Ptr && !set.managed {
+            self.restore_placeholder(tx, &set).await?;
+        }
         Ok(set)
     }
 

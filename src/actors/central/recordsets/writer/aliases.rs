@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use futures::future::BoxFuture;
 
 use super::ChangeWriter;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::alias::{self, ADDRESS_TYPES, DERIVED_TYPES};
 use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::{aliases, recordsets};
@@ -61,6 +62,23 @@ impl ChangeWriter<'_> {
             }
             Ok(())
         })
+    }
+
+    /// Follows the deletion of a user's PTR recordset, which may have kept the name of an alias in existence.
+    pub(super) async fn restore_placeholder(
+        &mut self,
+        tx: &mut dyn Tx,
+        deleted: &Recordset,
+    ) -> Result<(), StoreError> {
+        // Nearly all PTR records are in reverse zones, where no wildcard has addresses. The next lookup suffices there.
+        if deleted.name.labels().last().is_some_and(|label| label.eq_ignore_ascii_case("arpa")) {
+            return Ok(());
+        }
+        self.writer.flush(tx).await?;
+        match recordsets::by_name_type(tx, deleted.zone_id, &deleted.name, RecordType::ALIAS).await? {
+            Some(alias) => self.put_addresses(tx, &alias, None).await,
+            None => Ok(()),
+        }
     }
 
     /// The recordsets of [`DERIVED_TYPES`] at the name of an alias. It flushes the writer first.
