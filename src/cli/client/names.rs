@@ -93,8 +93,7 @@ pub(super) fn owner(text: &str, kind: Option<&str>, zone: &str) -> anyhow::Resul
         );
         return Ok(name);
     }
-    let is_numeric = text.bytes().all(|b| b.is_ascii_digit() || b == b'.' || b == b'/');
-    let is_almost_address = text.contains(':') || is_numeric && !is_ipv6_zone && text.split('.').count() >= 4;
+    let is_almost_address = !is_nibbles && !is_in(&absolute(text), zone) && is_almost_address(text, zone);
     ensure!(
         !(is_reverse && is_almost_address) || text.ends_with('.'),
         "{} is not the address of a host, such as 192.0.2.7 or 2001:db8::7; if you mean a name, write all of it",
@@ -108,6 +107,16 @@ pub(super) fn owner(text: &str, kind: Option<&str>, zone: &str) -> anyhow::Resul
         _ if is_in(&absolute(&name), zone) => absolute(&name),
         _ => format!("{name}.{zone}"),
     })
+}
+
+/// Whether a relative name in a reverse zone looks like an address or its last octet, and is no name of a host there.
+fn is_almost_address(text: &str, zone: &str) -> bool {
+    let is_number = |label: &&str| !label.is_empty() && label.bytes().all(|byte| byte.is_ascii_digit());
+    let (labels, numbers) = (text.split('.').count(), text.split('.').take_while(is_number).count());
+    let is_octet = text.parse::<u8>().is_ok_and(|octet| octet.to_string() == text);
+    text.contains(':')
+        || numbers >= 3 && labels + zone.split('.').filter(is_number).count() > 4
+        || labels == 1 && numbers == 1 && !is_octet
 }
 
 /// An address, also with the prefix length that `ip address` prints. `None` for a whole network.
@@ -212,7 +221,16 @@ mod tests {
         ] {
             assert_eq!(outcome(owner(text, None, zone)), expected);
         }
-        for text in ["192.0.2.007", "192.0.2.256", "192.0.2.0/24", "2001:db8:::1"] {
+        for text in [
+            "026",
+            "256",
+            "192.0.2",
+            "192.0.2.1-5",
+            "192.0.2.007",
+            "192.0.2.256",
+            "192.0.2.0/24",
+            "2001:db8:::1",
+        ] {
             assert!(
                 outcome(owner(text, None, "2.0.192.in-addr.arpa.")).contains("not the address"),
                 "{text}"
