@@ -100,7 +100,7 @@ fn import_creates_zone_from_file(wire: &Wire) {
         let zone = done["zone_id"].as_str().unwrap();
         // The pool's servers replace those of the file.
         let message = "line 3: the SOA record names the pool's server ns1.example.net. instead of ns.elsewhere.net. \
-                       (and 2 more warnings); example.org. imported";
+                       (and 4 more warnings); example.org. imported";
         assert_eq!((&done["status"], &done["message"]), (&json!("COMPLETE"), &json!(message)));
         assert_eq!(
             done["links"],

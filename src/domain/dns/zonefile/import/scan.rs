@@ -97,7 +97,9 @@ pub(super) fn check(
     report.errors.merge(outcome.report.errors);
     // A record with an error is missing from the index, so whatever points to it would get a false warning.
     let mistakes = Some(mistakes).filter(|_| report.errors.total() == 0).unwrap_or_default();
-    scan.finish(&mut report, mistakes);
+    scan.finish(&mut report);
+    // After what was dropped or changed, which must not be pushed out of the list.
+    report.warnings.append(mistakes);
     let (size, servers, aliases, signing) = (outcome.size, scan.servers, outcome.aliases, scan.signing);
     let checked = |(soa, ttl, soa_line)| Checked {
         index,
@@ -271,7 +273,7 @@ impl Scan<'_> {
     }
 
     /// Reports what is only known at the end of the file.
-    fn finish(&self, report: &mut Report, mistakes: Findings) {
+    fn finish(&self, report: &mut Report) {
         if let Some((line, counts)) = &self.signed {
             let total: u64 = counts.values().sum();
             let counts: Vec<String> = counts.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
@@ -286,8 +288,6 @@ impl Scan<'_> {
             let message = format!("{total} DNSSEC {subject} not imported ({}); {outcome}", counts.join(", "));
             report.warnings.add(Some(*line), message);
         }
-        // After what was dropped or changed, which must not be pushed out of the list.
-        report.warnings.append(mistakes);
         let Some((soa, ttl, line)) = &self.soa else {
             // A malformed SOA record has its own error.
             if !report.errors.listed().iter().any(|error| error.message.contains("valid SOA data")) {
