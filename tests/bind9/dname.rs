@@ -36,7 +36,7 @@ fn import(server: &Server, name: &str, records: &str, denial: &str) -> String {
     let file =
         format!("$ORIGIN {name}\n$TTL 300\n@ SOA ns.example.net. admin 1 3600 600 86400 60\n{records}\n");
     let task = server.import(&file);
-    assert!(task["message"].as_str().unwrap().contains("is not served"), "{task}");
+    assert!(task["warnings"].to_string().contains("is not served"), "{task}");
     let zone = format!("/v2/zones/{}", task["zone_id"].as_str().unwrap());
     if !denial.is_empty() {
         server.put(&format!("{zone}/dnssec"), json!({"enabled": true, "denial": denial})).is(200);
