@@ -129,7 +129,8 @@ fn dynamic_updates_change_neither_the_alias_nor_its_addresses() {
             (WWW, addition("A", "192.0.2.9"), true),
             (WWW, addition("AAAA", "2001:db8::9"), true),
             (WWW, addition("ALIAS", "other.example.net."), true),
-            (bare, addition("CNAME", TARGET), true),
+            // It is ignored, like any CNAME beside other records (RFC 2136).
+            (bare, addition("CNAME", TARGET), false),
             (bare, Operation::DeleteName, true),
         ] {
             let shown = format!("{name} {operation:?}");
