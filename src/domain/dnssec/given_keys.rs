@@ -148,7 +148,7 @@ impl ImportedKeys {
             };
             match file.usage(&key, known).map_err(refusal(at))? {
                 Usage::LeftOut(reason) => {
-                    notes.push(format!("the key with tag {} was left out, because {reason}", key.tag()))
+                    notes.push(format!("the key with tag {} was left out, because {reason}", key.tag()));
                 }
                 usage => used.push((at, file, key, usage)),
             }

@@ -106,7 +106,7 @@ async fn of_changes(tx: &mut dyn Tx, zone: &Zone, changes: &[Set]) -> Result<Vec
         match at < changes.len() {
             true => warnings.extend(check::by_itself(&site, set).into_iter().chain(related)),
             false => {
-                warnings.extend(related.into_iter().filter(|warning| vacated.explains(&site, set, warning)))
+                warnings.extend(related.into_iter().filter(|warning| vacated.explains(&site, set, warning)));
             }
         }
         warnings.truncate(MAX_WARNINGS);
