@@ -113,6 +113,24 @@ fn wildcard_that_the_same_change_writes_gives_the_first_addresses() {
 }
 
 #[test]
+fn write_follows_only_some_targets_and_asks_for_the_others() {
+    run(async {
+        let site = AliasZone::start().await;
+        site.change(&[upsert("*.example.org.", "TXT", &["cover"])]).await;
+        let alias = |n: u32, target: u32| {
+            upsert(&format!("a{n}.example.org."), "ALIAS", &[&format!("t{target}.example.org.")])
+        };
+        let target = |n: u32| upsert(&format!("t{n}.example.org."), "A", &["192.0.2.1"]);
+        // Forty aliases share one target, and 32 have one each.
+        let aliases = (0..72).map(|n| alias(n, n.saturating_sub(39)));
+        site.change(&Vec::from_iter(aliases.chain((0..33).map(target)))).await;
+        assert!(site.set("a70.example.org.", "A").await.is_object());
+        assert!(site.set("a71.example.org.", "A").await.is_null());
+        Ok(())
+    });
+}
+
+#[test]
 fn record_below_a_delegation_gives_no_address() {
     run(async {
         let (site, hidden) = (AliasZone::start().await, "app.sub.example.org.");

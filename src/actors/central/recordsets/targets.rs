@@ -29,7 +29,6 @@ use crate::domain::zone::alias::refresh::Lookup;
 use crate::domain::zone::alias::{self, ADDRESS_TYPES, MAX_ADDRESSES};
 use crate::domain::zone::occlusion::{Served, Write};
 use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::recordsets::checked;
 use crate::store::repo::{occlusion, recordsets};
 use crate::store::{StoreError, Tx};
 use crate::sync::keyed_semaphore::KeyedSemaphore;
@@ -42,6 +41,8 @@ const REPLY_TIME: Duration = Duration::from_millis(500);
 
 /// The CNAME and ALIAS records that are followed within a zone.
 const MAX_CHAIN: usize = 8;
+/// The targets of one write that are followed, which happens under the zone's lock. A resolver is asked for the others.
+const MAX_FOLLOWED: usize = 32;
 /// Writes of one project that wait for lookups. Further ones go on without addresses.
 const MAX_WAITING: usize = 64;
 /// Those of them with several targets whose lookups run, so that one project's dead targets leave room at the worker.
@@ -70,7 +71,7 @@ pub(crate) struct Targets {
 }
 
 /// Where a new alias gets its first addresses from.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 enum Start {
     Zone(Vec<IpAddr>),
     Lookup(Name),
@@ -130,8 +131,16 @@ impl Targets {
             Some(((set.name.clone(), set.kind), after.map(|set| set.records.as_slice()).unwrap_or_default()))
         });
         let (written, mut starts) = (written.collect(), HashMap::new());
+        let (mut followed, mut children) = (HashMap::<Name, Start>::new(), Vec::new());
         for set in aliases {
-            starts.insert(set.name.clone(), follow(tx, set, &written).await?);
+            let Ok(target) = alias::target(&set.name, &set.records) else { continue };
+            if target.is_within(&apex) && !followed.contains_key(&target) && followed.len() < MAX_FOLLOWED {
+                if followed.is_empty() {
+                    children.extend(occlusion::child_zones(tx, id).await?.into_iter().map(|(name, _)| name));
+                }
+                followed.insert(target.clone(), follow(tx, set, &written, &children).await?);
+            }
+            starts.insert(set.name.clone(), followed.get(&target).cloned().unwrap_or(Start::Lookup(target)));
         }
         if self.found.get().is_none() {
             let outside = starts.values().filter_map(|start| match start {
@@ -150,11 +159,16 @@ type Written<'a> = HashMap<(Name, RecordType), &'a [String]>;
 
 /// Follows the target of an alias for as long as its own zone has records for it, because a resolver cannot know yet
 /// what the same request writes.
-async fn follow(tx: &mut dyn Tx, set: &Recordset, written: &Written<'_>) -> Result<Start, StoreError> {
+async fn follow(
+    tx: &mut dyn Tx,
+    set: &Recordset,
+    written: &Written<'_>,
+    children: &[Name],
+) -> Result<Start, StoreError> {
     let mut next = alias::target(&set.name, &set.records).ok();
     for _ in 0..MAX_CHAIN {
         let Some(name) = next.take() else { break };
-        let Some(owner) = answering_owner(tx, set, &name, written).await? else {
+        let Some(owner) = answering_owner(tx, set, &name, written, children).await? else {
             return Ok(Start::Lookup(name));
         };
         let mut sets = Vec::new();
@@ -184,21 +198,29 @@ async fn answering_owner(
     set: &Recordset,
     name: &Name,
     written: &Written<'_>,
+    children: &[Name],
 ) -> Result<Option<Name>, StoreError> {
     let apex = &set.zone_name;
-    if !name.is_within(apex) {
+    if !name.is_within(apex) || children.iter().any(|child| name.is_within(child)) {
         return Ok(None);
     }
     let above = Vec::from_iter(name.ancestors().take_while(|parent| parent.is_within(apex)));
     let wildcard = |parent: &Name| Name::parse(&format!("*.{parent}")).ok();
     let path = Vec::from_iter(above.iter().chain([name]).cloned());
-    let names = Vec::from_iter(path.iter().cloned().chain(above.iter().filter_map(wildcard)));
-    let (stored, children) = checked::at_names(tx, set.zone_id, &names).await?;
-    let kept = stored.into_iter().map(|set| (set.name, set.kind)).filter(|key| !written.contains_key(key));
-    let added = written.iter().filter(|(_, records)| !records.is_empty()).map(|(key, _)| key.clone());
+    let names: HashSet<Name> = path.iter().cloned().chain(above.iter().filter_map(wildcard)).collect();
+    let unwritten =
+        |set: &Served| Some((set.name.clone(), set.kind)).filter(|key| !written.contains_key(key));
+    let kept =
+        occlusion::find_at(tx, set.zone_id, names.iter().map(Name::key).collect(), usize::MAX, unwritten)
+            .await?
+            .into_iter();
+    let added = written
+        .iter()
+        .filter(|((owner, _), records)| !records.is_empty() && names.contains(owner))
+        .map(|(key, _)| key.clone());
     let served: HashSet<(Name, RecordType)> = kept.chain(added).collect();
     let has = |owner: &Name, kind| served.contains(&(owner.clone(), kind));
-    if path.iter().any(|owner| children.contains(owner) || owner != apex && has(owner, RecordType::Ns))
+    if path.iter().any(|owner| owner != apex && has(owner, RecordType::Ns))
         || above.iter().any(|owner| has(owner, RecordType::DNAME))
     {
         return Ok(None);
