@@ -280,28 +280,25 @@ impl<'a> LocalZone<'a> {
 /// The files that are zones. A pattern such as `*.zone` also matches the parts that others include, and one of those
 /// would become a zone that hides its parent's names.
 pub(super) fn without_parts(files: &[PathBuf], reading: &Reading) -> Vec<PathBuf> {
-    let (mut included, mut lack_soa) = (HashSet::new(), HashSet::new());
+    let (mut included, mut lack_soa, mut has_failure) = (HashSet::new(), HashSet::new(), false);
     // A pipe can be read only once.
     for file in files.iter().filter(|file| files.len() > 1 && file.is_file()) {
         let local = LocalZone::read(file, None, reading);
         included.extend(local.iter().flat_map(LocalZone::included).cloned());
-        if !local.is_ok_and(|local| local.has_soa()) {
+        has_failure |= local.is_err();
+        if local.is_ok_and(|local| !local.has_soa()) {
             lack_soa.insert(file);
         }
     }
+    // A file that cannot be read in full may include any of them, and fails the command.
     let is_part = |file: &&PathBuf| {
-        lack_soa.contains(file) && file.canonicalize().is_ok_and(|path| included.contains(&path))
+        lack_soa.contains(file)
+            && (has_failure || file.canonicalize().is_ok_and(|path| included.contains(&path)))
     };
     let (parts, zones): (Vec<_>, Vec<_>) = files.iter().partition(is_part);
-    // Files that only include each other must show their errors.
-    if zones.is_empty() {
-        return files.to_vec();
-    }
+    let reason = if has_failure { "another file may include it" } else { "another file includes it" };
     for part in parts {
-        super::note(format_args!(
-            "{}: not a zone of its own, because another file includes it",
-            part.display()
-        ));
+        super::note(format_args!("{}: not a zone of its own, because {reason}", part.display()));
     }
     zones.into_iter().cloned().collect()
 }

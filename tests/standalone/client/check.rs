@@ -135,5 +135,7 @@ fn included_file_that_is_given_too_becomes_no_zone() {
         shell.expect(0, &command, "lab.corp.example.zone: not a zone of its own");
     }
     shell.expect(0, "record list corp.example --type A", "pc1.lab.corp.example.");
+    shell.write("corp.example.zone", "$INCLUDE missing\n$INCLUDE lab.corp.example.zone\n");
+    shell.expect(1, "zone import corp.example.zone lab.corp.example.zone", "another file may include it");
     shell.expect(1, "zone show lab.corp.example", "there is no zone");
 }
