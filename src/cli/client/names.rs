@@ -114,8 +114,11 @@ fn is_almost_address(text: &str, zone: &str) -> bool {
     let is_number = |label: &&str| !label.is_empty() && label.bytes().all(|byte| byte.is_ascii_digit());
     let (labels, numbers) = (text.split('.').count(), text.split('.').take_while(is_number).count());
     let is_octet = text.parse::<u8>().is_ok_and(|octet| octet.to_string() == text);
+    let octets = Vec::from_iter(zone.split('.').filter(is_number));
+    // With three labels, it may be a name in a classless zone (RFC 2317), unless it starts as the zone's addresses do.
+    let is_long = labels > 3 || text.split('.').next() == octets.last().copied();
     text.contains(':')
-        || numbers >= 3 && labels + zone.split('.').filter(is_number).count() > 4
+        || numbers >= 3 && is_long && labels + octets.len() > 4
         || labels == 1 && numbers == 1 && !is_octet
 }
 
@@ -236,6 +239,7 @@ mod tests {
                 "{text}"
             );
         }
+        assert_eq!(owner("129.128.2", None, "0.192.in-addr.arpa.").unwrap(), "129.128.2.0.192.in-addr.arpa.");
         let name = owner("2001:db8::1a", None, "8.b.d.0.1.0.0.2.ip6.arpa.").unwrap();
         assert_eq!(name, format!("a.1.{}8.b.d.0.1.0.0.2.ip6.arpa.", "0.".repeat(22)));
         for zone in ["3.0.192.in-addr.arpa.", "64/26.2.0.192.in-addr.arpa.", "2.ip6.arpa.", "example.org."] {
