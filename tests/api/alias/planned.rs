@@ -108,6 +108,10 @@ fn wildcard_that_the_same_change_writes_gives_the_first_addresses() {
         let wildcard = upsert("*.lb.example.org.", "A", &["192.0.2.1"]);
         site.change(&[delete(WWW, "CNAME"), upsert(WWW, "ALIAS", &["app.lb.example.org."]), wildcard]).await;
         site.assert_no_gap(WWW).await;
+        site.try_change(&[delete("*.lb.example.org.", "A")])
+            .await
+            .is(202)
+            .mentions("[target_without_address]");
         Ok(())
     });
 }

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use serde::{Deserialize, Serialize};
 
 use super::records::named_host;
-use super::{Code, Set, Site, Warning, target_of};
+use super::{Code, Set, Site, Warning};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
@@ -103,7 +103,7 @@ impl Vacated {
     /// The types of the records that can be affected. A CNAME may point to another.
     pub(crate) const fn referring_types(&self) -> &'static [RecordType] {
         match self.has_deletion {
-            true => &[RecordType::Mx, RecordType::Ns, RecordType::Srv, RecordType::Cname],
+            true => &[RecordType::Mx, RecordType::Ns, RecordType::Srv, RecordType::Cname, RecordType::ALIAS],
             false => &[RecordType::Mx, RecordType::Ns, RecordType::Srv],
         }
     }
@@ -114,7 +114,9 @@ impl Vacated {
             self.names.contains(target) || target.ancestors().any(|above| self.below.contains(&above))
         };
         let target =
-            set.records.get(warning.index).and_then(target_of).filter(|name| name.is_within(&site.apex));
-        warning.record.is_some() && warning.code != Code::CnameLoop.as_str() && target.is_some_and(is_vacated)
+            set.records.get(warning.index).and_then(named_host).filter(|name| name.is_within(&site.apex));
+        warning.record.is_some()
+            && warning.code != Code::CnameLoop.as_str()
+            && target.as_ref().is_some_and(is_vacated)
     }
 }

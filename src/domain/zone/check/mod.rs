@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 pub(crate) use self::excerpt::{Excerpt, Stored};
-pub(crate) use self::targets::{Contents, target_of};
+pub(crate) use self::targets::Contents;
 pub use self::warning::CODES;
 pub(crate) use self::warning::{Code, Warning};
 use crate::domain::dns::name::Name;

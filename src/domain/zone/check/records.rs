@@ -2,8 +2,9 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use super::targets::target_of;
 use super::warning::quoted;
-use super::{Code, Set, Site, Warning, target_of};
+use super::{Code, Set, Site, Warning};
 use crate::domain::dns::idna::from_typed;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::{RData, unescape};
