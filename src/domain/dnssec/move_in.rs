@@ -99,12 +99,13 @@ impl Choices {
         let (imported, apex) = (ImportedKeys::read(&self.keys, self.scheme, known)?, known.apex);
         let extra = read_extra(self.extra.as_deref().unwrap_or_default(), apex)?;
         let mut options = self.options(old, apex)?;
-        if let Some(ImportedKeys { algorithm, scheme, .. }) = imported {
+        if let Some(ImportedKeys { algorithm, scheme, ref notes, .. }) = imported {
             if self.algorithm.is_some_and(|own| own != algorithm)
                 || self.scheme.is_some_and(|own| own != scheme)
             {
                 let (algorithm, scheme) = (algorithm.as_str(), scheme.as_str());
-                return Err(format!("The keys have the algorithm {algorithm} and the key scheme {scheme}"));
+                let found = format!("The keys have the algorithm {algorithm} and the key scheme {scheme}");
+                return Err([&[found], notes.as_slice()].concat().join("; "));
             }
             options = Options { algorithm, scheme, ..options };
         } else if self.algorithm.is_none() {
