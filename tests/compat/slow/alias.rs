@@ -71,10 +71,12 @@ async fn serves_only_the_addresses(release: Release) {
     let records = transfer(dns.port(), ORIGIN);
     let mut types: Vec<&str> = records.iter().map(|line| line.split(' ').nth(3).unwrap()).collect();
     types.sort_unstable();
-    assert_eq!(types, ["A", "NS", "SOA"], "{records:?}");
+    assert_eq!(types, ["A", "NS", "PTR", "SOA"], "{records:?}");
     let dig = |query: &str| output("dig", &format!("@127.0.0.1 -p {} +time=30 {query}", dns.port()));
     let difference = dig(&format!("{ORIGIN} IXFR={serial}"));
     assert!(difference.contains("SOA") && !difference.contains("TYPE240"), "{difference}");
     assert_eq!(dig("+short example.org A").trim(), "192.0.2.1");
-    assert!(dig("www.example.org A").contains("NXDOMAIN"));
+    // The PTR record keeps the name of the alias without addresses in existence.
+    let bare = dig("www.example.org A");
+    assert!(bare.contains("NOERROR") && bare.contains("ANSWER: 0"), "{bare}");
 }
