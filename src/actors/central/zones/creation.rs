@@ -64,7 +64,8 @@ pub(crate) struct Imported {
 
 impl NewZone {
     /// The imported serial or the current time, advanced past the last serial of a deleted zone of this name, which a
-    /// name server may still hold. A secondary zone uses 1 until its first transfer.
+    /// name server may still hold. The time is also advanced after a restore; see [`serial_check::first_serial`]. A
+    /// secondary zone uses 1 until its first transfer.
     fn first_serial(&self, admitted: &Admitted) -> Serial {
         let (now, last) = (self.now.seconds(), admitted.last);
         if let Some(Imported { serial, .. }) = &self.imported {

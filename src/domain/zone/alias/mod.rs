@@ -5,8 +5,8 @@
 //!   parse, so they skip it too.
 //! - The A and AAAA recordsets at the name of an ALIAS are its addresses, and have its TTL and project.
 //! - An ALIAS without addresses has a managed PTR recordset, its placeholder, unless its name exists without one.
-//!   Otherwise resolvers would get NXDOMAIN for the name, or the answers of a wildcard. The type is one that every name
-//!   server stores, Designate included, and that nobody asks a host name for.
+//!   Otherwise resolvers would get NXDOMAIN for the name, or the answers of a wildcard. The type is PTR, because every
+//!   name server stores it, Designate included, and clients do not query it at a host name.
 
 pub(crate) mod refresh;
 #[cfg(test)]
