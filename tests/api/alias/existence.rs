@@ -86,3 +86,18 @@ fn placeholder_takes_the_place_of_a_deleted_ptr_record() {
         Ok(())
     });
 }
+
+#[test]
+fn home_arpa_gets_its_placeholder_as_soon_as_other_forward_zones_do() {
+    run(async {
+        let mut site = AliasZone::start().await;
+        let imported = site.import("$ORIGIN home.arpa.\n$TTL 60\n@ SOA a. b. 1 1 1 1 1\n").await;
+        site.zone = imported["zone_id"].as_str().unwrap().to_owned();
+        let name = "nas.home.arpa.";
+        site.change(&[upsert(name, "PTR", &[TARGET]), upsert(name, "ALIAS", &[NOWHERE])]).await;
+        site.becomes(name, "failing").await;
+        site.change(&[delete(name, "PTR")]).await;
+        assert_eq!(site.set(name, "PTR").await["records"], json!(["alias-without-addresses.invalid."]));
+        Ok(())
+    });
+}

@@ -22,6 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 pub(crate) use self::excerpt::{Excerpt, Stored};
+pub(crate) use self::records::is_reverse;
 pub(crate) use self::targets::Contents;
 pub use self::warning::CODES;
 pub(crate) use self::warning::{Code, Warning};

@@ -68,7 +68,7 @@ fn is_under(name: &Name, suffix: &str) -> bool {
     Name::parse(suffix).is_ok_and(|suffix| name.is_below(&suffix))
 }
 
-pub(super) fn is_reverse(apex: &Name) -> bool {
+pub(crate) fn is_reverse(apex: &Name) -> bool {
     is_under(apex, "in-addr.arpa.") || is_under(apex, "ip6.arpa.")
 }
 

@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use super::ChangeWriter;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::alias::{self, ADDRESS_TYPES, DERIVED_TYPES};
+use crate::domain::zone::check::is_reverse;
 use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::{aliases, recordsets};
 use crate::store::{StoreError, Tx};
@@ -71,7 +72,7 @@ impl ChangeWriter<'_> {
         deleted: &Recordset,
     ) -> Result<(), StoreError> {
         // Nearly all PTR records are in reverse zones, where no wildcard has addresses. The next lookup suffices there.
-        if deleted.name.labels().last().is_some_and(|label| label.eq_ignore_ascii_case("arpa")) {
+        if is_reverse(&deleted.name) {
             return Ok(());
         }
         self.writer.flush(tx).await?;
