@@ -21,6 +21,7 @@ pub(crate) mod managed;
 pub(crate) mod occlusion;
 pub(crate) mod powerdns;
 pub mod problem;
+pub(crate) mod publication;
 mod record_list;
 pub mod record_rules;
 pub mod recordset;

@@ -1,14 +1,11 @@
-//! The publishing transaction: decides what zones need from a worker, publishes the pending changes of unsigned ones,
-//! and records the worker's claim.
+//! The publishing transaction: locks zones, asks [`decide`] what each needs, publishes the pending changes of unsigned
+//! ones, and records the worker's claim.
 //!
 //! Publishing assigns one new serial to all changes accepted so far, which makes them visible to transfers.
 //!
 //! Invariants:
 //! - Repeating the transaction publishes nothing twice, and returns the claimed zones again.
 //! - A serial never decreases (RFC 1982) and never identifies two versions.
-//! - After a restore, a primary zone is claimed with the version that it has published, until a report has shown what its
-//!   name servers hold.
-//! - A zone is not published for one worker while another has claimed it.
 //! - A zone joins or leaves its pool's catalog in the transaction that claims it for propagation.
 
 use std::collections::BTreeMap;
@@ -26,12 +23,12 @@ use crate::domain::dns::name::Name;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::pool::{Pool, catalog};
 use crate::domain::time::Timestamp;
-use crate::domain::zone::batch_window::Window;
+use crate::domain::zone::publication::{Decision, Facts, Request, decide};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::serial_check::SerialCheck;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::catalogs::{self, Membership};
-use crate::store::repo::publishing::{self, Loaded, PublishContext, Signing};
+use crate::store::repo::publishing::{self, Loaded, PublishContext};
 use crate::store::repo::{claims, former_sources, pools};
 use crate::store::{StoreError, Tx};
 
@@ -45,10 +42,6 @@ pub(super) struct CachedPool {
     catalog: Option<(ZoneId, Name)>,
 }
 
-/// The pools of the zones that one request claims, with what their catalogs should say about those zones. The order is
-/// the one in which catalogs are locked.
-type UsedPools = BTreeMap<PoolId, (Arc<CachedPool>, Vec<Membership>)>;
-
 /// What one transaction leaves to do.
 #[derive(Debug, Default)]
 pub(super) struct Remaining {
@@ -60,84 +53,62 @@ pub(super) struct Remaining {
     pub(super) is_restored: bool,
 }
 
-/// What decides whether a zone's waiting changes are published.
-#[derive(Debug, Clone, Copy)]
-struct Conditions {
-    is_signed: bool,
-    /// The zone is claimed with the version that it has published.
-    keeps_version: bool,
+/// A locked zone that the transaction claims.
+struct Claim {
+    zone: Zone,
+    pool: Arc<CachedPool>,
+    /// The text of a secondary zone's SOA record, which is its master's.
+    masters_soa: Option<String>,
+    /// The number of changes that waited.
+    changes: u64,
+    since_last_publish: Option<Duration>,
+    /// Set if the waiting changes get a serial.
+    next: Option<NextSerial>,
+}
+
+struct NextSerial {
+    soa: Option<Recordset>,
     check: SerialCheck,
-    /// `None` if the request has already passed the batch window.
-    window: Option<Window>,
 }
 
 impl ZoneWork {
-    /// Runs [`Self::publish_selection`] in a transaction.
+    /// Publishes and claims the selected zones in one transaction. See [`Request::follows_signer`].
     pub(super) async fn claim(
         &self,
         m: &PublishZones,
-        may_sign: bool,
+        follows_signer: bool,
     ) -> Result<(Published, Remaining), StoreError> {
-        self.store.transact(|tx| Box::pin(self.publish_selection(tx, m, may_sign))).await
+        let request = &Request {
+            worker: m.worker,
+            batch_window: m.batch_window,
+            claim_for: m.claim_for,
+            takes_over: matches!(m.selection, Selection::TakeOver(_)),
+            follows_signer,
+        };
+        self.store.transact(|tx| Box::pin(self.claim_in(tx, m, request))).await
     }
 
-    /// Evaluates the selected zones. Without `may_sign`, a signed zone is claimed with the version that it has
-    /// published, even if newer changes wait.
-    async fn publish_selection(
+    async fn claim_in(
         &self,
         tx: &mut dyn Tx,
         m: &PublishZones,
-        may_sign: bool,
+        request: &Request,
     ) -> Result<(Published, Remaining), StoreError> {
         let now = self.clock.now();
-        let Loaded { zones: contexts, is_restored, claim_ends } = match &m.selection {
+        let loaded = match &m.selection {
             Selection::Unlocked(ids) => publishing::load(tx, ids, true, now).await?,
             Selection::One(id) | Selection::TakeOver(id) => publishing::load(tx, &[*id], false, now).await?,
         };
-        let mut zones = Vec::with_capacity(contexts.len());
-        let mut used = UsedPools::new();
-        let mut remaining = Remaining { is_restored, ..Remaining::default() };
-        let mut follow_ups = Vec::new();
-        for (mut context, Signing { own, parent }, mut check) in contexts {
-            if is_restored {
-                zones.push((context.zone.id, ZoneState::TooSoon(Duration::ZERO)));
-                continue;
-            }
-            if check.is_due && context.zone.kind == ZoneKind::Catalog {
-                check = serials::renew_restored_catalog(tx, &mut context.zone, check, now).await?;
-            }
-            let Zone { id, parent_id, progress, kind, .. } = context.zone;
-            let claimed_at =
-                claim_ends.get(&id).map(|&end| if end > now { end.minus(m.claim_for) } else { end });
-            let window = may_sign.then(|| Window::of(&context.zone, claimed_at));
-            // Under a stream of updates the signer never catches up, so its last version must not wait for the next.
-            let skips_signer = window.is_none_or(|window| window.is_unannounced);
-            let keeps_version = own && skips_signer && progress.published > progress.propagated;
-            let asks_first = check.is_due && kind == ZoneKind::Primary;
-            let conditions =
-                Conditions { is_signed: own, keeps_version: keeps_version || asks_first, check, window };
-            let Some(state) = self.evaluate(tx, m, context, conditions, &mut used, now).await? else {
-                remaining.to_sign.push(id);
-                continue;
-            };
-            if let ZoneState::Claimed(zone) = &state {
-                // A deleted zone may also be delegated further up, from before its parent was created.
-                let is_child = parent || (parent_id.is_some() && progress.is_deleting());
-                remaining.children.extend(is_child.then(|| zone.name.clone()));
-                follow_ups.extend((keeps_version && progress.is_unpublished()).then_some(id));
-            }
-            zones.push((id, state));
-        }
-        let claimed = zones.iter().filter(|(_, state)| matches!(state, ZoneState::Claimed(_)));
-        let claimed: Vec<ZoneId> = claimed.map(|(id, _)| *id).collect();
+        let (mut reply, remaining, mut claimed) = self.decide_all(tx, request, loaded, now).await?;
+        write_versions(tx, &mut claimed, now).await?;
+        let ids: Vec<ZoneId> = claimed.iter().map(|claim| claim.zone.id).collect();
         let until = now.plus(m.claim_for);
         match m.selection {
-            _ if claimed.is_empty() => {}
+            _ if ids.is_empty() => {}
             Selection::TakeOver(id) => claims::take_over(tx, id, m.worker, until).await.map(drop)?,
-            _ => claims::hold(tx, &claimed, m.worker, now, until).await?,
+            _ => claims::hold(tx, &ids, m.worker, now, until).await?,
         }
-        let mut reply = Published { zones, pools: Vec::new(), catalogs: Vec::new(), follow_ups };
-        for (pool_id, (cached, members)) in used {
+        for (pool_id, (cached, members)) in by_pool(&claimed) {
             if let Some((id, name)) = cached.catalog.as_ref().filter(|_| !members.is_empty())
                 && set_members(tx, (*id, name), &members, now).await?
             {
@@ -148,65 +119,63 @@ impl ZoneWork {
                 reply.catalogs.extend(cached.catalog.clone().map(|(id, name)| (pool_id, id, name)));
             }
         }
+        reply.zones.extend(claimed.into_iter().map(Claim::into_state));
         Ok((reply, remaining))
     }
 
-    /// Evaluates a locked zone and publishes it if due. Returns `None` if it must be signed first.
-    async fn evaluate(
+    /// Decides about each locked zone. The reply has the states of those that are neither claimed nor to be signed.
+    async fn decide_all(
         &self,
         tx: &mut dyn Tx,
-        m: &PublishZones,
-        context: PublishContext,
-        Conditions { is_signed, keeps_version, check, window }: Conditions,
-        used: &mut UsedPools,
+        request: &Request,
+        Loaded { zones, is_restored, claim_ends }: Loaded,
         now: Timestamp,
-    ) -> Result<Option<ZoneState>, StoreError> {
-        let PublishContext { mut zone, holder, pool: version, soa } = context;
-        if zone.progress.propagated == zone.progress.generation || awaits_first_transfer(&zone) {
-            return Ok(Some(ZoneState::Settled));
+    ) -> Result<(Published, Remaining, Vec<Claim>), StoreError> {
+        let mut reply =
+            Published { zones: Vec::new(), pools: Vec::new(), catalogs: Vec::new(), follow_ups: Vec::new() };
+        let mut remaining = Remaining { is_restored, ..Remaining::default() };
+        let mut claimed = Vec::new();
+        for (PublishContext { mut zone, holder, pool, soa }, signing, mut check) in zones {
+            let id = zone.id;
+            if is_restored {
+                reply.zones.push((id, ZoneState::TooSoon(Duration::ZERO)));
+                continue;
+            }
+            if check.is_due && zone.kind == ZoneKind::Catalog {
+                check = serials::renew_restored_catalog(tx, &mut zone, check, now).await?;
+            }
+            let pool = match pool {
+                Some(version) => self.pool(tx, zone.pool_id, Some(version)).await?,
+                None => None,
+            };
+            let facts = Facts {
+                zone: &zone,
+                is_signed: signing.own,
+                is_check_due: check.is_due,
+                has_pool: pool.is_some(),
+                holder,
+                claim_end: claim_ends.get(&id).copied(),
+            };
+            match (decide(request, &facts, now), pool) {
+                (Decision::Settled, _) => reply.zones.push((id, ZoneState::Settled)),
+                (Decision::Wait(time), _) => reply.zones.push((id, ZoneState::TooSoon(time))),
+                (Decision::HeldBy(holder), _) => reply.zones.push((id, ZoneState::HeldBy(holder))),
+                (Decision::NoPool, _) | (_, None) => {
+                    reply.zones.push((id, ZoneState::NoPool(zone.progress.generation)));
+                }
+                (Decision::SignFirst, _) => remaining.to_sign.push(id),
+                (decision, Some(pool)) => {
+                    // A deleted zone may also be delegated further up, from before its parent was created.
+                    let is_child =
+                        signing.parent || (zone.parent_id.is_some() && zone.progress.is_deleting());
+                    remaining.children.extend(is_child.then(|| zone.name.clone()));
+                    reply.follow_ups.extend((decision == Decision::ClaimAndAskAgain).then_some(id));
+                    let publishes = decision == Decision::PublishAndClaim;
+                    claimed.push(Claim::new(zone, pool, NextSerial { soa, check }, publishes, now));
+                }
+            }
         }
-        let publishes = zone.progress.is_unpublished() && !zone.progress.is_deleting() && !keeps_version;
-        let window = window.filter(|window| publishes || window.is_unannounced);
-        let remaining = window.map_or(Duration::ZERO, |window| window.remaining(m.batch_window, now));
-        if !remaining.is_zero() {
-            return Ok(Some(ZoneState::TooSoon(remaining)));
-        }
-        let takes_over = matches!(m.selection, Selection::TakeOver(_));
-        if let Some(holder) = holder.filter(|holder| *holder != m.worker && !takes_over) {
-            return Ok(Some(ZoneState::HeldBy(holder)));
-        }
-        let Some(cached) = self.pool(tx, zone.pool_id, version).await? else {
-            return Ok(Some(ZoneState::NoPool(zone.progress.generation)));
-        };
-        if publishes && is_signed {
-            return Ok(None);
-        }
-        let changes = zone.progress.generation.number().saturating_sub(zone.progress.published.number());
-        // A new zone is published on creation, so it says nothing about the change rate.
-        let since_last_publish = zone.published_at.filter(|_| publishes).map(|at| now.since(at));
-        let stored_soa = soa.as_ref().filter(|_| zone.kind == ZoneKind::Secondary);
-        let stored_soa = stored_soa.and_then(|set| set.records.first().cloned());
-        if publishes {
-            write_next_version(tx, &mut zone, soa, &cached.pool, check, now).await?;
-        }
-        let soa = soa_text(&zone, &cached.pool).or(stored_soa).filter(|_| !zone.progress.is_deleting());
-        let (cached, members) = used.entry(zone.pool_id).or_insert((cached, Vec::new()));
-        if cached.catalog.is_some() && zone.kind != ZoneKind::Catalog {
-            members.push((zone.id, catalog::is_member(&zone).then(|| zone.name.clone())));
-        }
-        let Zone { id, name, pool_id, serial, progress, hard_delete, .. } = zone;
-        let claimed = ClaimedZone {
-            id,
-            name,
-            pool_id,
-            serial,
-            progress,
-            hard_delete,
-            soa,
-            changes,
-            since_last_publish,
-        };
-        Ok(Some(ZoneState::Claimed(Box::new(claimed))))
+        Ok((reply, remaining, claimed))
     }
 
     /// Returns a pool, from the cache if that has the given version.
@@ -232,6 +201,61 @@ impl ZoneWork {
     }
 }
 
+impl Claim {
+    fn new(zone: Zone, pool: Arc<CachedPool>, next: NextSerial, publishes: bool, now: Timestamp) -> Self {
+        let masters_soa = next.soa.as_ref().filter(|_| zone.kind == ZoneKind::Secondary);
+        Self {
+            masters_soa: masters_soa.and_then(|set| set.records.first().cloned()),
+            changes: zone.progress.generation.number().saturating_sub(zone.progress.published.number()),
+            // A new zone is published on creation, so it says nothing about the change rate.
+            since_last_publish: zone.published_at.filter(|_| publishes).map(|at| now.since(at)),
+            next: publishes.then_some(next),
+            zone,
+            pool,
+        }
+    }
+
+    fn into_state(self) -> (ZoneId, ZoneState) {
+        let Self { zone, pool, masters_soa, changes, since_last_publish, .. } = self;
+        let soa = soa_text(&zone, &pool.pool).or(masters_soa).filter(|_| !zone.progress.is_deleting());
+        let Zone { id, name, pool_id, serial, progress, hard_delete, .. } = zone;
+        let claimed = ClaimedZone {
+            id,
+            name,
+            pool_id,
+            serial,
+            progress,
+            hard_delete,
+            soa,
+            changes,
+            since_last_publish,
+        };
+        (id, ZoneState::Claimed(Box::new(claimed)))
+    }
+}
+
+/// Gives a new serial to each claimed zone that is due for one.
+async fn write_versions(tx: &mut dyn Tx, claimed: &mut [Claim], now: Timestamp) -> Result<(), StoreError> {
+    for Claim { zone, pool, next, .. } in claimed {
+        if let Some(NextSerial { soa, check }) = next.take() {
+            write_next_version(tx, zone, soa, &pool.pool, check, now).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The pools of the claimed zones, each with what its catalog should say about them. Catalogs are locked in this order.
+fn by_pool(claimed: &[Claim]) -> BTreeMap<PoolId, (&CachedPool, Vec<Membership>)> {
+    let mut pools = BTreeMap::new();
+    for Claim { zone, pool, .. } in claimed {
+        let (cached, members) = pools.entry(zone.pool_id).or_insert((&**pool, Vec::new()));
+        if cached.catalog.is_some() && zone.kind != ZoneKind::Catalog {
+            members.push((zone.id, catalog::is_member(zone).then(|| zone.name.clone())));
+        }
+    }
+    pools
+}
+
 /// Publishes a locked, unsigned zone's generation under its next serial.
 pub(super) async fn write_next_version(
     tx: &mut dyn Tx,
@@ -250,9 +274,4 @@ pub(super) async fn write_next_version(
 
 const fn version_of(pool: &Pool) -> PoolVersion {
     (pool.created_at, pool.version)
-}
-
-/// Returns true for a secondary zone that has no content yet.
-fn awaits_first_transfer(zone: &Zone) -> bool {
-    zone.kind == ZoneKind::Secondary && zone.transferred_at.is_none() && !zone.progress.is_deleting()
 }

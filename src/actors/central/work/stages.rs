@@ -26,7 +26,7 @@ const SIGNING_RETRY: Duration = Duration::from_millis(10);
 impl Handle<PublishZones> for ZoneWork {
     async fn handle(&self, _cx: &Cx, m: PublishZones) -> Result<Published, Fault> {
         let stages = async {
-            let (reply, remaining) = self.claim(&m, true).await?;
+            let (reply, remaining) = self.claim(&m, false).await?;
             let mut run = Run { work: self, request: &m, reply, remaining };
             run.record_restore().await?;
             let signed = run.sign().await;
@@ -92,7 +92,7 @@ impl Run<'_> {
             one => one.clone(),
         };
         let request = PublishZones { selection, ..self.request.clone() };
-        let (more, remaining) = self.work.claim(&request, false).await?;
+        let (more, remaining) = self.work.claim(&request, true).await?;
         self.reply.zones.extend(more.zones);
         for id in remaining.to_sign {
             // Recovery retries a zone whose signing failed.

@@ -1,0 +1,196 @@
+//! Decides what a zone needs when a worker asks to publish it.
+//!
+//! Invariants:
+//! - A zone is not published for one worker while another has claimed it, unless the first takes over.
+//! - After a restore, a primary zone is claimed with the version that it has published, until a report has shown what its
+//!   name servers hold.
+//! - No rate of changes keeps the published version of a signed zone from being claimed.
+
+use std::time::Duration;
+
+use super::batch_window::Window;
+use super::{Zone, ZoneKind};
+use crate::domain::ids::InstanceId;
+use crate::domain::time::Timestamp;
+
+/// What the worker asks for.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Request {
+    pub(crate) worker: InstanceId,
+    pub(crate) batch_window: Duration,
+    /// How long a claim lasts.
+    pub(crate) claim_for: Duration,
+    /// The worker could not reach the holder of the claim, and replaces it.
+    pub(crate) takes_over: bool,
+    /// The request has already passed the batch window and run the signer. It now claims what the signer has published.
+    pub(crate) follows_signer: bool,
+}
+
+/// What is known about a locked zone.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Facts<'a> {
+    pub(crate) zone: &'a Zone,
+    pub(crate) is_signed: bool,
+    /// The zone's name servers have not been asked for their serials since a restore or a recheck.
+    pub(crate) is_check_due: bool,
+    pub(crate) has_pool: bool,
+    /// The worker whose claim has not ended.
+    pub(crate) holder: Option<InstanceId>,
+    /// When the last claim ends or has ended.
+    pub(crate) claim_end: Option<Timestamp>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Decision {
+    /// There is nothing to propagate.
+    Settled,
+    /// The batch window is open for this much longer.
+    Wait(Duration),
+    HeldBy(InstanceId),
+    NoPool,
+    /// The signer must publish the waiting changes.
+    SignFirst,
+    /// The worker propagates the version that is published, or the deletion.
+    ClaimAsIs,
+    /// The worker propagates the signer's last version, and asks again for the changes that came after it.
+    ClaimAndAskAgain,
+    /// The waiting changes get a new serial, which the worker propagates.
+    PublishAndClaim,
+}
+
+pub(crate) fn decide(request: &Request, facts: &Facts<'_>, now: Timestamp) -> Decision {
+    let zone = facts.zone;
+    if zone.progress.propagated == zone.progress.generation || awaits_first_transfer(zone) {
+        return Decision::Settled;
+    }
+    let claimed_at = facts.claim_end.map(|end| if end > now { end.minus(request.claim_for) } else { end });
+    let window = Window::of(zone, claimed_at);
+    let step = next_step(facts, request.follows_signer || window.is_unannounced);
+    let is_new_version =
+        window.is_unannounced || matches!(step, Decision::SignFirst | Decision::PublishAndClaim);
+    let remaining = window.remaining(request.batch_window, now);
+    if is_new_version && !request.follows_signer && !remaining.is_zero() {
+        return Decision::Wait(remaining);
+    }
+    match facts.holder {
+        Some(holder) if holder != request.worker && !request.takes_over => Decision::HeldBy(holder),
+        _ if !facts.has_pool => Decision::NoPool,
+        _ => step,
+    }
+}
+
+/// What a zone needs if nothing is in the way. `is_unclaimed` says that no worker has taken its published version yet.
+fn next_step(facts: &Facts<'_>, is_unclaimed: bool) -> Decision {
+    let progress = facts.zone.progress;
+    if !progress.is_unpublished() {
+        Decision::ClaimAsIs
+    } else if facts.is_signed && is_unclaimed && progress.published > progress.propagated {
+        // Under a stream of updates the signer never catches up, so its last version must not wait for the next.
+        Decision::ClaimAndAskAgain
+    } else if progress.is_deleting() || (facts.is_check_due && facts.zone.kind == ZoneKind::Primary) {
+        Decision::ClaimAsIs
+    } else if facts.is_signed {
+        Decision::SignFirst
+    } else {
+        Decision::PublishAndClaim
+    }
+}
+
+/// Returns true for a secondary zone that has no content yet.
+fn awaits_first_transfer(zone: &Zone) -> bool {
+    zone.kind == ZoneKind::Secondary && zone.transferred_at.is_none() && !zone.progress.is_deleting()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Decision::*;
+    use super::*;
+    use crate::domain::zone::generation::Generation;
+    use crate::domain::zone::status::Progress;
+
+    const NOW: Timestamp = Timestamp::from_micros(1_000_000_000);
+
+    const fn millis(number: u64) -> Duration {
+        Duration::from_millis(number)
+    }
+
+    /// A primary zone with these generations: the newest, the published and the propagated one.
+    fn zone(generations: [u64; 3], published_ago: u64) -> Zone {
+        let [generation, published, propagated] = generations.map(Generation::new);
+        Zone {
+            kind: ZoneKind::Primary,
+            progress: Progress { generation, published, propagated, ..Progress::created() },
+            published_at: Some(NOW.minus(millis(published_ago))),
+            transferred_at: None,
+            ..crate::domain::zone::edit::tests::zone()
+        }
+    }
+
+    fn request() -> Request {
+        Request {
+            worker: InstanceId::random(),
+            batch_window: millis(100),
+            claim_for: millis(60_000),
+            takes_over: false,
+            follows_signer: false,
+        }
+    }
+
+    /// The facts of an unsigned zone whose last claim ended when it was published.
+    fn facts(zone: &Zone) -> Facts<'_> {
+        let claim_end = zone.published_at;
+        Facts { zone, is_signed: false, is_check_due: false, has_pool: true, holder: None, claim_end }
+    }
+
+    #[test]
+    fn progress_and_window_decide_for_unsigned_and_signed_zones() {
+        for (generations, published_ago, unsigned, signed) in [
+            ([2, 2, 2], 0, Settled, Settled),
+            ([1, 1, 0], 0, ClaimAsIs, ClaimAsIs),
+            ([2, 2, 1], 0, ClaimAsIs, ClaimAsIs),
+            ([3, 2, 2], 30, Wait(millis(70)), Wait(millis(70))),
+            ([3, 2, 2], 100, PublishAndClaim, SignFirst),
+            ([3, 2, 1], 100, PublishAndClaim, SignFirst),
+        ] {
+            let zone = zone(generations, published_ago);
+            let decided =
+                [false, true].map(|is_signed| decide(&request(), &Facts { is_signed, ..facts(&zone) }, NOW));
+            assert_eq!(decided, [unsigned, signed], "{generations:?}, {published_ago} ms");
+        }
+    }
+
+    #[test]
+    fn version_of_the_signer_is_claimed_although_newer_changes_wait() {
+        let zone = zone([4, 3, 2], 10);
+        let signed = |ago| Facts { is_signed: true, claim_end: Some(NOW.minus(millis(ago))), ..facts(&zone) };
+        assert_eq!(decide(&request(), &signed(100), NOW), ClaimAndAskAgain);
+        assert_eq!(decide(&request(), &signed(40), NOW), Wait(millis(60)));
+        assert_eq!(decide(&Request { follows_signer: true, ..request() }, &signed(5), NOW), ClaimAndAskAgain);
+    }
+
+    #[test]
+    fn only_a_take_over_passes_the_claim_of_another_worker() {
+        let (zone, own, other) = (zone([3, 2, 2], 100), request(), InstanceId::random());
+        let held_by = |worker| Facts { holder: Some(worker), ..facts(&zone) };
+        assert_eq!(decide(&own, &held_by(other), NOW), HeldBy(other));
+        assert_eq!(decide(&own, &held_by(own.worker), NOW), PublishAndClaim);
+        assert_eq!(decide(&Request { takes_over: true, ..own }, &held_by(other), NOW), PublishAndClaim);
+        assert_eq!(decide(&own, &Facts { has_pool: false, ..facts(&zone) }, NOW), NoPool);
+    }
+
+    #[test]
+    fn restored_primary_zone_keeps_its_serial_until_its_servers_were_asked() {
+        let primary = zone([3, 2, 2], 100);
+        let secondary = Zone { kind: ZoneKind::Secondary, transferred_at: Some(NOW), ..primary.clone() };
+        let decided = |zone: &Zone| decide(&request(), &Facts { is_check_due: true, ..facts(zone) }, NOW);
+        assert_eq!((decided(&primary), decided(&secondary)), (ClaimAsIs, PublishAndClaim));
+    }
+
+    #[test]
+    fn deletion_waits_neither_for_the_window_nor_for_a_first_transfer() {
+        let mut zone = Zone { kind: ZoneKind::Secondary, ..zone([1, 1, 0], 0) };
+        assert_eq!(decide(&request(), &facts(&zone), NOW), Settled);
+        zone.progress = zone.progress.deleting();
+        assert_eq!(decide(&request(), &facts(&zone), NOW), ClaimAsIs);
+    }
+}
