@@ -1,4 +1,4 @@
-//! Decides what a zone needs when a worker asks to publish it.
+//! Decides what a zone needs when a worker asks to publish it, and the SOA record of a version.
 //!
 //! Invariants:
 //! - A zone is not published for one worker while another has claimed it, unless the first takes over.
@@ -10,7 +10,9 @@ use std::time::Duration;
 
 use super::batch_window::Window;
 use super::{Zone, ZoneKind};
+use crate::domain::dns::soa;
 use crate::domain::ids::InstanceId;
+use crate::domain::pool::Pool;
 use crate::domain::time::Timestamp;
 
 /// What the worker asks for.
@@ -99,6 +101,15 @@ fn next_step(facts: &Facts<'_>, is_unclaimed: bool) -> Decision {
 /// Returns true for a secondary zone that has no content yet.
 fn awaits_first_transfer(zone: &Zone) -> bool {
     zone.kind == ZoneKind::Secondary && zone.transferred_at.is_none() && !zone.progress.is_deleting()
+}
+
+/// Builds the zone's SOA. A secondary zone uses its master's.
+pub(crate) fn soa_text(zone: &Zone, pool: &Pool) -> Option<String> {
+    if zone.kind == ZoneKind::Catalog {
+        return Some(soa::catalog_text(zone));
+    }
+    let first = pool.ns_in_order().first().map(|ns| ns.hostname.clone())?;
+    (zone.kind == ZoneKind::Primary).then(|| soa::text(&first, &zone.email, zone.serial, zone.timers))
 }
 
 #[cfg(test)]

@@ -34,6 +34,7 @@ pub mod journal;
 pub(crate) mod journal_usage;
 pub(crate) mod key_holds;
 pub mod nameserver_states;
+pub(crate) mod next_versions;
 pub(crate) mod occlusion;
 pub mod outbox;
 pub mod ownership;

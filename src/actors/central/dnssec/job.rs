@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
-use crate::actors::central::publishing::version::soa_text;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
@@ -20,6 +19,7 @@ use crate::domain::dnssec::{Denial, extent};
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
+use crate::domain::zone::publication::soa_text;
 use crate::store::repo::dnssec::sources::{self, Sources};
 use crate::store::repo::dnssec::{self, Signed, State, owners};
 use crate::store::repo::{pools, recordsets, serial_checks, zones};

@@ -18,7 +18,6 @@ use tracing::Instrument as _;
 
 use super::delegations;
 use super::job::{self, Failure, Snapshot, Version};
-use crate::actors::central::publishing::version::write_version;
 use crate::clock::Clock;
 use crate::domain::dnssec::key::SigningError;
 use crate::domain::ids::ZoneId;
@@ -26,6 +25,7 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::status::{Outcome, Progress, Verdict};
 use crate::store::repo::dnssec::{self, Signed, State, owners};
+use crate::store::repo::next_versions::write_version;
 use crate::store::repo::{publishing, versions, zones};
 use crate::store::{Mode, Store, StoreError, Tx};
 use crate::sync::spawn::spawn_boxed;

@@ -1,4 +1,32 @@
-//! The parts of publishing that both the workers' requests (`work`) and the signer (`dnssec`) use.
+//! Publishing: gives a zone's accepted changes a serial, and hands the zone to a worker.
+//!
+//! A worker's request runs the [`stages`], of which the first is the [`transaction`]. That transaction acts on what
+//! [`crate::domain::zone::publication::decide`] says about each zone. A dynamic update publishes in its own transaction
+//! ([`immediate`]), and the signer publishes signed zones. All three write with [`crate::store::repo::next_versions`].
 
 pub(super) mod catalog;
-pub(super) mod version;
+pub(super) mod immediate;
+mod pool_cache;
+mod stages;
+mod transaction;
+
+use std::sync::Arc;
+
+use self::pool_cache::PoolCache;
+use super::dnssec::signer::Signer;
+use crate::clock::Clock;
+use crate::store::Store;
+
+#[derive(Debug)]
+pub(crate) struct Publishing {
+    store: Store,
+    clock: Clock,
+    pools: PoolCache,
+    signer: Arc<Signer>,
+}
+
+impl Publishing {
+    pub(super) fn new(store: Store, clock: Clock) -> Self {
+        Self { signer: Signer::new(store.clone(), clock), store, clock, pools: PoolCache::default() }
+    }
+}

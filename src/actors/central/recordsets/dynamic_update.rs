@@ -22,7 +22,7 @@ use super::writer::ZoneWriter;
 use crate::actors::central::api::updates::ApplyUpdate;
 use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
 use crate::actors::central::error::CentralError;
-use crate::actors::central::work::immediate::{FollowUp, Publisher};
+use crate::actors::central::publishing::immediate::{FollowUp, Publisher};
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::identity::Identity;
 use crate::domain::ids::ZoneId;
@@ -156,7 +156,7 @@ impl CentralService {
     ) -> Result<Outcomes, StoreError> {
         let (outcomes, follow_up) = done?;
         if follow_up == FollowUp::SignAndWakeWorker {
-            self.work.sign_now(zone);
+            self.work.publishing.sign_now(zone);
         }
         if let Some(job) = jobs.first().filter(|_| follow_up != FollowUp::Nothing) {
             self.nudge(&job.cx, zone).await;
@@ -195,7 +195,7 @@ impl CentralService {
         let now = self.clock.now();
         let zone = batch.writer.save(tx, now).await?;
         let follow_up = match done.contains(&Some(Ok(()))) {
-            true => self.work.publish_now(tx, zone, publisher, now).await?,
+            true => self.work.publishing.publish_now(tx, zone, publisher, now).await?,
             false => FollowUp::Nothing,
         };
         Ok((done, follow_up))

@@ -1,16 +1,13 @@
-//! Central's side of the workers' jobs: publishing, recovery, and the state of secondary zones.
+//! Central's side of the workers' jobs: recovery, lookups and the state of secondary zones. Requests to publish go on
+//! to [`super::publishing`].
 
 mod content;
-pub(super) mod immediate;
 mod ixfr;
 mod lookup;
-mod publish;
 mod recovery;
 mod refresh;
 mod refresh_write;
-mod stages;
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -18,13 +15,13 @@ use parking_lot::Mutex;
 use super::CentralService;
 use super::api::Central;
 use super::api::work::{self, TransferredSet};
-use super::dnssec::signer::Signer;
 use super::error::CentralError;
 use super::notifications::Emitter;
 use super::policy::authorize::expect_worker;
+use super::publishing::Publishing;
 use crate::clock::Clock;
 use crate::config::NotificationsConfig;
-use crate::domain::ids::{InstanceId, PoolId};
+use crate::domain::ids::InstanceId;
 use crate::domain::time::Timestamp;
 use crate::store::{Store, StoreError};
 use crate::sync::uploads::Uploads;
@@ -43,10 +40,8 @@ pub(crate) struct ZoneWork {
     emitter: Option<Emitter>,
     /// The instance to which the parts of an upload must be addressed.
     instance: Option<InstanceId>,
-    /// The version of each pool that was read last.
-    pools: Mutex<HashMap<PoolId, Arc<publish::CachedPool>>>,
     uploads: Uploads<Vec<TransferredSet>>,
-    signer: Arc<Signer>,
+    pub(super) publishing: Publishing,
     /// When a restore was last noticed, as of the latest [`work::FindLagging`].
     restored_at: Mutex<Option<Timestamp>>,
 }
@@ -54,15 +49,14 @@ pub(crate) struct ZoneWork {
 impl ZoneWork {
     pub(crate) fn new(store: Store, clock: Clock) -> Self {
         let uploads = Uploads::new(MAX_UPLOAD_BYTES, MAX_TOTAL_UPLOAD_BYTES);
-        let signer = Signer::new(store.clone(), clock);
+        let publishing = Publishing::new(store.clone(), clock);
         Self {
             store,
             clock,
             emitter: None,
             instance: None,
-            pools: Mutex::default(),
             uploads,
-            signer,
+            publishing,
             restored_at: Mutex::default(),
         }
     }
@@ -79,6 +73,12 @@ impl ZoneWork {
     /// Returns a client that runs the handlers in the caller's task.
     pub(crate) fn into_service(self) -> ServiceRef<Central> {
         ServiceRef::new(Arc::new(Direct { state: Arc::new(self), routes: work::routes() }))
+    }
+}
+
+impl Handle<work::PublishZones> for ZoneWork {
+    async fn handle(&self, _cx: &Cx, m: work::PublishZones) -> Result<work::Published, Fault> {
+        self.publishing.publish(&m).await.map_err(fault)
     }
 }
 

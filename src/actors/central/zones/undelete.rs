@@ -14,7 +14,6 @@ use crate::actors::central::api::deleted_zones::{FindDeletedZones, UndeleteZone}
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::policy::authorize::scope;
-use crate::actors::central::publishing::version::{soa_text, write_version};
 use crate::actors::central::recordsets::writer::{ZoneWriter, author};
 use crate::actors::central::{CentralService, dnssec, refusals};
 use crate::domain::auth::policy::Target;
@@ -25,8 +24,10 @@ use crate::domain::page::Page;
 use crate::domain::pool::Pool;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::deleted::DeletedZone;
+use crate::domain::zone::publication::soa_text;
 use crate::domain::zone::status::Status;
 use crate::domain::zone::{Zone, ZoneKind};
+use crate::store::repo::next_versions::write_version;
 use crate::store::repo::zones::{self, deleted};
 use crate::store::repo::{recordsets, refreshes, serial_checks, versions};
 use crate::store::{StoreError, Tx};

@@ -2,8 +2,8 @@
 //!
 //! Invariant: the restrictions after a restore apply as they do to workers.
 
-use super::ZoneWork;
-use super::publish::write_next_version;
+use super::Publishing;
+use super::transaction::write_next_version;
 use crate::actors::central::api::work::PoolVersion;
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
@@ -32,7 +32,7 @@ pub(crate) enum FollowUp {
 }
 
 impl Publisher {
-    /// Locks a zone. The transaction must not change its SOA recordset before [`ZoneWork::publish_now`].
+    /// Locks a zone. The transaction must not change its SOA recordset before [`Publishing::publish_now`].
     pub(crate) async fn lock(
         tx: &mut dyn Tx,
         id: ZoneId,
@@ -46,7 +46,7 @@ impl Publisher {
     }
 }
 
-impl ZoneWork {
+impl Publishing {
     /// Publishes the waiting changes of an unsigned zone in the caller's transaction.
     pub(crate) async fn publish_now(
         &self,
@@ -62,7 +62,7 @@ impl ZoneWork {
         } else if is_signed {
             return Ok(FollowUp::SignAndWakeWorker);
         }
-        if let Some(cached) = self.pool(tx, zone.pool_id, pool).await? {
+        if let Some(cached) = self.pools.get(tx, zone.pool_id, pool).await? {
             write_next_version(tx, &mut zone, soa, &cached.pool, check, now).await?;
         }
         Ok(FollowUp::WakeWorker)

@@ -1,12 +1,10 @@
 //! Writes a zone's next version: its SOA record, and the serial that stands for its generation.
 
+use super::{journal, recordsets, versions, zones};
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::soa;
-use crate::domain::pool::Pool;
 use crate::domain::time::Timestamp;
+use crate::domain::zone::Zone;
 use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::{journal, recordsets, versions, zones};
 use crate::store::{StoreError, Tx};
 
 /// Publishes a locked zone's generation under its serial. `text` replaces the SOA recordset `soa`.
@@ -27,13 +25,4 @@ pub(crate) async fn write_version(
     versions::record(tx, zone.id, zone.serial, generation, now).await?;
     zone.progress = zone.progress.published();
     zones::publish(tx, zone, now).await
-}
-
-/// Builds the zone's SOA. A secondary zone uses its master's.
-pub(crate) fn soa_text(zone: &Zone, pool: &Pool) -> Option<String> {
-    if zone.kind == ZoneKind::Catalog {
-        return Some(soa::catalog_text(zone));
-    }
-    let first = pool.ns_in_order().first().map(|ns| ns.hostname.clone())?;
-    (zone.kind == ZoneKind::Primary).then(|| soa::text(&first, &zone.email, zone.serial, zone.timers))
 }

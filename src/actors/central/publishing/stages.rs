@@ -9,38 +9,34 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
 
-use super::publish::Remaining;
-use super::{ZoneWork, fault};
+use super::Publishing;
+use super::transaction::Remaining;
 use crate::actors::central::api::work::{PublishZones, Published, Selection, ZoneState};
 use crate::actors::central::dnssec::delegations;
 use crate::actors::central::dnssec::signer::Start;
 use crate::actors::central::repair::restore;
 use crate::domain::ids::ZoneId;
 use crate::store::StoreError;
-use crate::transport::{Cx, Fault, Handle};
 
 /// How long a request waits for the signatures of its zones. Larger jobs continue, and the worker asks again.
 const SIGNING_WAIT: Duration = Duration::from_millis(100);
 const SIGNING_RETRY: Duration = Duration::from_millis(10);
 
-impl Handle<PublishZones> for ZoneWork {
-    async fn handle(&self, _cx: &Cx, m: PublishZones) -> Result<Published, Fault> {
-        let stages = async {
-            let (reply, remaining) = self.claim(&m, false).await?;
-            let mut run = Run { work: self, request: &m, reply, remaining };
-            run.record_restore().await?;
-            let signed = run.sign().await;
-            run.claim_signed(&signed).await?;
-            run.update_delegations().await?;
-            Ok(run.reply)
-        };
-        stages.await.map_err(fault)
+impl Publishing {
+    pub(crate) async fn publish(&self, request: &PublishZones) -> Result<Published, StoreError> {
+        let (reply, remaining) = self.claim(request, false).await?;
+        let mut run = Run { publishing: self, request, reply, remaining };
+        run.record_restore().await?;
+        let signed = run.sign().await;
+        run.claim_signed(&signed).await?;
+        run.update_delegations().await?;
+        Ok(run.reply)
     }
 }
 
 /// One request after its first transaction.
 struct Run<'a> {
-    work: &'a ZoneWork,
+    publishing: &'a Publishing,
     request: &'a PublishZones,
     reply: Published,
     remaining: Remaining,
@@ -56,7 +52,7 @@ struct SignerJobs {
 impl Run<'_> {
     async fn record_restore(&self) -> Result<(), StoreError> {
         if self.remaining.is_restored {
-            restore::notice(&self.work.store, self.work.clock.now()).await?;
+            restore::notice(&self.publishing.store, self.publishing.clock.now()).await?;
         }
         Ok(())
     }
@@ -66,7 +62,7 @@ impl Run<'_> {
         let deadline = Instant::now() + SIGNING_WAIT;
         let mut running = Vec::new();
         for &id in &self.remaining.to_sign {
-            match self.work.signer.start(id) {
+            match self.publishing.signer.start(id) {
                 Start::Started(job) => running.push((id, job)),
                 Start::Busy(wait) => self.reply.zones.push((id, ZoneState::TooSoon(wait))),
             }
@@ -92,7 +88,7 @@ impl Run<'_> {
             one => one.clone(),
         };
         let request = PublishZones { selection, ..self.request.clone() };
-        let (more, remaining) = self.work.claim(&request, true).await?;
+        let (more, remaining) = self.publishing.claim(&request, true).await?;
         self.reply.zones.extend(more.zones);
         for id in remaining.to_sign {
             // Recovery retries a zone whose signing failed.
@@ -109,7 +105,7 @@ impl Run<'_> {
 
     /// Updates the signed parents of the claimed zones, which the worker then publishes too.
     async fn update_delegations(&mut self) -> Result<(), StoreError> {
-        let ZoneWork { store, clock, .. } = self.work;
+        let Publishing { store, clock, .. } = self.publishing;
         for name in &self.remaining.children {
             let parents = store.transact(|tx| Box::pin(delegations::update_parents(tx, name, clock.now())));
             self.reply.follow_ups.extend(parents.await?);

@@ -12,35 +12,24 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::ZoneWork;
-use crate::actors::central::api::work::{
-    ClaimedZone, PoolVersion, PublishZones, Published, Selection, ZoneState,
-};
-use crate::actors::central::publishing::catalog::set_members;
-use crate::actors::central::publishing::version::{soa_text, write_version};
+use super::Publishing;
+use super::catalog::set_members;
+use super::pool_cache::CachedPool;
+use crate::actors::central::api::work::{ClaimedZone, PublishZones, Published, Selection, ZoneState};
 use crate::actors::central::repair::serials;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::pool::{Pool, catalog};
 use crate::domain::time::Timestamp;
-use crate::domain::zone::publication::{Decision, Facts, Request, decide};
+use crate::domain::zone::publication::{Decision, Facts, Request, decide, soa_text};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::serial_check::SerialCheck;
 use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::catalogs::{self, Membership};
+use crate::store::repo::catalogs::Membership;
+use crate::store::repo::claims;
+use crate::store::repo::next_versions::write_version;
 use crate::store::repo::publishing::{self, Loaded, PublishContext};
-use crate::store::repo::{claims, former_sources, pools};
 use crate::store::{StoreError, Tx};
-
-/// The pool cache is cleared when it is full.
-const MAX_CACHED_POOLS: usize = 1024;
-
-/// One version of a pool, with the id and name of its catalog zone.
-#[derive(Debug)]
-pub(super) struct CachedPool {
-    pub(super) pool: Pool,
-    catalog: Option<(ZoneId, Name)>,
-}
 
 /// What one transaction leaves to do.
 #[derive(Debug, Default)]
@@ -71,7 +60,7 @@ struct NextSerial {
     check: SerialCheck,
 }
 
-impl ZoneWork {
+impl Publishing {
     /// Publishes and claims the selected zones in one transaction. See [`Request::follows_signer`].
     pub(super) async fn claim(
         &self,
@@ -114,7 +103,7 @@ impl ZoneWork {
             {
                 reply.follow_ups.push(*id);
             }
-            if !m.cached_pools.contains(&(pool_id, version_of(&cached.pool))) {
+            if !m.cached_pools.contains(&(pool_id, cached.version())) {
                 reply.pools.push(cached.pool.clone());
                 reply.catalogs.extend(cached.catalog.clone().map(|(id, name)| (pool_id, id, name)));
             }
@@ -144,10 +133,7 @@ impl ZoneWork {
             if check.is_due && zone.kind == ZoneKind::Catalog {
                 check = serials::renew_restored_catalog(tx, &mut zone, check, now).await?;
             }
-            let pool = match pool {
-                Some(version) => self.pool(tx, zone.pool_id, Some(version)).await?,
-                None => None,
-            };
+            let pool = self.pools.get(tx, zone.pool_id, pool).await?;
             let facts = Facts {
                 zone: &zone,
                 is_signed: signing.own,
@@ -176,28 +162,6 @@ impl ZoneWork {
             }
         }
         Ok((reply, remaining, claimed))
-    }
-
-    /// Returns a pool, from the cache if that has the given version.
-    pub(super) async fn pool(
-        &self,
-        tx: &mut dyn Tx,
-        id: PoolId,
-        version: Option<PoolVersion>,
-    ) -> Result<Option<Arc<CachedPool>>, StoreError> {
-        let cached = self.pools.lock().get(&id).filter(|one| Some(version_of(&one.pool)) == version).cloned();
-        if cached.is_some() {
-            return Ok(cached);
-        }
-        let Some(pool) = pools::get(tx, id).await? else { return Ok(None) };
-        let pool = former_sources::adopted_by(tx, pool).await?;
-        let pool = Arc::new(CachedPool { pool, catalog: catalogs::of_pool(tx, id).await? });
-        let mut cache = self.pools.lock();
-        if cache.len() >= MAX_CACHED_POOLS {
-            cache.clear();
-        }
-        cache.insert(id, Arc::clone(&pool));
-        Ok(Some(pool))
     }
 }
 
@@ -270,8 +234,4 @@ pub(super) async fn write_next_version(
     }
     let text = soa_text(zone, pool);
     write_version(tx, zone, soa, text, now).await
-}
-
-const fn version_of(pool: &Pool) -> PoolVersion {
-    (pool.created_at, pool.version)
 }
