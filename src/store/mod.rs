@@ -14,6 +14,7 @@ mod disk_full;
 pub mod driver;
 mod error;
 pub(crate) mod key_check;
+mod merged;
 mod migrate;
 mod migration_files;
 #[doc(hidden)]

@@ -49,10 +49,13 @@ impl Step {
     }
 
     /// A deferred statement. With `must`, it is wrapped so that changing too few rows raises a division by zero.
-    pub(super) fn later(sql: Cow<'static, str>, args: Vec<Value>, must: Option<Must>) -> Self {
+    pub(super) fn later(sql: Cow<'static, str>, mut args: Vec<Value>, must: Option<Must>) -> Self {
         let sql = match &must {
             Some(Must { change, .. }) => {
-                format!("WITH changed AS ({sql} RETURNING 1) SELECT 1 / (count(*) / {change}) FROM changed")
+                // The count is an argument, so that it does not multiply the prepared statements.
+                args.push(Value::from(*change));
+                let count = args.len();
+                format!("WITH changed AS ({sql} RETURNING 1) SELECT 1 / (count(*) / ${count}) FROM changed")
                     .into()
             }
             None => sql,

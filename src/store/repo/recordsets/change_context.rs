@@ -107,7 +107,7 @@ pub(crate) async fn load_contexts(
         counts.push((all.len(), queries.len()));
         all.extend(queries);
     }
-    let mut results = tx.query_all(all).await?;
+    let mut results = tx.query_merged(all).await?;
     let mut rows_at = |at: usize| results.get_mut(at).map(std::mem::take).unwrap_or_default().into_iter();
     let locked: Result<HashMap<ZoneId, Zone>, _> =
         rows_at(0).map(|row| zones::read(row).map(|zone| (zone.id, zone))).collect();

@@ -114,7 +114,7 @@ pub(crate) async fn load_at_names(
         return Ok(Vec::new());
     }
     let queries = names.iter().map(|(zone, keys)| at_names(*zone, keys)).collect();
-    tx.query_all(queries).await?.into_iter().map(by_place).collect()
+    tx.query_merged(queries).await?.into_iter().map(by_place).collect()
 }
 
 fn at_names(zone: ZoneId, keys: &[String]) -> BoundQuery {

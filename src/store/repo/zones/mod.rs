@@ -222,12 +222,18 @@ pub async fn advance(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result
     advance_all(tx, std::slice::from_mut(zone), now).await
 }
 
-/// Like [`advance`] for several zones. Zones with identical values share a statement.
+/// Like [`advance`] for several zones.
 pub async fn advance_all(tx: &mut dyn Tx, zones: &mut [Zone], now: Timestamp) -> Result<(), StoreError> {
-    let mut groups: Vec<(Vec<Value>, Vec<ZoneId>)> = Vec::new();
-    for zone in zones.iter() {
+    let sql = statement!(
+        "UPDATE zones SET ",
+        RESCHEDULE,
+        "generation = $2, action = $3, status = $4, propagated_generation = $5, failed_generation = $6, \
+         recordset_count = $7, record_count = $8, updated_at = $1, version = version + 1 \
+         WHERE version = $9 AND deleted = '0' AND id = $10",
+    );
+    let row = |zone: &Zone| {
         let progress = &zone.progress;
-        let args = args![
+        args![
             now,
             progress.generation,
             progress.action.as_str(),
@@ -237,26 +243,10 @@ pub async fn advance_all(tx: &mut dyn Tx, zones: &mut [Zone], now: Timestamp) ->
             zone.recordset_count,
             zone.record_count,
             zone.version,
-        ];
-        match groups.iter_mut().find(|(others, _)| *others == args) {
-            Some((_, ids)) => ids.push(zone.id),
-            None => groups.push((args, vec![zone.id])),
-        }
-    }
-    for (args, ids) in groups {
-        for chunk in statement_chunks(&ids, ids.len()) {
-            let mut query = Query { args: args.clone(), ..Query::default() };
-            query.push(statement!(
-                "UPDATE zones SET ",
-                RESCHEDULE,
-                "generation = $2, action = $3, status = $4, propagated_generation = $5, failed_generation = $6, \
-                 recordset_count = $7, record_count = $8, updated_at = $1, version = version + 1 \
-                 WHERE version = $9 AND deleted = '0' AND id IN ",
-            ));
-            query.bind_list(chunk.iter().copied());
-            tx.defer_checked_rows(query.sql, query.args, chunk.len(), "zone").await?;
-        }
-    }
+            zone.id,
+        ]
+    };
+    tx.update_each(sql, 1, zones.iter().map(row).collect(), "zone").await?;
     for zone in zones {
         zone.version += 1;
         zone.updated_at = Some(now);
