@@ -19,7 +19,7 @@ use crate::domain::zone::history::Author;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::row::Row;
-use crate::store::sql::{Query, insert_many};
+use crate::store::sql::{Query, insert_many, statement_chunks};
 use crate::store::value::{Value, args, json};
 
 const INSERT: &str = "INSERT INTO zone_journal (zone_id, generation, seq, name, kind, before_ttl, before_records, \
@@ -31,6 +31,9 @@ pub(super) const IS_MANAGED: &str = "COALESCE(managed, user_id IS NULL AND proje
 /// About the bytes that an entry takes in memory. Neither database reads a long text to find its length.
 pub(super) const ENTRY_BYTES: &str = "(200 + octet_length(name) + COALESCE(octet_length(before_records), 0) \
                                       + COALESCE(octet_length(after_records), 0))";
+
+/// Keeps the statement of [`append_each`] short enough for the cache of prepared statements.
+const MAX_APPENDED_ROWS: usize = 32;
 
 /// A page of the journal ends with the generation that reaches this many bytes.
 const PAGE_BYTES: u64 = 8 << 20;
@@ -81,7 +84,7 @@ pub async fn append_by(
     author: &Author,
 ) -> Result<(), StoreError> {
     if let [entry] = entries {
-        return append_one(tx, zone, entry, at, author).await;
+        return append_each(tx, &[(zone, entry)], at, author).await;
     }
     let Some(oldest) = entries.iter().map(|e| e.generation).min() else { return Ok(()) };
     let sql =
@@ -94,19 +97,25 @@ pub async fn append_by(
     Ok(())
 }
 
-/// Appends one entry with a deferred insert.
-async fn append_one(
+/// Appends one entry to each of these zones, with deferred inserts.
+pub(super) async fn append_each(
     tx: &mut dyn Tx,
-    zone: ZoneId,
-    entry: &JournalEntry,
+    entries: &[(ZoneId, &JournalEntry)],
     at: Timestamp,
     author: &Author,
 ) -> Result<(), StoreError> {
-    let sql = "INSERT INTO zone_journal (zone_id, generation, seq, name, kind, before_ttl, before_records, \
-               after_ttl, after_records, at, request_id, user_id, project_id, managed) VALUES ($1, $2, \
-               $3 + (SELECT COALESCE(MAX(j.seq) + 1, 0) FROM zone_journal j WHERE j.zone_id = $1 AND j.generation = $2), \
-               $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14)";
-    tx.defer(sql, values(zone, entry, 0, at, author, None)?).await
+    const ROW: &str = "($1, $2, \
+        $3 + (SELECT COALESCE(MAX(j.seq) + 1, 0) FROM zone_journal j WHERE j.zone_id = $1 AND j.generation = $2), \
+        $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14)";
+    for entries in statement_chunks(entries, MAX_APPENDED_ROWS) {
+        let mut query = Query::new(INSERT);
+        for (index, (zone, entry)) in entries.iter().enumerate() {
+            let row = Query { sql: ROW.to_owned(), args: values(*zone, entry, 0, at, author, None)? };
+            query.push(if index == 0 { " " } else { ", " }).append(&row);
+        }
+        tx.defer(query.sql, query.args).await?;
+    }
+    Ok(())
 }
 
 fn values(

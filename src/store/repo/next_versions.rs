@@ -1,11 +1,24 @@
-//! Writes a zone's next version: its SOA record, and the serial that stands for its generation.
+//! Writes the next version of zones: the SOA record, and the serial that stands for the generation.
 
 use super::{journal, recordsets, versions, zones};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
+use crate::domain::zone::history::Author;
 use crate::domain::zone::recordset::Recordset;
 use crate::store::{StoreError, Tx};
+
+/// A locked zone whose generation is to be published under its serial.
+#[derive(Debug)]
+pub(crate) struct NextVersion<'a> {
+    pub(crate) zone: &'a mut Zone,
+    /// The stored SOA recordset.
+    pub(crate) soa: Option<Recordset>,
+    /// The record that replaces it.
+    pub(crate) text: Option<String>,
+    /// The zone's default TTL is known to be the published one, which saves a statement.
+    pub(crate) keeps_ttl: bool,
+}
 
 /// Publishes a locked zone's generation under its serial. `text` replaces the SOA recordset `soa`.
 pub(crate) async fn write_version(
@@ -15,14 +28,34 @@ pub(crate) async fn write_version(
     text: Option<String>,
     now: Timestamp,
 ) -> Result<(), StoreError> {
-    let generation = zone.progress.generation;
-    if let Some(text) = text {
-        let kind = RecordType::Soa;
-        let set = recordsets::set_generated_over(tx, zone, soa, kind, vec![text], generation, now);
-        let line = set.await?.map(|made| made.line);
-        journal::append(tx, zone.id, line.as_slice(), now).await?;
+    write_all(tx, vec![NextVersion { zone, soa, text, keeps_ttl: false }], now).await
+}
+
+/// Publishes several zones, which share their statements.
+pub(crate) async fn write_all(
+    tx: &mut dyn Tx,
+    next: Vec<NextVersion<'_>>,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    let (mut unsaved, mut entries, mut published) = (Vec::new(), Vec::new(), Vec::with_capacity(next.len()));
+    for NextVersion { zone, soa, text, keeps_ttl } in next {
+        if let Some(text) = text {
+            let (records, generation) = ((RecordType::Soa, vec![text]), zone.progress.generation);
+            let made =
+                recordsets::replace_generated(tx, zone, soa, records, generation, now, &mut unsaved).await?;
+            entries.extend(made.map(|made| (zone.id, made.line)));
+        }
+        if !keeps_ttl {
+            zones::mark_incomparable(tx, zone).await?;
+        }
+        zone.progress = zone.progress.published();
+        published.push(zone);
     }
-    versions::record(tx, zone.id, zone.serial, generation, now).await?;
-    zone.progress = zone.progress.published();
-    zones::publish(tx, zone, now).await
+    recordsets::update_records(tx, &unsaved, now).await?;
+    let entries: Vec<_> = entries.iter().map(|(zone, entry)| (*zone, entry)).collect();
+    journal::append_each(tx, &entries, now, &Author::default()).await?;
+    let serials: Vec<_> =
+        published.iter().map(|zone| (zone.id, zone.serial, zone.progress.generation)).collect();
+    versions::record_all(tx, &serials, now).await?;
+    zones::publish_all(tx, &mut published, now).await
 }

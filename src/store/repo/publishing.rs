@@ -2,7 +2,7 @@
 //!
 //! Invariants: each zone stays locked until the transaction ends, and all other rows are read under that lock.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use super::{identity, recordsets, serial_checks, zones};
 #[doc(hidden)]
@@ -46,6 +46,8 @@ pub(crate) struct Loaded {
     pub(crate) is_restored: bool,
     /// When each zone's last claim ends or has ended.
     pub(crate) claim_ends: HashMap<ZoneId, Timestamp>,
+    /// The zones whose default TTL is not the published one.
+    pub(crate) new_ttls: HashSet<ZoneId>,
 }
 
 /// Locks a zone and loads its publish context. Returns `None` if the zone does not exist.
@@ -76,7 +78,7 @@ pub(crate) async fn load(
     let lock = if skip_locked { tx.dialect().for_update_if_free() } else { tx.dialect().for_update() };
     tx.expect_few();
     let mut related = Query::new(&format!(
-        "SELECT z.id AS seen_id, c.worker, c.expires_at AS claim_end, \
+        "SELECT z.id AS seen_id, c.worker, c.expires_at AS claim_end, z.published_ttl <> z.ttl AS has_new_ttl, \
          p.created_at AS pool_created_at, p.version AS pool_version, \
          d.zone_id IS NOT NULL AS signed, e.zone_id IS NOT NULL AS parent_signed, {}, {} FROM zones z {} \
          LEFT JOIN dnssec_zones d ON d.zone_id = z.id LEFT JOIN dnssec_zones e ON e.zone_id = z.parent_id \
@@ -100,7 +102,7 @@ pub(crate) async fn load(
     let is_restored = identity::read(results.next().unwrap_or_default())?.is_restored();
     let related = related.into_iter().map(|mut row| Ok((row.id("seen_id")?, row)));
     let mut related = related.collect::<Result<HashMap<ZoneId, Row>, StoreError>>()?;
-    let mut claim_ends = HashMap::new();
+    let (mut claim_ends, mut new_ttls) = (HashMap::new(), HashSet::new());
     let context = |row| {
         let zone = zones::read(row)?;
         // The caller is a service, so only the zone shows whose work this is.
@@ -110,11 +112,12 @@ pub(crate) async fn load(
         let check = serial_checks::read(&zone, &mut related)?;
         let claim_end = related.time_opt("claim_end")?;
         claim_ends.extend(claim_end.map(|end| (zone.id, end)));
+        new_ttls.extend(related.bool("has_new_ttl")?.then_some(zone.id));
         let holder = related.id_opt("worker")?.filter(|_| claim_end > Some(now));
         Ok((PublishContext::read(zone, holder, related)?, signing, check))
     };
     let zones = locked.into_iter().map(context).collect::<Result<_, StoreError>>()?;
-    Ok(Loaded { zones, is_restored, claim_ends })
+    Ok(Loaded { zones, is_restored, claim_ends, new_ttls })
 }
 
 /// Returns a zone's newest generation and its published one.

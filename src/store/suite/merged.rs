@@ -1,10 +1,13 @@
 //! Conformance tests for statements that PostgreSQL runs once for many keys.
 
 use super::Bench;
-use super::fixtures::{at, zone};
+use super::fixtures::{at, line, ttl, zone};
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::Zone;
-use crate::store::repo::zones;
+use crate::store::repo::next_versions::{self, NextVersion};
+use crate::store::repo::{journal, published, publishing, recordsets, versions, zones};
 use crate::store::value::args;
 use crate::store::{Row, StoreError};
 
@@ -59,5 +62,59 @@ pub async fn one_outdated_zone_fails_a_merged_update(bench: Bench) {
     for zone in &all {
         let stored = bench.read(|tx| Box::pin(zones::get_any(tx, zone.id))).await.unwrap();
         assert_eq!((stored.record_count, stored.version), (zone.record_count, zone.version + 1));
+    }
+}
+
+/// Each zone of a batch gets its own serial, SOA record and journal entry. A new default TTL ends IXFR only in its zone.
+pub async fn zones_are_published_and_read_back_together(bench: Bench) {
+    let all = &create(&bench, 5).await;
+    let soa = |zone: &Zone| format!("ns.{0} a.{0} {1} 2 3 4 5", zone.name, zone.serial);
+    let ids = &all.iter().map(|zone| zone.id).collect::<Vec<_>>();
+    for (n, old) in all.iter().enumerate() {
+        let stored =
+            &recordsets::generated(old, RecordType::Soa, vec![soa(old)], old.progress.generation, at(1));
+        let change = &[line(2, &format!("www.{}", old.name), &[], &["192.0.2.1"])];
+        bench
+            .write(|tx| {
+                Box::pin(async move {
+                    recordsets::insert(tx, stored).await?;
+                    versions::record(tx, old.id, old.serial, old.progress.generation, at(1)).await?;
+                    journal::append(tx, old.id, change, at(2)).await?;
+                    let ttl = if n == 3 { ttl(77) } else { old.ttl };
+                    zones::update(
+                        tx,
+                        &mut Zone { progress: old.progress.changed(), ttl, ..old.clone() },
+                        at(2),
+                    )
+                    .await
+                })
+            })
+            .await;
+    }
+    let position = bench.read(|tx| Box::pin(super::published_since(tx, i64::MIN, 9))).await[4].position;
+    bench
+        .write(|tx| {
+            Box::pin(async move {
+                let mut loaded = publishing::load(tx, ids, true, at(3)).await?;
+                let mut next = Vec::new();
+                for (step, (context, ..)) in (1..).zip(&mut loaded.zones) {
+                    let zone = &mut context.zone;
+                    zone.serial = Serial::new(zone.serial.number() + step);
+                    let (text, keeps_ttl) = (Some(soa(zone)), !loaded.new_ttls.contains(&zone.id));
+                    next.push(NextVersion { zone, soa: context.soa.take(), text, keeps_ttl });
+                }
+                next_versions::write_all(tx, next, at(3)).await
+            })
+        })
+        .await;
+    assert_eq!(bench.read(|tx| Box::pin(super::published_since(tx, position, 9))).await.len(), 5);
+    for (n, old) in all.iter().enumerate() {
+        let new = bench.read(|tx| Box::pin(zones::get_any(tx, old.id))).await.unwrap();
+        assert!(new.serial.is_newer_than(old.serial) && !new.progress.is_unpublished());
+        let known = (old.serial, old.progress.generation);
+        let read = bench.read(|tx| Box::pin(published::since(tx, old.id, known, 9))).await.unwrap();
+        assert_eq!(read.soa.unwrap().records, [soa(&new)]);
+        let kinds = read.lines.map(|lines| lines.iter().map(|line| line.kind).collect::<Vec<_>>());
+        assert_eq!(kinds, (n != 3).then(|| vec![RecordType::A, RecordType::Soa]), "{n}");
     }
 }

@@ -174,7 +174,8 @@ macro_rules! store_suite {
                 reader_cannot_defer_writes, change_context_is_loaded, an_advance_is_written,
                 zones_advance_in_one_batch, publish_contexts_are_loaded_in_one_batch, a_publish_is_written,
                 publish_context_is_loaded, zones_of_one_insert_get_distinct_feed_positions;
-            merged: merged_queries_return_the_rows_of_each, one_outdated_zone_fails_a_merged_update;
+            merged: merged_queries_return_the_rows_of_each, one_outdated_zone_fails_a_merged_update,
+                zones_are_published_and_read_back_together;
             zones: zone_round_trips, name_is_unique_per_pool_ignoring_case, zone_visibility_follows_the_scope,
                 an_update_writes_every_field_and_the_next_version, an_outdated_zone_is_not_written,
                 deleted_zone_releases_its_name, zones_are_counted_per_project_and_pool, filters_select,

@@ -3,13 +3,14 @@
 //! Invariant: the restrictions after a restore apply as they do to workers.
 
 use super::Publishing;
-use super::transaction::write_next_version;
+use super::transaction::NextSerial;
 use crate::actors::central::api::work::PoolVersion;
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::serial_check::SerialCheck;
 use crate::domain::zone::{Zone, ZoneKind};
+use crate::store::repo::next_versions;
 use crate::store::repo::publishing::{self, PublishContext};
 use crate::store::{StoreError, Tx};
 
@@ -63,7 +64,8 @@ impl Publishing {
             return Ok(FollowUp::SignAndWakeWorker);
         }
         if let Some(cached) = self.pools.get(tx, zone.pool_id, pool).await? {
-            write_next_version(tx, &mut zone, soa, &cached.pool, check, now).await?;
+            let version = NextSerial { soa, check, keeps_ttl: false }.apply(&mut zone, &cached.pool, now);
+            next_versions::write_all(tx, vec![version], now).await?;
         }
         Ok(FollowUp::WakeWorker)
     }

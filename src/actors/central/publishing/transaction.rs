@@ -27,7 +27,7 @@ use crate::domain::zone::serial_check::SerialCheck;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::catalogs::Membership;
 use crate::store::repo::claims;
-use crate::store::repo::next_versions::write_version;
+use crate::store::repo::next_versions::{self, NextVersion};
 use crate::store::repo::publishing::{self, Loaded, PublishContext};
 use crate::store::{StoreError, Tx};
 
@@ -55,9 +55,23 @@ struct Claim {
     next: Option<NextSerial>,
 }
 
-struct NextSerial {
-    soa: Option<Recordset>,
-    check: SerialCheck,
+/// What publishing an unsigned zone needs besides its row and its pool.
+#[derive(Debug)]
+pub(super) struct NextSerial {
+    pub(super) soa: Option<Recordset>,
+    pub(super) check: SerialCheck,
+    /// See [`NextVersion::keeps_ttl`].
+    pub(super) keeps_ttl: bool,
+}
+
+impl NextSerial {
+    /// Gives the zone its next serial, and returns the version to write. A secondary zone keeps its master's serial.
+    pub(super) fn apply<'a>(self, zone: &'a mut Zone, pool: &Pool, now: Timestamp) -> NextVersion<'a> {
+        if zone.kind != ZoneKind::Secondary {
+            zone.serial = self.check.next_serial(zone.serial, now);
+        }
+        NextVersion { text: soa_text(zone, pool), zone, soa: self.soa, keeps_ttl: self.keeps_ttl }
+    }
 }
 
 impl Publishing {
@@ -89,7 +103,11 @@ impl Publishing {
             Selection::One(id) | Selection::TakeOver(id) => publishing::load(tx, &[*id], false, now).await?,
         };
         let (mut reply, remaining, mut claimed) = self.decide_all(tx, request, loaded, now).await?;
-        write_versions(tx, &mut claimed, now).await?;
+        let mut versions = Vec::new();
+        for Claim { zone, pool, next, .. } in &mut claimed {
+            versions.extend(next.take().map(|next| next.apply(zone, &pool.pool, now)));
+        }
+        next_versions::write_all(tx, versions, now).await?;
         let ids: Vec<ZoneId> = claimed.iter().map(|claim| claim.zone.id).collect();
         let until = now.plus(m.claim_for);
         match m.selection {
@@ -117,7 +135,7 @@ impl Publishing {
         &self,
         tx: &mut dyn Tx,
         request: &Request,
-        Loaded { zones, is_restored, claim_ends }: Loaded,
+        Loaded { zones, is_restored, claim_ends, new_ttls }: Loaded,
         now: Timestamp,
     ) -> Result<(Published, Remaining, Vec<Claim>), StoreError> {
         let mut reply =
@@ -156,8 +174,9 @@ impl Publishing {
                         signing.parent || (zone.parent_id.is_some() && zone.progress.is_deleting());
                     remaining.children.extend(is_child.then(|| zone.name.clone()));
                     reply.follow_ups.extend((decision == Decision::ClaimAndAskAgain).then_some(id));
+                    let next = NextSerial { soa, check, keeps_ttl: !new_ttls.contains(&id) };
                     let publishes = decision == Decision::PublishAndClaim;
-                    claimed.push(Claim::new(zone, pool, NextSerial { soa, check }, publishes, now));
+                    claimed.push(Claim::new(zone, pool, next, publishes, now));
                 }
             }
         }
@@ -198,16 +217,6 @@ impl Claim {
     }
 }
 
-/// Gives a new serial to each claimed zone that is due for one.
-async fn write_versions(tx: &mut dyn Tx, claimed: &mut [Claim], now: Timestamp) -> Result<(), StoreError> {
-    for Claim { zone, pool, next, .. } in claimed {
-        if let Some(NextSerial { soa, check }) = next.take() {
-            write_next_version(tx, zone, soa, &pool.pool, check, now).await?;
-        }
-    }
-    Ok(())
-}
-
 /// The pools of the claimed zones, each with what its catalog should say about them. Catalogs are locked in this order.
 fn by_pool(claimed: &[Claim]) -> BTreeMap<PoolId, (&CachedPool, Vec<Membership>)> {
     let mut pools = BTreeMap::new();
@@ -218,20 +227,4 @@ fn by_pool(claimed: &[Claim]) -> BTreeMap<PoolId, (&CachedPool, Vec<Membership>)
         }
     }
     pools
-}
-
-/// Publishes a locked, unsigned zone's generation under its next serial.
-pub(super) async fn write_next_version(
-    tx: &mut dyn Tx,
-    zone: &mut Zone,
-    soa: Option<Recordset>,
-    pool: &Pool,
-    check: SerialCheck,
-    now: Timestamp,
-) -> Result<(), StoreError> {
-    if zone.kind != ZoneKind::Secondary {
-        zone.serial = check.next_serial(zone.serial, now);
-    }
-    let text = soa_text(zone, pool);
-    write_version(tx, zone, soa, text, now).await
 }

@@ -61,6 +61,23 @@ pub async fn set_generated_over(
     generation: Generation,
     now: Timestamp,
 ) -> Result<Option<Generated>, StoreError> {
+    let mut unsaved = Vec::new();
+    let made = replace_generated(tx, zone, old, (kind, records), generation, now, &mut unsaved).await?;
+    update_records(tx, &unsaved, now).await?;
+    Ok(made)
+}
+
+/// Like [`set_generated_over`]. If only the records of a generated recordset change, it is added to `unsaved`, so that
+/// the caller can pass those of many zones to [`update_records`].
+pub(in crate::store::repo) async fn replace_generated(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    old: Option<Recordset>,
+    (kind, records): (RecordType, Vec<String>),
+    generation: Generation,
+    now: Timestamp,
+    unsaved: &mut Vec<Recordset>,
+) -> Result<Option<Generated>, StoreError> {
     let after = Some(RrSet { ttl: None, records: records.clone() });
     let line = |before| JournalEntry { generation, name: zone.name.clone(), kind, before, after };
     let Some(mut set) = old else {
@@ -79,7 +96,7 @@ pub async fn set_generated_over(
         set.change = Action::Update;
     }
     if was_generated {
-        update_records(tx, &set, now).await?;
+        unsaved.push(set);
     } else {
         update(tx, &mut set, now).await?;
     }

@@ -25,6 +25,7 @@ pub use self::changeset_context::{ChangesetContext, load_changeset_context};
 pub(crate) use self::changeset_context::{load_at_names, load_context_and_dname, names_by_id};
 pub(crate) use self::find::Listing;
 pub use self::find::{Within, find, find_in_zone};
+pub(super) use self::generated::replace_generated;
 pub use self::generated::{Generated, generated, set_generated, set_generated_over};
 pub use self::located::{Located, locate};
 pub(crate) use self::past::managed_ds_at;
@@ -162,11 +163,18 @@ pub async fn update(tx: &mut dyn Tx, set: &mut Recordset, now: Timestamp) -> Res
 
 /// Like [`update`], if only the records, the generation and the change differ from the stored row. SQLite rewrites the
 /// index entries of every column that a statement names, changed or not.
-async fn update_records(tx: &mut dyn Tx, set: &Recordset, now: Timestamp) -> Result<(), StoreError> {
-    let sql = "UPDATE recordsets SET records = $1, generation = $2, change = $3, updated_at = $4, \
+pub(super) async fn update_records(
+    tx: &mut dyn Tx,
+    sets: &[Recordset],
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    let sql = "UPDATE recordsets SET records = $2, generation = $3, change = $4, updated_at = $1, \
                version = version + 1 WHERE id = $5 AND version = $6";
-    let args = args![json(&set.records)?, set.generation, set.change.as_str(), now, set.id, set.version];
-    tx.defer_checked(sql, args, "recordset").await
+    let row = |set: &Recordset| {
+        Ok(args![now, json(&set.records)?, set.generation, set.change.as_str(), set.id, set.version])
+    };
+    let rows = sets.iter().map(row).collect::<Result<_, StoreError>>()?;
+    tx.update_each(sql, 1, rows, "recordset").await
 }
 
 /// Deletes a recordset and returns whether it existed.

@@ -258,22 +258,36 @@ pub async fn advance_all(tx: &mut dyn Tx, zones: &mut [Zone], now: Timestamp) ->
 /// unchanged. Fails like [`advance`].
 pub async fn publish(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result<(), StoreError> {
     mark_incomparable(tx, zone).await?;
+    publish_all(tx, &mut [zone], now).await
+}
+
+/// Like [`publish`] for several zones. The caller must first call [`mark_incomparable`] for each whose TTL may differ
+/// from the published one.
+pub(super) async fn publish_all(
+    tx: &mut dyn Tx,
+    zones: &mut [&mut Zone],
+    now: Timestamp,
+) -> Result<(), StoreError> {
     let sql = statement!(
         "UPDATE zones SET feed_at = CASE WHEN serial <> $2 THEN ",
         NEXT_FEED_POSITION,
         " ELSE feed_at END, serial = $2, published_ttl = $6, published_generation = $3, \
          published_at = $1, updated_at = $1, version = version + 1 WHERE id = $4 AND version = $5 AND deleted = '0'"
     );
-    let args = args![now, zone.serial, zone.progress.published, zone.id, zone.version, zone.ttl];
-    tx.defer_checked(sql, args, "zone").await?;
-    zone.version += 1;
-    zone.updated_at = Some(now);
-    zone.published_at = Some(now);
+    let rows = zones
+        .iter()
+        .map(|zone| args![now, zone.serial, zone.progress.published, zone.id, zone.version, zone.ttl]);
+    tx.update_each(sql, 1, rows.collect(), "zone").await?;
+    for zone in zones {
+        zone.version += 1;
+        zone.updated_at = Some(now);
+        zone.published_at = Some(now);
+    }
     Ok(())
 }
 
 /// If the published default TTL changes, marks earlier versions as unusable for IXFR.
-async fn mark_incomparable(tx: &mut dyn Tx, zone: &Zone) -> Result<(), StoreError> {
+pub(super) async fn mark_incomparable(tx: &mut dyn Tx, zone: &Zone) -> Result<(), StoreError> {
     // The subquery reads the zone once, not once per version.
     let sql = statement!(
         "UPDATE zone_versions SET generation = ",
