@@ -51,6 +51,28 @@ impl Family {
 }
 
 #[test]
+fn children_that_are_created_together_share_changes_of_their_parent() {
+    run(async {
+        let family = Family::start(&[]).await?;
+        let names: Vec<String> = (0..8).map(|n| format!("c{n}.{TOP}")).collect();
+        for created in
+            futures::future::join_all(names.iter().map(|name| family.create(name, PROJECTS[0]))).await
+        {
+            created.unwrap();
+        }
+        for name in &names {
+            assert_eq!(family.settled(name).await?, Insecure, "{name}");
+        }
+        let sql = "SELECT count(*) AS sets, count(DISTINCT generation) AS changes FROM recordsets \
+                   WHERE kind = 'NS' AND zone_id = (SELECT id FROM zones WHERE name = 'example.org.') AND name LIKE 'c%'";
+        let mut row = family.world().store().read(|tx| tx.query(sql.into(), Vec::new())).await?.remove(0);
+        assert_eq!(row.int("sets")?, 8);
+        assert!(row.int("changes")? <= 4);
+        Ok(())
+    });
+}
+
+#[test]
 fn rollback_does_not_restore_a_managed_ds() {
     for is_journal_marked in [true, false] {
         run(async {

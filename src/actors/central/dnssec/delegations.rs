@@ -7,8 +7,10 @@
 //! - Recovery publishes a changed zone, unless the caller does.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use crate::actors::central::recordsets::writer::ZoneWriter;
+use crate::clock::Clock;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
@@ -17,7 +19,7 @@ use crate::domain::zone::managed::{self, Wanted};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::{delegations, dnssec, zones};
-use crate::store::{StoreError, Tx};
+use crate::store::{Store, StoreError, Tx};
 
 /// Updates the delegation of the zone `name` in each signed zone above it. Returns the zones that changed.
 pub(crate) async fn update_parents(
@@ -26,6 +28,37 @@ pub(crate) async fn update_parents(
     now: Timestamp,
 ) -> Result<Vec<ZoneId>, StoreError> {
     update_above(tx, name, std::slice::from_ref(name), now).await
+}
+
+/// Like [`update_parents`] for many zones, with one transaction for each zone above them. Each zone that changed is added
+/// to `changed` at once, so that the caller learns of it even if it stops waiting for the rest.
+pub(crate) async fn update_parents_of_all(
+    store: &Store,
+    names: &[Name],
+    clock: Clock,
+    changed: &mut Vec<ZoneId>,
+) -> Result<(), StoreError> {
+    if names.is_empty() {
+        return Ok(());
+    }
+    for (parent, names) in &store.read(|tx| Box::pin(by_parent(tx, names))).await? {
+        if store.transact(|tx| Box::pin(update(tx, parent, names, clock.now()))).await? {
+            changed.push(parent.id);
+        }
+    }
+    Ok(())
+}
+
+/// Returns each zone that is above any of `names`, with the distinct names below it. The deepest zones come first.
+async fn by_parent(tx: &mut dyn Tx, names: &[Name]) -> Result<Vec<(Zone, Vec<Name>)>, StoreError> {
+    let names: BTreeMap<String, &Name> = names.iter().map(|name| (name.key(), name)).collect();
+    let parents = zones::ancestors_of_all(tx, names.values().copied().collect()).await?;
+    let below = |parent: Zone| {
+        let below = names.values().filter(|name| name.is_below(&parent.name)).map(|name| (*name).clone());
+        let below = below.collect();
+        (parent, below)
+    };
+    Ok(parents.into_iter().map(below).collect())
 }
 
 /// Updates every delegation that a zone's move, transfer or removal affects: those in the zone, and in the zones above

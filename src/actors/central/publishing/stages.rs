@@ -3,11 +3,11 @@
 //! Invariants:
 //! - A request for unsigned zones without a signed parent is one transaction: the later stages have nothing to do.
 //! - A signed zone is published by the signer, between two transactions of the request.
-//! - A claimed child zone has its delegation in a signed parent before the request returns.
+//! - A child zone that the reply names as claimed has its delegation in a signed parent.
 
 use std::time::Duration;
 
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Publishing;
 use super::transaction::Remaining;
@@ -21,6 +21,8 @@ use crate::store::StoreError;
 /// How long a request waits for the signatures of its zones. Larger jobs continue, and the worker asks again.
 const SIGNING_WAIT: Duration = Duration::from_millis(100);
 const SIGNING_RETRY: Duration = Duration::from_millis(10);
+/// How long a batch waits for the locks of signed parents. Its other zones may belong to other projects.
+const PARENT_WAIT: Duration = Duration::from_secs(1);
 
 impl Publishing {
     pub(crate) async fn publish(&self, request: &PublishZones) -> Result<Published, StoreError> {
@@ -106,10 +108,18 @@ impl Run<'_> {
     /// Updates the signed parents of the claimed zones, which the worker then publishes too.
     async fn update_delegations(&mut self) -> Result<(), StoreError> {
         let Publishing { store, clock, .. } = self.publishing;
-        for name in &self.remaining.children {
-            let parents = store.transact(|tx| Box::pin(delegations::update_parents(tx, name, clock.now())));
-            self.reply.follow_ups.extend(parents.await?);
+        let children = &self.remaining.children;
+        let update = delegations::update_parents_of_all(store, children, *clock, &mut self.reply.follow_ups);
+        if !matches!(self.request.selection, Selection::Unlocked(_)) {
+            return update.await;
         }
+        if let Ok(updated) = timeout(PARENT_WAIT, update).await {
+            return updated;
+        }
+        // The worker asks again for each zone that the reply leaves out, and that request waits for the parent.
+        let is_child =
+            |state: &ZoneState| matches!(state, ZoneState::Claimed(zone) if children.contains(&zone.name));
+        self.reply.zones.retain(|(_, state)| !is_child(state));
         Ok(())
     }
 }

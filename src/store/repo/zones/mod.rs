@@ -33,6 +33,7 @@ pub use self::maintenance::{
     Lagging, Published, append_to_feed, empty, in_pool, in_shards, lagging, mark_pending, published_after,
     purge, purgeable, schedule,
 };
+pub(crate) use self::tree::ancestors_of_all;
 pub use self::tree::{
     Around, ancestors, by_name, children_count, children_of_project, descendants, last_serial, reparent,
 };

@@ -99,6 +99,13 @@ pub async fn ancestors(tx: &mut dyn Tx, name: &Name) -> Result<Vec<Zone>, StoreE
     read_all(tx.rows(sql, args).await?)
 }
 
+/// Like [`ancestors`], for the zones above any of `names`.
+pub(crate) async fn ancestors_of_all(tx: &mut dyn Tx, names: Vec<&Name>) -> Result<Vec<Zone>, StoreError> {
+    let keys: BTreeSet<String> = names.into_iter().flat_map(Name::ancestors).map(|name| name.key()).collect();
+    let (sql, args) = named_query(keys);
+    read_all(tx.rows(sql, args).await?)
+}
+
 /// Builds the query for the zones with these name keys, longest name first.
 fn named_query(keys: impl IntoIterator<Item = String>) -> BoundQuery {
     let mut query =
