@@ -9,7 +9,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, oneshot};
 
@@ -17,8 +17,12 @@ use super::evaluate::{Evaluation, evaluate_unlocked, evaluate_zone};
 use super::throttle::PublishPermit;
 use crate::actors::worker::context::WorkerContext;
 use crate::domain::ids::ZoneId;
+use crate::sync::gather::wait_for_next;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::Fault;
+
+/// Central locks the zones of a batch together, and their writers wait for that.
+const MAX_BATCH_SIZE: usize = 32;
 
 pub(crate) type EvaluationResult = Result<Evaluation, Fault>;
 
@@ -27,7 +31,7 @@ type Entry = (ZoneId, oneshot::Sender<EvaluationResult>);
 #[derive(Debug, Default)]
 pub(crate) struct PublishQueue {
     entries: Mutex<VecDeque<Entry>>,
-    /// Serializes batches, so that the next batch accumulates while one runs.
+    /// Held from the start of a batch until the next one is due, so that zones accumulate for it.
     batch_lock: AsyncMutex<()>,
 }
 
@@ -59,20 +63,39 @@ pub(crate) async fn enqueue(core: Arc<WorkerContext>, zone: ZoneId) -> Option<Ev
 
 /// Evaluates one batch, then holds the permit for the throttle delay.
 async fn run_batch(core: Arc<WorkerContext>, permit: PublishPermit, own: ZoneId) {
-    let batch_size = core.throttle.batch_size();
-    let batch_lock = if batch_size > 1 { Some(core.publish_queue.batch_lock.lock().await) } else { None };
-    let batch = core.publish_queue.take_batch(own, batch_size);
-    let mut found = HashMap::new();
-    // Use the batch path even for one zone: it is usually the first of many, which accumulate behind the lock.
-    if batch_lock.is_some() && !batch.is_empty() {
-        let zones: Vec<ZoneId> = batch.iter().map(|(zone, _)| *zone).collect();
-        zones.iter().for_each(|zone| core.registry.clear_wakeup(*zone));
-        match evaluate_unlocked(&core, &zones).await {
-            Ok(results) => found = results,
-            Err(error) => tracing::debug!(%error, zones = zones.len(), "batch failed; retrying per zone"),
-        }
+    let queue = &core.publish_queue;
+    let batch_lock = queue.batch_lock.lock().await;
+    let batch = queue.take_batch(own, MAX_BATCH_SIZE);
+    if batch.is_empty() {
+        return;
     }
-    drop(batch_lock);
+    let zones: Vec<ZoneId> = batch.iter().map(|(zone, _)| *zone).collect();
+    let (is_running, has_ended) = oneshot::channel::<()>();
+    let pace = async {
+        wait_for_next(has_ended, zones.len(), || queue.entries.lock().len(), MAX_BATCH_SIZE).await;
+        drop(batch_lock);
+    };
+    let evaluate = async {
+        zones.iter().for_each(|zone| core.registry.clear_wakeup(*zone));
+        let found = evaluate_unlocked(&core, &zones).await.unwrap_or_else(|error| {
+            tracing::debug!(%error, zones = zones.len(), "batch failed; retrying per zone");
+            HashMap::new()
+        });
+        drop(is_running);
+        deliver(&core, batch, found).await
+    };
+    let ((), published) = join(pace, evaluate).await;
+    if published > 0 {
+        core.throttle.hold(permit, published).await;
+    }
+}
+
+/// Hands each zone its result, and evaluates those that have none. Returns the number of zones with published changes.
+async fn deliver(
+    core: &Arc<WorkerContext>,
+    batch: Vec<Entry>,
+    mut found: HashMap<ZoneId, Evaluation>,
+) -> u32 {
     let (mut published, mut others) = (0, Vec::new());
     for (zone, sender) in batch {
         match found.remove(&zone) {
@@ -81,13 +104,10 @@ async fn run_batch(core: Arc<WorkerContext>, permit: PublishPermit, own: ZoneId)
                 // The receiver may have been dropped.
                 drop(sender.send(Ok(finding)));
             }
-            None => others.push(evaluate_one(&core, zone, sender)),
+            None => others.push(evaluate_one(core, zone, sender)),
         }
     }
-    published += join_all(others).await.into_iter().map(u32::from).sum::<u32>();
-    if published > 0 {
-        core.throttle.hold(permit, published).await;
-    }
+    published + join_all(others).await.into_iter().map(u32::from).sum::<u32>()
 }
 
 /// Evaluates one zone, waiting for its row lock. Returns true if changes were published.

@@ -20,9 +20,6 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, timeout};
 
 const MAX_CONCURRENT: u32 = 4;
-const MAX_BATCH_SIZE: usize = 32;
-/// Zones with this many expected changes are published one at a time, since a batch would block their writers.
-const BATCHING_THRESHOLD: f64 = 1.5;
 /// Delay in seconds per additional expected change, at a propagation latency of 1 s. Scales with the square of the
 /// latency.
 const DELAY_PER_CHANGE: f64 = 2.0;
@@ -91,10 +88,6 @@ impl Throttle {
         let changes = changes.max(1) as f64 * spans.max(1.0);
         let mut averages = self.averages.lock();
         averages.changes += (changes - averages.changes) / SMOOTHING;
-    }
-
-    pub(crate) fn batch_size(&self) -> usize {
-        if self.averages.lock().changes < BATCHING_THRESHOLD { MAX_BATCH_SIZE } else { 1 }
     }
 
     pub(crate) async fn acquire(&self) -> PublishPermit {
@@ -197,17 +190,6 @@ mod tests {
         let _last = enqueue(1);
         assert!(delay.now_or_never().is_some());
         assert!(before.remove(0).now_or_never().is_some(), "the first waiter gets the permit");
-    }
-
-    #[tokio::test]
-    async fn busy_zones_are_not_batched() {
-        let throttle = Throttle::new(millis(10_000));
-        let _delay = delay_for(&throttle, 1, None, 900);
-        assert_eq!(throttle.batch_size(), MAX_BATCH_SIZE);
-        let _delay = delay_for(&throttle, 3, Some(1000), 900);
-        assert_eq!(throttle.batch_size(), 1);
-        let _delay = delay_for(&throttle, 1, Some(60_000), 900);
-        assert_eq!(throttle.batch_size(), MAX_BATCH_SIZE);
     }
 
     #[tokio::test]
