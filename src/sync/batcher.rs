@@ -74,6 +74,11 @@ impl<K: Eq + Hash, T> Runner<K, T> {
         Some(queue.drain(..queue.len().min(max)).collect())
     }
 
+    /// The number of queued items.
+    pub(crate) fn waiting(&self) -> usize {
+        self.key.as_ref().and_then(|key| self.queues.lock().get(key).map(VecDeque::len)).unwrap_or(0)
+    }
+
     /// Returns the runner if items are waiting; otherwise gives up the key.
     pub(crate) fn unless_idle(mut self) -> Option<Self> {
         self.next_batch(0).map(|_| self)

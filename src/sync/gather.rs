@@ -9,7 +9,11 @@
 
 use std::time::Duration;
 
+use futures::future::{BoxFuture, FusedFuture as _, FutureExt as _};
 use tokio::time::{Instant, sleep_until, timeout};
+
+use super::batcher::Runner;
+use super::spawn::spawn_boxed;
 
 const PAUSE_PER_ITEM: Duration = Duration::from_millis(5);
 const MAX_PAUSE: Duration = Duration::from_millis(25);
@@ -30,6 +34,22 @@ pub(crate) async fn wait_for_next(
     let due = started + PAUSE_PER_ITEM.saturating_mul(others).min(MAX_PAUSE);
     if waiting < max && due > Instant::now() {
         sleep_until(due).await;
+    }
+}
+
+/// Sends the queued items in lists of at most `max`, until the queue is empty.
+pub(crate) async fn send_lists<T>(
+    mut runner: Runner<(), T>,
+    max: usize,
+    send: impl Fn(Vec<T>) -> BoxFuture<'static, ()>,
+) {
+    while let Some(list) = runner.next_batch(max) {
+        let sent = list.len();
+        let mut sending = send(list).fuse();
+        wait_for_next(&mut sending, sent, || runner.waiting(), max).await;
+        if !sending.is_terminated() {
+            drop(spawn_boxed(sending));
+        }
     }
 }
 

@@ -25,6 +25,7 @@ mod recordsets;
 mod refusals;
 pub(crate) mod repair;
 mod searches;
+mod wakeups;
 mod work;
 mod zone_files;
 mod zones;
@@ -36,7 +37,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Semaphore;
-use tracing::Instrument as _;
 
 pub(crate) use self::admin::deployment::{Membership, read_findings};
 use self::batching::Queues;
@@ -47,7 +47,7 @@ pub(crate) use self::policy::remote::with_remote_policy;
 use self::searches::Searches;
 pub(crate) use self::work::ZoneWork;
 use self::zones::wakeup::Lag;
-use crate::actors::worker::api::{PublishZone, Worker};
+use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
 #[doc(hidden)]
 pub use crate::compat::names::Inquiring;
@@ -60,11 +60,7 @@ use crate::remote::policy::PolicyEnforcer;
 use crate::store::Store;
 use crate::sync::batcher::Batcher;
 use crate::sync::keyed_semaphore::KeyedSemaphore;
-use crate::sync::spawn::spawn_boxed;
 use crate::transport::{Cx, ServiceRef};
-
-/// Timeout for a worker to accept a wake-up message. Central never waits for the work itself.
-const NUDGE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// One central instance. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -78,6 +74,7 @@ pub struct CentralService {
     alias: Arc<AliasConfig>,
     zones: Arc<ZonesConfig>,
     worker: ServiceRef<Worker>,
+    wakeups: wakeups::Wakeups,
     emitter: Option<Arc<Emitter>>,
     outbox_age: Duration,
     /// Limits concurrent imports and exports on this instance.
@@ -121,6 +118,7 @@ impl CentralService {
             alias: Arc::default(),
             zones: Arc::default(),
             worker,
+            wakeups: wakeups::Wakeups::default(),
             emitter: None,
             outbox_age: Duration::from_secs(86_400),
             jobs: Arc::new(Semaphore::new(zone_files::jobs::MAX_CONCURRENT_JOBS)),
@@ -187,23 +185,8 @@ impl CentralService {
         }
     }
 
-    /// Wakes a worker to publish `zone`. A lost wake-up only delays publication, so this starts the send but does not
-    /// wait for the broker's confirmation.
+    /// Wakes a worker to publish `zone`, without waiting for it.
     async fn nudge(&self, cx: &Cx, zone: ZoneId) {
-        let (worker, cx) = (self.worker.clone(), nudge_context(cx));
-        let mut send = Box::pin(async move {
-            if let Err(fault) = worker.cast(&cx, PublishZone { zone }).await {
-                tracing::info!(%zone, %fault, "failed to wake a worker; the recovery task will publish the zone");
-            }
-        });
-        if futures::poll!(send.as_mut()).is_pending() {
-            drop(spawn_boxed(send.in_current_span()));
-        }
+        self.wakeups.send(&self.worker, cx, zone).await;
     }
-}
-
-/// The context of a wake-up. It leaves out a token's restrictions, which a worker of an earlier release cannot decode.
-fn nudge_context(cx: &Cx) -> Cx {
-    let cx = cx.detached(NUDGE_TIMEOUT);
-    if cx.caller.is_restricted() { cx.as_system() } else { cx }
 }

@@ -28,6 +28,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument as _;
 
+use self::api::lists::WakeZones;
 use self::api::{PublishZone, Worker};
 use self::backends::Backends;
 use self::backends::pool_cache::PoolCache;
@@ -216,6 +217,16 @@ impl Handle<PublishZone> for WorkerService {
             span.name("propagate zone").set("ordain.zone_id", message.zone.to_string());
         }
         schedule_traced(&self.core, message.zone, span)
+    }
+}
+
+impl Handle<WakeZones> for WorkerService {
+    async fn handle(&self, _cx: &Cx, WakeZones(zones): WakeZones) -> Result<(), Fault> {
+        for zone in zones {
+            // If the worker is full, recovery publishes the zone.
+            drop(self.schedule_zone(zone));
+        }
+        Ok(())
     }
 }
 

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use super::handlers::lock_visible;
 use crate::actors::central::api::zones::XfrZone;
 use crate::actors::central::error::CentralError;
-use crate::actors::central::{CentralService, nudge_context, refusals};
+use crate::actors::central::{CentralService, refusals, wakeups};
 use crate::actors::worker::api::RefreshZone;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::host_port::HostPort;
@@ -112,7 +112,7 @@ impl CentralService {
 
     /// Wakes a worker to refresh a secondary zone.
     pub(crate) async fn nudge_refresh(&self, cx: &Cx, zone: ZoneId) {
-        let cx = nudge_context(cx);
+        let cx = wakeups::context(cx);
         if let Err(fault) = self.worker.cast(&cx, RefreshZone { zone, from: None }).await {
             tracing::info!(%zone, %fault, "failed to wake a worker; the producer will trigger the zone refresh");
         }

@@ -6,6 +6,7 @@
 pub(crate) mod aliases;
 pub(crate) mod audit;
 pub mod dnssec;
+pub(crate) mod lists;
 
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +26,7 @@ impl Service for Worker {
     const NAME: &'static str = "worker";
 }
 
-tables!(self, aliases, audit, dnssec);
+tables!(self, aliases, audit, dnssec, lists);
 
 rpcs! { Worker;
     "publish_zone"   PublishZone   => (),        repeatable, key = zone;

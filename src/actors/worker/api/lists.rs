@@ -1,0 +1,15 @@
+//! The wake-up for several zones.
+
+use serde::{Deserialize, Serialize};
+
+use super::Worker;
+use crate::domain::ids::ZoneId;
+use crate::rpcs;
+
+rpcs! { @visibility pub(crate), Worker;
+    "wake_zones" WakeZones => (), repeatable;
+}
+
+/// Like [`super::PublishZone`] for each zone. It is sent as a call, so that the sender learns if the worker is too old.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct WakeZones(pub Vec<ZoneId>);
