@@ -9,6 +9,7 @@ use super::backends::pool_cache::PoolCache;
 use super::propagate::context::PropagationContext;
 use super::publish::queue::PublishQueue;
 use super::publish::throttle::Throttle;
+use super::reports::Reports;
 use super::secondary::Secondaries;
 use super::task_registry::TaskRegistry;
 use crate::actors::central::api::Central;
@@ -34,6 +35,7 @@ pub(super) struct WorkerContext {
     pub(super) secondaries: Secondaries,
     pub(super) listings: Listings,
     pub(super) aliases: AliasLookups,
+    pub(super) reports: Reports,
     pub(super) central: ServiceRef<Central>,
     pub(super) mdns: ServiceRef<Mdns>,
     pub(super) workers: ServiceRef<Worker>,

@@ -17,6 +17,7 @@ mod dnssec;
 mod propagate;
 mod publish;
 mod recover;
+mod reports;
 mod secondary;
 mod task_registry;
 mod zone_task;
@@ -144,6 +145,7 @@ impl WorkerService {
             secondaries,
             listings: audit::Listings::default(),
             aliases: aliases::AliasLookups::default(),
+            reports: reports::Reports::default(),
             central: parts.central,
             mdns: parts.mdns,
             workers: parts.workers.retrying(RetryPolicy::NEVER),

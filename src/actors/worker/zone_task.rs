@@ -429,7 +429,13 @@ impl ZoneTask {
         self.report_problems(generation, outcome != Outcome::Propagated).await;
         let zone_id = self.guard.zone();
         let message = ReportZone { zone_id, generation, outcome, answers: self.answers() };
-        if let Err(fault) = self.core.central.call(&context_within(&spans), message).await {
+        let (central, cx) = (&self.core.central, context_within(&spans));
+        // A list carries no trace, and central ends a deletion in a transaction of its own.
+        let stored = match spans.is_empty() && self.published.is_some() {
+            true => self.core.reports.send(central, &cx, message).await,
+            false => central.call(&cx, message).await,
+        };
+        if let Err(fault) = stored {
             tracing::warn!(%zone_id, %generation, %fault, "failed to report propagation result to central");
         }
     }

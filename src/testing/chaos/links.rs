@@ -23,6 +23,7 @@ use super::mutants::{Mutant, Repair};
 use super::trace::{Event, Trace};
 use crate::actors::central::api::audit::{RenewSerial, ReportNewerCopies};
 use crate::actors::central::api::deployment::GetTimeline;
+use crate::actors::central::api::lists::ReportZones;
 use crate::actors::central::api::status::ReportZone;
 use crate::domain::ids::InstanceId;
 use crate::transport::{
@@ -82,17 +83,25 @@ pub(super) struct TransportLink {
 impl TransportLink {
     /// Applies the `LateReport` mutant to an outgoing message.
     fn mutated(&self, parcel: Parcel) -> Parcel {
-        if self.network.oracle.mutant != Some(Mutant::LateReport)
-            || parcel.method.as_str() != ReportZone::NAME
-        {
+        if self.network.oracle.mutant != Some(Mutant::LateReport) {
             return parcel;
         }
-        let copy = parcel.duplicate().and_then(|copy| copy.body.into_message::<ReportZone>().ok());
-        let Some((mut report, _)) = copy else { return parcel };
-        report.generation = self.network.oracle.newest(report.zone_id).unwrap_or(report.generation);
-        // Central would see from the serials that the report is about another version.
-        report.answers.clear();
-        Parcel::new(parcel.cx, parcel.want, report)
+        // The answers are left out, because central would see from their serials that a report is about another version.
+        let late = |report: ReportZone| ReportZone {
+            generation: self.network.oracle.newest(report.zone_id).unwrap_or(report.generation),
+            answers: Vec::new(),
+            ..report
+        };
+        let body = |name| parcel.duplicate().filter(|_| parcel.method.as_str() == name).map(|copy| copy.body);
+        if let Some(Ok((report, _))) = body(ReportZone::NAME).map(Payload::into_message::<ReportZone>) {
+            return Parcel::new(parcel.cx, parcel.want, late(report));
+        }
+        if let Some(Ok((ReportZones(all), _))) =
+            body(ReportZones::NAME).map(Payload::into_message::<ReportZones>)
+        {
+            return Parcel::new(parcel.cx, parcel.want, ReportZones(all.into_iter().map(late).collect()));
+        }
+        parcel
     }
 }
 

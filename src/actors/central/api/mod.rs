@@ -20,6 +20,7 @@ pub mod imports;
 pub mod inbox;
 pub mod ixfr;
 pub mod leases;
+pub(crate) mod lists;
 pub mod lookups;
 pub mod outbox;
 pub mod pools;
@@ -82,6 +83,7 @@ tables! {
     inbox,
     ixfr,
     leases,
+    lists,
     lookups,
     outbox,
     pools,

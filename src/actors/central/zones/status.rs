@@ -5,16 +5,18 @@
 //! - A success counts only if the servers' answers fit what this database has published.
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 
 use crate::actors::central::CentralService;
+use crate::actors::central::api::lists::ReportZones;
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
 use crate::actors::central::dnssec::delegations;
 use crate::actors::central::error::CentralError;
+use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::repair::serials;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
@@ -76,11 +78,39 @@ impl Handle<ReportZone> for CentralService {
     }
 }
 
+impl Handle<ReportZones> for CentralService {
+    async fn handle(&self, cx: &Cx, ReportZones(reports): ReportZones) -> Result<Vec<bool>, Fault> {
+        expect_worker(cx)?;
+        let outcomes = self.store_free_reports(reports.iter().collect(), ()).await;
+        for (report, _) in reports.iter().zip(&outcomes).filter(|(_, wakes)| **wakes == Some(true)) {
+            self.nudge(cx, report.zone_id).await;
+        }
+        Ok(outcomes.iter().map(Option::is_some).collect())
+    }
+}
+
 impl CentralService {
-    /// Stores the reports on unlocked zones that are not being deleted, and moves the rest to per-zone queues.
+    /// Stores the reports that need not wait, and moves the rest to per-zone queues.
     async fn store_report_batch(&self, batch: Vec<Queued>, guard: BatchGuard<ReportQueue>) {
+        let outcomes = self.store_free_reports(batch.iter().map(|(report, _)| report).collect(), guard).await;
+        for ((report, reply), outcome) in batch.into_iter().zip(outcomes) {
+            match outcome {
+                // The caller may have been cancelled.
+                Some(wakes) => drop(reply.send(Ok(wakes))),
+                None => self.spawn_batched(ReportQueue::Zone(report.zone_id), (report, reply)),
+            }
+        }
+    }
+
+    /// Stores, in one transaction, the first report on each zone that is neither locked nor being deleted. Returns for
+    /// each report whether a worker must be woken, or `None` if it was not stored.
+    async fn store_free_reports(
+        &self,
+        reports: Vec<&ReportZone>,
+        guard: impl Send + 'static,
+    ) -> Vec<Option<bool>> {
         let mut first: BTreeMap<ZoneId, &ReportZone> = BTreeMap::new();
-        for (report, _) in &batch {
+        for report in &reports {
             first.entry(report.zone_id).or_insert(report);
         }
         let (now, ids): (_, Vec<ZoneId>) = (self.clock.now(), first.keys().copied().collect());
@@ -90,23 +120,18 @@ impl CentralService {
                 tx.expect_few();
                 let mut free = serial_checks::lock_free(tx, ids).await?;
                 free.retain(|(zone, _)| !zone.progress.is_deleting());
-                let stored: Vec<ZoneId> = free.iter().map(|(zone, _)| zone.id).collect();
+                let stored: BTreeSet<ZoneId> = free.iter().map(|(zone, _)| zone.id).collect();
                 Ok::<_, StoreError>((stored, apply_reports(tx, free, first, now).await?))
             })
         });
         let (mut stored, to_wake) = stored.await.unwrap_or_else(|error| {
-            tracing::debug!(%error, reports = batch.len(), "batch failed; storing zone reports individually");
+            tracing::debug!(%error, reports = reports.len(), "batch failed; storing zone reports individually");
             Default::default()
         });
-        for (report, reply) in batch {
-            if let Some(at) = stored.iter().position(|id| *id == report.zone_id) {
-                stored.swap_remove(at);
-                // The caller may have been cancelled.
-                drop(reply.send(Ok(to_wake.contains(&report.zone_id))));
-            } else {
-                self.spawn_batched(ReportQueue::Zone(report.zone_id), (report, reply));
-            }
-        }
+        reports
+            .iter()
+            .map(|report| stored.remove(&report.zone_id).then(|| to_wake.contains(&report.zone_id)))
+            .collect()
     }
 
     /// Stores one zone's reports, waiting for its lock.

@@ -1,0 +1,16 @@
+//! The messages with which a worker handles many zones at once. Only services may send them.
+
+use serde::{Deserialize, Serialize};
+
+use super::Central;
+use super::status::ReportZone;
+use crate::rpcs;
+
+rpcs! { @visibility pub(crate), Central;
+    "zones_reported" ReportZones => Vec<bool>, repeatable;
+}
+
+/// Stores the reports that need not wait for a lock, and says of each whether it was stored. The sender repeats the
+/// others as [`ReportZone`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ReportZones(pub Vec<ReportZone>);
