@@ -14,20 +14,19 @@ use futures::stream::{StreamExt as _, TryStreamExt as _};
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, Semaphore};
 
+use super::build::{build_zone, by_journal, finish, put};
 use super::initial_load::InitialLoads;
 use super::ixfr_cache::{IxfrCache, is_small};
 use super::pools::PoolWatcher;
 use super::read;
 use crate::dns::authority::zone_table::Catalog;
 use crate::dns::wire::QName;
-use crate::dns::zone::{EditError, RrSet, StoredZone, ZoneData, ZoneEdit, ZoneVersion};
+use crate::dns::zone::{StoredZone, ZoneData, ZoneEdit};
 use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
-use crate::domain::zone::delta::{self, JournalEntry};
 use crate::domain::zone::generation::Generation;
-use crate::store::repo::published::{self, PublishedSet, PublishedZone, Renewal};
+use crate::store::repo::published::{self, PublishedZone, Renewal};
 use crate::store::{Store, StoreError, Tx};
 
 const MAX_CONCURRENT_LOADS: usize = 4;
@@ -397,71 +396,4 @@ async fn compare_and_read(
     }
     Ok(finish(edit)
         .map_or(Comparison::NotServed(None), |zone| Comparison::Changed(Box::new(zone), LoadMethod::InFull)))
-}
-
-/// Builds a zone from its recordsets. Returns `None` if it cannot be served.
-fn build_zone(zone: PublishedZone, sets: Vec<PublishedSet>, with_sets: bool) -> Option<ZoneData> {
-    let version = read::version(zone)?;
-    let is_soa = |set: &PublishedSet| set.kind == RecordType::Soa && set.name == version.origin;
-    let (mut soa, sets): (Vec<_>, Vec<_>) = sets.into_iter().partition(is_soa);
-    let soa = read::soa(&version, soa.pop())?;
-    let origin = version.origin.clone();
-    let mut edit = ZoneEdit::new(version, 0);
-    put(&mut edit, &origin, soa);
-    if with_sets {
-        for set in sets.into_iter().filter(|set| set.kind != RecordType::Soa) {
-            if let Some(records) = read::records(&set.name, set.kind, set.ttl, &set.records) {
-                put(&mut edit, &set.name, records);
-            }
-        }
-    } else {
-        edit.only_soa();
-    }
-    finish(edit)
-}
-
-/// Applies journal entries to the in-memory zone. Returns `None` if they cannot produce `version`.
-fn by_journal(
-    known: &ZoneData,
-    version: &ZoneVersion,
-    soa: &RrSet,
-    lines: Vec<JournalEntry>,
-) -> Option<ZoneData> {
-    let old = known.version();
-    let comparable = old.generation <= version.generation
-        && old.default_ttl == version.default_ttl
-        && old.origin.as_str() == version.origin.as_str();
-    if !comparable {
-        return None;
-    }
-    let mut edit = ZoneEdit::from(known, version.clone());
-    for change in delta::fold(lines) {
-        let kind = change.kind;
-        if kind == RecordType::Soa {
-            continue;
-        }
-        let set = change.after.and_then(|set| {
-            read::records(&change.name, kind, set.ttl.unwrap_or(version.default_ttl), &set.records)
-        });
-        match set {
-            Some(set) => put(&mut edit, &change.name, set),
-            None => log(edit.remove(&change.name, kind.number())),
-        }
-    }
-    put(&mut edit, &version.origin, soa.clone());
-    finish(edit)
-}
-
-fn put(edit: &mut ZoneEdit, name: &Name, set: RrSet) {
-    log(edit.put(name, set));
-}
-
-fn log(result: Result<(), EditError>) {
-    if let Err(error) = result {
-        tracing::warn!(%error, "skipped invalid records");
-    }
-}
-
-fn finish(edit: ZoneEdit) -> Option<ZoneData> {
-    edit.finish().inspect_err(|error| tracing::warn!(%error, "zone is invalid and will not be served")).ok()
 }

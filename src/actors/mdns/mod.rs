@@ -9,6 +9,7 @@
 
 pub mod api;
 mod brakes;
+mod build;
 mod catch_up;
 mod change_feed;
 mod expiry;
