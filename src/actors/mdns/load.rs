@@ -7,6 +7,7 @@
 //! - The cost of an update is proportional to the change, not to the zone.
 //! - Lock order: the zone lock is taken before a permit, never while holding one.
 
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
@@ -19,6 +20,7 @@ use super::initial_load::InitialLoads;
 use super::ixfr_cache::{IxfrCache, is_small};
 use super::pools::PoolWatcher;
 use super::read;
+use super::update_loads::UpdateLoads;
 use crate::dns::authority::zone_table::Catalog;
 use crate::dns::wire::QName;
 use crate::dns::zone::{StoredZone, ZoneData, ZoneEdit};
@@ -40,6 +42,8 @@ const MAX_BATCHED_RECORDSETS: u32 = 5000;
 const MIN_BATCH_SIZE: usize = 4;
 /// Larger changes reload the whole zone.
 const MAX_JOURNAL_ENTRIES: u64 = 5000;
+/// Larger changes are not read together with those of other zones.
+const MAX_BATCHED_ENTRIES: u64 = 256;
 
 #[derive(Debug)]
 pub(super) struct Loader {
@@ -53,6 +57,7 @@ pub(super) struct Loader {
     ixfr_cache: Arc<IxfrCache>,
     counts: Mutex<LoadCounts>,
     initial_loads: InitialLoads,
+    update_loads: UpdateLoads,
     /// The zones that were loaded before the last restore or recheck.
     distrusted: Mutex<HashSet<ZoneId>>,
     pools: PoolWatcher,
@@ -64,6 +69,8 @@ pub(super) struct LoadCounts {
     pub(super) in_full: u64,
     pub(super) by_journal: u64,
     pub(super) batched: u64,
+    /// Reads that updated zones together. Those zones also count in `by_journal`.
+    pub(super) update_batches: u64,
 }
 
 /// Result of comparing the in-memory zone with the database.
@@ -78,6 +85,15 @@ enum LoadMethod {
     InFull,
     /// Contains the previous serial and the change, if it is small enough for the IXFR cache.
     ByJournal(Option<(Serial, Renewal)>),
+}
+
+/// The version for which a zone is loaded.
+#[derive(Debug, Clone)]
+pub(super) enum Wanted {
+    /// Whatever the database has now.
+    Latest,
+    AtLeast(Generation),
+    Exactly(PublishedZone),
 }
 
 /// A zone whose in-memory version differs from the published one.
@@ -98,6 +114,7 @@ impl Loader {
             ixfr_cache: Arc::default(),
             counts: Mutex::default(),
             initial_loads: InitialLoads::default(),
+            update_loads: UpdateLoads::default(),
             distrusted: Mutex::default(),
             pools: PoolWatcher::default(),
         }
@@ -145,8 +162,7 @@ impl Loader {
         id: ZoneId,
         published: Option<Generation>,
     ) -> Result<(), StoreError> {
-        let has = |published| self.catalog.version(id).is_some_and(|version| version.generation >= published);
-        self.load_unless(id, || published.is_some_and(has) && self.is_trusted(id)).await
+        self.load_wanted(id, published.map_or(Wanted::Latest, Wanted::AtLeast)).await
     }
 
     /// Loads a stale zone, unless memory has caught up in the meantime. An evicted zone is left to the request
@@ -164,20 +180,32 @@ impl Loader {
                 return Ok(());
             }
         }
-        self.load_unless(stale.id, || stale.published.as_ref().is_some_and(|zone| self.is_current(zone)))
-            .await
+        self.load_wanted(stale.id, stale.published.clone().map_or(Wanted::Latest, Wanted::Exactly)).await
     }
 
-    async fn load_unless(
-        self: &Arc<Self>,
-        id: ZoneId,
-        is_done: impl Fn() -> bool + Send,
-    ) -> Result<(), StoreError> {
-        if is_done() || (!self.catalog.is_loaded(id) && self.initial_loads.load(self, id).await?) {
+    /// Returns true if memory has the wanted version, so that nothing needs to be read.
+    pub(super) fn has(&self, id: ZoneId, wanted: &Wanted) -> bool {
+        match wanted {
+            Wanted::Latest => false,
+            Wanted::AtLeast(generation) => {
+                self.catalog.version(id).is_some_and(|version| version.generation >= *generation)
+                    && self.is_trusted(id)
+            }
+            Wanted::Exactly(zone) => self.is_current(zone),
+        }
+    }
+
+    async fn load_wanted(self: &Arc<Self>, id: ZoneId, wanted: Wanted) -> Result<(), StoreError> {
+        let is_done = self.has(id, &wanted)
+            || match self.catalog.is_loaded(id) {
+                true => self.whole && self.update_loads.load(self, id, wanted.clone()).await,
+                false => self.initial_loads.load(self, id).await?,
+            };
+        if is_done || self.has(id, &wanted) {
             return Ok(());
         }
         // Another load may complete it while this one waits for the zone lock.
-        self.load_single(id, is_done).await
+        self.load_single(id, || self.has(id, &wanted)).await
     }
 
     pub(super) async fn load_single(
@@ -200,6 +228,46 @@ impl Loader {
         let known = self.catalog.zone(id).filter(|_| is_trusted);
         let seen =
             self.store.read(|tx| Box::pin(compare_and_read(tx, id, known.as_deref(), self.whole))).await?;
+        self.apply(id, seen);
+        if !is_trusted {
+            self.distrusted.lock().remove(&id);
+        }
+        Ok(())
+    }
+
+    /// Updates zones from their journals, with one read. Returns those that are now current. It leaves out a zone whose
+    /// lock is taken, so that it waits for no large load.
+    pub(super) async fn update_batch(&self, ids: BTreeSet<ZoneId>) -> Result<BTreeSet<ZoneId>, StoreError> {
+        let (mut zone_locks, mut known) = (HashMap::new(), Vec::new());
+        for id in ids {
+            if let Entry::Vacant(stripe) = zone_locks.entry(stripe_of(id)) {
+                let Some(Ok(loads)) = self.zone_lock(id).map(AsyncMutex::try_lock) else { continue };
+                **stripe.insert(loads) += 1;
+            }
+            known.extend(self.catalog.zone(id).filter(|_| self.is_trusted(id)));
+        }
+        let mut updated = BTreeSet::new();
+        if known.is_empty() {
+            return Ok(updated);
+        }
+        let _permit = self.permits.acquire().await;
+        let versions =
+            known.iter().map(|zone| zone.version()).map(|old| (old.id, old.serial, old.generation));
+        let versions = &versions.collect::<Vec<_>>();
+        let renewals =
+            self.store.read(|tx| Box::pin(published::since_all(tx, versions, MAX_BATCHED_ENTRIES))).await?;
+        self.counts.lock().update_batches += 1;
+        for (zone, renewal) in known.iter().zip(renewals) {
+            if let Some(seen) = compare(zone, renewal, self.whole) {
+                self.apply(zone.version().id, seen);
+                updated.insert(zone.version().id);
+            }
+        }
+        Ok(updated)
+    }
+
+    /// Changes memory to what was read. The caller has held the zone's lock since before the read.
+    fn apply(&self, id: ZoneId, seen: Comparison) {
         match seen {
             Comparison::Unchanged => {}
             Comparison::NotServed(zone) => {
@@ -229,10 +297,6 @@ impl Loader {
                 self.catalog.store(StoredZone::compact(*zone));
             }
         }
-        if !is_trusted {
-            self.distrusted.lock().remove(&id);
-        }
-        Ok(())
     }
 
     /// Updates the zones that are in memory, and loads the others, small ones in batches, while the cache has room.
@@ -286,7 +350,7 @@ impl Loader {
     }
 
     fn zone_lock(&self, id: ZoneId) -> Option<&AsyncMutex<u64>> {
-        self.zone_locks.get(usize::try_from(id.uuid().as_u128() % LOCK_STRIPES as u128).unwrap_or(0))
+        self.zone_locks.get(stripe_of(id))
     }
 
     /// Returns, for each name, the stale zones that affect its answer.
@@ -350,6 +414,25 @@ impl Loader {
     }
 }
 
+fn stripe_of(id: ZoneId) -> usize {
+    usize::try_from(id.uuid().as_u128() % LOCK_STRIPES as u128).unwrap_or(0)
+}
+
+/// Compares a zone in memory with the changes since its version. Returns `None` if it must be read in full.
+fn compare(known: &ZoneData, renewal: Option<Renewal>, whole: bool) -> Option<Comparison> {
+    let Some(renewal) = renewal else { return Some(Comparison::NotServed(None)) };
+    let Some(version) = read::version(renewal.zone.clone()) else {
+        return Some(Comparison::NotServed(Some(renewal.zone)));
+    };
+    if version == *known.version() {
+        return Some(Comparison::Unchanged);
+    }
+    let cached_change = (whole && is_small(&renewal)).then(|| (known.version().serial, renewal.clone()));
+    let lines = renewal.lines.filter(|_| whole)?;
+    let zone = by_journal(known, &version, &read::soa(&version, renewal.soa)?, lines)?;
+    Some(Comparison::Changed(Box::new(zone), LoadMethod::ByJournal(cached_change)))
+}
+
 /// Compares a zone with its in-memory version and reads the journal or the full zone as needed.
 async fn compare_and_read(
     tx: &mut dyn Tx,
@@ -360,20 +443,8 @@ async fn compare_and_read(
     if let Some(known) = known {
         let old = known.version();
         let renewal = published::since(tx, id, (old.serial, old.generation), MAX_JOURNAL_ENTRIES).await?;
-        let Some(renewal) = renewal else { return Ok(Comparison::NotServed(None)) };
-        let Some(version) = read::version(renewal.zone.clone()) else {
-            return Ok(Comparison::NotServed(Some(renewal.zone)));
-        };
-        if version == *old {
-            return Ok(Comparison::Unchanged);
-        }
-        let cached_change = (whole && is_small(&renewal)).then(|| (old.serial, renewal.clone()));
-        if whole
-            && let Some(lines) = renewal.lines
-            && let Some(soa) = read::soa(&version, renewal.soa)
-            && let Some(zone) = by_journal(known, &version, &soa, lines)
-        {
-            return Ok(Comparison::Changed(Box::new(zone), LoadMethod::ByJournal(cached_change)));
+        if let Some(seen) = compare(known, renewal, whole) {
+            return Ok(seen);
         }
     }
     let Some((version, soa, mut transfer)) = read::open(tx, id).await? else {

@@ -23,6 +23,7 @@ mod notify_in;
 mod on_demand;
 mod pools;
 mod read;
+mod update_loads;
 mod updates;
 
 use std::sync::Arc;

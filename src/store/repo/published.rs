@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::dnssec::owners;
 use super::recordsets::Place;
-use super::{journal, occlusion, versions};
+use super::{BoundQuery, journal, occlusion, versions};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
@@ -191,17 +191,65 @@ pub async fn since(
     (serial, generation): (Serial, Generation),
     limit: u64,
 ) -> Result<Option<Renewal>, StoreError> {
+    let results = tx.query_all(since_queries(id, serial, generation, limit).into()).await?;
+    read_renewal(tx, results, generation, limit, Cost::Any).await
+}
+
+/// Like [`since`] for several zones, in the same order. A zone with a DNAME gets no entries, because the search for
+/// hidden recordsets could keep the others waiting.
+pub(crate) async fn since_all(
+    tx: &mut dyn Tx,
+    known: &[(ZoneId, Serial, Generation)],
+    limit: u64,
+) -> Result<Vec<Option<Renewal>>, StoreError> {
+    let queries =
+        known.iter().flat_map(|&(id, serial, generation)| since_queries(id, serial, generation, limit));
+    let queries = queries.collect();
+    let mut results = tx.query_merged(queries).await?.into_iter();
+    let mut renewals = Vec::with_capacity(known.len());
+    for &(_, _, generation) in known {
+        let own = results.by_ref().take(SINCE_QUERIES).collect();
+        renewals.push(read_renewal(tx, own, generation, limit, Cost::NoFurtherQuery).await?);
+    }
+    Ok(renewals)
+}
+
+const SINCE_QUERIES: usize = 6;
+
+/// What [`read_renewal`] may spend on finding out whether the changes affect hidden recordsets.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cost {
+    Any,
+    NoFurtherQuery,
+}
+
+fn since_queries(
+    id: ZoneId,
+    serial: Serial,
+    generation: Generation,
+    limit: u64,
+) -> [BoundQuery; SINCE_QUERIES] {
     let soa = "SELECT r.name, r.kind, r.ttl, r.records FROM recordsets r WHERE r.zone_id = $1 AND r.kind = 'SOA' \
                AND r.name_key = (SELECT z.name_key FROM zones z WHERE z.id = $1)";
-    let queries = vec![
+    [
         published_query(id),
         (soa.into(), args![id]),
         versions::find_query(id, serial),
         journal::between_query(id, generation, Generation::new(u64::MAX), limit.saturating_add(1)),
         owners::changes_query(id, generation, limit.saturating_add(1)),
         occlusion::has_dname_query(id),
-    ];
-    let mut results = tx.query_all(queries).await?.into_iter();
+    ]
+}
+
+/// Decodes the results of [`since_queries`].
+async fn read_renewal(
+    tx: &mut dyn Tx,
+    results: Vec<Vec<Row>>,
+    generation: Generation,
+    limit: u64,
+    cost: Cost,
+) -> Result<Option<Renewal>, StoreError> {
+    let mut results = results.into_iter();
     let mut next = || results.next().unwrap_or_default().into_iter();
     let (mut zone, mut soa, mut version, lines, signed) = (next(), next(), next(), next(), next());
     let has_dname = next().next().is_some();
@@ -220,7 +268,8 @@ pub async fn since(
         && is_all
         && zone.kind == ZoneKind::Primary
         && (has_dname || lines.iter().chain(&later).any(|change| change.kind == RecordType::DNAME))
-        && occlusion::affects_hidden(tx, id, &zone.name, &lines, &later).await?;
+        && (cost == Cost::NoFurtherQuery
+            || occlusion::affects_hidden(tx, zone.id, &zone.name, &lines, &later).await?);
     for row in signed.filter(|_| is_all) {
         lines.extend(owners::entries(row)?);
     }

@@ -108,11 +108,15 @@ pub async fn zones_are_published_and_read_back_together(bench: Bench) {
         })
         .await;
     assert_eq!(bench.read(|tx| Box::pin(super::published_since(tx, position, 9))).await.len(), 5);
+    let known = &all.iter().map(|old| (old.id, old.serial, old.progress.generation)).collect::<Vec<_>>();
+    let mut together = bench.read(|tx| Box::pin(published::since_all(tx, known, 9))).await.into_iter();
     for (n, old) in all.iter().enumerate() {
         let new = bench.read(|tx| Box::pin(zones::get_any(tx, old.id))).await.unwrap();
         assert!(new.serial.is_newer_than(old.serial) && !new.progress.is_unpublished());
         let known = (old.serial, old.progress.generation);
         let read = bench.read(|tx| Box::pin(published::since(tx, old.id, known, 9))).await.unwrap();
+        let merged = together.next().flatten().unwrap();
+        assert_eq!((&merged.zone, &merged.soa, &merged.lines), (&read.zone, &read.soa, &read.lines));
         assert_eq!(read.soa.unwrap().records, [soa(&new)]);
         let kinds = read.lines.map(|lines| lines.iter().map(|line| line.kind).collect::<Vec<_>>());
         assert_eq!(kinds, (n != 3).then(|| vec![RecordType::A, RecordType::Soa]), "{n}");

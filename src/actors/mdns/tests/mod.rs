@@ -25,6 +25,7 @@ use crate::domain::zone::status::{Action, Progress, Status};
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
 use crate::store::repo::{journal, recordsets, versions, zones};
 
+mod batches;
 mod cache;
 mod change_feed;
 mod floods;
