@@ -8,6 +8,7 @@ mod convergence;
 mod hangs;
 mod haproxy;
 mod large_files;
+mod lists;
 mod observed;
 mod producers;
 mod slow;

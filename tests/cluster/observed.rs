@@ -18,7 +18,7 @@ pub(crate) struct Observed {
     pub(crate) collector: Collector,
     pub(crate) dns: SocketAddr,
     pub(crate) folder: TempDir,
-    api: SocketAddr,
+    pub(crate) api: SocketAddr,
 }
 
 impl Observed {

@@ -28,6 +28,8 @@ mod updates;
 
 use std::sync::Arc;
 
+use futures::future::join_all;
+
 use crate::actors::central::api::Central;
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
@@ -44,6 +46,7 @@ pub(crate) use brakes::UpdateBrakes;
 pub use change_feed::Follower;
 
 use api::ZonePublished;
+use api::lists::ZonesPublished;
 use catch_up::CatchUp;
 use expiry::ExpiryReader;
 use freshness::Freshness;
@@ -174,6 +177,13 @@ impl MdnsService {
 impl Handle<ZonePublished> for MdnsService {
     async fn handle(&self, _cx: &Cx, message: ZonePublished) -> Result<(), Fault> {
         self.loader.load_since(message.zone, message.generation).await.map_err(|error| fault(&error))
+    }
+}
+
+impl Handle<ZonesPublished> for MdnsService {
+    async fn handle(&self, _cx: &Cx, ZonesPublished(zones): ZonesPublished) -> Result<(), Fault> {
+        let loads = zones.iter().map(|message| self.loader.load_since(message.zone, message.generation));
+        join_all(loads).await.into_iter().collect::<Result<(), _>>().map_err(|error| fault(&error))
     }
 }
 

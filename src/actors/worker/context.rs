@@ -7,6 +7,7 @@ use super::api::Worker;
 use super::audit::Listings;
 use super::backends::pool_cache::PoolCache;
 use super::propagate::context::PropagationContext;
+use super::publish::announce::ListSupport;
 use super::publish::queue::PublishQueue;
 use super::publish::throttle::Throttle;
 use super::reports::Reports;
@@ -29,6 +30,7 @@ pub(super) struct WorkerContext {
     pub(super) pool_cache: PoolCache,
     pub(super) throttle: Throttle,
     pub(super) publish_queue: PublishQueue,
+    pub(super) list_support: ListSupport,
     pub(super) registry: Arc<TaskRegistry>,
     /// One permit per zone being propagated. Per pool, so that slow name servers do not delay other pools.
     pub(super) permits: KeyedSemaphore<PoolId>,

@@ -38,6 +38,7 @@ use self::context::WorkerContext;
 use self::propagate::context::PropagationContext;
 use self::propagate::master_health::MasterHealth;
 use self::propagate::tsig::SignerCache;
+use self::publish::announce::ListSupport;
 use self::publish::queue::PublishQueue;
 use self::publish::throttle::Throttle;
 pub(crate) use self::secondary::MasterAccess;
@@ -140,6 +141,7 @@ impl WorkerService {
             pool_cache: PoolCache::new(parts.backends),
             throttle,
             publish_queue: PublishQueue::default(),
+            list_support: ListSupport::default(),
             registry: TaskRegistry::new(limit.saturating_mul(TASKS_PER_PERMIT)),
             permits: KeyedSemaphore::new(limit),
             secondaries,

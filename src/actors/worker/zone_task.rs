@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until};
 
 use super::api::PublishZone;
 use super::backends::ZoneSpec;
@@ -26,13 +26,13 @@ use super::propagate::notify::{NotifySender, soa_record};
 use super::propagate::observer::MAX_TRACES;
 use super::propagate::propagation::{Propagation, Report};
 use super::propagate::push::PushAction;
+use super::publish::announce::announce;
 use super::publish::evaluate::{CLAIM_MARGIN, Evaluation, evaluate_zone};
 use super::publish::queue::{EvaluationResult, enqueue};
 use super::task_registry::TaskGuard;
 use crate::actors::central::api::propagation::ReportProblems;
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::central::api::work::{ClaimedZone, PoolVersion};
-use crate::actors::mdns::api::ZonePublished;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{InstanceId, NameserverId};
@@ -54,9 +54,6 @@ const PERMIT_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 /// Interval at which a slow propagation tells central what it is waiting for, if that has changed.
 const PROBLEM_INTERVAL: Duration = Duration::from_secs(5);
 const RPC_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a propagation waits for the broker to confirm the fanout to mdns. The confirm takes seconds if a queue is on
-/// an unreachable broker node, and the message is delivered to the others without it.
-const FANOUT_WAIT: Duration = Duration::from_millis(250);
 
 pub(super) struct ZoneTask {
     core: Arc<WorkerContext>,
@@ -242,8 +239,8 @@ impl ZoneTask {
                 tracing::error!(%zone_id, "the zone's pool does not exist");
                 self.report(Report { generation, outcome: Outcome::Failed }).await;
             }
-            Ok(Evaluation::Claimed { zone, bound_pool }) => {
-                self.accept_work(PendingWork { zone, bound_pool, at: Instant::now() }).await;
+            Ok(Evaluation::Claimed { zone, bound_pool, is_announced }) => {
+                self.accept_work(PendingWork { zone, bound_pool, at: Instant::now() }, is_announced).await;
             }
             Err(error) => {
                 tracing::warn!(%zone_id, %error, "failed to evaluate and publish zone");
@@ -284,7 +281,7 @@ impl ZoneTask {
             .is_ok()
     }
 
-    async fn accept_work(&mut self, work: PendingWork) {
+    async fn accept_work(&mut self, work: PendingWork, is_announced: bool) {
         for span in self.guard.take_spans() {
             span.child_since(None, SpanKind::Internal)
                 .name("publish")
@@ -292,13 +289,9 @@ impl ZoneTask {
             self.spans.push(span);
         }
         self.spans.truncate(MAX_TRACES);
-        let progress = &work.zone.progress;
-        let generation = (!progress.is_deleting()).then_some(progress.published);
-        let message = ZonePublished { zone: work.zone.id, generation };
-        if let Ok(Err(fault)) =
-            timeout(FANOUT_WAIT, self.core.mdns.fanout(&context_within(&self.spans), message)).await
-        {
-            tracing::debug!(%fault, "failed to notify mdns; it will pick up the change from the feed");
+        // The message of a batch carries no trace.
+        if !is_announced || !self.spans.is_empty() {
+            announce(&self.core, &context_within(&self.spans), &work.zone).await;
         }
         if work.bound_pool.catalog.as_ref().is_some_and(|catalog| catalog.id == work.zone.id) {
             return self.announce_catalog(&work).await;

@@ -19,6 +19,7 @@ use crate::actors::producer::SERVICES;
 use crate::actors::producer::api::Producer;
 use crate::config::CoordinatorKind;
 use crate::domain::ids::InstanceId;
+use crate::domain::service::announcements::READS_LISTS;
 use crate::domain::service::brakes::{BRAKES_UPDATES, Brakes};
 use crate::domain::service::setup::{CLOCK, COORDINATOR, POLICY, POOL, PROBLEM, SOLO};
 use crate::domain::service::status::Health;
@@ -63,6 +64,7 @@ impl Setup {
         }
         if service == Mdns::NAME {
             told.insert(BRAKES_UPDATES.to_owned(), true.to_string());
+            told.insert(READS_LISTS.to_owned(), true.to_string());
         }
         if service == Central::NAME {
             told.extend(self.pools.iter().map(|(pool, digest)| (format!("{POOL}{pool}"), digest.clone())));

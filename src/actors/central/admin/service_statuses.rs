@@ -6,21 +6,25 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::actors::central::api::lists::MdnsReadsLists;
 use crate::actors::central::api::services::{
     FindServiceStatuses, GetServiceStatus, Heartbeat, SweepServiceStatuses,
 };
 use crate::actors::central::error::CentralError;
+use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::{CentralService, refusals};
+use crate::actors::mdns::api::Mdns;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::ids::ServiceStatusId;
 use crate::domain::page::Page;
+use crate::domain::service::announcements::all_read_lists;
 use crate::domain::service::setup;
 use crate::domain::service::status::ServiceStatus;
 use crate::domain::time::Timestamp;
 use crate::store::repo::admin::statuses;
 use crate::store::repo::{fences, idempotency};
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Service as _};
 
 /// An instance with a heartbeat this recent may have got its lease after the list of leases was read.
 const LEASE_GRACE: Duration = Duration::from_secs(2);
@@ -58,6 +62,14 @@ impl Handle<Heartbeat> for CentralService {
             .transact(|tx| Box::pin(async { Ok::<_, CentralError>(statuses::heartbeat(tx, &beat).await?) }))
             .await?;
         Ok(())
+    }
+}
+
+impl Handle<MdnsReadsLists> for CentralService {
+    async fn handle(&self, cx: &Cx, _: MdnsReadsLists) -> Result<bool, Fault> {
+        expect_worker(cx)?;
+        let instances = self.store.read(|tx| Box::pin(statuses::of_service(tx, Mdns::NAME))).await;
+        Ok(all_read_lists(&instances.map_err(CentralError::Store)?))
     }
 }
 

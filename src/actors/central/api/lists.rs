@@ -7,10 +7,15 @@ use super::status::ReportZone;
 use crate::rpcs;
 
 rpcs! { @visibility pub(crate), Central;
-    "zones_reported" ReportZones => Vec<bool>, repeatable;
+    "zones_reported"   ReportZones    => Vec<bool>, repeatable;
+    "mdns_reads_lists" MdnsReadsLists => bool,      repeatable;
 }
 
 /// Stores the reports that need not wait for a lock, and says of each whether it was stored. The sender repeats the
 /// others as [`ReportZone`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ReportZones(pub Vec<ReportZone>);
+
+/// Asks whether every running mdns accepts an announcement of several zones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct MdnsReadsLists;

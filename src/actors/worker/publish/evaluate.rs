@@ -32,6 +32,8 @@ pub(crate) enum Evaluation {
     Claimed {
         zone: Box<ClaimedZone>,
         bound_pool: Arc<BoundPool>,
+        /// Every mdns has been told, together with other zones.
+        is_announced: bool,
     },
 }
 
@@ -92,7 +94,7 @@ async fn evaluate(
         ZoneState::Claimed(zone) => {
             core.throttle.record_publish(zone.changes, zone.since_last_publish);
             match bound.get(&zone.pool_id) {
-                Some(pool) => Evaluation::Claimed { zone, bound_pool: Arc::clone(pool) },
+                Some(pool) => Evaluation::Claimed { zone, bound_pool: Arc::clone(pool), is_announced: false },
                 None => Evaluation::NoPool(zone.progress.generation),
             }
         }

@@ -13,6 +13,7 @@ use futures::future::{join, join_all};
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, oneshot};
 
+use super::announce::announce_all;
 use super::evaluate::{Evaluation, evaluate_unlocked, evaluate_zone};
 use super::throttle::PublishPermit;
 use crate::actors::worker::context::WorkerContext;
@@ -77,11 +78,12 @@ async fn run_batch(core: Arc<WorkerContext>, permit: PublishPermit, own: ZoneId)
     };
     let evaluate = async {
         zones.iter().for_each(|zone| core.registry.clear_wakeup(*zone));
-        let found = evaluate_unlocked(&core, &zones).await.unwrap_or_else(|error| {
+        let mut found = evaluate_unlocked(&core, &zones).await.unwrap_or_else(|error| {
             tracing::debug!(%error, zones = zones.len(), "batch failed; retrying per zone");
             HashMap::new()
         });
         drop(is_running);
+        announce_all(&core, &mut found).await;
         deliver(&core, batch, found).await
     };
     let ((), published) = join(pace, evaluate).await;

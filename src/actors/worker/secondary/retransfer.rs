@@ -13,7 +13,9 @@ use crate::domain::ids::ZoneId;
 
 pub(super) async fn retransfer(core: &Arc<WorkerContext>, id: ZoneId) {
     let (zone, bound_pool) = match evaluate_zone(core, id, true).await {
-        Ok(Evaluation::Claimed { zone, bound_pool }) if !zone.progress.is_deleting() => (zone, bound_pool),
+        Ok(Evaluation::Claimed { zone, bound_pool, .. }) if !zone.progress.is_deleting() => {
+            (zone, bound_pool)
+        }
         Ok(_) => return,
         Err(fault) => {
             return tracing::warn!(zone_id = %id, %fault, "failed to read the pool for a forced transfer");

@@ -3,6 +3,8 @@
 //! Invariant: a message is only a wake-up, sent to every instance. Zone data comes from the database, and the change
 //! feed covers lost messages.
 
+pub(crate) mod lists;
+
 use serde::{Deserialize, Serialize};
 
 use crate::actors::tables::tables;
@@ -19,7 +21,7 @@ impl Service for Mdns {
     const NAME: &'static str = "mdns";
 }
 
-tables!(self);
+tables!(self, lists);
 
 rpcs! { Mdns;
     "zone_published" ZonePublished => (), repeatable, key = zone, schema = 2, older = ZonePublishedV1;
