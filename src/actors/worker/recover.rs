@@ -4,6 +4,7 @@
 //! - A zone is retried at most once per backoff interval, which grows while it lags.
 //! - A zone that already has a task in this worker is not restarted. The task is woken only if the zone is in ERROR and
 //!   its backoff was ended, by a recheck or a pool update.
+//! - The time that zones currently wait to be published does not count as lag, up to `batch_window_max`.
 //! - A zone that this worker has no capacity for stays due.
 
 use std::time::Duration;
@@ -21,7 +22,10 @@ impl Handle<RecoverShards> for WorkerService {
     async fn handle(&self, cx: &Cx, message: RecoverShards) -> Result<Recovered, Fault> {
         let RecoverShards { leases, limit, tick } = message;
         let (core, recovery, cx) = (&self.core, self.core.recovery, &cx.as_system());
-        let (overdue_by, max_ahead) = (recovery.retry_first, recovery.retry_max.saturating_mul(2));
+        // While the throttle holds zones back here, it probably does so in the other workers too. Such a zone is not lost.
+        let held_back = core.publish_queue.longest_wait().min(core.ctx.config.batch_window_max);
+        let (overdue_by, max_ahead) =
+            (recovery.retry_first.saturating_add(held_back), recovery.retry_max.saturating_mul(2));
         let find = FindLagging { leases: leases.clone(), limit, overdue_by, max_ahead };
         let LaggingZones { due_by, zones: lagging } = core.ctx.central.service.call(cx, find).await?;
         let (mut zones, mut started) = (Vec::with_capacity(lagging.len()), 0);

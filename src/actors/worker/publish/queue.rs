@@ -8,10 +8,12 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::{join, join_all};
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, oneshot};
+use tokio::time::Instant;
 
 use super::announce::announce_all;
 use super::evaluate::{Evaluation, evaluate_unlocked, evaluate_zone};
@@ -31,7 +33,8 @@ type Entry = (ZoneId, oneshot::Sender<EvaluationResult>);
 
 #[derive(Debug, Default)]
 pub(crate) struct PublishQueue {
-    entries: Mutex<VecDeque<Entry>>,
+    /// Oldest first, each with the time at which it was queued.
+    entries: Mutex<VecDeque<(Entry, Instant)>>,
     /// Held from the start of a batch until the next one is due, so that zones accumulate for it.
     batch_lock: AsyncMutex<()>,
 }
@@ -40,17 +43,29 @@ impl PublishQueue {
     /// Takes up to `limit` entries: the permit holder's zone, then the oldest. Skips entries whose receiver is gone.
     fn take_batch(&self, own: ZoneId, limit: usize) -> Vec<Entry> {
         let mut entries = self.entries.lock();
-        let position = entries.iter().position(|(zone, _)| *zone == own);
+        let position = entries.iter().position(|((zone, _), _)| *zone == own);
         let own = position.and_then(|position| entries.remove(position));
         let others = std::iter::from_fn(|| entries.pop_front());
-        own.into_iter().chain(others).filter(|(_, sender)| !sender.is_closed()).take(limit).collect()
+        let all = own.into_iter().chain(others).map(|(entry, _)| entry);
+        all.filter(|(_, sender)| !sender.is_closed()).take(limit).collect()
+    }
+
+    fn push(&self, entry: Entry) {
+        self.entries.lock().push_back((entry, Instant::now()));
+    }
+
+    /// How long the oldest zone has waited in the queue.
+    pub(crate) fn longest_wait(&self) -> Duration {
+        let entries = self.entries.lock();
+        let oldest = entries.iter().find(|((_, sender), _)| !sender.is_closed());
+        oldest.map_or(Duration::ZERO, |(_, queued_at)| queued_at.elapsed())
     }
 }
 
 /// Queues a zone and waits for its evaluation. Returns `None` if the worker stops.
 pub(crate) async fn enqueue(core: Arc<WorkerContext>, zone: ZoneId) -> Option<EvaluationResult> {
     let (sender, mut found) = oneshot::channel();
-    core.publish_queue.entries.lock().push_back((zone, sender));
+    core.publish_queue.push((zone, sender));
     tokio::select! {
         biased;
         found = &mut found => return found.ok(),
@@ -138,7 +153,7 @@ mod tests {
         let mut answers = Vec::new();
         for zone in &zones {
             let (sender, answer) = oneshot::channel();
-            publish_queue.entries.lock().push_back((*zone, sender));
+            publish_queue.push((*zone, sender));
             answers.push(answer);
         }
         let take_batch = |own, limit| {

@@ -283,6 +283,22 @@ fn new_zones_skip_the_publish_throttle() {
 }
 
 #[test]
+fn recovery_leaves_zones_to_the_throttle_for_the_longest_batch_window() {
+    run_paused(async {
+        let fx = Fixture::new().await;
+        let worker = fx.worker().await;
+        let throttle = &worker.service.core.throttle;
+        let _permits = futures::future::join_all((0..4).map(|_| throttle.acquire())).await;
+        fx.nudge(&fx.create("queued.example.").await).await;
+        fx.create("elsewhere.example.").await;
+        tokio::time::sleep(Duration::from_secs(14)).await;
+        assert_eq!(fx.recover().await, 0);
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        assert_eq!(fx.recover().await, 1);
+    });
+}
+
+#[test]
 fn stalled_propagation_releases_its_permit() {
     run_paused(async {
         let fx = Fixture::new().await;
