@@ -6,19 +6,24 @@ use std::sync::Arc;
 use crate::support::central::{Rig, member, name, new_set, new_zone, refused_as, rig, stored};
 use crate::support::postgres::Postgres;
 use ordain::actors::central::api::recordsets::{DeleteRecordset, UpdateRecordset};
+use ordain::actors::central::api::work::Reschedule;
 use ordain::actors::central::api::zones::{DeleteZone, UpdateZone};
 use ordain::config::{CentralConfig, Config};
 use ordain::domain::ids::ProjectId;
+use ordain::domain::service::shard::Shard;
+use ordain::domain::service::shard_lease::ShardLease;
+use ordain::domain::service::tick::Tick;
 use ordain::domain::tenancy::quota::{QuotaRules, Quotas};
+use ordain::domain::time::Timestamp;
 use ordain::domain::zone::recordset::RecordsetChanges;
 use ordain::domain::zone::{Zone, ZoneChanges};
 use ordain::store::repo::zones::{self, CreateRequest};
 use ordain::store::{Mode, Store, StoreError};
 use ordain::transport::{
-    Chaos, ChaosPlan, InProcess, OnceKey, RetryPolicy, Transport, run_paused, run_threaded,
+    Chaos, ChaosPlan, Cx, InProcess, OnceKey, RetryPolicy, Transport, run_paused, run_threaded,
 };
 
-use crate::support::wait::LIMIT;
+use crate::support::wait::{LIMIT, until_async};
 
 async fn on_postgres(postgres: &Postgres, config: CentralConfig) -> Rig {
     let store = Store::open(&postgres.database().await).await.unwrap();
@@ -212,5 +217,33 @@ fn only_conflicting_zone_creations_block() {
         tokio::time::timeout(LIMIT, all_wait).await.unwrap();
         first.rollback().await;
         drop(waiting);
+    });
+}
+
+#[test]
+fn rescheduling_holds_no_free_zone_while_it_waits_for_a_locked_one() {
+    let postgres = Postgres::shared();
+    run_threaded(async {
+        let rig = on_postgres(postgres, Config::default().central).await;
+        let mut ids = Vec::new();
+        for n in 0..3 {
+            ids.push(rig.central.call(&member("p1"), new_zone(&format!("z{n}.example."))).await.unwrap().id);
+        }
+        let mut holder = rig.store.begin(Mode::Write).await.unwrap();
+        zones::lock(&mut *holder, ids[1]).await.unwrap();
+        let rescheduled = async || {
+            let sql = "SELECT id FROM zones WHERE attempts = 7";
+            rig.store.read(|tx| tx.query(sql.into(), Vec::new())).await.unwrap().len()
+        };
+        let leases = vec![ShardLease { first: Shard::FIRST, last: Shard::LAST, token: 1 }];
+        let zones = ids.iter().map(|id| (*id, 7, Timestamp::from_micros(1))).collect();
+        let (cx, message) =
+            (Cx::system(LIMIT), Reschedule { tick: Tick::new("recovery", &leases, 0, 1), leases, zones });
+        let release = async {
+            until_async("the free zones are rescheduled", async || rescheduled().await == 2).await;
+            holder.rollback().await;
+        };
+        tokio::join!(rig.central.call(&cx, message), release).0.unwrap();
+        assert_eq!(rescheduled().await, 3);
     });
 }

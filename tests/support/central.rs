@@ -44,8 +44,8 @@ pub(crate) async fn rig(store: Store, transport: Arc<dyn Transport>, config: Cen
     let worker = Fake::<Worker>::on(|_: PublishZone| Ok(())).mount(&*transport).await.unwrap();
     let policy = PolicyInForce::new(Policy::defaults().unwrap());
     let state = CentralService::new(store.clone(), clock, policy, config, transport.service_ref());
-    let inbox =
-        Host::start(Arc::new(state), api::routes(), HostConfig::default(), &Place::current().unwrap());
+    let routes = api::routes().and(api::work::routes());
+    let inbox = Host::start(Arc::new(state), routes, HostConfig::default(), &Place::current().unwrap());
     let serving = transport.serve(Central::endpoint(), inbox).await.unwrap();
     Rig { central: transport.service_ref(), store, _mounted: (serving, worker) }
 }

@@ -56,18 +56,26 @@ impl Handle<FindLagging> for ZoneWork {
 impl Handle<Reschedule> for ZoneWork {
     async fn handle(&self, _cx: &Cx, m: Reschedule) -> Result<(), Fault> {
         let (m, now) = (&m, self.clock.now());
-        let stored = self.store.transact(|tx| {
+        let free = self.store.transact(|tx| {
             Box::pin(async move {
                 let shards = m.zones.iter().map(|(zone, ..)| Shard::of(*zone)).collect();
                 fences::claim_shards(tx, &m.leases, shards).await?;
-                if idempotency::claim(tx, m.tick.as_str(), now).await? {
-                    for (zone, attempts, due) in &m.zones {
-                        zones::schedule(tx, *zone, *attempts, *due).await?;
-                    }
+                match idempotency::claim(tx, m.tick.as_str(), now).await? {
+                    true => zones::schedule_free(tx, &m.zones).await,
+                    false => Ok(Vec::new()),
                 }
-                Ok(())
             })
         });
-        stored.await.map_err(fault)
+        // A transaction that waits for one zone holds no other, whose writers would wait too.
+        for (zone, attempts, due) in free.await.map_err(fault)? {
+            let locked = self.store.transact(|tx| {
+                Box::pin(async move {
+                    fences::claim_shards(tx, &m.leases, std::iter::once(Shard::of(zone)).collect()).await?;
+                    zones::schedule(tx, zone, attempts, due).await
+                })
+            });
+            locked.await.map_err(fault)?;
+        }
+        Ok(())
     }
 }

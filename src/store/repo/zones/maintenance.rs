@@ -5,6 +5,7 @@
 //! - Each publish or deletion gets a feed position greater than all those visible to its transaction, even if the clock
 //!   goes back.
 
+use std::collections::HashSet;
 use std::ops::RangeInclusive;
 
 use super::super::shards;
@@ -22,6 +23,9 @@ use crate::store::error::StoreError;
 use crate::store::repo::published::WITHHELD;
 use crate::store::sql::Query;
 use crate::store::value::args;
+
+/// Zones per locking query.
+const MAX_LOCKED_AT_ONCE: usize = 1024;
 
 /// A zone whose latest generation has not reached the name servers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,9 +73,35 @@ pub async fn schedule(
     attempts: u32,
     next: Timestamp,
 ) -> Result<(), StoreError> {
-    let sql = "UPDATE zones SET attempts = $1, next_attempt_at = $2 WHERE id = $3";
-    tx.run(sql, args![attempts, next, zone]).await?;
+    tx.run(SCHEDULE, args![attempts, next, zone]).await?;
     Ok(())
+}
+
+const SCHEDULE: &str = "UPDATE zones SET attempts = $1, next_attempt_at = $2 WHERE id = $3";
+
+/// Like [`schedule`] for several zones, without waiting for a lock. Returns those that it skipped.
+pub(crate) async fn schedule_free(
+    tx: &mut dyn Tx,
+    zones: &[(ZoneId, u32, Timestamp)],
+) -> Result<Vec<(ZoneId, u32, Timestamp)>, StoreError> {
+    let mut rows = Vec::new();
+    let mut skipped = Vec::new();
+    for zones in zones.chunks(MAX_LOCKED_AT_ONCE) {
+        let mut query = Query::new("SELECT z.id FROM zones z WHERE z.id IN ");
+        query
+            .bind_set(zones.iter().map(|(id, ..)| (*id).into()).collect())
+            .push(tx.dialect().for_update_if_free());
+        let free = tx.rows(query.sql, query.args).await?.into_iter().map(|mut row| row.id("id"));
+        let mut free = free.collect::<Result<HashSet<ZoneId>, _>>()?;
+        for &(id, attempts, next) in zones {
+            match free.remove(&id) {
+                true => rows.push(args![attempts, next, id]),
+                false => skipped.push((id, attempts, next)),
+            }
+        }
+    }
+    tx.update_each(SCHEDULE, 0, rows, "zone").await?;
+    Ok(skipped)
 }
 
 /// A change feed entry, which reports that a zone's published state changed.

@@ -28,11 +28,11 @@ pub use self::find::find;
 pub use self::hidden::{discard, hide, reveal};
 pub use self::locks::{hold_for_create, hold_for_delete, hold_key_names, hold_pools};
 pub(crate) use self::locks::{hold_secret_keys, hold_tokens};
-pub(crate) use self::maintenance::feed_page;
 pub use self::maintenance::{
     Lagging, Published, append_to_feed, empty, in_pool, in_shards, lagging, mark_pending, published_after,
     purge, purgeable, schedule,
 };
+pub(crate) use self::maintenance::{feed_page, schedule_free};
 pub(crate) use self::tree::ancestors_of_all;
 pub use self::tree::{
     Around, ancestors, by_name, children_count, children_of_project, descendants, last_serial, reparent,
