@@ -6,6 +6,7 @@
 //! Invariants:
 //! - Each pass rereads the last 5 s, because changes can commit out of order.
 //! - Every 30 s a pass rereads 120 s, to cover the slowest transaction.
+//! - Either ends once the feed has stood still for that long. Any later change is after the newest one that was read.
 //! - Every 10 min a sweep starts, which also evicts zones whose rows were purged.
 //! - A restore or a recheck starts a sweep that reads every zone in memory again.
 
@@ -32,9 +33,8 @@ use crate::transport::{Cx, Fault};
 const PAGE_SIZE: u32 = 1000;
 /// Recent changes wait for at most this many pages of a sweep.
 const SWEEP_PAGES_PER_PASS: usize = 10;
-/// In feed positions, which are microseconds unless changes arrive faster than that.
-const OVERLAP: i64 = 5_000_000;
-const LONG_OVERLAP: i64 = 120_000_000;
+const OVERLAP: Duration = Duration::from_secs(5);
+const LONG_OVERLAP: Duration = Duration::from_secs(120);
 const LONG_OVERLAP_INTERVAL: Duration = Duration::from_secs(30);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(600);
 
@@ -52,12 +52,31 @@ pub struct Follower {
 struct Cursor {
     /// The newest position read; `None` before the first sweep.
     position: Option<i64>,
+    /// When the position was last set to another value.
+    moved: Option<Instant>,
+    /// The starts of the last complete passes.
+    last_pass: Option<Instant>,
     last_long_pass: Option<Instant>,
     /// The start of the last complete sweep that loaded zones.
     swept: Option<Instant>,
     sweep: Option<Sweep>,
     /// The pools' rounds of checks at the last pass.
     rounds: Option<Vec<i64>>,
+}
+
+impl Cursor {
+    fn move_to(&mut self, position: i64) {
+        if self.position.replace(position) != Some(position) {
+            self.moved = Some(Instant::now());
+        }
+    }
+
+    /// The feed positions to reread, which are microseconds unless changes arrive faster than that. A change before the
+    /// cursor began to commit before the cursor moved, so a pass that started `overlap` later has seen it.
+    fn to_reread(&self, overlap: Duration, last_pass: Option<Instant>) -> i64 {
+        let is_seen = self.moved.zip(last_pass).is_some_and(|(moved, pass)| pass >= moved + overlap);
+        if is_seen { 0 } else { i64::try_from(overlap.as_micros()).unwrap_or(i64::MAX) }
+    }
 }
 
 #[derive(Debug)]
@@ -121,17 +140,22 @@ impl Follower {
     async fn follow(&self, cursor: &mut Cursor) -> Result<(), StoreError> {
         let Some(position) = cursor.position else { return Ok(()) };
         let (started, is_long) = (Instant::now(), is_due(cursor.last_long_pass, LONG_OVERLAP_INTERVAL));
-        let overlap = if is_long { LONG_OVERLAP } else { OVERLAP };
+        let overlap = match is_long {
+            true => cursor.to_reread(LONG_OVERLAP, cursor.last_long_pass),
+            false => cursor.to_reread(OVERLAP, cursor.last_pass),
+        };
         let mut after = (position.saturating_sub(overlap), Uuid::max().into());
         loop {
             let page = self.apply_page(&mut after).await?;
-            if !page.is_empty() {
-                cursor.position = Some(after.0);
+            // A page of the overlap that is not the last one says nothing about the end of the feed.
+            if !page.is_empty() && (after.0 > position || is_last(&page)) {
+                cursor.move_to(after.0);
             }
             if is_last(&page) {
                 break;
             }
         }
+        cursor.last_pass = Some(started);
         if is_long {
             cursor.last_long_pass = Some(started);
         }
@@ -146,7 +170,9 @@ impl Follower {
                 let started = Instant::now();
                 let end = self.loader.store().read(|tx| Box::pin(zones::feed_end(tx))).await?;
                 // A restored database may end before the last position.
-                cursor.position = Some(cursor.position.map_or(end, |position| position.min(end)));
+                if cursor.position.is_none_or(|position| end < position) {
+                    (cursor.position, cursor.moved) = (Some(end), Some(Instant::now()));
+                }
                 cursor.last_long_pass.get_or_insert(started);
                 let loaded = catalog.ids().into_iter().map(|id| (id, false)).collect();
                 none.insert(Sweep {

@@ -24,6 +24,33 @@ async fn late_commit_is_found_by_the_long_overlap() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn idle_follower_stops_rereading_until_the_next_change() {
+    let fx = Fixture::new().await;
+    let id = fx.create("example.org.", 1).await;
+    let mdns = fx.mdns(true);
+    mdns.load().await.unwrap();
+    let run_for = async |seconds| {
+        for _ in 0..seconds {
+            tokio::time::advance(Duration::from_secs(1)).await;
+            mdns.follower().catch_up().await.unwrap();
+        }
+    };
+    run_for(150).await;
+    // No transaction publishes without a new position, so only rereading can show this version.
+    fx.change(id, "w0.example.org.", Some("192.0.2.9")).await;
+    fx.run("UPDATE zones SET published_generation = generation").await;
+    run_for(60).await;
+    assert_eq!(addresses(&mdns, "w0.example.org.").await, "192.0.2.1");
+
+    fx.create("example.net.", 1).await;
+    run_for(1).await;
+    fx.create("late.example.", 1).await;
+    fx.run("UPDATE zones SET feed_at = feed_at - 3000000 WHERE name = 'late.example.'").await;
+    run_for(1).await;
+    assert_eq!(addresses(&mdns, "w0.late.example.").await, "192.0.2.1");
+}
+
+#[tokio::test(start_paused = true)]
 async fn database_restore_rolls_memory_back() {
     let fx = Fixture::new().await;
     let id = fx.create("example.org.", 1).await;
