@@ -11,7 +11,12 @@ const SPARE_WAL_SEGMENTS: usize = 24;
 /// Starts a server with preallocated WAL segments, like one that has run for a while. A new server creates segments on
 /// demand, which blocks commits for about 40 ms each time.
 pub(crate) async fn seasoned() -> Postgres {
-    let postgres = Postgres::start(&DURABLE);
+    seasoned_with(&[]).await
+}
+
+/// Like [`seasoned`], with additional settings.
+pub(crate) async fn seasoned_with(settings: &[&str]) -> Postgres {
+    let postgres = Postgres::start(&[&DURABLE[..], settings].concat());
     let client = postgres.client("postgres").await;
     for _ in 0..SPARE_WAL_SEGMENTS {
         client.batch_execute("SELECT pg_logical_emit_message(true, '', '')").await.unwrap();
