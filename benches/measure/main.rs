@@ -2,9 +2,9 @@
 //!
 //! `cargo bench --profile ci --bench measure` runs everything. To select parts, name them after `--`: `changes`,
 //! `bind`, `nameservers`, `writes`, `dns`, `dnssec`, `large`, `files`, `start`, `import`, `metrics`, `migrate`, `peers`,
-//! `size`, `updates`, `lists`, `audit`, `tokens`, `neighbours` (which includes `floods`).
+//! `size`, `updates`, `lists`, `audit`, `tokens`, `neighbours` (which includes `floods`), `cluster`.
 //! `bind`, `dns`, `large` and `updates` need BIND 9, and `migrate` needs MariaDB (`scripts/lib/install.sh`).
-//! The part `sizing` needs Knot and 10 GB of disk.
+//! The part `sizing` needs Knot and 10 GB of disk, and `cluster` needs PostgreSQL and RabbitMQ.
 //!
 //! Invariants:
 //! - The server is a separate process on free ports of 127.0.0.1, with durable commits to a temporary directory.
@@ -21,6 +21,7 @@
 mod api;
 mod audit;
 mod changes;
+mod cluster;
 mod dns;
 mod dnssec;
 mod files;
@@ -117,6 +118,9 @@ async fn main() {
     }
     if wanted("neighbours") {
         neighbours::measure(&mut table);
+    }
+    if wanted("cluster") {
+        cluster::measure(&mut table).await;
     }
     table.print();
 }
