@@ -4,6 +4,9 @@
 //! An entry, or link, is a label that identifies the chain, followed by the owner's labels from the apex downwards.
 //! Several chains exist while a zone changes its kind of denial or its NSEC3 parameters.
 //!
+//! Each link is an allocation of its own, so a search compares their [heads](head), which are stored in the arrays. It
+//! reads a link only if the heads are equal.
+//!
 //! Invariants: links are sorted and distinct, and no chunk is empty. A change copies one chunk.
 
 use std::cmp::Ordering;
@@ -100,7 +103,33 @@ impl<'z> Denial<'z> {
 /// The links of all chains of a zone.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Chains {
-    chunks: Vec<Arc<Vec<Arc<[u8]>>>>,
+    chunks: Vec<Chunk>,
+}
+
+#[derive(Debug, Clone)]
+struct Chunk {
+    /// The head of the first entry.
+    head: u128,
+    entries: Arc<Vec<Entry>>,
+}
+
+#[derive(Debug, Clone)]
+struct Entry {
+    head: u128,
+    link: Arc<[u8]>,
+}
+
+impl Chunk {
+    fn new(entries: Vec<Entry>) -> Self {
+        Self { head: entries.first().map_or(0, |first| first.head), entries: Arc::new(entries) }
+    }
+
+    /// Changes the entries, after copying them if another version shares them.
+    fn change<T>(&mut self, change: impl FnOnce(&mut Vec<Entry>) -> T) -> T {
+        let result = change(Arc::make_mut(&mut self.entries));
+        self.head = self.entries.first().map_or(0, |first| first.head);
+        result
+    }
 }
 
 impl Chains {
@@ -114,26 +143,27 @@ impl Chains {
     }
 
     pub(super) fn insert(&mut self, link: &[u8]) {
-        let at = self.chunk_of(link);
-        let Some(chunk) = self.chunks.get_mut(at) else {
-            return self.chunks.push(Arc::new(vec![link.into()]));
-        };
-        let Err(position) = chunk.binary_search_by(|other| order(other, link)) else { return };
-        let chunk = Arc::make_mut(chunk);
-        chunk.insert(position, link.into());
-        if chunk.len() > MAX_CHUNK {
-            let upper = chunk.split_off(MAX_CHUNK / 2);
-            chunk.shrink_to_fit();
-            self.chunks.insert(at + 1, Arc::new(upper));
+        let (at, Err(position)) = self.search(link) else { return };
+        let entry = Entry { head: head(link), link: link.into() };
+        let Some(chunk) = self.chunks.get_mut(at) else { return self.chunks.push(Chunk::new(vec![entry])) };
+        let upper = chunk.change(|entries| {
+            entries.insert(position, entry);
+            (entries.len() > MAX_CHUNK).then(|| {
+                let upper = entries.split_off(MAX_CHUNK / 2);
+                entries.shrink_to_fit();
+                upper
+            })
+        });
+        if let Some(upper) = upper {
+            self.chunks.insert(at + 1, Chunk::new(upper));
         }
     }
 
     pub(super) fn remove(&mut self, link: &[u8]) {
-        let at = self.chunk_of(link);
+        let (at, Ok(position)) = self.search(link) else { return };
         let Some(chunk) = self.chunks.get_mut(at) else { return };
-        let Ok(position) = chunk.binary_search_by(|other| order(other, link)) else { return };
-        Arc::make_mut(chunk).remove(position);
-        if chunk.is_empty() {
+        chunk.change(|entries| entries.remove(position));
+        if chunk.entries.is_empty() {
             self.chunks.remove(at);
         }
     }
@@ -142,19 +172,24 @@ impl Chains {
     pub(super) fn at_or_before(&self, link: &[u8]) -> Option<&[u8]> {
         let chain = labels(link).next()?;
         let find = |link: &[u8]| {
-            let chunk = self.chunks.get(self.chunk_of(link))?;
-            let found =
-                chunk.get(chunk.partition_point(|other| order(other, link).is_le()).checked_sub(1)?)?;
-            (labels(found).next() == Some(chain)).then_some(&**found)
+            let (at, position) = self.search(link);
+            let position = position.map_or_else(|next| next.checked_sub(1), Some)?;
+            let found = &*self.chunks.get(at)?.entries.get(position)?.link;
+            (labels(found).next() == Some(chain)).then_some(found)
         };
         find(link).or_else(|| find(&[link.get(..=chain.len())?, AFTER_ALL_HASHES].concat()))
     }
 
-    /// The last chunk that does not start after `link`, or else the first.
-    fn chunk_of(&self, link: &[u8]) -> usize {
-        let starts_by =
-            |chunk: &Arc<Vec<Arc<[u8]>>>| chunk.first().is_some_and(|first| order(first, link).is_le());
-        self.chunks.partition_point(starts_by).saturating_sub(1)
+    /// The last chunk that does not start after `link`, or else the first, and where in it the link is or belongs.
+    fn search(&self, link: &[u8]) -> (usize, Result<usize, usize>) {
+        let head = head(link);
+        let compare = |entry: &Entry| entry.head.cmp(&head).then_with(|| order(&entry.link, link));
+        let starts_by = |chunk: &Chunk| match chunk.head.cmp(&head) {
+            Ordering::Equal => chunk.entries.first().is_some_and(|first| compare(first).is_le()),
+            unequal => unequal.is_lt(),
+        };
+        let at = self.chunks.partition_point(starts_by).saturating_sub(1);
+        (at, self.chunks.get(at).map_or(Err(0), |chunk| chunk.entries.binary_search_by(compare)))
     }
 }
 
@@ -168,6 +203,24 @@ pub(super) fn owner(link: &[u8], origin: &[u8]) -> Vec<u8> {
     }
     key.extend(origin);
     key
+}
+
+/// The first 16 octets of a link, encoded so that a link with a lesser head is the lesser link.
+fn head(link: &[u8]) -> u128 {
+    let mut octets = [0; size_of::<u128>()];
+    let mut slots = octets.iter_mut();
+    let mut push = |octet| slots.next().map(|slot| *slot = octet);
+    // A label sorts before the longer ones that start with it. So 0 ends a label, and the octets 0 and 1 are escaped.
+    let _none_if_full = labels(link).try_for_each(|label| {
+        for &octet in label {
+            if octet < 2 {
+                push(1)?;
+            }
+            push(octet)?;
+        }
+        push(0)
+    });
+    u128::from_be_bytes(octets)
 }
 
 pub(super) fn order(one: &[u8], other: &[u8]) -> Ordering {
@@ -228,6 +281,38 @@ mod tests {
         assert_eq!(chains.at_or_before(&link(denials[2], b'd')), None);
     }
 
+    #[test]
+    fn heads_never_contradict_the_order_of_links() {
+        let labels: [&[u8]; 10] =
+            [b"\0", b"\0\0", b"\x01", b"\x02", b"a", b"a\0", b"a\x01", b"\xff", &[b'a'; 14], &[b'a'; 20]];
+        let labels = labels.map(|label| [&[u8::try_from(label.len()).unwrap()][..], label].concat());
+        let mut links = vec![vec![0]];
+        for upper in &labels {
+            links.push([&[0][..], upper].concat());
+            links.extend(labels.iter().map(|lower| [&[0][..], upper, lower].concat()));
+        }
+        links.sort_by(|one, other| order(one, other));
+        assert!(links.iter().map(|link| head(link)).is_sorted());
+        links.retain(|link| link.len() < 10);
+        assert!(
+            links.iter().map(|link| head(link)).is_sorted_by(|one, other| one < other),
+            "short links differ"
+        );
+    }
+
+    #[test]
+    fn links_with_equal_heads_are_found_across_chunks() {
+        let link = |n: usize| nsec(&Name::parse(&format!("a-long-common-prefix-{n:04}.example.")).unwrap());
+        let mut chains = Chains::default();
+        for n in (0..3000).step_by(2).rev() {
+            chains.insert(&link(n));
+        }
+        assert!(chains.chunks.len() > 2 && head(&link(0)) == head(&link(2999)));
+        for n in 0..3000 {
+            assert_eq!(chains.at_or_before(&link(n)), Some(&*link(n / 2 * 2)));
+        }
+    }
+
     /// `Name` is ordered canonically, which makes a set of names the model.
     #[test]
     fn random_changes_keep_canonical_order_and_copy_one_chunk() {
@@ -253,7 +338,8 @@ mod tests {
             }
             let found = owner(chains.at_or_before(&nsec(&wanted)).unwrap(), &apex.to_wire());
             assert_eq!(&Name::from_wire(&found).unwrap().0, model.range(..=wanted).next_back().unwrap());
-            let is_new = |chunk: &&Arc<_>| !before.chunks.iter().any(|old| Arc::ptr_eq(old, chunk));
+            let is_new =
+                |chunk: &&Chunk| !before.chunks.iter().any(|old| Arc::ptr_eq(&old.entries, &chunk.entries));
             assert!(chains.chunks.iter().filter(is_new).count() <= 2, "one chunk, or its two halves");
         }
         assert!(chains.chunks.len() > 2);

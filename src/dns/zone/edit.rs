@@ -23,7 +23,7 @@ const MAX_SHARDS: usize = 1 << 14;
 const ZONE_MEMORY: usize = 512;
 const NODE_MEMORY: usize = 112;
 const SET_MEMORY: usize = 56;
-const LINK_MEMORY: usize = 48;
+const LINK_MEMORY: usize = 64;
 
 /// Why a set cannot be in the zone, or the zone cannot be served.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
