@@ -39,12 +39,27 @@ impl<'z> Proofs<'z> {
     /// The name does not exist, and the wildcard below its closest encloser, which has `encloser` labels, does not
     /// exist or lacks a type.
     pub(super) fn no_match(&mut self, name: &QName, encloser: usize) {
+        if encloser == self.zone.origin_labels() {
+            return self.no_match_below_apex(name);
+        }
         let encloser = match self.denial {
             Denial::Nsec => encloser,
             Denial::Nsec3 { .. } => self.closest_provable(name, encloser),
         };
         self.no_name(name, encloser);
         name.with_wildcard(encloser, |wildcard| self.add(wildcard));
+    }
+
+    /// Like [`Self::no_match`], with the records that the zone has found in advance.
+    fn no_match_below_apex(&mut self, name: &QName) {
+        let [encloser, wildcard] = self.zone.apex_proofs();
+        if let Some(owner) = encloser {
+            self.list(owner);
+        }
+        self.no_name(name, self.zone.origin_labels());
+        if let Some(owner) = wildcard {
+            self.list(owner);
+        }
     }
 
     /// Nothing is closer to the name than its last `encloser` labels, which justifies a wildcard answer.

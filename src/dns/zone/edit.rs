@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
+use super::apex_proofs::ApexProofs;
 use super::chain::{Chains, Denial};
 use super::node::{Node, NodeRef, RrSet};
 use super::{ZoneData, ZoneVersion, is_meta, soa_minimum};
@@ -65,6 +66,7 @@ impl ZoneEdit {
             shards: empty_shards(expected),
             apex: apex.clone(),
             chains: Chains::default(),
+            apex_proofs: ApexProofs::default(),
         };
         insert(&mut data, apex);
         Self { data }
@@ -143,8 +145,7 @@ impl ZoneEdit {
     pub fn finish(mut self) -> Result<ZoneData, EditError> {
         let data = &mut self.data;
         let no_soa = || EditError::NoSoa { origin: data.version.origin.clone() };
-        let apex = data.shards.get(data.shard_of(&data.origin_key)).and_then(|s| s.get(&*data.origin_key));
-        let apex = apex.cloned().ok_or_else(no_soa)?;
+        let apex = data.shared_node(&data.origin_key).cloned().ok_or_else(no_soa)?;
         let soa = apex.set(kind::SOA).cloned().ok_or_else(no_soa)?;
         let minimum = match (soa.records().next(), soa.records().nth(1)) {
             (Some(only), None) => soa_minimum(only).ok_or_else(no_soa)?,
@@ -153,6 +154,7 @@ impl ZoneEdit {
         data.negative_ttl = minimum.min(soa.ttl());
         data.soa = soa;
         data.apex = apex;
+        data.apex_proofs = ApexProofs::of(data);
         let names: usize = data.shards.iter().map(|s| s.len()).sum();
         if names > data.shards.len() * SHARD_NAMES_MAX && data.shards.len() < MAX_SHARDS {
             reshard(data, names);

@@ -3,6 +3,7 @@
 //! Invariants: a version is immutable and shares unchanged data with its predecessor, so small changes to large zones
 //! are cheap. All ancestors of a name exist, up to the apex (RFC 4592, section 2.2.2).
 
+mod apex_proofs;
 mod chain;
 mod edit;
 mod node;
@@ -13,6 +14,7 @@ mod view;
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use apex_proofs::ApexProofs;
 use chain::Chains;
 pub(crate) use chain::Denial;
 pub use edit::{EditError, ZoneEdit};
@@ -63,6 +65,7 @@ pub struct ZoneData {
     shards: Box<[Arc<HashSet<NodeRef>>]>,
     /// Empty, and without an allocation, in an unsigned zone.
     chains: Chains,
+    apex_proofs: ApexProofs,
 }
 
 impl ZoneData {
@@ -117,7 +120,11 @@ impl ZoneData {
     /// The node of a name, given as a key; `None` if nothing exists at or below the name.
     #[must_use]
     pub fn node(&self, key: &[u8]) -> Option<&Node> {
-        self.shards.get(self.shard_of(key))?.get(key).map(|node| &**node)
+        self.shared_node(key).map(|node| &**node)
+    }
+
+    fn shared_node(&self, key: &[u8]) -> Option<&NodeRef> {
+        self.shards.get(self.shard_of(key))?.get(key)
     }
 
     /// All nodes, in no particular order.
@@ -125,20 +132,11 @@ impl ZoneData {
         all_nodes(&self.shards)
     }
 
-    /// The kind of denial in use: the first NSEC3 chain that an NSEC3PARAM record announces (RFC 5155, section 7.3), or
-    /// else NSEC.
-    fn denial(&self) -> Denial<'_> {
-        let announced = self.apex.set(kind::NSEC3PARAM).into_iter().flat_map(RrSet::records);
-        // Records with flags are ignored (RFC 5155, section 4.1.2).
-        let mut usable = announced.filter(|data| data.get(1) == Some(&0)).filter_map(Denial::nsec3);
-        usable.find(|denial| self.chains.has(*denial)).unwrap_or(Denial::Nsec)
-    }
-
     /// The owner of the record that matches (`true`) or covers (`false`) a name, given as a key.
-    fn denial_owner(&self, denial: Denial<'_>, key: &[u8]) -> Option<(&Node, bool)> {
+    fn denial_owner(&self, denial: Denial<'_>, key: &[u8]) -> Option<(&NodeRef, bool)> {
         let wanted = denial.link_for(key, self.origin_labels);
         let found = self.chains.at_or_before(&wanted)?;
-        Some((self.node(&chain::owner(found, &self.origin_key))?, *found == *wanted))
+        Some((self.shared_node(&chain::owner(found, &self.origin_key))?, *found == *wanted))
     }
 
     /// Like [`Self::node`], but a name that only owns an NSEC3 record does not exist (RFC 5155, section 7.2.8).

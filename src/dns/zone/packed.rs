@@ -20,6 +20,8 @@ use crate::domain::zone::generation::Generation;
 /// Limits that keep scanning and repacking cheap.
 const MAX_NAMES: usize = 64;
 const MAX_RECORDS: usize = 512;
+/// A position that no node has.
+const NO_NODE: u8 = u8::MAX;
 
 #[derive(Debug)]
 pub(crate) struct PackedZone {
@@ -31,6 +33,8 @@ pub(crate) struct PackedZone {
     pub(super) negative_ttl: u32,
     pub(super) origin_labels: u8,
     pub(super) complete: bool,
+    /// The positions of the nodes of [`super::ApexProofs::owners`].
+    apex_proofs: [u8; 2],
     octets: Box<[u8]>,
 }
 
@@ -56,7 +60,7 @@ impl PackedZone {
         {
             return None;
         }
-        let (version, origin, denial) = (&zone.version, zone.origin_key(), zone.denial());
+        let (version, origin, denial) = (&zone.version, zone.origin_key(), zone.apex_proofs.denial());
         let (mut octets, mut sets) = (Vec::with_capacity(1024), Vec::with_capacity(256));
         let name = version.origin.to_wire();
         put_field(&mut octets, origin)?;
@@ -65,7 +69,9 @@ impl PackedZone {
             node.set(denial.kind()).and_then(Denial::of).filter(|own| *own == denial)?;
             Some(denial.link(&QName::read(node.key())?, zone.origin_labels))
         };
-        for node in std::iter::once(zone.apex()).chain(zone.nodes().filter(|node| node.key() != origin)) {
+        let nodes = || std::iter::once(zone.apex()).chain(zone.nodes().filter(|node| node.key() != origin));
+        let position = |owner: &Node| u8::try_from(nodes().position(|node| node.key() == owner.key())?).ok();
+        for node in nodes() {
             let is_visible = zone.visible_node(node.key()).is_some();
             put_field(&mut octets, if is_visible { node.key().strip_suffix(origin)? } else { &[] })?;
             put_field(&mut octets, if is_visible && node.cased.is_none() { &[] } else { node.owner() })?;
@@ -87,6 +93,7 @@ impl PackedZone {
             negative_ttl: zone.negative_ttl,
             origin_labels: u8::try_from(zone.origin_labels).ok()?,
             complete: zone.complete,
+            apex_proofs: zone.apex_proofs.owners().map(|owner| owner.and_then(position).unwrap_or(NO_NODE)),
             // A copy, because shrinking may keep the larger allocation.
             octets: octets.as_slice().into(),
         })
@@ -131,13 +138,18 @@ impl PackedZone {
         self.nodes().find(|node| node.relative == relative)
     }
 
-    /// See [`ZoneData::denial`].
+    /// See [`super::ApexProofs::denial`].
     pub(super) fn denial(&self) -> Denial<'_> {
         // The links of the NSEC chain start with an empty label.
         let hashed =
             self.nodes().find(|node| !node.link.is_empty()).filter(|node| !node.link.starts_with(&[0]));
         let set = hashed.and_then(|node| node.sets().find(|set| set.kind == kind::NSEC3));
         set.and_then(|set| Denial::nsec3(set.records().next()?)).unwrap_or(Denial::Nsec)
+    }
+
+    /// See [`super::ApexProofs::owners`].
+    pub(super) fn apex_proofs(&self) -> [Option<PackedNode<'_>>; 2] {
+        self.apex_proofs.map(|at| (at != NO_NODE).then(|| self.nodes().nth(at.into())).flatten())
     }
 
     /// See [`ZoneData::denial_owner`].

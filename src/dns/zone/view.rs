@@ -113,10 +113,19 @@ impl<'z> ZoneView<'z> {
         }
     }
 
+    /// See [`super::ApexProofs::denial`].
     pub(crate) fn denial(self) -> Denial<'z> {
         match self {
-            Self::Full(zone) => zone.denial(),
+            Self::Full(zone) => zone.apex_proofs.denial(),
             Self::Packed(zone) => zone.denial(),
+        }
+    }
+
+    /// See [`super::ApexProofs::owners`].
+    pub(crate) fn apex_proofs(self) -> [Option<NodeView<'z>>; 2] {
+        match self {
+            Self::Full(zone) => zone.apex_proofs.owners().map(|owner| owner.map(NodeView::Full)),
+            Self::Packed(zone) => zone.apex_proofs().map(|owner| owner.map(NodeView::Packed)),
         }
     }
 

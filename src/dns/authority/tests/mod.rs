@@ -8,6 +8,7 @@ mod rfc1996;
 mod rfc2308;
 mod rfc4035;
 mod rfc4592;
+mod rfc5155;
 mod rfc5936;
 mod rfc6672;
 mod rfc6891;

@@ -8,7 +8,7 @@ use super::support::{TCP, UDP, authority, exchange, name, question, with_edns, z
 use crate::dns::zone::{RrSet, ZoneData, ZoneEdit};
 
 /// Adds an NSEC chain through `owners`, and a signature of `size` octets for each of their sets.
-fn signed(zone: &ZoneData, owners: &[&str], size: usize) -> ZoneData {
+pub(super) fn signed(zone: &ZoneData, owners: &[&str], size: usize) -> ZoneData {
     let mut edit = ZoneEdit::from(zone, zone.version().clone());
     for (owner, next) in owners.iter().zip(owners.iter().cycle().skip(1)) {
         let nsec = [name(next).to_wire(), vec![0, 1, 0x40]].concat();
@@ -31,14 +31,14 @@ fn parent(size: usize) -> ZoneData {
     signed(&zone("org.", lines), &["org.", "kid.org.", "up.org.", "www.org."], size)
 }
 
-fn with_do(qname: &str, qtype: &str) -> Message {
+pub(super) fn with_do(qname: &str, qtype: &str) -> Message {
     let mut message = with_edns(question(qname, qtype), 1232);
     message.edns.as_mut().unwrap().set_dnssec_ok(true);
     message
 }
 
 /// Owner, TTL and type of the records in the answer and authority sections.
-fn outline(server: &Authority, query: &Message) -> String {
+pub(super) fn outline(server: &Authority, query: &Message) -> String {
     let response = exchange(server, query, &UDP);
     let records = response.answers.iter().chain(&response.authorities);
     records.map(|r| format!("{} {} {}", r.name, r.ttl, r.record_type())).collect::<Vec<_>>().join(", ")
@@ -110,4 +110,17 @@ fn proofs_follow_edits_and_earlier_versions_keep_theirs() {
         let denial = outline(&authority([version]), &with_do("v.org.", "A"));
         assert!(denial.contains(&format!("RRSIG, {covering} 300 NSEC")), "{denial}");
     }
+}
+
+/// Section 3.1.3.2: the second record proves that no wildcard matches.
+#[test]
+fn name_error_denies_the_wildcard_of_the_closest_encloser() {
+    let server = authority([parent(64)]);
+    let soa_and = |owners: &[&str]| {
+        let proofs = owners.iter().map(|owner| format!(", {owner} 300 NSEC, {owner} 300 RRSIG"));
+        proofs.fold(String::from("org. 300 SOA, org. 300 RRSIG"), |records, proof| records + &proof)
+    };
+    assert_eq!(outline(&server, &with_do("v.org.", "A")), soa_and(&["up.org.", "org."]));
+    assert_eq!(outline(&server, &with_do("a.org.", "A")), soa_and(&["org."]));
+    assert_eq!(outline(&server, &with_do("a.www.org.", "A")), soa_and(&["www.org."]));
 }
