@@ -1,11 +1,13 @@
 //! Receives and answers UDP queries.
 //!
 //! Invariants: queries that memory can answer are answered inline. A bounded number wait for the database; further ones
-//! are dropped.
+//! are dropped. A panic loses one batch of queries, and does not end the receiver.
 
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use tokio_util::sync::CancellationToken;
 
 use super::datagrams::{Datagrams, Requests, Responses};
@@ -27,7 +29,13 @@ pub(super) struct Receiver {
 
 impl Receiver {
     pub(super) async fn run(self, stop: CancellationToken) {
-        stop.run_until_cancelled(self.serve()).await;
+        let serve_always = async {
+            while AssertUnwindSafe(self.serve()).catch_unwind().await.is_err() {
+                tracing::error!("UDP receiver panicked; restarting it");
+                tokio::task::yield_now().await;
+            }
+        };
+        stop.run_until_cancelled(serve_always).await;
     }
 
     async fn serve(&self) {

@@ -26,6 +26,7 @@ use crate::domain::ids::{PoolId, ZoneId};
 mod extended_errors;
 mod floods;
 mod large_datagrams;
+mod receivers;
 mod signed;
 
 const LIMITS: Limits = Limits {
