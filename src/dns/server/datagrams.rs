@@ -3,6 +3,9 @@
 //!
 //! A wildcard socket uses packet info to learn each datagram's destination and to set the response's source. Sending
 //! never waits: watching for free buffer space would wake the receivers after every response.
+//!
+//! The receivers of an address each have a socket, and the kernel picks one by the sender's address and port
+//! (`SO_REUSEPORT`). The first socket gets that option only after it is bound, so an address in use is still an error.
 
 use std::io::{self, IoSlice, IoSliceMut};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -19,6 +22,7 @@ use nix::sys::socket::{
 use socket2::{Domain, Socket, Type};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
+use tokio::runtime::Handle;
 
 /// Datagrams per system call.
 const BATCH: usize = 32;
@@ -87,28 +91,28 @@ impl Responses {
 }
 
 impl Datagrams {
-    /// Binds the socket. With `only_v6`, the IPv6 wildcard does not include IPv4.
-    pub(super) fn bind(address: SocketAddr, only_v6: bool) -> io::Result<Self> {
-        let socket = Socket::new(Domain::for_address(address), Type::DGRAM, None)?;
-        socket.set_nonblocking(true)?;
-        socket.set_recv_buffer_size(SOCKET_BUFFER)?;
-        socket.set_send_buffer_size(SOCKET_BUFFER)?;
-        if only_v6 {
-            socket.set_only_v6(true)?;
-        }
-        let is_wildcard = address.ip().is_unspecified();
-        match address {
-            SocketAddr::V4(_) if is_wildcard => setsockopt(&socket, sockopt::Ipv4PacketInfo, &true)?,
-            SocketAddr::V6(_) if is_wildcard => setsockopt(&socket, sockopt::Ipv6RecvPacketInfo, &true)?,
-            _ => {}
-        }
-        socket.bind(&address.into())?;
-        #[allow(
-            deprecated,
-            reason = "sound here, because `Socket` owns its descriptor; the successor is unsafe"
-        )]
-        let socket = AsyncFd::with_interest(socket, Interest::READABLE)?;
-        Ok(Self { socket, is_wildcard })
+    /// Binds a socket for each of the runtimes, which must receive from it. With `only_v6`, the IPv6 wildcard does not
+    /// include IPv4.
+    pub(super) fn bind(address: SocketAddr, only_v6: bool, runtimes: &[Handle]) -> io::Result<Vec<Self>> {
+        let first = unbound(address, only_v6)?;
+        first.bind(&address.into())?;
+        let another = |_| {
+            bind_beside(&first, address, only_v6).or_else(|error| {
+                tracing::info!(%address, %error, "failed to bind another UDP socket; sharing the first");
+                first.try_clone()
+            })
+        };
+        let others = (1..runtimes.len()).map(another).collect::<io::Result<Vec<_>>>()?;
+        let register = |(socket, runtime): (Socket, &Handle)| {
+            let _context = runtime.enter();
+            #[allow(
+                deprecated,
+                reason = "sound here, because `Socket` owns its descriptor; the successor is unsafe"
+            )]
+            let socket = AsyncFd::with_interest(socket, Interest::READABLE)?;
+            Ok(Self { socket, is_wildcard: address.ip().is_unspecified() })
+        };
+        std::iter::once(first).chain(others).zip(runtimes).map(register).collect()
     }
 
     #[cfg(test)]
@@ -188,6 +192,33 @@ impl Datagrams {
         let socket = self.socket.as_raw_fd();
         Ok(sendmmsg(socket, &mut headers, &parts, &addresses, control.as_slice(), MsgFlags::empty())?.count())
     }
+}
+
+fn unbound(address: SocketAddr, only_v6: bool) -> io::Result<Socket> {
+    let socket = Socket::new(Domain::for_address(address), Type::DGRAM, None)?;
+    socket.set_nonblocking(true)?;
+    socket.set_recv_buffer_size(SOCKET_BUFFER)?;
+    socket.set_send_buffer_size(SOCKET_BUFFER)?;
+    if only_v6 {
+        socket.set_only_v6(true)?;
+    }
+    let is_wildcard = address.ip().is_unspecified();
+    match address {
+        SocketAddr::V4(_) if is_wildcard => setsockopt(&socket, sockopt::Ipv4PacketInfo, &true)?,
+        SocketAddr::V6(_) if is_wildcard => setsockopt(&socket, sockopt::Ipv6RecvPacketInfo, &true)?,
+        _ => {}
+    }
+    Ok(socket)
+}
+
+/// Binds another socket to the address and port of `first`.
+fn bind_beside(first: &Socket, address: SocketAddr, only_v6: bool) -> io::Result<Socket> {
+    let socket = unbound(address, only_v6)?;
+    for socket in [first, &socket] {
+        setsockopt(socket, sockopt::ReusePort, &true)?;
+    }
+    socket.bind(&first.local_addr()?)?;
+    Ok(socket)
 }
 
 fn sender_of(message: &RecvMsg<'_, '_, SockaddrStorage>) -> Option<Sender> {

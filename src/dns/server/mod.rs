@@ -23,6 +23,7 @@ mod shares;
 mod signed;
 mod spoofing;
 mod tcp;
+mod threads;
 mod transfers;
 mod udp;
 mod waiting_room;
@@ -36,12 +37,14 @@ use rustls::server::ResolvesServerCert;
 use socket2::SockRef;
 use thiserror::Error;
 use tokio::net::{TcpListener, TcpSocket};
+use tokio::runtime::Handle;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use datagrams::Datagrams;
 use pending::Pending;
+use threads::Threads;
 use waiting_room::WaitingRoom;
 
 pub use backing::{Backing, BackingError, InMemory, Sets, ZoneReader};
@@ -112,10 +115,18 @@ pub struct Server {
     addresses: Vec<SocketAddr>,
     stop: CancellationToken,
     tasks: TaskTracker,
+    threads: Threads,
 }
 
 impl Server {
+    fn new(threads: Threads) -> Self {
+        Self { addresses: Vec::new(), stop: CancellationToken::new(), tasks: TaskTracker::new(), threads }
+    }
+
     /// Listens on UDP and TCP at every address. With port 0 the system chooses one port for both.
+    ///
+    /// If the current runtime has several workers, the server starts as many threads, up to 32, which answer UDP
+    /// queries from memory. Everything else runs on the current runtime.
     ///
     /// # Errors
     /// If any address cannot be bound. No listener stays open.
@@ -124,27 +135,30 @@ impl Server {
         responder: Arc<Responder>,
         limits: Limits,
     ) -> Result<Self, BindError> {
+        let mut server = Self::new(match listen.first() {
+            Some(&address) => {
+                Threads::start().map_err(|source| BindError { address, protocol: "UDP", source })?
+            }
+            None => Threads::default(),
+        });
+        let runtimes = server.threads.runtimes();
         let mut sockets = Vec::with_capacity(listen.len());
         for address in listen {
-            sockets.push(bind_both(*address, only_v6(*address, listen))?);
+            sockets.push(bind_both(*address, only_v6(*address, listen), runtimes)?);
         }
-        let mut server =
-            Self { addresses: Vec::new(), stop: CancellationToken::new(), tasks: TaskTracker::new() };
         let room = WaitingRoom::new(limits.udp_waiting);
         let [admission, listed] = [limits.connections; 2].map(tcp::Admission::new);
-        let receivers = std::thread::available_parallelism().map_or(1, usize::from).min(8);
         for (address, udp, tcp) in sockets {
             server.addresses.push(address);
-            let udp = Arc::new(udp);
-            let pending = Pending::new(Arc::clone(&udp), Arc::clone(&responder), server.tasks.clone());
-            for _ in 0..receivers {
+            for (socket, runtime) in udp.into_iter().map(Arc::new).zip(runtimes) {
                 let receiver = udp::Receiver {
-                    socket: Arc::clone(&udp),
+                    pending: Pending::new(Arc::clone(&socket), Arc::clone(&responder), server.tasks.clone()),
+                    socket,
                     responder: Arc::clone(&responder),
-                    pending: pending.clone(),
                     room: Arc::clone(&room),
                 };
-                server.tasks.spawn_boxed(receiver.run(server.stop.clone()));
+                // A receiver locks its token at each wake-up, so each has its own.
+                runtime.spawn_boxed(server.tasks.track_future(receiver.run(server.stop.child_token())));
             }
             let acceptor = tcp::Acceptor {
                 listener: tcp,
@@ -168,8 +182,7 @@ impl Server {
         responder: &Arc<Responder>,
         limits: Limits,
     ) -> Result<Self, BindError> {
-        let mut server =
-            Self { addresses: Vec::new(), stop: CancellationToken::new(), tasks: TaskTracker::new() };
+        let mut server = Self::new(Threads::default());
         let [admission, listed] = [limits.connections; 2].map(tcp::Admission::new);
         for &address in listen {
             let failed = |source| BindError { address, protocol: "TLS", source };
@@ -222,13 +235,17 @@ fn only_v6(address: SocketAddr, all: &[SocketAddr]) -> bool {
 }
 
 /// Binds UDP and TCP to one address and port.
-fn bind_both(address: SocketAddr, only_v6: bool) -> Result<(SocketAddr, Datagrams, TcpListener), BindError> {
+fn bind_both(
+    address: SocketAddr,
+    only_v6: bool,
+    runtimes: &[Handle],
+) -> Result<(SocketAddr, Vec<Datagrams>, TcpListener), BindError> {
     let mut attempt = 1;
     loop {
         let failed = |protocol| move |source| BindError { address, protocol, source };
         let tcp = listen_tcp(address, only_v6).map_err(failed("TCP"))?;
         let actual = tcp.local_addr().map_err(failed("TCP"))?;
-        match Datagrams::bind(actual, only_v6) {
+        match Datagrams::bind(actual, only_v6, runtimes) {
             Ok(udp) => return Ok((actual, udp, tcp)),
             Err(_) if address.port() == 0 && attempt < PORT_ATTEMPTS => attempt += 1,
             Err(source) => return Err(failed("UDP")(source)),

@@ -2,9 +2,11 @@
 //!
 //! Invariants: a check starts after its queries arrived, and later queries wait for the next one. Names do not wait for
 //! each other. Each request holds a place in the waiting room.
+//! All database work runs on the runtime that bound the server.
 
 use std::sync::Arc;
 
+use tokio::runtime::Handle;
 use tokio_util::task::TaskTracker;
 
 use super::datagrams::{Datagrams, Responses, Sender};
@@ -16,10 +18,10 @@ use crate::sync::batcher::{Batcher, Runner};
 use crate::sync::spawn::SpawnBoxed as _;
 
 #[derive(Debug)]
-struct PendingRequest {
-    message: Box<[u8]>,
-    from: Sender,
-    place: Place,
+pub(super) struct PendingRequest {
+    pub(super) message: Box<[u8]>,
+    pub(super) from: Sender,
+    pub(super) place: Place,
 }
 
 impl PendingRequest {
@@ -33,18 +35,29 @@ impl PendingRequest {
 pub(super) struct Pending {
     socket: Arc<Datagrams>,
     responder: Arc<Responder>,
+    runtime: Handle,
     tasks: TaskTracker,
     by_name: Batcher<Vec<u8>, PendingRequest>,
 }
 
 impl Pending {
+    /// The requests will be served on the current runtime.
     pub(super) fn new(socket: Arc<Datagrams>, responder: Arc<Responder>, tasks: TaskTracker) -> Self {
-        Self { socket, responder, tasks, by_name: Batcher::default() }
+        Self { socket, responder, runtime: Handle::current(), tasks, by_name: Batcher::default() }
     }
 
-    pub(super) fn add(&self, message: &[u8], from: Sender, place: Place) {
-        let request = PendingRequest { message: message.into(), from, place };
-        let Some(name) = self.responder.only_outdated(message, &request.peer()) else {
+    /// Takes over a receiver's requests in one task, so that a batch wakes another thread only once.
+    pub(super) fn take_over(&self, requests: Vec<PendingRequest>) {
+        let pending = self.clone();
+        self.runtime.spawn_boxed(self.tasks.track_future(async move {
+            for request in requests {
+                pending.add(request);
+            }
+        }));
+    }
+
+    fn add(&self, request: PendingRequest) {
+        let Some(name) = self.responder.only_outdated(&request.message, &request.peer()) else {
             return self.spawn(request);
         };
         // The places bound the queues.

@@ -11,7 +11,7 @@ use futures::FutureExt as _;
 use tokio_util::sync::CancellationToken;
 
 use super::datagrams::{Datagrams, Requests, Responses};
-use super::pending::Pending;
+use super::pending::{Pending, PendingRequest};
 use super::responder::Responder;
 use super::waiting_room::WaitingRoom;
 use crate::dns::authority::{Peer, TransportProtocol};
@@ -19,7 +19,7 @@ use crate::dns::authority::{Peer, TransportProtocol};
 /// Pause after an error of the socket itself.
 const ERROR_PAUSE: Duration = Duration::from_millis(10);
 
-/// One of the tasks that receive from a socket.
+/// The task that receives from a socket.
 pub(super) struct Receiver {
     pub(super) socket: Arc<Datagrams>,
     pub(super) responder: Arc<Responder>,
@@ -45,16 +45,20 @@ impl Receiver {
                 tracing::debug!(%error, "failed to receive UDP queries");
                 tokio::time::sleep(ERROR_PAUSE).await;
             }
+            let mut waiting = Vec::new();
             for (request, from) in requests.iter() {
                 let peer = Peer { address: from.address, carrier: TransportProtocol::Udp };
                 if responses.add(from, |out| self.responder.respond_now(request, &peer, out)).is_none()
                     && let Some(place) =
                         responses.add(from, |out| self.responder.admit(&self.room, request, &peer, out))
                 {
-                    self.pending.add(request, from, place);
+                    waiting.push(PendingRequest { message: request.into(), from, place });
                 }
             }
             self.socket.send(&mut responses);
+            if !waiting.is_empty() {
+                self.pending.take_over(waiting);
+            }
             if requests.is_full() {
                 tokio::task::yield_now().await;
             } else {

@@ -37,7 +37,8 @@ async fn the_largest_datagram_is_read_whole() {
 
 #[tokio::test]
 async fn a_waiting_request_takes_permits_by_its_size() {
-    let socket = Arc::new(Datagrams::bind(([127, 0, 0, 1], 0).into(), false).unwrap());
+    let mut sockets = Datagrams::bind(([127, 0, 0, 1], 0).into(), false, &[Handle::current()]).unwrap();
+    let socket = Arc::new(sockets.remove(0));
     let (address, responder) = (socket.local_address(), responder([small()], Stalled));
     let pending = Pending::new(Arc::clone(&socket), Arc::clone(&responder), TaskTracker::new());
     let room = WaitingRoom::new(100);
