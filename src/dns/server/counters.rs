@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use super::threads::MAX_THREADS;
 use crate::dns::authority::TransportProtocol;
 use crate::telemetry::metrics::Samples;
 
@@ -13,13 +14,23 @@ const RCODES: [&str; 11] = [
 
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
-    udp: [AtomicU64; RCODES.len()],
-    tcp: [AtomicU64; RCODES.len()],
+    udp: ByRcode,
+    /// What each receiving thread has answered from memory. It is reported together with `udp`.
+    udp_by_thread: Box<[OwnLines; MAX_THREADS]>,
+    tcp: ByRcode,
     rate_limited: AtomicU64,
     overloaded: AtomicU64,
     axfr: Transfers,
     ixfr: Transfers,
 }
+
+#[derive(Debug, Default)]
+pub(super) struct ByRcode([AtomicU64; RCODES.len()]);
+
+/// Shares no cache line with its neighbours. CPUs fetch lines of 64 bytes in pairs.
+#[derive(Debug, Default)]
+#[repr(align(128))]
+struct OwnLines(ByRcode);
 
 #[derive(Debug, Default)]
 pub(super) struct Transfers {
@@ -30,13 +41,32 @@ pub(super) struct Transfers {
     octets: AtomicU64,
 }
 
-impl Counters {
+impl ByRcode {
     /// Counts a response by the code in its header.
-    pub(super) fn response(&self, carrier: TransportProtocol, message: &[u8]) {
-        let by_rcode = if carrier == TransportProtocol::Udp { &self.udp } else { &self.tcp };
-        if let Some(count) = message.get(3).and_then(|flags| by_rcode.get(usize::from(flags & 0x0f))) {
+    pub(super) fn count(&self, message: &[u8]) {
+        if let Some(count) = message.get(3).and_then(|flags| self.0.get(usize::from(flags & 0x0f))) {
             count.fetch_add(1, Ordering::Relaxed);
         }
+    }
+
+    fn read(&self, rcode: usize) -> u64 {
+        self.0.get(rcode).map_or(0, |count| count.load(Ordering::Relaxed))
+    }
+}
+
+impl Counters {
+    pub(super) fn response(&self, carrier: TransportProtocol, message: &[u8]) {
+        let by_rcode = if carrier == TransportProtocol::Udp { &self.udp } else { &self.tcp };
+        by_rcode.count(message);
+    }
+
+    /// The counters that only this receiving thread writes.
+    pub(super) fn of_thread(&self, number: usize) -> &ByRcode {
+        self.udp_by_thread.get(number).map_or(&self.udp, |own| &own.0)
+    }
+
+    pub(super) fn udp_responses(&self, rcode: usize) -> u64 {
+        self.udp.read(rcode) + self.udp_by_thread.iter().map(|own| own.0.read(rcode)).sum::<u64>()
     }
 
     pub(super) fn rate_limited(&self) {
@@ -54,10 +84,11 @@ impl Counters {
     pub(crate) fn collect(&self, samples: &mut Samples) {
         let read = |count: &AtomicU64| count.load(Ordering::Relaxed);
         let queries = samples.counter("ordain_dns_queries", "DNS requests answered, except by a transfer.");
-        for (transport, by_rcode) in [("udp", &self.udp), ("tcp", &self.tcp)] {
-            for (rcode, count) in RCODES.iter().zip(by_rcode) {
-                queries.with(&[("transport", transport), ("rcode", rcode)], read(count));
-            }
+        for (number, rcode) in RCODES.iter().enumerate() {
+            queries.with(&[("transport", "udp"), ("rcode", rcode)], self.udp_responses(number));
+        }
+        for (number, rcode) in RCODES.iter().enumerate() {
+            queries.with(&[("transport", "tcp"), ("rcode", rcode)], self.tcp.read(number));
         }
         let dropped =
             samples.counter("ordain_dns_dropped", "DNS requests that a limit left without their answer.");

@@ -150,12 +150,13 @@ impl Server {
         let [admission, listed] = [limits.connections; 2].map(tcp::Admission::new);
         for (address, udp, tcp) in sockets {
             server.addresses.push(address);
-            for (socket, runtime) in udp.into_iter().map(Arc::new).zip(runtimes) {
+            for (thread, (socket, runtime)) in udp.into_iter().map(Arc::new).zip(runtimes).enumerate() {
                 let receiver = udp::Receiver {
                     pending: Pending::new(Arc::clone(&socket), Arc::clone(&responder), server.tasks.clone()),
                     socket,
                     responder: Arc::clone(&responder),
                     room: Arc::clone(&room),
+                    thread,
                 };
                 // A receiver locks its token at each wake-up, so each has its own.
                 runtime.spawn_boxed(server.tasks.track_future(receiver.run(server.stop.child_token())));

@@ -154,7 +154,8 @@ impl Responder {
         outcome
     }
 
-    fn answer_from_memory(
+    /// Like [`Self::respond_inline`], but the caller counts the response.
+    pub(super) fn answer_from_memory(
         &self,
         message: &[u8],
         peer: &Peer,

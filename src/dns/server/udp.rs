@@ -14,7 +14,7 @@ use super::datagrams::{Datagrams, Requests, Responses};
 use super::pending::{Pending, PendingRequest};
 use super::responder::Responder;
 use super::waiting_room::WaitingRoom;
-use crate::dns::authority::{Peer, TransportProtocol};
+use crate::dns::authority::{Outcome, Peer, TransportProtocol};
 
 /// Pause after an error of the socket itself.
 const ERROR_PAUSE: Duration = Duration::from_millis(10);
@@ -25,6 +25,8 @@ pub(super) struct Receiver {
     pub(super) responder: Arc<Responder>,
     pub(super) pending: Pending,
     pub(super) room: Arc<WaitingRoom>,
+    /// The number of its thread, which selects its counters.
+    pub(super) thread: usize,
 }
 
 impl Receiver {
@@ -38,6 +40,16 @@ impl Receiver {
         stop.run_until_cancelled(serve_always).await;
     }
 
+    /// Like [`Responder::respond_now`], with this thread's counters.
+    fn respond_now(&self, request: &[u8], peer: &Peer, out: &mut Vec<u8>) -> Option<Outcome> {
+        let start = out.len();
+        let outcome = self.responder.answer_from_memory(request, peer, false, out);
+        if matches!(outcome, Some(Outcome::Answered)) {
+            self.responder.counters.of_thread(self.thread).count(out.get(start..).unwrap_or_default());
+        }
+        outcome
+    }
+
     async fn serve(&self) {
         let (mut requests, mut responses) = (Requests::new(), Responses::default());
         loop {
@@ -48,7 +60,7 @@ impl Receiver {
             let mut waiting = Vec::new();
             for (request, from) in requests.iter() {
                 let peer = Peer { address: from.address, carrier: TransportProtocol::Udp };
-                if responses.add(from, |out| self.responder.respond_now(request, &peer, out)).is_none()
+                if responses.add(from, |out| self.respond_now(request, &peer, out)).is_none()
                     && let Some(place) =
                         responses.add(from, |out| self.responder.admit(&self.room, request, &peer, out))
                 {

@@ -42,7 +42,7 @@ async fn a_waiting_request_takes_permits_by_its_size() {
     let (address, responder) = (socket.local_address(), responder([small()], Stalled));
     let pending = Pending::new(Arc::clone(&socket), Arc::clone(&responder), TaskTracker::new());
     let room = WaitingRoom::new(100);
-    let receiver = udp::Receiver { socket, responder, pending, room: Arc::clone(&room) };
+    let receiver = udp::Receiver { socket, responder, pending, room: Arc::clone(&room), thread: 0 };
     tokio::spawn(receiver.run(CancellationToken::new()));
     let client = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     for (padding, taken) in [(100, 1), (40_000, 11)] {

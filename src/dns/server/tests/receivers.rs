@@ -189,3 +189,17 @@ async fn udp_port_is_free_after_a_drain_or_a_drop() {
         std::net::UdpSocket::bind(address).unwrap();
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 3)]
+async fn counters_of_all_threads_add_up() {
+    let (responder, limits) = (responder([small()], InMemory), Limits { udp_waiting: CLIENTS, ..LIMITS });
+    let server = Server::bind(&[([127, 0, 0, 1], 0).into()], Arc::clone(&responder), limits).await.unwrap();
+    for _ in 0..CLIENTS {
+        let client = client_of(server.addresses()[0]).await;
+        for (qname, qtype) in [("www.example.org.", "A"), ("example.org.", "SOA"), ("no.example.org.", "A")] {
+            exchange(&client, &question(qname, qtype).to_vec().unwrap()).await;
+        }
+    }
+    let [no_error, nx_domain] = [0, 3].map(|rcode| responder.counters.udp_responses(rcode));
+    assert_eq!((no_error, nx_domain), (2 * CLIENTS as u64, CLIENTS as u64));
+}
