@@ -7,6 +7,7 @@ mod catalogs;
 mod chaos;
 mod dnssec;
 mod engine;
+mod first_start;
 mod http_listener;
 mod lifecycle;
 #[path = "../support/lists/mod.rs"]

@@ -6,6 +6,7 @@ use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Assembly;
+use super::brakes::BrakePoller;
 use crate::actors::lifecycle::Tier;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::mdns::{self, MdnsService};
@@ -21,13 +22,19 @@ use crate::store::Store;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Fault, Service, TransportExt};
 
+/// A name server that answers queries, but is not mounted and does not follow changes yet.
+pub(super) struct Listening {
+    service: Arc<MdnsService>,
+    brakes: Arc<BrakePoller>,
+}
+
 impl Assembly {
-    pub(super) async fn mdns(
+    pub(super) async fn listen_for_dns(
         &self,
         store: &Store,
         condition: &Condition,
         has_api: bool,
-    ) -> Result<(), StartError> {
+    ) -> Result<Listening, StartError> {
         let service = Arc::new(MdnsService::with_central(
             store.clone(),
             self.dependencies.clock,
@@ -56,6 +63,13 @@ impl Assembly {
             });
         }
         self.listen_encrypted(service.responder())?;
+        Ok(Listening { service, brakes })
+    }
+
+    pub(super) async fn mount_mdns(
+        &self,
+        Listening { service, brakes }: Listening,
+    ) -> Result<(), StartError> {
         let follower = Arc::clone(service.follower());
         self.mount(Tier::Mdns, Mdns::endpoint(), service, mdns::api::all_routes).await?;
         let cadence = Cadence::every(self.config.mdns.follow_interval);

@@ -1,7 +1,7 @@
 //! Starts the services of a deployment.
 //!
 //! Invariants:
-//! - A service is mounted on the transport only when it is ready for work.
+//! - A service is mounted on the transport only when it is ready for work. For central, see also [`first_pool`].
 //! - Every task is registered with the lifecycle, so none outlives a drain.
 
 mod agreement;
@@ -9,6 +9,7 @@ mod api;
 mod brakes;
 pub(super) mod central;
 mod cluster_status;
+mod first_pool;
 mod heartbeat;
 pub(super) mod mdns;
 mod mounts;
@@ -194,25 +195,54 @@ impl Assembly {
                 Ok::<_, StartError>((store, agreement))
             };
             let first = if central.is_some() { ServiceName::Central } else { ServiceName::Mdns };
-            let ((store, agreement), mut membership) = (self.listed_while(first.as_str(), open).await?, None);
-            if let Some(condition) = &central {
-                membership = Some(self.central(&store, agreement.first_timeline(), condition).await?);
-                self.watch_database(&store);
-                condition.fine();
-                self.central_reachable.cancel();
-            }
-            if let Some(condition) = &mdns {
-                self.mdns(&store, condition, api.is_some()).await?;
-                condition.fine();
-            }
-            self.watch_agreement(agreement, &store, membership);
-            mdns_started.cancel();
-            if central.is_some() {
-                let condition = self.health.condition("pools");
-                retry_with_backoff(&condition, || self.reconcile_pools()).await?;
+            let (store, agreement) = self.listed_while(first.as_str(), open).await?;
+            let pools = central.as_ref().map(|_| self.health.condition("pools"));
+            let is_first_start = match &pools {
+                Some(condition) => self.creates_first_pool(&store, mdns.is_some(), condition).await?,
+                None => false,
+            };
+            let listen = |condition| self.listen_for_dns(&store, condition, api.is_some());
+            // The default pool of a deployment without a pool file names the addresses that mdns has bound.
+            let listening = match mdns.as_ref().filter(|_| is_first_start) {
+                Some(condition) => Some(listen(condition).await?),
+                None => None,
+            };
+            let pools_applied = CancellationToken::new();
+            let mount = async {
+                if is_first_start {
+                    first_pool::wait_for(&pools_applied).await;
+                }
+                let mut membership = None;
+                if let Some(condition) = &central {
+                    membership = Some(self.central(&store, agreement.first_timeline(), condition).await?);
+                    self.watch_database(&store);
+                    condition.fine();
+                    self.central_reachable.cancel();
+                }
+                if let Some(condition) = &mdns {
+                    let listening = match listening {
+                        Some(listening) => listening,
+                        None => listen(condition).await?,
+                    };
+                    self.mount_mdns(listening).await?;
+                    condition.fine();
+                }
+                self.watch_agreement(agreement, &store, membership);
+                mdns_started.cancel();
+                Ok::<_, StartError>(())
+            };
+            let apply_pools = async {
+                let Some(condition) = &pools else { return Ok(()) };
+                if !is_first_start {
+                    mdns_started.cancelled().await;
+                }
+                retry_with_backoff(condition, || self.reconcile_pools()).await?;
                 condition.over();
-            }
-            Ok(())
+                pools_applied.cancel();
+                Ok(())
+            };
+            // Boxed, because a debug build copies the enclosing future on the stack.
+            tokio::try_join!(biased; Box::pin(mount), Box::pin(apply_pools)).map(drop)
         };
         let worker_service = async {
             let Some(condition) = &worker else { return Ok(()) };

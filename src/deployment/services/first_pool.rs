@@ -1,0 +1,42 @@
+//! Keeps central from serving a new database before this process has created its pools. Clients retry the 503 that
+//! they get meanwhile, but not the 404 `no_valid_pool_found` that central would give them.
+//!
+//! Invariants: central waits only for work of its own process, and for a bounded time. It never waits if a pool exists,
+//! because a pool update may visit every zone.
+
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
+
+use super::Assembly;
+use crate::deployment::StartError;
+use crate::deployment::startup_retry::retry_with_backoff;
+use crate::health::Condition;
+use crate::store::Store;
+use crate::store::repo::pools;
+
+/// Longer than a pool update waits for a coordinator without a quorum.
+const MAX_WAIT: Duration = Duration::from_secs(20);
+
+impl Assembly {
+    /// True if the database has no pool, and this process has a pool file or a name server to make one from.
+    pub(super) async fn creates_first_pool(
+        &self,
+        store: &Store,
+        has_mdns: bool,
+        condition: &Condition,
+    ) -> Result<bool, StartError> {
+        let has_name_server = has_mdns && !self.config.mdns.listen.is_empty();
+        if self.config.pools_file.is_none() && !has_name_server {
+            return Ok(false);
+        }
+        let has_none = || async { Ok(store.read(|tx| Box::pin(pools::ids(tx))).await?.is_empty()) };
+        retry_with_backoff(condition, has_none).await
+    }
+}
+
+pub(super) async fn wait_for(pools_applied: &CancellationToken) {
+    if tokio::time::timeout(MAX_WAIT, pools_applied.cancelled()).await.is_err() {
+        tracing::warn!("pools are not created yet; starting central without them");
+    }
+}
