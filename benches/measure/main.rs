@@ -4,7 +4,8 @@
 //! `bind`, `nameservers`, `writes`, `dns`, `dnssec`, `large`, `files`, `start`, `import`, `metrics`, `migrate`, `peers`,
 //! `size`, `updates`, `lists`, `audit`, `tokens`, `neighbours` (which includes `floods`), `cluster`.
 //! `bind`, `dns`, `large` and `updates` need BIND 9, and `migrate` needs MariaDB (`scripts/lib/install.sh`).
-//! The part `sizing` needs Knot and 10 GB of disk, and `cluster` needs PostgreSQL and RabbitMQ.
+//! The part `sizing` needs Knot and 10 GB of disk, and `dns` also needs NSD and dnsperf.
+//! `cluster` needs PostgreSQL and RabbitMQ.
 //!
 //! Invariants:
 //! - The server is a separate process on free ports of 127.0.0.1, with durable commits to a temporary directory.

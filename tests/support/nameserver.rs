@@ -131,6 +131,11 @@ impl NameServer {
         HostPort::new("127.0.0.1", self.dns.port())
     }
 
+    /// The id of its first process, if it is running.
+    pub(crate) fn pid(&self) -> Option<u32> {
+        self.process.as_ref().map(Child::id)
+    }
+
     fn log_file(&self) -> PathBuf {
         self.folder.path().join("log")
     }

@@ -1,5 +1,7 @@
 //! Query and zone transfer throughput of the name server, compared with BIND 9 serving the same zone.
 
+mod cpu;
+
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::time::Duration;
@@ -23,8 +25,13 @@ const SPAN: Duration = Duration::from_secs(5);
 const WINDOW: usize = 64;
 const TRANSFERS: usize = 5;
 
-/// Measures UDP queries and zone transfers from one client.
+/// Measures UDP queries and zone transfers from one client, and then the CPU time of each kind of query.
 pub(crate) async fn measure(table: &mut Table) {
+    beside_bind(table).await;
+    cpu::measure(table).await;
+}
+
+async fn beside_bind(table: &mut Table) {
     let binds = Bind::start_many(1);
     let folder = tempfile::tempdir().unwrap();
     let mut server = changes::serve(folder.path(), &binds);
