@@ -4,7 +4,8 @@
 //! are configured on the server (`server … { keys …; };`).
 //!
 //! Invariants:
-//! - An existing zone is modified only if its masters differ, and never if it is not a secondary zone.
+//! - An existing zone is modified only to correct or reorder its masters, and never if it is not a secondary zone.
+//! - Reordering never drops a master, so a wrong opinion of a master's health cannot cut a zone off.
 //! - A modified zone keeps its file. With another one, BIND shows the new masters but goes on using the old ones.
 //! - Commands contain only text that cannot escape its quoting.
 
@@ -172,7 +173,15 @@ impl Backend for Bind9 {
         let mut masters = self.masters().await?;
         masters.shuffle(&mut rng::here());
         match self.secondary(zone).await? {
-            Some(shown) if same_set(&shown.masters, &masters) => Ok(Effect::Unchanged),
+            Some(shown) if same_set(&shown.masters, &masters) => {
+                // The zone works with either list, so a failure to undo `turn_from` is no failure of the push.
+                if is_steered(&shown.masters, &masters)
+                    && let Err(error) = self.modify(zone, &shown, &masters).await
+                {
+                    tracing::debug!(zone = %zone.name, %error, "failed to restore the order of masters");
+                }
+                Ok(Effect::Unchanged)
+            }
             Some(shown) => self.modify(zone, &shown, &masters).await,
             None => {
                 let file = file_name(zone, self.view.as_deref())?;
@@ -189,13 +198,10 @@ impl Backend for Bind9 {
             Ok(None) | Err(BackendError::Conflict { .. }) => return Ok(Effect::Unchanged),
             Err(error) => return Err(error),
         };
-        let mut masters = shown.masters.clone();
-        masters.sort_by_key(|master| silent.contains(master));
-        if masters.first() == shown.masters.first() {
-            return Ok(Effect::Unchanged);
+        match steered(&shown.masters, &silent) {
+            Some(masters) => self.modify(zone, &shown, &masters).await,
+            None => Ok(Effect::Unchanged),
         }
-        // `modzone` makes BIND abandon its pending query to the unresponsive master.
-        self.modify(zone, &shown, &masters).await
     }
 
     async fn retransfer(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
@@ -207,7 +213,8 @@ impl Backend for Bind9 {
     }
 
     async fn shown_masters(&self, zone: &ZoneSpec) -> Result<Vec<HostPort>, BackendError> {
-        let masters = self.secondary(zone).await?.unwrap_or_default().masters;
+        let mut masters = self.secondary(zone).await?.unwrap_or_default().masters;
+        masters.dedup();
         Ok(masters.iter().map(|at| HostPort::new(at.ip().to_string(), at.port())).collect())
     }
 
@@ -236,6 +243,31 @@ impl Backend for Bind9 {
             outcome => Err(outcome.error(&reply)),
         }
     }
+}
+
+/// Returns the list of masters that makes BIND leave the `silent` ones now, or `None` if all or none are silent.
+///
+/// BIND waits 30 s for the SOA of a silent master, and only a `modzone` that changes the list ends the wait. BIND 9.18
+/// then takes the cancelled query for a failure of the new list's first entry and asks the second, so a responsive
+/// master is both. The order does not show whether BIND waits: a refresh that finds no new serial asks every master.
+fn steered(shown: &[SocketAddr], silent: &[SocketAddr]) -> Option<Vec<SocketAddr>> {
+    let mut masters = shown.to_vec();
+    masters.dedup();
+    masters.sort_by_key(|master| silent.contains(master));
+    let first = *masters.first().filter(|first| !silent.contains(first))?;
+    if !masters.iter().any(|master| silent.contains(master)) {
+        return None;
+    }
+    masters.insert(0, first);
+    if masters == shown {
+        masters.insert(0, first);
+    }
+    Some(masters)
+}
+
+/// Returns true if `shown` is a result of [`steered`] for a zone with these `masters`.
+fn is_steered(shown: &[SocketAddr], masters: &[SocketAddr]) -> bool {
+    shown.len() > masters.len() && matches!(shown, [first, second, ..] if first == second)
 }
 
 /// Classification of an rndc reply, by its text: result codes differ between BIND versions.

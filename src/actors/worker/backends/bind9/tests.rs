@@ -89,7 +89,7 @@ async fn unresponsive_master_is_moved_last() {
     let reordered = driver(&channel, &[]).turn_from(&zone("example.org."), &[silent()]).await;
     assert_eq!(reordered, Ok(Effect::Changed));
     let file = r#"file "f"; };"#;
-    let action = "2001:db8::1 port 53; 192.0.2.1 port 5354;";
+    let action = "2001:db8::1 port 53; 2001:db8::1 port 53; 192.0.2.1 port 5354;";
     let modified = format!("modzone example.org  {{ type slave; masters {{ {action}}}; {file}");
     assert_eq!(channel.commands(), ["showzone example.org ", &*modified]);
 }
@@ -101,7 +101,7 @@ fn silent() -> HostPort {
 #[tokio::test]
 async fn masters_are_reordered_only_when_it_helps() {
     for shown in [
-        r#"zone "example.org" { type slave; file "f"; masters { 2001:db8::1; 192.0.2.1 port 5354; }; };"#,
+        r#"zone "example.org" { type slave; file "f"; masters { 2001:db8::1; 192.0.2.1 port 5355; }; };"#,
         r#"zone "example.org" { type slave; file "f"; masters { 192.0.2.1 port 5354; }; };"#,
         r#"zone "example.org" { type slave; masters { 192.0.2.1; }; };"#,
         r#"zone "example.org" { type master; file "f"; };"#,
@@ -113,6 +113,42 @@ async fn masters_are_reordered_only_when_it_helps() {
     let channel = channel(|_| failed("not found", "no matching zone 'example.org' in any view")).await;
     let reordered = driver(&channel, &[]).turn_from(&zone("example.org."), &[silent()]).await;
     assert_eq!((reordered, channel.commands().len()), (Ok(Effect::Unchanged), 1));
+}
+
+#[test]
+fn steering_always_changes_the_list_and_keeps_every_master() {
+    let list = |ports: &[u16]| {
+        ports.iter().map(|port| SocketAddr::from(([192, 0, 2, 1], *port))).collect::<Vec<_>>()
+    };
+    let steer = |shown: &[u16], silent: &[u16]| steered(&list(shown), &list(silent));
+    assert_eq!(steer(&[1, 2], &[1]), Some(list(&[2, 2, 1])));
+    assert_eq!(steer(&[2, 1], &[1]), Some(list(&[2, 2, 1])), "BIND may wait for the last master");
+    assert_eq!(steer(&[2, 2, 1], &[1]), Some(list(&[2, 2, 2, 1])));
+    assert_eq!(steer(&[2, 2, 2, 1], &[1]), Some(list(&[2, 2, 1])), "the list does not grow");
+    assert_eq!(steer(&[2, 2, 2, 1], &[2]), Some(list(&[1, 1, 2])));
+    assert_eq!(steer(&[1, 2, 3, 4], &[1, 3]), Some(list(&[2, 2, 4, 1, 3])));
+    assert_eq!(steer(&[1, 2], &[1, 2]), None);
+    assert_eq!(steer(&[], &[1]), None);
+    assert!(!is_steered(&list(&[1, 1, 2]), &list(&[1, 2, 1])), "the target itself lists a master twice");
+}
+
+#[tokio::test]
+async fn push_undoes_steering_and_succeeds_even_if_it_cannot() {
+    let shown = r#"zone "example.org" { type slave; file "f"; masters { 2001:db8::1; 2001:db8::1; 192.0.2.1 port 5354; }; };"#;
+    let channel =
+        channel(
+            move |command| {
+                if command.starts_with("showzone") { done(shown) } else { failed("out of space", "") }
+            },
+        )
+        .await;
+    let (driver, zone) = (driver(&channel, &[]), zone("example.org."));
+    assert_eq!(driver.ensure_zone(&zone).await, Ok(Effect::Unchanged));
+    let orders = [MASTERS, "2001:db8::1 port 53; 192.0.2.1 port 5354;"].map(|masters| {
+        format!(r#"modzone example.org  {{ type slave; masters {{ {masters}}}; file "f"; }};"#)
+    });
+    assert!(orders.contains(&channel.commands()[1]), "{:?}", channel.commands());
+    assert_eq!(driver.shown_masters(&zone).await.unwrap().len(), 2);
 }
 
 #[tokio::test]
