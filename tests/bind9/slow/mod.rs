@@ -5,6 +5,7 @@ mod alias;
 mod clients;
 mod dnssec;
 mod four_servers;
+mod frozen_master;
 mod large_catalog;
 mod refusal_reason;
 mod restore;

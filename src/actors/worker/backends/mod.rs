@@ -159,7 +159,9 @@ pub trait Backend: Send + Sync + fmt::Debug {
     /// If the server may still serve the zone.
     async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError>;
 
-    /// Reorders the zone's masters if the server would first query one of the given unresponsive masters.
+    /// Makes a server that lags stop waiting for the given unresponsive masters of the zone, and query another first.
+    /// The worker repeats the call while the server lags, and calls [`Self::ensure_zone`] at the zone's next change
+    /// after all masters respond again.
     ///
     /// # Errors
     /// If the order could not be changed.

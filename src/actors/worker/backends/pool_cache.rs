@@ -9,6 +9,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -66,6 +67,8 @@ pub(crate) struct BoundTarget {
     /// One permit per call to the driver.
     pub(crate) calls: Semaphore,
     pushed: Mutex<HashSet<ZoneId>>,
+    /// This worker has reordered the masters of some zone since all masters last responded.
+    is_steered: AtomicBool,
     /// When a push last succeeded.
     pub(crate) succeeded_at: Mutex<Option<Instant>>,
 }
@@ -81,6 +84,7 @@ impl BoundTarget {
             calls: Semaphore::new(limit.unwrap_or(usize::MAX).clamp(1, Semaphore::MAX_PERMITS)),
             follows_catalog: has_catalog && follows_catalog(target) == Ok(true),
             pushed: Mutex::default(),
+            is_steered: AtomicBool::new(false),
             succeeded_at: Mutex::default(),
         }
     }
@@ -111,6 +115,21 @@ impl BoundTarget {
 
     pub(crate) fn forget(&self, zone: ZoneId) {
         self.pushed.lock().remove(&zone);
+    }
+
+    pub(crate) fn is_steered(&self) -> bool {
+        self.is_steered.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn begin_steering(&self) {
+        self.is_steered.store(true, Ordering::Relaxed);
+    }
+
+    /// Has each zone pushed again at its next change, which lets the driver restore its masters.
+    pub(crate) fn end_steering(&self) {
+        if self.is_steered.swap(false, Ordering::Relaxed) {
+            self.pushed.lock().clear();
+        }
     }
 
     /// The time for one call to the driver, which is that for two commands. A target's own timeout can raise it.

@@ -59,12 +59,6 @@ pub(crate) struct MasterHealth {
 }
 
 impl MasterHealth {
-    /// Returns true if any of the target's masters failed its last probe.
-    pub(crate) fn any_unresponsive(&self, target: &Target) -> bool {
-        let known = self.known.lock();
-        target.masters.iter().any(|master| known.get(master).is_some_and(|master| master.was_unresponsive()))
-    }
-
     /// Probes the target's masters with an SOA query for `zone` and returns the unresponsive ones.
     pub(crate) async fn unresponsive(
         &self,
@@ -112,6 +106,11 @@ impl MasterHealth {
         let mut unresponsive = true;
         for _ in 0..PROBE_ATTEMPTS {
             unresponsive = unresponsive && !responds(ctx, master, key, zone).await;
+        }
+        match (known.was_unresponsive(), unresponsive) {
+            (false, true) => tracing::warn!(%master, "master does not answer SOA queries"),
+            (true, false) => tracing::info!(%master, "master answers again"),
+            _ => {}
         }
         *known.last_probe.lock() = Some((Instant::now(), unresponsive));
         unresponsive

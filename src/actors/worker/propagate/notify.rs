@@ -35,11 +35,6 @@ impl NotifySender {
         Self { ctx, message: Notify { zone, soa: None }, recipients: Vec::new(), transfer_request: None }
     }
 
-    /// Returns a sender for the same version, with no recipients.
-    pub(crate) fn fork(&self) -> Self {
-        Self { message: self.message.clone(), ..Self::new(Arc::clone(&self.ctx), self.message.zone.clone()) }
-    }
-
     /// Switches to a new version and notifies all previous recipients again.
     pub(crate) fn set_version(&mut self, soa: Option<Record>) {
         self.message.soa = soa;

@@ -26,6 +26,7 @@ use futures::stream::{FuturesUnordered, StreamExt as _};
 use hickory_proto::rr::Record;
 use tokio::time::{Instant, sleep_until};
 
+use self::failover::Failovers;
 use self::polling::poll_backoff;
 use super::context::PropagationContext;
 use super::notify::NotifySender;
@@ -69,6 +70,7 @@ pub(crate) struct Propagation {
     notifier: NotifySender,
     repeat: Backoff,
     renotify_at: Option<Instant>,
+    failovers: Failovers,
     /// The error of each target, while it has one.
     target_errors: Vec<LastError>,
     /// Set once a target was unreachable or a name server did not answer.
@@ -169,6 +171,7 @@ impl Propagation {
             notifier: NotifySender::new(Arc::clone(&ctx), zone.name.clone()),
             repeat: Backoff::new(RENOTIFY_FIRST_DELAY, RENOTIFY_MAX_DELAY),
             renotify_at: None,
+            failovers: Failovers::new(),
             target_errors: bound_pool.targets.iter().map(|_| LastError::default()).collect(),
             unreachable: false,
             has_name_conflict: false,
@@ -269,13 +272,18 @@ impl Propagation {
                 return None;
             }
             let renotify_at = self.renotify_at.unwrap_or(deadline);
+            let fail_over_at = self.failovers.due_at.unwrap_or(deadline);
             tokio::select! {
                 biased;
                 Some((at, outcome)) = self.pushes.next(), if !self.pushes.is_empty() => self.on_push_done(at, &outcome),
+                Some(Ok((at, effect))) = self.failovers.tasks.next(), if !self.failovers.tasks.is_empty() => {
+                    self.on_failover_done(at, effect);
+                }
                 Some((at, answer)) = self.polls.next(), if !self.polls.is_empty() => self.on_poll_done(at, answer),
                 () = sleep_until(deadline) => {}
+                () = sleep_until(fail_over_at), if fail_over_at < deadline => self.fail_over_lagging(),
                 () = sleep_until(renotify_at), if renotify_at < deadline => {
-                    self.fail_over_lagging();
+                    self.verify_lagging();
                     self.renotify();
                     self.renotify_at = Some(Instant::now() + self.repeat.next_delay());
                 }
@@ -301,6 +309,7 @@ impl Propagation {
         for (server, known) in self.servers.iter().zip(&self.bound_pool.pool.nameservers) {
             self.observer.ended(&known.at, !entry.is_shown_by(server.answer));
         }
+        self.fail_over_after_report(entry, outcome);
         if self.is_decided() {
             self.polls.clear();
             self.renotify_at = None;
@@ -386,9 +395,7 @@ impl Propagation {
             && bound.takes_notify()
         {
             self.notifier.notify_once(bound.target.notify_at(), bound.target.tsigkey_id);
-            if self.ctx.masters.any_unresponsive(&bound.target) {
-                self.fail_over(Arc::clone(bound));
-            }
+            self.check_recovery(bound);
         }
         if self.renotify_at.is_none() && !self.is_decided() {
             if self.action == PushAction::Ensure {

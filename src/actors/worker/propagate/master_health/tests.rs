@@ -60,7 +60,6 @@ async fn master_is_unresponsive_until_it_answers_again() {
     assert_eq!((refusing.queries(), hung.queries()), (1, 2));
     hung.behave(ServerBehaviour::Normal);
     assert_eq!(probe().await, [addr(3)], "the failed probe is still cached");
-    assert!(ctx.masters.any_unresponsive(&target));
     tokio::time::advance(UNRESPONSIVE_TTL).await;
     hung.behave(ServerBehaviour::Silent);
     let mut probing = Box::pin(probe());
@@ -68,5 +67,5 @@ async fn master_is_unresponsive_until_it_answers_again() {
     assert_eq!(probe().now_or_never().unwrap_or_default(), [addr(3)], "another probe is in flight");
     hung.behave(ServerBehaviour::Normal);
     assert_eq!(probing.await, []);
-    assert!(!ctx.masters.any_unresponsive(&target));
+    assert_eq!(probe().now_or_never(), Some(Vec::new()), "the recovery is cached");
 }

@@ -1,38 +1,153 @@
 //! Makes a lagging name server transfer from another master, and corrects its masters.
+//!
+//! Invariants:
+//! - A driver is asked to reorder masters only if its server has just shown that it lags, some master does not respond,
+//!   and another does. Workers that disagree about a master therefore leave a working zone alone.
+//! - At most one failover per target is in flight, and the pause between them doubles until a version is propagated.
+//! - No NOTIFY follows a failover. BIND would queue it, find no new serial, and go on to wait for the silent master.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::timeout;
+use futures::stream::FuturesUnordered;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep, timeout};
 
-use super::{Propagation, PushAction};
-use crate::actors::worker::backends::Effect;
+use super::{Progress, Propagation, PushAction};
 use crate::actors::worker::backends::pool_cache::BoundTarget;
+use crate::actors::worker::backends::{Effect, ZoneSpec};
+use crate::actors::worker::propagate::context::PropagationContext;
+use crate::actors::worker::propagate::pending::PendingVersion;
 use crate::actors::worker::propagate::push::push;
+use crate::dns::client::PollAnswer;
+use crate::domain::zone::status::Outcome;
+use crate::sync::backoff::Backoff;
 use crate::sync::spawn::SpawnBoxed as _;
 
+/// How long a server lags before the masters are probed. Probes are shared and cached, so a false alarm costs little.
+const FIRST_DELAY: Duration = Duration::from_millis(500);
+const MAX_DELAY: Duration = Duration::from_secs(8);
 /// How long a server lags before its masters are checked. A busy server takes a few seconds without being at fault.
 const VERIFY_AFTER: Duration = Duration::from_secs(5);
 
+/// The failovers of one propagation.
+pub(super) struct Failovers {
+    /// When the lagging targets are checked next. New versions do not postpone it, or a busy zone would starve.
+    pub(super) due_at: Option<Instant>,
+    /// Each returns its target's index. They outlive the propagation.
+    pub(super) tasks: FuturesUnordered<JoinHandle<(usize, Effect)>>,
+    /// The indexes of the targets that have a task.
+    in_flight: Vec<usize>,
+    backoff: Backoff,
+}
+
+impl Failovers {
+    pub(super) fn new() -> Self {
+        let backoff = Backoff::new(FIRST_DELAY, MAX_DELAY);
+        Self { due_at: None, tasks: FuturesUnordered::new(), in_flight: Vec::new(), backoff }
+    }
+}
+
 impl Propagation {
-    /// A server that responds but lags may be waiting for a hung master, so make it try another. If it goes on lagging,
-    /// someone may have given it wrong masters.
+    /// Starts the timer, unless it runs or no target could fail over.
+    pub(super) fn schedule_failover(&mut self) {
+        if self.failovers.due_at.is_none()
+            && self.action == PushAction::Ensure
+            && self.bound_pool.targets.iter().any(|bound| can_fail_over(bound))
+        {
+            self.failovers.due_at = Some(Instant::now() + self.failovers.backoff.next_delay());
+        }
+    }
+
+    /// A server that responds but lags may be waiting for a hung master, so make it try another.
     pub(super) fn fail_over_lagging(&mut self) {
-        if self.action != PushAction::Ensure {
+        self.failovers.due_at = None;
+        if let Some(version) = self.pending.newest().copied() {
+            self.spawn_failovers(version, Duration::ZERO, |progress| progress == Progress::Done);
+            self.schedule_failover();
+        }
+    }
+
+    /// Restarts the timer after progress. After the last report, checks the targets beyond the threshold once more.
+    pub(super) fn fail_over_after_report(&mut self, version: PendingVersion, outcome: Outcome) {
+        let is_propagated = outcome == Outcome::Propagated && self.action == PushAction::Ensure;
+        if self.is_decided() {
+            self.failovers.due_at = None;
+            if is_propagated {
+                self.spawn_failovers(version, FIRST_DELAY, |progress| progress != Progress::Failed);
+            }
+        } else if is_propagated {
+            (self.failovers.due_at, self.failovers.backoff) = (None, Backoff::new(FIRST_DELAY, MAX_DELAY));
+            self.schedule_failover();
+        }
+    }
+
+    pub(super) fn on_failover_done(&mut self, at: usize, effect: Effect) {
+        self.failovers.in_flight.retain(|other| *other != at);
+        if effect == Effect::Changed && !self.is_decided() {
+            // The polls have backed off to seconds by now, and the transfer takes milliseconds.
+            self.restart_polls();
+        }
+    }
+
+    fn spawn_failovers(&mut self, version: PendingVersion, delay: Duration, is_ready: fn(Progress) -> bool) {
+        for (at, (bound, progress)) in self.bound_pool.targets.iter().zip(&self.targets).enumerate() {
+            if can_fail_over(bound)
+                && is_ready(*progress)
+                && !self.failovers.in_flight.contains(&at)
+                && self.may_lag(bound, version)
+            {
+                let (ctx, bound, zone) = (Arc::clone(&self.ctx), Arc::clone(bound), self.zone.clone());
+                self.failovers.in_flight.push(at);
+                self.failovers.tasks.push(self.ctx.tasks.spawn_boxed(async move {
+                    let delayed = async {
+                        sleep(delay).await;
+                        fail_over(&ctx, &bound, &zone, version).await
+                    };
+                    (at, ctx.stop.run_until_cancelled(delayed).await.unwrap_or(Effect::Unchanged))
+                }));
+            }
+        }
+    }
+
+    /// Returns false if the polls show that the target's server has the version or is down. Not all are polled.
+    fn may_lag(&self, bound: &BoundTarget, version: PendingVersion) -> bool {
+        let (addr, servers) = (bound.target.notify_at(), &self.bound_pool.pool.nameservers);
+        let mut own = self.servers.iter().zip(servers).filter(|(_, known)| known.at == addr).peekable();
+        own.peek().is_none()
+            || own.any(|(server, _)| {
+                !version.is_shown_by(server.answer)
+                    && !matches!(server.unwanted, Some(PollAnswer::NoAnswer(_)))
+            })
+    }
+
+    /// Probes the masters of a steered target in the background, and ends the steering once all respond.
+    pub(super) fn check_recovery(&self, bound: &Arc<BoundTarget>) {
+        if !bound.is_steered() {
             return;
         }
-        let verifies =
-            !self.has_verified && self.pushes.is_empty() && self.pushed_at.elapsed() >= VERIFY_AFTER;
-        self.has_verified |= verifies;
+        let (ctx, bound, zone) = (Arc::clone(&self.ctx), Arc::clone(bound), self.zone.name.clone());
+        self.ctx.tasks.spawn_boxed(async move {
+            let probe = ctx.masters.unresponsive(&ctx, &bound.target, &zone);
+            if ctx.stop.run_until_cancelled(probe).await.is_some_and(|silent| silent.is_empty()) {
+                bound.end_steering();
+            }
+        });
+    }
+
+    /// A server that goes on lagging may have been given wrong masters, so check them once.
+    pub(super) fn verify_lagging(&mut self) {
+        let is_due = !self.has_verified && self.pushes.is_empty() && self.pushed_at.elapsed() >= VERIFY_AFTER;
+        if self.action != PushAction::Ensure || !is_due {
+            return;
+        }
+        self.has_verified = true;
         for (server, addr) in self.servers.iter().zip(&self.bound_pool.pool.nameservers) {
             let is_behind =
                 server.answers && !server.has_foreign_zone && !self.pending.satisfied_by(server.answer);
             let is_own_target = |bound: &&Arc<BoundTarget>| bound.target.notify_at() == addr.at;
             if let Some(bound) = self.bound_pool.targets.iter().find(is_own_target).filter(|_| is_behind) {
-                self.fail_over(Arc::clone(bound));
-                if verifies {
-                    self.verify_masters(Arc::clone(bound));
-                }
+                self.verify_masters(Arc::clone(bound));
             }
         }
     }
@@ -47,28 +162,44 @@ impl Propagation {
         );
         self.ctx.tasks.spawn_boxed(self.ctx.stop.clone().run_until_cancelled_owned(pushing));
     }
+}
 
-    /// Reorders the target's masters in the background if its first one is unresponsive.
-    pub(super) fn fail_over(&self, bound: Arc<BoundTarget>) {
-        let (zone, ctx, mut notifier) = (self.zone.clone(), Arc::clone(&self.ctx), self.notifier.fork());
-        self.ctx.tasks.spawn_boxed(async move {
-            let Ok(backend) = &bound.backend else { return };
-            let limit = ctx.config.poll_timeout + bound.call_timeout(ctx.config.target_timeout);
-            let reordered = timeout(limit, async {
-                match ctx.masters.unresponsive(&ctx, &bound.target, &zone.name).await {
-                    silent if silent.is_empty() => Ok(Effect::Unchanged),
-                    silent => backend.turn_from(&zone, &silent).await,
-                }
-            });
-            match ctx.stop.run_until_cancelled(reordered).await {
-                Some(Ok(Ok(Effect::Changed))) => {
-                    let at = bound.target.notify_at();
-                    tracing::info!(zone = %zone.name, server = %at.host, port = at.port, "switched target to another master");
-                    notifier.notify_once(at, bound.target.tsigkey_id);
-                }
-                Some(Ok(Err(error))) => tracing::debug!(zone = %zone.name, %error, "failed to reorder masters"),
-                _ => {}
-            }
-        });
+fn can_fail_over(bound: &BoundTarget) -> bool {
+    bound.target.masters.len() > 1 && bound.takes_notify() && !bound.follows_catalog
+}
+
+/// Turns the target from its unresponsive masters, if it has any and lacks `version`.
+async fn fail_over(
+    ctx: &PropagationContext,
+    bound: &BoundTarget,
+    zone: &ZoneSpec,
+    version: PendingVersion,
+) -> Effect {
+    let (Ok(backend), target) = (&bound.backend, &bound.target) else { return Effect::Unchanged };
+    let silent = ctx.masters.unresponsive(ctx, target, &zone.name).await;
+    if silent.is_empty() || silent.len() == target.masters.len() {
+        return Effect::Unchanged;
+    }
+    // The propagation's last poll may be seconds old.
+    let at = target.notify_at();
+    let answer = ctx.poll(&at, target.tsigkey_id, &zone.name).await;
+    if matches!(answer, PollAnswer::NoAnswer(_)) || version.is_shown_by(answer.counts_as()) {
+        return Effect::Unchanged;
+    }
+    let call = async {
+        let _permit = bound.calls.acquire().await;
+        backend.turn_from(zone, &silent).await
+    };
+    match timeout(bound.call_timeout(ctx.config.target_timeout), call).await {
+        Ok(Ok(Effect::Changed)) => {
+            bound.begin_steering();
+            tracing::info!(zone = %zone.name, server = %at.host, port = at.port, "switched target to another master");
+            Effect::Changed
+        }
+        Ok(Err(error)) => {
+            tracing::debug!(zone = %zone.name, %error, "failed to reorder masters");
+            Effect::Unchanged
+        }
+        Ok(Ok(Effect::Unchanged)) | Err(_) => Effect::Unchanged,
     }
 }

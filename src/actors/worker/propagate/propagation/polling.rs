@@ -18,9 +18,15 @@ use crate::sync::backoff::Backoff;
 const POLL_BACKOFF_FACTOR: f64 = 1.6;
 
 impl Propagation {
-    /// Restarts polling of all servers with the initial delay.
+    /// Starts the polls, and the timers that act on a lagging server.
     pub(super) fn start_polling(&mut self) {
         self.renotify_at = Some(Instant::now() + self.repeat.next_delay());
+        self.schedule_failover();
+        self.restart_polls();
+    }
+
+    /// Restarts polling of all servers with the initial delay.
+    pub(super) fn restart_polls(&mut self) {
         self.polls.clear();
         for at in 0..self.servers.len() {
             if let Some(server) = self.servers.get_mut(at) {

@@ -1,5 +1,6 @@
 //! Tests of propagation, with in-memory name servers and a paused clock.
 
+mod failover;
 mod nsd;
 
 use std::collections::BTreeMap;
@@ -345,28 +346,6 @@ async fn push_is_cached_until_the_target_changes() {
     fx.pool.version += 1;
     assert_eq!(all(&mut fx.begin(3, 12)).await, [(3, Outcome::Propagated)]);
     assert_eq!(fake.calls(), 2);
-}
-
-#[tokio::test(start_paused = true)]
-async fn known_unresponsive_master_triggers_early_failover() {
-    let mut fx = Fixture::new(1, |_| {}).await;
-    let fake = FakeBackend::default();
-    let shared = fake.clone();
-    fx.pool_cache = PoolCache::new(Backends::default().with("fake", move |_| Ok(Arc::new(shared.clone()))));
-    fx.server(0).add_zone(&fx.zone.name);
-    fx.server(9).behave(ServerBehaviour::Silent);
-    let target = fx.pool.targets.first_mut().unwrap();
-    target.masters.push(addr(9));
-    let target = target.clone();
-    assert_eq!(all(&mut fx.begin(1, 10)).await, [(1, Outcome::Propagated)]);
-    assert!(!fake.has_turned(&fx.zone.name), "the master has not been probed yet");
-
-    let silent = fx.ctx.masters.unresponsive(&fx.ctx, &target, &fx.zone.name).await;
-    assert_eq!(silent, [addr(9)]);
-    assert_eq!(all(&mut fx.begin(2, 11)).await, [(2, Outcome::Propagated)]);
-    fx.ctx.tasks.close();
-    fx.ctx.tasks.wait().await;
-    assert!(fake.has_turned(&fx.zone.name));
 }
 
 #[tokio::test(start_paused = true)]
