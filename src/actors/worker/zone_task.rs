@@ -410,7 +410,8 @@ impl ZoneTask {
     async fn report(&mut self, report: Report) {
         let Report { generation, outcome } = report;
         let took = self.since.take().filter(|_| outcome == Outcome::Propagated).map(|since| since.elapsed());
-        if let Some(took) = took {
+        let has_failed_over = self.propagation.as_ref().is_some_and(|(_, running)| running.has_failed_over());
+        if let Some(took) = took.filter(|_| !has_failed_over) {
             self.core.throttle.record_latency(took);
         }
         let spans = self.observe(report, took);

@@ -39,16 +39,28 @@ pub(super) struct Failovers {
     /// The indexes of the targets that have a task.
     in_flight: Vec<usize>,
     backoff: Backoff,
+    has_switched: bool,
 }
 
 impl Failovers {
     pub(super) fn new() -> Self {
         let backoff = Backoff::new(FIRST_DELAY, MAX_DELAY);
-        Self { due_at: None, tasks: FuturesUnordered::new(), in_flight: Vec::new(), backoff }
+        Self {
+            due_at: None,
+            tasks: FuturesUnordered::new(),
+            in_flight: Vec::new(),
+            backoff,
+            has_switched: false,
+        }
     }
 }
 
 impl Propagation {
+    /// Returns true if a target was turned from a hung master, so that the time taken says nothing about load.
+    pub(crate) const fn has_failed_over(&self) -> bool {
+        self.failovers.has_switched
+    }
+
     /// Starts the timer, unless it runs or no target could fail over.
     pub(super) fn schedule_failover(&mut self) {
         if self.failovers.due_at.is_none()
@@ -84,6 +96,7 @@ impl Propagation {
 
     pub(super) fn on_failover_done(&mut self, at: usize, effect: Effect) {
         self.failovers.in_flight.retain(|other| *other != at);
+        self.failovers.has_switched |= effect == Effect::Changed;
         if effect == Effect::Changed && !self.is_decided() {
             // The polls have backed off to seconds by now, and the transfer takes milliseconds.
             self.restart_polls();

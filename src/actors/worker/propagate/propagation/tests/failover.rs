@@ -92,6 +92,16 @@ async fn server_that_catches_up_during_the_probe_is_left_alone() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn wait_for_a_hung_master_is_told_from_load() {
+    let (fx, _driver) = waiting_server(100).await;
+    for (generation, has_failed_over) in [(2_u8, true), (3, false)] {
+        let mut propagation = fx.begin(generation.into(), 10 + u32::from(generation));
+        all(&mut propagation).await;
+        assert_eq!(propagation.has_failed_over(), has_failed_over);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn nothing_is_steered_if_all_masters_or_none_respond() {
     for behaviour in [ServerBehaviour::Normal, ServerBehaviour::Silent] {
         let (fx, driver) = waiting_server(100).await;
