@@ -25,6 +25,8 @@ const BROKER_DOWNTIME: Duration = Duration::from_secs(8);
 /// How long one node of a broker cluster stays down, and the time after which writes must succeed without it.
 pub(crate) const NODE_DOWNTIME: Duration = Duration::from_secs(30);
 pub(crate) const NODE_FAILOVER: Duration = Duration::from_secs(15);
+/// With one mdns frozen, the limit for the 99th percentile from POST to ACTIVE.
+pub(crate) const FROZEN_MDNS_LIMIT: Duration = Duration::from_secs(10);
 const RESTART_LIMIT: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

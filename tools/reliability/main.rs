@@ -41,12 +41,12 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::{Cluster, SERVICES};
-use crate::faults::{Kind, NODE_DOWNTIME, NODE_FAILOVER};
+use crate::faults::{FROZEN_MDNS_LIMIT, Kind, NODE_DOWNTIME, NODE_FAILOVER};
 use crate::http::Client;
 use crate::load::Load;
 use crate::nova::Nova;
 use crate::oracle::Oracle;
-use crate::report::{Injected, Notifications, Report};
+use crate::report::{Injected, Notifications, Report, misses_target};
 use crate::watch::Serials;
 
 /// Load and faults for a whole cluster: changes through the API, and Nova's notifications for two sinks.
@@ -170,6 +170,11 @@ async fn run(options: &Options, folder: &Path) -> anyhow::Result<()> {
     changing.await?;
     notifying.await?;
     watching.await?;
+    // A slow change has no sample until it is ACTIVE, so this waits for the end of the load.
+    for (_, fault) in faults.iter().cycle().zip(&injected).filter(|(kind, _)| **kind == Kind::Stop("mdns")) {
+        let missed = misses_target(fault, &load.samples.lock(), FROZEN_MDNS_LIMIT);
+        load.wrong.lock().extend(missed);
+    }
     log("waiting until all is settled, then comparing");
     let findings = judge::judge(&load, &nova, &serials, &binds).await?;
     let report = Report {

@@ -211,12 +211,30 @@ fn line(
     )
 }
 
+/// Returns a complaint unless 99 % of the polled changes of a fault became ACTIVE in less than `limit`.
+pub(crate) fn misses_target(fault: &Injected, samples: &[Sample], limit: Duration) -> Option<String> {
+    let during = samples.iter().filter(|sample| (fault.at..fault.until).contains(&sample.at));
+    let mut times: Vec<_> = during.filter_map(|sample| sample.active).collect();
+    times.sort_unstable();
+    match percentile(&times, 0.99) {
+        Some(time) if time < limit => None,
+        Some(time) => {
+            Some(format!("{}: p99 from POST to ACTIVE is {time:.1?}, not under {limit:?}", fault.title))
+        }
+        None => Some(format!("{}: no change was polled until ACTIVE", fault.title)),
+    }
+}
+
+fn percentile(sorted: &[Duration], share: f64) -> Option<Duration> {
+    sorted.get(((sorted.len() as f64 * share).ceil() as usize).saturating_sub(1)).copied()
+}
+
 /// Median, 99th percentile and maximum in milliseconds.
 pub(crate) fn spread(mut times: Vec<Duration>) -> String {
     times.sort_unstable();
     let at = |share: f64| {
-        let index = ((times.len() as f64 * share).ceil() as usize).saturating_sub(1);
-        times.get(index).map_or_else(|| String::from("–"), |time| format!("{:.0}", time.as_secs_f64() * 1e3))
+        percentile(&times, share)
+            .map_or_else(|| String::from("–"), |time| format!("{:.0}", time.as_secs_f64() * 1e3))
     };
     format!("{} / {} / {}", at(0.5), at(0.99), at(1.0))
 }
