@@ -1,4 +1,5 @@
 # Two BIND servers, each of which transfers from both mdns.
+# Give each `try-tcp-refresh no;` in named.conf, so that the workers can turn it from a frozen mdns.
 - name: default
   id: 794ccc2c-d751-44fe-b57f-8894c9f5c842
   ns_records:
