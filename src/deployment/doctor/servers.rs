@@ -39,7 +39,20 @@ pub(super) async fn check(process: &Process<'_>, surveys: &[PoolSurvey]) -> Repo
         all(servers.map(|(survey, server)| name_server(process, survey, server))),
         all(masters.map(|(survey, at)| master(process, survey, at))),
     );
-    Report::from_iter([controls, servers, masters])
+    let settings = targets().map(|(survey, target)| bind_settings(&describe(survey, target), target));
+    Report::from_iter([controls, servers, masters, settings.collect()])
+}
+
+/// Names the setting that BIND needs to leave a frozen master. No rndc command shows it, so it cannot be checked.
+fn bind_settings(place: &str, target: &Target) -> Report {
+    if target.driver != "bind9" || target.masters.len() < 2 {
+        return Report::default();
+    }
+    let reason = format!(
+        "{place}: rndc does not show whether named.conf has `try-tcp-refresh no;`, without which a frozen \
+         master delays some changes by 30 s"
+    );
+    Report::skipped(MASTERS, reason)
 }
 
 /// Names a target by its driver and its address, or by its position if its options have no `host`.
@@ -218,6 +231,31 @@ impl Client {
                 return answer;
             }
             tokio::time::sleep(RETRY_DELAY).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::domain::ids::TargetId;
+
+    #[test]
+    fn bind_with_several_masters_gets_a_note_and_no_finding() {
+        for (driver, masters, has_note) in [("bind9", 2, true), ("bind9", 1, false), ("pdns4", 2, false)] {
+            let target = Target {
+                id: TargetId::random(),
+                driver: driver.to_owned(),
+                description: None,
+                masters: (1..=masters).map(|port| HostPort::new("192.0.2.1", port)).collect(),
+                options: BTreeMap::new(),
+                tsigkey_id: None,
+            };
+            let report = bind_settings("target", &target);
+            assert!(report.is_clean());
+            assert_eq!(report.to_string().contains("try-tcp-refresh no;"), has_note, "{report}");
         }
     }
 }
