@@ -6,7 +6,8 @@
 //! Invariants:
 //! - Each pass rereads the last 5 s, because changes can commit out of order.
 //! - Every 30 s a pass rereads 120 s, to cover the slowest transaction.
-//! - Either ends once the feed has stood still for that long. Any later change is after the newest one that was read.
+//! - Each kind of rereading stops once the feed has had no new entry for as long as its overlap. A later change gets a
+//!   position after the newest one that was read.
 //! - Every 10 min a sweep starts, which also evicts zones whose rows were purged.
 //! - A restore or a recheck starts a sweep that reads every zone in memory again.
 

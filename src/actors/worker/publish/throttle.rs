@@ -1,9 +1,9 @@
 //! Throttles publishing under load, so that more changes share each publish.
 //!
-//! A publish costs work in the database, the workers and the name servers. Only four run concurrently; the other zones
-//! queue and accumulate changes.
+//! A publish costs work in the database, the workers and the name servers. Only four batches run concurrently; the
+//! other zones queue and accumulate changes.
 //!
-//! After a publish its permit stays idle for up to 1 s. The delay grows with the change rate and with propagation
+//! After a batch its permit stays idle for up to 1 s. The delay grows with the change rate and with propagation
 //! latency, which indicates load, so there is none when waiting would save nothing or the system is fast. It is capped
 //! so that the queue drains within `batch_window_max`.
 //!

@@ -145,7 +145,7 @@ async fn every_socket_answers_from_the_address_that_was_queried() {
     }
 }
 
-/// The clock stands still, so all queries fall into one second.
+/// The test does not advance its clock, so all queries fall into one second.
 #[tokio::test(flavor = "multi_thread", worker_threads = 3)]
 async fn threads_share_one_rate_limit() {
     let limit = json!({"mdns": {"rate_limit": {"responses_per_second": 5, "slip": 1}}});

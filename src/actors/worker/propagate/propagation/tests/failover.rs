@@ -92,7 +92,7 @@ async fn server_that_catches_up_during_the_probe_is_left_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn wait_for_a_hung_master_is_told_from_load() {
+async fn delay_from_a_hung_master_does_not_count_as_load() {
     let (fx, _driver) = waiting_server(100).await;
     for (generation, has_failed_over) in [(2_u8, true), (3, false)] {
         let mut propagation = fx.begin(generation.into(), 10 + u32::from(generation));
