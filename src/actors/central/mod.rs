@@ -46,7 +46,7 @@ pub use self::policy::remote::WithRemotePolicy;
 pub(crate) use self::policy::remote::with_remote_policy;
 use self::searches::Searches;
 pub(crate) use self::work::ZoneWork;
-use self::zones::wakeup::Lag;
+use self::zones::lag::Lag;
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
 #[doc(hidden)]

@@ -15,7 +15,7 @@ use crate::actors::central::recordsets::rules::writable;
 use crate::actors::central::recordsets::writer::ZoneWriter;
 use crate::actors::central::zones::creation::{self, Created, NewZone};
 use crate::actors::central::zones::handlers::lock_visible;
-use crate::actors::central::zones::wakeup::Lag;
+use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dnssec::move_in::Choices;

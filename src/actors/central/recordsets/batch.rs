@@ -24,7 +24,7 @@ use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::idempotency::Outcomes;
 use crate::actors::central::zones::handlers::visible;
-use crate::actors::central::zones::wakeup::Lag;
+use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::changeset::Applied;

@@ -13,7 +13,7 @@ use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::remote;
 use crate::actors::central::zones::handlers::lock_visible;
-use crate::actors::central::zones::wakeup::Lag;
+use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::record_type::RecordType;

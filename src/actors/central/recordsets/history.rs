@@ -6,7 +6,7 @@ use crate::actors::central::api::changes::{ApplyChangeset, FindZoneChanges, Roll
 use crate::actors::central::api::details::FindPreviousSerials;
 use crate::actors::central::api::file_changes::ApplyFileChanges;
 use crate::actors::central::error::CentralError;
-use crate::actors::central::zones::wakeup::Lag;
+use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::serial::Serial;

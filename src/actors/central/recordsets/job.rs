@@ -6,7 +6,7 @@ use tracing::Span;
 use super::prepared::Prepared;
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::api::recordsets::{CreateRecordset, DeleteRecordset, UpdateRecordset};
-use crate::actors::central::zones::wakeup::Lag;
+use crate::actors::central::zones::lag::Lag;
 use crate::domain::ids::{RecordsetId, ZoneId};
 use crate::domain::zone::changeset::{self, Applied, Item};
 use crate::domain::zone::recordset::Recordset;

@@ -14,7 +14,7 @@ use super::rules::{Source, writable};
 use crate::actors::central::api::changes::RollbackZone;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::zones::handlers::lock_visible;
-use crate::actors::central::zones::wakeup::Lag;
+use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::record_type::RecordType;
