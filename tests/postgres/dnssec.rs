@@ -1,5 +1,7 @@
 //! Signing on PostgreSQL, also while the zone changes.
 
+use std::collections::HashSet;
+
 use serde_json::json;
 
 use crate::support::client::Client as _;
@@ -7,6 +9,7 @@ use crate::support::dnssec::{ORIGIN, change_and_verify, transfer, verify};
 use crate::support::postgres::Postgres;
 use crate::support::server::{Server, run};
 use crate::support::update::create_zone;
+use crate::support::wait::{until, until_async};
 
 #[tokio::test]
 async fn every_version_verifies() {
@@ -50,4 +53,37 @@ async fn every_version_verifies() {
     assert_eq!(undone["changes"][0]["result"], "deleted");
     // The producer's queries run too.
     server.until(&format!("{zone}/dnssec"), |_, status| status["next_step"]["waits_for"] == "time");
+}
+
+#[tokio::test]
+async fn child_of_a_locked_parent_leaves_its_batch_and_waits_alone() {
+    let (postgres, folder) = (Postgres::shared(), tempfile::tempdir().unwrap());
+    let url = postgres.database().await;
+    let server = Server::on_database(folder.path(), &url);
+    let parent = create_zone(&server, ORIGIN);
+    server.put(&format!("{parent}/dnssec"), json!({"enabled": true})).is(200);
+    let child = create_zone(&server, "child.example.org.");
+    let is_delegated = || transfer(server.dns().port, ORIGIN).iter().any(|line| line.starts_with("child."));
+    until("the delegation", is_delegated);
+    server.until_status(&parent, "ACTIVE");
+
+    let database = url.split(['/', '?']).nth(3).unwrap();
+    let (holder, observer) = (postgres.client(database).await, postgres.client(database).await);
+    let hold = format!("BEGIN; SELECT 1 FROM zones WHERE name = '{ORIGIN}' FOR NO KEY UPDATE");
+    holder.batch_execute(&hold).await.unwrap();
+    server.delete(&child).is(202);
+    let waiting = "SELECT xact_start::text FROM pg_stat_activity \
+                   WHERE datname = current_database() AND wait_event_type = 'Lock'";
+    let mut seen = HashSet::<String>::new();
+    until_async("a second transaction to wait for the parent", async || {
+        seen.extend(observer.query(waiting, &[]).await.unwrap().iter().map(|row| row.get::<_, String>(0)));
+        seen.len() > 1
+    })
+    .await;
+    server.until_status(&create_zone(&server, "other.example."), "ACTIVE");
+    assert_eq!(server.read(&child)["status"], "PENDING");
+
+    holder.batch_execute("ROLLBACK").await.unwrap();
+    until("the delegation to go", || !is_delegated());
+    server.until(&child, |status, _| status == 404);
 }
