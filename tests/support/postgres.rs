@@ -10,7 +10,7 @@ use std::sync::{Mutex, OnceLock, mpsc};
 use std::thread;
 
 use super::ports::free_port;
-use super::wait::LIMIT;
+use super::wait::{LIMIT, until_async};
 
 const START_TRIES: usize = 3;
 
@@ -53,6 +53,21 @@ impl Postgres {
     /// Starts a streaming standby of this server.
     pub(crate) fn replica(&self) -> Self {
         (0..START_TRIES).find_map(|_| run(free_port().port(), &[], Some(self.port))).unwrap()
+    }
+
+    /// Changes a setting for all sessions, and waits until new ones have it.
+    pub(crate) async fn set(&self, name: &str, value: &str) {
+        let admin = self.client("postgres").await;
+        admin.batch_execute(&format!("ALTER SYSTEM SET {name} = '{value}'")).await.unwrap();
+        admin.batch_execute("SELECT pg_reload_conf()").await.unwrap();
+        self.until(&format!("current_setting('{name}') = '{value}'")).await;
+    }
+
+    /// Waits until an SQL condition holds.
+    pub(crate) async fn until(&self, condition: &str) {
+        let (admin, sql) = (self.client("postgres").await, format!("SELECT {condition}"));
+        until_async(condition, async || admin.query_one(sql.as_str(), &[]).await.unwrap().get::<_, bool>(0))
+            .await;
     }
 
     /// Makes this standby the primary.

@@ -1,6 +1,6 @@
 //! Pipelines a batch of statements, optionally followed by COMMIT.
 //!
-//! Responses arrive in order. After a statement fails, the server rejects the rest and treats COMMIT as ROLLBACK, so a
+//! Responses arrive in order. After a statement fails, the server rejects the rest and commits nothing, so a
 //! batch is atomic as long as all of it is sent.
 //!
 //! Invariants:
@@ -14,7 +14,7 @@ use deadpool_postgres::Object;
 use futures::future::{BoxFuture, join, join_all, try_join_all};
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::ToSql;
-use tokio_postgres::{Error, Statement};
+use tokio_postgres::{Error, SimpleQueryMessage, Statement};
 
 use super::failure;
 use crate::store::driver::{Mode, Must};
@@ -26,6 +26,12 @@ use crate::store::value::Value;
 const MAX_CACHED_SQL_LEN: usize = 8 * 1024;
 /// Prepared statements cached per connection.
 const STATEMENT_CACHE_SIZE: usize = 256;
+
+/// Commits, and returns a row if there is a synchronous standby but the commit has not waited for it.
+const CHECK_AND_COMMIT: &str = "SELECT 1 WHERE pg_current_xact_id_if_assigned() IS NULL \
+                                AND current_setting('synchronous_standby_names') <> ''; COMMIT";
+/// Commits an empty WAL record, and so waits until the standby has all earlier commits. Any role may do this.
+const WAIT_FOR_STANDBY: &str = "SELECT pg_logical_emit_message(true, 'ordain', '')";
 
 /// A statement with its arguments.
 #[derive(Debug)]
@@ -190,20 +196,33 @@ pub(super) async fn run(connection: &Object, prepared: Vec<Prepared<'_>>) -> Res
         .collect()
 }
 
-/// Sends all statements followed by COMMIT.
-pub(super) async fn commit(connection: &Object, prepared: Vec<Prepared<'_>>) -> Result<(), Failed> {
+/// Sends all statements followed by COMMIT. `surely_writes` saves the check whether the transaction wrote anything.
+///
+/// A commit is visible before the standby has it if its wait was cancelled, or ended by a restart. A retry then finds
+/// its work done and writes nothing, so PostgreSQL would not wait. Such a transaction waits in a second round trip.
+pub(super) async fn commit(
+    connection: &Object,
+    prepared: Vec<Prepared<'_>>,
+    surely_writes: bool,
+) -> Result<(), Failed> {
+    let sql = if surely_writes { "COMMIT" } else { CHECK_AND_COMMIT };
     let steps = join_all(send(connection, &prepared));
     // `join` polls in argument order, so COMMIT is sent last.
-    let (answers, committed) = join(steps, connection.batch_execute("COMMIT")).await;
+    let (answers, committed) = join(steps, connection.simple_query(sql)).await;
     for (at, answer) in answers.into_iter().enumerate() {
         match answer {
             Ok(_) => {}
-            // The server rejected the statement and treated COMMIT as ROLLBACK.
+            // The server rejected the statement, so nothing was committed.
             Err(error) if error.as_db_error().is_some() => return Err(Failed::Step(at, error)),
             Err(error) => return Err(Failed::Unsettled(error)),
         }
     }
-    committed.map_err(Failed::Commit)
+    let committed = committed.map_err(Failed::Commit)?;
+    let has_not_waited = committed.iter().any(|message| matches!(message, SimpleQueryMessage::Row(_)));
+    if has_not_waited {
+        connection.batch_execute(WAIT_FOR_STANDBY).await.map_err(Failed::Unsettled)?;
+    }
+    Ok(())
 }
 
 /// Returns futures that each send their statement when first polled.

@@ -21,7 +21,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::expiry::Expiry;
 use super::host_order::HostOrder;
 use super::url::Target;
-use super::{failure, tls};
+use super::{failure, io_task, tls};
 use crate::store::connections::Connections;
 use crate::store::driver::Mode;
 use crate::store::error::StoreError;
@@ -130,11 +130,11 @@ impl Connector {
             let (client, task) = match tls {
                 Some(tls) => {
                     let (client, connection) = config.connect(tls).await?;
-                    (client, runtime.spawn_boxed(drive_connection(connection)))
+                    (client, runtime.spawn_boxed(io_task::drive(connection)))
                 }
                 None => {
                     let (client, connection) = config.connect(NoTls).await?;
-                    (client, runtime.spawn_boxed(drive_connection(connection)))
+                    (client, runtime.spawn_boxed(io_task::drive(connection)))
                 }
             };
             client.batch_execute(&session_sql(&limits)).await?;
@@ -163,12 +163,6 @@ impl Drop for SkipHost<'_> {
 impl Connect for Connector {
     fn connect(&self, _config: &Config) -> BoxFuture<'_, Result<(Client, JoinHandle<()>), Error>> {
         Box::pin(self.start())
-    }
-}
-
-async fn drive_connection(connection: impl Future<Output = Result<(), Error>> + Send) {
-    if let Err(error) = connection.await {
-        tracing::debug!(%error, "database connection closed with an error");
     }
 }
 

@@ -5,6 +5,7 @@
 //!   interleave take a lock (`FOR UPDATE`, [advisory](super::Dialect::advisory_locks)) or check the row version.
 //! - Read transactions are REPEATABLE READ and READ ONLY.
 //! - A connection is reused only after the previous transaction's ROLLBACK or COMMIT.
+//! - With a synchronous standby, a commit succeeds only once the standby has all that the transaction wrote or read.
 //! - Connections run on the runtime that opened the driver.
 
 mod batch;
@@ -13,6 +14,7 @@ mod copy;
 mod expiry;
 mod failure;
 mod host_order;
+mod io_task;
 mod passfile;
 mod pooler;
 mod readers;

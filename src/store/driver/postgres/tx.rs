@@ -49,6 +49,8 @@ pub(super) struct PostgresTx {
     by_key: bool,
     /// A statement is in flight. If still set between statements, the caller's future was dropped.
     busy: bool,
+    /// A statement must change a row, or the transaction fails.
+    surely_writes: bool,
     doomed: Option<StoreError>,
     /// Statements not yet sent.
     deferred: Vec<Step>,
@@ -76,6 +78,7 @@ impl PostgresTx {
             autocommit: false,
             by_key: false,
             busy: false,
+            surely_writes: false,
             doomed: None,
             deferred: Vec::new(),
             vault: Vault::default(),
@@ -180,7 +183,7 @@ impl PostgresTx {
         self.busy = true;
         let prepared = batch::prepare(connection, &deferred).await;
         let committed = match prepared {
-            Ok(prepared) => batch::commit(connection, prepared).await,
+            Ok(prepared) => batch::commit(connection, prepared, self.surely_writes).await,
             Err(failed) => Err(failed),
         };
         self.busy = false;
@@ -302,6 +305,7 @@ impl Tx for PostgresTx {
             if self.doomed.is_some() {
                 return Err(StoreError::Statement { reason: "transaction has already failed".into() });
             }
+            self.surely_writes |= must.is_some();
             self.deferred.push(Step::later(sql, args, must));
             if self.deferred.len() >= MAX_DEFERRED {
                 self.run(Vec::new()).await?;

@@ -1,0 +1,124 @@
+//! Commits that wait for a synchronous standby.
+
+use ordain::domain::zone::Zone;
+use ordain::store::repo::zones;
+use ordain::store::suite::fixtures::{at, zone};
+use ordain::store::{Connections, Store, StoreError};
+use serde_json::json;
+
+use crate::support::client::Client as _;
+use crate::support::postgres::Postgres;
+use crate::support::server::Server;
+use crate::support::wait::until_async;
+
+const WAITING: &str = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+
+/// A primary whose commits wait for a standby.
+struct Pair {
+    primary: Postgres,
+    standby: Postgres,
+    url: String,
+}
+
+impl Pair {
+    /// The standby is running.
+    async fn start() -> Self {
+        // Autovacuum's commits would wait too.
+        let primary = Postgres::start(&["fsync=off", "autovacuum=off"]);
+        let (standby, url) = (primary.replica(), primary.database().await);
+        Store::open(&url).await.unwrap().migrate().await.unwrap();
+        primary.set("synchronous_standby_names", "*").await;
+        primary.until("EXISTS (SELECT FROM pg_stat_replication WHERE sync_state = 'sync')").await;
+        Self { primary, standby, url }
+    }
+
+    async fn until_waiting(&self, commits: usize) {
+        self.primary.until(&format!("(SELECT count(*) {WAITING}) = {commits}")).await;
+    }
+
+    /// Calls `function` for the server process of the one commit that waits.
+    async fn interrupt(&self, function: &str) {
+        self.until_waiting(1).await;
+        let sql = format!("SELECT {function}(pid) {WAITING}");
+        self.primary.client("postgres").await.batch_execute(&sql).await.unwrap();
+    }
+}
+
+/// Like an idempotent request, it writes nothing if its work is done.
+async fn ensure(store: &Store, zone: &Zone) -> Result<(), StoreError> {
+    let done = store.transact(|tx| {
+        Box::pin(async move {
+            if zones::get_any(tx, zone.id).await?.is_none() {
+                zones::insert(tx, zone, at(1)).await?;
+            }
+            Ok::<_, StoreError>(())
+        })
+    });
+    done.await
+}
+
+async fn exists(store: &Store, zone: &Zone) -> Result<bool, StoreError> {
+    store.read(|tx| Box::pin(async { Ok(zones::get_any(tx, zone.id).await?.is_some()) })).await
+}
+
+#[tokio::test]
+async fn interrupted_commit_and_its_retry_do_not_succeed_without_the_standby() {
+    let pair = Pair::start().await;
+    let store = Store::open_with(&pair.url, Connections::default()).await.unwrap();
+    pair.standby.stop();
+    for (n, function) in ["pg_cancel_backend", "pg_terminate_backend"].into_iter().enumerate() {
+        let zone = zone(&format!("z{n}.example."));
+        for attempt in ["first", "retry"] {
+            let (outcome, ()) = tokio::join!(ensure(&store, &zone), pair.interrupt(function));
+            assert!(
+                matches!(outcome, Err(StoreError::Unsettled { .. })),
+                "{function}, {attempt}: {outcome:?}"
+            );
+            pair.until_waiting(0).await;
+            until_async("the zone to be visible", async || exists(&store, &zone).await == Ok(true)).await;
+        }
+    }
+
+    let zone = zone("restart.example.");
+    let crash = async {
+        pair.until_waiting(1).await;
+        pair.primary.kill();
+        pair.primary.start_again();
+    };
+    let (outcome, ()) = tokio::join!(ensure(&store, &zone), crash);
+    assert!(matches!(outcome, Err(StoreError::Unsettled { .. })), "{outcome:?}");
+    // Another process knows nothing of the first attempt.
+    let store = Store::open(&pair.url).await.unwrap();
+    assert_eq!(exists(&store, &zone).await, Ok(true));
+    let standby_returns = async {
+        pair.until_waiting(1).await;
+        pair.standby.start_again();
+    };
+    assert_eq!(tokio::join!(ensure(&store, &zone), standby_returns).0, Ok(()));
+}
+
+#[tokio::test]
+async fn request_whose_commit_was_cancelled_is_answered_only_when_the_standby_has_it() {
+    let (pair, folder) = (Pair::start().await, tempfile::tempdir().unwrap());
+    let server = Server::on_database(folder.path(), &pair.url);
+    pair.standby.stop();
+    let api = server.api();
+    let request =
+        tokio::task::spawn_blocking(move || api.post("/v2/tlds", json!({"name": "example"})).status);
+    let admin = pair.primary.client(pair.url.split(['/', '?']).nth(3).unwrap()).await;
+    let cancel = format!("SELECT pg_cancel_backend(pid) {WAITING}");
+    let is_visible = async || {
+        admin.batch_execute(&cancel).await.unwrap();
+        !admin.query("SELECT 1 FROM tlds", &[]).await.unwrap().is_empty()
+    };
+    until_async("the change to be committed locally", is_visible).await;
+    // Central finds its stored reply and waits again. If that wait is cancelled too, it answers 503.
+    let retry = format!("SELECT 1 {WAITING} AND query LIKE '%pg_logical_emit_message%'");
+    let has_retried =
+        async || request.is_finished() || !admin.query(retry.as_str(), &[]).await.unwrap().is_empty();
+    until_async("central to retry", has_retried).await;
+    let is_early = request.is_finished();
+    pair.standby.start_again();
+    let status = request.await.unwrap();
+    assert!(status == 503 || (status == 201 && !is_early), "{status}\n{}", server.log());
+}
