@@ -1,10 +1,13 @@
 //! Commits that wait for a synchronous standby.
 
+use std::time::Duration;
+
 use ordain::domain::zone::Zone;
 use ordain::store::repo::zones;
 use ordain::store::suite::fixtures::{at, zone};
 use ordain::store::{Connections, Store, StoreError};
 use serde_json::json;
+use tokio::time::timeout;
 
 use crate::support::client::Client as _;
 use crate::support::postgres::Postgres;
@@ -64,7 +67,7 @@ async fn exists(store: &Store, zone: &Zone) -> Result<bool, StoreError> {
 #[tokio::test]
 async fn interrupted_commit_and_its_retry_do_not_succeed_without_the_standby() {
     let pair = Pair::start().await;
-    let store = Store::open_with(&pair.url, Connections::default()).await.unwrap();
+    let store = Store::open(&pair.url).await.unwrap();
     pair.standby.stop();
     for (n, function) in ["pg_cancel_backend", "pg_terminate_backend"].into_iter().enumerate() {
         let zone = zone(&format!("z{n}.example."));
@@ -121,4 +124,33 @@ async fn request_whose_commit_was_cancelled_is_answered_only_when_the_standby_ha
     pair.standby.start_again();
     let status = request.await.unwrap();
     assert!(status == 503 || (status == 201 && !is_early), "{status}\n{}", server.log());
+}
+
+#[tokio::test]
+async fn abandoned_commits_do_not_pile_up_and_leave_connections_for_reads() {
+    let (pair, patience) = (Pair::start().await, Duration::from_secs(2));
+    let limits = Connections { pool: 4, patience, ..Connections::default() };
+    let store = Store::open_with(&pair.url, limits).await.unwrap();
+    pair.standby.stop();
+    let abandoned = ["a.example.", "b.example.", "c.example."].map(zone);
+    for (earlier, zone) in abandoned.iter().enumerate() {
+        tokio::select! {
+            outcome = ensure(&store, zone) => panic!("{outcome:?}"),
+            () = pair.until_waiting(earlier + 1) => {}
+        }
+    }
+
+    let late = zone("late.example.");
+    // The first writer waits for a permit. The next does not.
+    for limit in [patience * 30, patience / 2] {
+        let refused = timeout(limit, ensure(&store, &late)).await.unwrap();
+        assert!(matches!(refused, Err(StoreError::Unavailable { .. })), "{refused:?}");
+    }
+    pair.until_waiting(abandoned.len()).await;
+    assert_eq!(store.check().await, Ok(()));
+    assert_eq!(exists(&store, &abandoned[0]).await, Ok(false));
+
+    pair.standby.start_again();
+    until_async("writes to resume", async || ensure(&store, &late).await.is_ok()).await;
+    pair.until_waiting(0).await;
 }

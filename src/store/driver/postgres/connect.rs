@@ -38,7 +38,7 @@ pub(super) struct Connector {
     pub(super) expiry: Arc<Expiry>,
     tls: Option<MakeRustlsConnect>,
     limits: Connections,
-    runtime: Handle,
+    pub(super) runtime: Handle,
 }
 
 impl std::fmt::Debug for Connector {

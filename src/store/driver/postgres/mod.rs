@@ -23,6 +23,7 @@ mod tls;
 mod tx;
 mod url;
 mod value;
+mod writers;
 
 use std::sync::Arc;
 
@@ -37,6 +38,7 @@ use self::readers::Readers;
 use self::statistics::Growth;
 use self::tx::PostgresTx;
 use self::url::Target;
+use self::writers::Writers;
 use super::{Driver, Mode, Tx};
 use crate::store::connections::Connections;
 use crate::store::error::StoreError;
@@ -47,7 +49,8 @@ use crate::store::migrate;
 pub struct PostgresDriver {
     pool: Pool,
     readers: Arc<Readers>,
-    connector: Connector,
+    writers: Writers,
+    connector: Arc<Connector>,
     growth: Growth,
     pooler_checked: OnceCell<()>,
 }
@@ -67,7 +70,16 @@ impl PostgresDriver {
             self::pool(&connector, connections, shared)?,
             Arc::clone(&connector.expiry),
         ));
-        Ok(Self { pool, readers, connector, growth: Growth::default(), pooler_checked: OnceCell::new() })
+        let writers = Writers::new(pool.status().max_size, connections.patience);
+        let connector = Arc::new(connector);
+        Ok(Self {
+            pool,
+            readers,
+            writers,
+            connector,
+            growth: Growth::default(),
+            pooler_checked: OnceCell::new(),
+        })
     }
 
     /// Validates a URL without connecting, and says what is wrong with it.
@@ -119,12 +131,14 @@ pub(in crate::store) fn failure(error: &tokio_postgres::Error) -> StoreError {
 impl Driver for PostgresDriver {
     fn begin(&self, mode: Mode) -> BoxFuture<'_, Result<Box<dyn Tx>, StoreError>> {
         Box::pin(async move {
+            let connector = Arc::clone(&self.connector);
             let tx = match mode {
-                Mode::Read => PostgresTx::reading(self.pool.clone(), Arc::clone(&self.readers)),
+                Mode::Read => PostgresTx::reading(connector, self.pool.clone(), Arc::clone(&self.readers)),
                 Mode::Write => {
+                    let permit = self.writers.admit().await?;
                     let connection = self.lease().await?;
                     self.growth.record_write(&self.pool);
-                    PostgresTx::writing(connection, Arc::clone(&self.connector.expiry))
+                    PostgresTx::writing(connector, connection, permit)
                 }
             };
             Ok(Box::new(tx) as Box<dyn Tx>)

@@ -48,8 +48,10 @@ impl Growth {
 async fn analyse(connection: &Object) -> Result<(), Error> {
     for row in connection.query(GROWN_TABLES_SQL, &[]).await? {
         let table: String = row.try_get(0)?;
+        // Without a writer's permit, this must not wait for a standby.
         let analyse = format!(
-            "SET LOCAL default_statistics_target = {STATISTICS_TARGET}; ANALYZE (SKIP_LOCKED) {table}"
+            "SET LOCAL synchronous_commit = local; SET LOCAL default_statistics_target = {STATISTICS_TARGET}; \
+             ANALYZE (SKIP_LOCKED) {table}"
         );
         connection.batch_execute(&analyse).await?;
     }

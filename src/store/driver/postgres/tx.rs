@@ -6,6 +6,8 @@
 //! - ROLLBACK is not awaited. The server processes messages in order, so it completes before the next user's
 //!   statements.
 //! - A connection whose statement was cancelled is closed, because the statement may still be running.
+//! - A cancelled commit keeps its connection and its permit until the server answers. Closing the connection would not
+//!   end a wait for the standby, so the server's processes would pile up.
 //! - A reader acquires a dedicated connection lazily. A single read of a few rows does not need one.
 
 use std::borrow::Cow;
@@ -14,18 +16,19 @@ use std::sync::Arc;
 use deadpool_postgres::{Object, Pool};
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, try_join};
+use tokio::sync::OwnedSemaphorePermit;
 use tokio_postgres::Error;
 
 use super::batch::{self, Answer, Failed, Step};
-use super::connect::by_keys;
+use super::connect::{Connector, by_keys};
 use super::copy;
-use super::expiry::Expiry;
 use super::readers::Readers;
 use crate::store::driver::{Dialect, Mode, Must, Tx};
 use crate::store::error::StoreError;
 use crate::store::row::Row;
 use crate::store::value::Value;
 use crate::store::vault::Vault;
+use crate::sync::spawn::SpawnBoxed as _;
 
 /// Maximum number of deferred statements before they are flushed.
 const MAX_DEFERRED: usize = 128;
@@ -39,8 +42,9 @@ pub(super) struct PostgresTx {
     connection: Option<Object>,
     /// The pools that a reader acquires connections from.
     sources: Option<(Pool, Arc<Readers>)>,
-    /// Lets a writer that finds a read-only server retire all connections.
-    expiry: Option<Arc<Expiry>>,
+    connector: Arc<Connector>,
+    /// Held by a writer.
+    permit: Option<OwnedSemaphorePermit>,
     mode: Mode,
     begun: bool,
     /// The next statements may run without a transaction if they only read.
@@ -49,6 +53,8 @@ pub(super) struct PostgresTx {
     by_key: bool,
     /// A statement is in flight. If still set between statements, the caller's future was dropped.
     busy: bool,
+    /// COMMIT may have been sent.
+    committing: bool,
     /// A statement must change a row, or the transaction fails.
     surely_writes: bool,
     doomed: Option<StoreError>,
@@ -58,26 +64,37 @@ pub(super) struct PostgresTx {
 }
 
 impl PostgresTx {
-    pub(super) fn writing(connection: Object, expiry: Arc<Expiry>) -> Self {
-        let mut tx = Self::new(Mode::Write, Some(connection), None);
-        tx.expiry = Some(expiry);
+    pub(super) fn writing(
+        connector: Arc<Connector>,
+        connection: Object,
+        permit: OwnedSemaphorePermit,
+    ) -> Self {
+        let mut tx = Self::new(connector, Mode::Write, Some(connection), None);
+        tx.permit = Some(permit);
         tx
     }
 
-    pub(super) fn reading(pool: Pool, readers: Arc<Readers>) -> Self {
-        Self::new(Mode::Read, None, Some((pool, readers)))
+    pub(super) fn reading(connector: Arc<Connector>, pool: Pool, readers: Arc<Readers>) -> Self {
+        Self::new(connector, Mode::Read, None, Some((pool, readers)))
     }
 
-    fn new(mode: Mode, connection: Option<Object>, sources: Option<(Pool, Arc<Readers>)>) -> Self {
+    fn new(
+        connector: Arc<Connector>,
+        mode: Mode,
+        connection: Option<Object>,
+        sources: Option<(Pool, Arc<Readers>)>,
+    ) -> Self {
         Self {
             connection,
             sources,
-            expiry: None,
+            connector,
+            permit: None,
             mode,
             begun: false,
             autocommit: false,
             by_key: false,
             busy: false,
+            committing: false,
             surely_writes: false,
             doomed: None,
             deferred: Vec::new(),
@@ -144,8 +161,8 @@ impl PostgresTx {
     }
 
     fn error_of(&self, failed: Failed, steps: &[Step]) -> StoreError {
-        if let Some(expiry) = self.expiry.as_ref().filter(|_| failed.is_read_only(self.mode)) {
-            expiry.expire_all();
+        if failed.is_read_only(self.mode) {
+            self.connector.expiry.expire_all();
         }
         failed.into_store_error(steps, self.mode)
     }
@@ -153,7 +170,15 @@ impl PostgresTx {
     /// Ends the transaction if it is still open, and releases the connection.
     fn end(&mut self) {
         let Some(connection) = self.connection.take() else { return };
-        if self.busy {
+        if self.busy && self.committing {
+            let permit = self.permit.take();
+            self.connector.runtime.spawn_boxed(async move {
+                // The server answers this after the commit.
+                let _answer = connection.check_connection().await;
+                drop(Object::take(connection));
+                drop(permit);
+            });
+        } else if self.busy {
             // Closing the connection makes the server roll back.
             drop(Object::take(connection));
         } else if self.begun {
@@ -179,8 +204,9 @@ impl PostgresTx {
         }
         let deferred = std::mem::take(&mut self.deferred);
         let Some(connection) = &self.connection else { return Ok(()) };
-        // The outcome is unknown until the response arrives. If the caller is dropped first, the connection is closed.
+        // The outcome is unknown until the response arrives.
         self.busy = true;
+        self.committing = true;
         let prepared = batch::prepare(connection, &deferred).await;
         let committed = match prepared {
             Ok(prepared) => batch::commit(connection, prepared, self.surely_writes).await,
