@@ -5,9 +5,9 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use ordain::store::{Store, StoreError};
+use ordain::store::{Mode, Store, StoreError};
 use serde_json::json;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::support::client::Client as _;
 use crate::support::part::Part;
@@ -85,6 +85,48 @@ async fn switch_over_gives_503_and_heals() {
             server.until_status(zone, "ACTIVE");
         }
     }
+}
+
+/// The proxy is like a frozen server: it keeps connections open and accepts new ones, so no TCP timeout helps.
+#[tokio::test]
+async fn frozen_primary_is_left_when_a_standby_is_promoted() {
+    let old = Postgres::start(&["fsync=off"]);
+    let (other, new, wire) = (old.replica(), old.replica(), Wire::to(address(&old)));
+    let hosts = format!("{},{},{}", wire.address(), address(&other), address(&new));
+    // The test must not pass because an attempt on the frozen host times out.
+    let url = format!("postgresql://ordain@{hosts}/postgres?sslmode=disable&connect_timeout=600");
+    let store = Store::open(&url).await.unwrap();
+    let mut committing = store.begin(Mode::Write).await.unwrap();
+    committing.execute("CREATE TABLE unsettled ()".into(), Vec::new()).await.unwrap();
+    // Leaves an idle connection in the pool.
+    store.check().await.unwrap();
+
+    wire.hold();
+    let promote = async {
+        // By then both standbys have been tried in vain.
+        let sessions = "(SELECT sessions FROM pg_stat_database WHERE datname = 'postgres')";
+        new.until(&format!("{sessions} > 3")).await;
+        new.promote().await;
+    };
+    let fail_over = async { tokio::join!(committing.commit(), store.check(), promote) };
+    let (committed, _read, ()) = timeout(LIMIT, fail_over).await.unwrap();
+    assert!(matches!(committed, Err(StoreError::Unsettled { .. })), "{committed:?}");
+    let write = store.transact(|tx| tx.execute("CREATE TABLE written ()".into(), Vec::new()));
+    timeout(LIMIT, write).await.unwrap().unwrap();
+    new.until("to_regclass('written') IS NOT NULL").await;
+}
+
+#[tokio::test]
+async fn slow_statement_is_not_ended_by_a_promotion_while_the_primary_answers() {
+    let primary = Postgres::start(&["fsync=off"]);
+    let stray = primary.replica();
+    stray.promote().await;
+    let url =
+        format!("postgresql://ordain@{},{}/postgres?sslmode=disable", address(&primary), address(&stray));
+    let store = Store::open(&url).await.unwrap();
+    let sql = "SELECT current_setting('port') AS port FROM pg_sleep(3)";
+    let mut row = store.read(|tx| tx.query(sql.into(), Vec::new())).await.unwrap().remove(0);
+    assert_eq!(row.text("port"), Ok(primary.port().to_string()));
 }
 
 #[tokio::test]

@@ -3,16 +3,21 @@
 //! Invariants:
 //! - Connections run on the runtime that created the connector, because a caller's runtime may shut down earlier.
 //! - Session timeouts are set before a connection is used.
-//! - Each host has its own timeout.
+//! - Each host has its own timeout. A silent host delays the next one by a second.
 
+use std::collections::VecDeque;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use deadpool_postgres::Connect;
-use futures::future::BoxFuture;
+use futures::StreamExt as _;
+use futures::future::{BoxFuture, join};
+use futures::stream::FuturesUnordered;
 use tokio::runtime::Handle;
+use tokio::sync::{Mutex, oneshot};
 use tokio::task::JoinHandle;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 use tokio_postgres::config::{LoadBalanceHosts, TargetSessionAttrs};
 use tokio_postgres::{Client, Config, Error, NoTls};
 use tokio_postgres_rustls::MakeRustlsConnect;
@@ -20,6 +25,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::expiry::Expiry;
 use super::host_order::HostOrder;
+use super::timeline::Timeline;
 use super::url::Target;
 use super::{failure, io_task, tls};
 use crate::store::connections::Connections;
@@ -29,6 +35,11 @@ use crate::sync::spawn::SpawnBoxed as _;
 
 /// TCP keepalive idle time, also used as the TCP user timeout.
 const KEEPALIVE: Duration = Duration::from_secs(15);
+/// The time after which an unanswered connection attempt or request suggests that the host may be gone.
+const SLOW: Duration = Duration::from_secs(1);
+
+/// A client and its I/O task.
+type Opened = (Client, JoinHandle<()>);
 
 #[derive(Clone)]
 pub(super) struct Connector {
@@ -36,6 +47,8 @@ pub(super) struct Connector {
     order: Arc<HostOrder>,
     accepts_standby: bool,
     pub(super) expiry: Arc<Expiry>,
+    timeline: Timeline,
+    probing: Arc<Mutex<()>>,
     tls: Option<MakeRustlsConnect>,
     limits: Connections,
     pub(super) runtime: Handle,
@@ -67,7 +80,18 @@ impl Connector {
         let is_random = hosts.iter().any(|host| host.get_load_balance_hosts() == LoadBalanceHosts::Random);
         let order = Arc::new(HostOrder::new(is_random));
         let (expiry, accepts_standby) = (Arc::default(), target.accepts_standby);
-        Ok(Self { hosts: hosts.into(), order, accepts_standby, expiry, tls, limits, runtime })
+        let (timeline, probing) = (Timeline::new(), Arc::default());
+        Ok(Self {
+            hosts: hosts.into(),
+            order,
+            accepts_standby,
+            expiry,
+            timeline,
+            probing,
+            tls,
+            limits,
+            runtime,
+        })
     }
 
     /// The time that one host has to accept a connection.
@@ -89,28 +113,59 @@ impl Connector {
         Ok((client, AbortOnDropHandle::new(task)))
     }
 
-    /// Tries the hosts in turn. Never returns if all of them time out, so the caller must apply `total_timeout`.
-    async fn start(&self) -> Result<(Client, JoinHandle<()>), Error> {
-        let (mut failure, mut answering) = (None, Vec::new());
-        for (at, config) in self.order.arrange(&self.hosts) {
-            // Also moves on if the caller gives up first.
-            let skip = SkipHost { connector: self, at };
-            match timeout(self.timeout(), self.start_at(config.clone())).await {
-                Ok(Ok(opened)) => {
-                    std::mem::forget(skip);
-                    return Ok(opened);
-                }
-                Ok(Err(error)) => {
-                    tracing::debug!(host = ?config.get_hosts(), %error, "failed to connect to a database host");
-                    // The server's own error, such as a wrong password, says more than a refused connection.
-                    failure =
-                        failure.filter(|earlier: &Error| earlier.as_db_error().is_some()).or(Some(error));
-                    answering.push(config);
-                }
-                Err(_elapsed) => tracing::debug!(host = ?config.get_hosts(), "a database host timed out"),
+    /// Awaits a request. While it is slow, looks for a promoted standby, which would end it; see [`Timeline`].
+    pub(super) async fn watch<T>(&self, request: impl Future<Output = T>) -> T {
+        let mut request = pin!(request);
+        loop {
+            match timeout(SLOW, request.as_mut()).await {
+                Ok(answer) => return answer,
+                Err(_elapsed) => self.probe(),
             }
         }
-        for config in answering.into_iter().filter(|_| self.accepts_standby) {
+    }
+
+    /// Opens and closes one connection in the background, unless that is in progress or was just done.
+    fn probe(&self) {
+        let Ok(guard) = Arc::clone(&self.probing).try_lock_owned() else { return };
+        let connector = self.clone();
+        self.runtime.spawn_boxed(async move {
+            drop(timeout(connector.total_timeout(), connector.start()).await);
+            sleep(SLOW / 2).await;
+            drop(guard);
+        });
+    }
+
+    /// Tries the hosts in turn. Never returns if all of them time out, so the caller must apply `total_timeout`.
+    async fn start(&self) -> Result<Opened, Error> {
+        let started = Instant::now();
+        let mut untried = VecDeque::from(self.order.arrange(&self.hosts));
+        let mut answering: VecDeque<(usize, &Config)> = VecDeque::new();
+        let mut attempts = FuturesUnordered::new();
+        let mut failure: Option<Error> = None;
+        loop {
+            if let Some((at, config)) = untried.pop_front() {
+                attempts.push(self.attempt(at, config.clone()));
+            }
+            let finished = timeout(SLOW, attempts.next()).await;
+            match finished {
+                Ok(None) => break,
+                Ok(Some((_, Some(Ok(opened))))) => return Ok(opened),
+                Ok(Some((at, Some(Err(error))))) => {
+                    // The server's own error, such as a wrong password, says more than a refused connection.
+                    failure = failure.filter(|earlier| earlier.as_db_error().is_some()).or(Some(error));
+                    answering.extend(self.hosts.get(at).map(|config| (at, config)));
+                }
+                // While a silent host is awaited, one of the others may be promoted.
+                Err(_) if untried.is_empty() && started.elapsed() < self.timeout() => {
+                    untried.append(&mut answering);
+                }
+                Ok(Some((_, None))) | Err(_) => {}
+            }
+        }
+        if !self.accepts_standby {
+            answering.clear();
+        }
+        for (_, config) in answering {
             let mut config = config.clone();
             config.target_session_attrs(TargetSessionAttrs::Any);
             if let Ok(Ok(opened)) = timeout(self.timeout(), self.start_at(config)).await {
@@ -124,20 +179,40 @@ impl Connector {
         }
     }
 
-    async fn start_at(&self, config: Config) -> Result<(Client, JoinHandle<()>), Error> {
+    /// Tries the host at position `at`, which it returns. The outcome is `None` after a timeout.
+    async fn attempt(&self, at: usize, config: Config) -> (usize, Option<Result<Opened, Error>>) {
+        // Also moves on if another host answers first, or the caller gives up.
+        let skip = SkipHost { connector: self, at };
+        let outcome = timeout(self.timeout(), self.start_at(config.clone())).await.ok();
+        match &outcome {
+            Some(Ok(_)) => std::mem::forget(skip),
+            Some(Err(error)) => {
+                tracing::debug!(host = ?config.get_hosts(), %error, "failed to connect to a database host");
+            }
+            None => tracing::debug!(host = ?config.get_hosts(), "a database host timed out"),
+        }
+        (at, outcome)
+    }
+
+    async fn start_at(&self, config: Config) -> Result<Opened, Error> {
         let (tls, limits, runtime) = (self.tls.clone(), self.limits, self.runtime.clone());
+        let timeline = self.timeline.clone();
         let opening = runtime.clone().spawn_boxed(async move {
+            let (own, own_receiver) = oneshot::channel();
+            let superseded = timeline.clone().superseded(own_receiver);
             let (client, task) = match tls {
                 Some(tls) => {
                     let (client, connection) = config.connect(tls).await?;
-                    (client, runtime.spawn_boxed(io_task::drive(connection)))
+                    (client, runtime.spawn_boxed(io_task::drive(connection, superseded)))
                 }
                 None => {
                     let (client, connection) = config.connect(NoTls).await?;
-                    (client, runtime.spawn_boxed(io_task::drive(connection)))
+                    (client, runtime.spawn_boxed(io_task::drive(connection, superseded)))
                 }
             };
-            client.batch_execute(&session_sql(&limits)).await?;
+            let settings = session_sql(&limits);
+            let (configured, ()) = join(client.batch_execute(&settings), timeline.record(&client, own)).await;
+            configured?;
             Ok((client, task))
         });
         match AbortOnDropHandle::new(opening).await {
@@ -161,7 +236,7 @@ impl Drop for SkipHost<'_> {
 }
 
 impl Connect for Connector {
-    fn connect(&self, _config: &Config) -> BoxFuture<'_, Result<(Client, JoinHandle<()>), Error>> {
+    fn connect(&self, _config: &Config) -> BoxFuture<'_, Result<Opened, Error>> {
         Box::pin(self.start())
     }
 }

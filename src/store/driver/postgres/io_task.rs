@@ -11,8 +11,20 @@ use tokio_postgres::{AsyncMessage, Connection};
 /// The server's function that sends the warning. The text depends on `lc_messages`, and the SQLSTATE is generic.
 const STANDBY_WAIT: &str = "SyncRepWaitForLSN";
 
-/// Runs until the connection ends or must be closed.
-pub(super) async fn drive<S, T>(mut connection: Connection<S, T>)
+/// Runs until the connection ends or must be closed, or until `superseded` returns.
+pub(super) async fn drive<S, T>(connection: Connection<S, T>, superseded: impl Future<Output = ()>)
+where
+    S: AsyncRead + AsyncWrite + Unpin,
+    T: AsyncRead + AsyncWrite + Unpin,
+{
+    tokio::select! {
+        biased;
+        () = exchange(connection) => {}
+        () = superseded => {}
+    }
+}
+
+async fn exchange<S, T>(mut connection: Connection<S, T>)
 where
     S: AsyncRead + AsyncWrite + Unpin,
     T: AsyncRead + AsyncWrite + Unpin,

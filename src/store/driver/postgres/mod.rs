@@ -19,6 +19,7 @@ mod passfile;
 mod pooler;
 mod readers;
 mod statistics;
+mod timeline;
 mod tls;
 mod tx;
 mod url;

@@ -104,6 +104,11 @@ impl PostgresTx {
 
     /// Sends the deferred statements followed by `steps`, and returns the results of `steps`.
     async fn run(&mut self, steps: Vec<Step>) -> Result<Vec<Answer>, StoreError> {
+        let connector = Arc::clone(&self.connector);
+        connector.watch(self.exchange(steps)).await
+    }
+
+    async fn exchange(&mut self, steps: Vec<Step>) -> Result<Vec<Answer>, StoreError> {
         if self.doomed.is_some() {
             return Err(StoreError::Statement { reason: "transaction has already failed".into() });
         }
@@ -171,10 +176,10 @@ impl PostgresTx {
     fn end(&mut self) {
         let Some(connection) = self.connection.take() else { return };
         if self.busy && self.committing {
-            let permit = self.permit.take();
+            let (connector, permit) = (Arc::clone(&self.connector), self.permit.take());
             self.connector.runtime.spawn_boxed(async move {
                 // The server answers this after the commit.
-                let _answer = connection.check_connection().await;
+                let _answer = connector.watch(connection.check_connection()).await;
                 drop(Object::take(connection));
                 drop(permit);
             });
@@ -311,7 +316,7 @@ impl Tx for PostgresTx {
             self.run(Vec::new()).await?;
             let Some(connection) = &self.connection else { return Err(cancelled()) };
             self.busy = true;
-            let copied = copy::rows_into(connection, table, columns, &rows).await;
+            let copied = self.connector.watch(copy::rows_into(connection, table, columns, &rows)).await;
             self.busy = false;
             copied.map_err(|failed| {
                 let error = self.error_of(failed, &[]);
@@ -349,7 +354,10 @@ impl Tx for PostgresTx {
     }
 
     fn commit(mut self: Box<Self>) -> BoxFuture<'static, Result<(), StoreError>> {
-        Box::pin(async move { self.finish().await })
+        Box::pin(async move {
+            let connector = Arc::clone(&self.connector);
+            connector.watch(self.finish()).await
+        })
     }
 
     fn rollback(mut self: Box<Self>) -> BoxFuture<'static, ()> {
