@@ -27,7 +27,7 @@ impl Pair {
     /// The standby is running.
     async fn start() -> Self {
         // Autovacuum's commits would wait too.
-        let primary = Postgres::start(&["fsync=off", "autovacuum=off"]);
+        let primary = Postgres::start(&["fsync=off", "autovacuum=off", "wal_keep_size=128MB"]);
         let (standby, url) = (primary.replica(), primary.database().await);
         Store::open(&url).await.unwrap().migrate().await.unwrap();
         primary.set("synchronous_standby_names", "*").await;
@@ -106,13 +106,13 @@ async fn request_whose_commit_was_cancelled_is_answered_only_when_the_standby_ha
     let server = Server::on_database(folder.path(), &pair.url);
     pair.standby.stop();
     let api = server.api();
-    let request =
-        tokio::task::spawn_blocking(move || api.post("/v2/tlds", json!({"name": "example"})).status);
+    let body = json!({"name": "example.org.", "email": "admin@example.org"});
+    let request = tokio::task::spawn_blocking(move || api.post("/v2/zones", body).status);
     let admin = pair.primary.client(pair.url.split(['/', '?']).nth(3).unwrap()).await;
     let cancel = format!("SELECT pg_cancel_backend(pid) {WAITING}");
     let is_visible = async || {
         admin.batch_execute(&cancel).await.unwrap();
-        !admin.query("SELECT 1 FROM tlds", &[]).await.unwrap().is_empty()
+        !admin.query("SELECT 1 FROM zones WHERE name = 'example.org.'", &[]).await.unwrap().is_empty()
     };
     until_async("the change to be committed locally", is_visible).await;
     // Central finds its stored reply and waits again. If that wait is cancelled too, it answers 503.
@@ -123,7 +123,7 @@ async fn request_whose_commit_was_cancelled_is_answered_only_when_the_standby_ha
     let is_early = request.is_finished();
     pair.standby.start_again();
     let status = request.await.unwrap();
-    assert!(status == 503 || (status == 201 && !is_early), "{status}\n{}", server.log());
+    assert!(status == 503 || (status == 202 && !is_early), "{status}\n{}", server.log());
 }
 
 #[tokio::test]
