@@ -17,6 +17,7 @@ pub(crate) mod key_check;
 mod merged;
 mod migrate;
 mod migration_files;
+pub(crate) mod replication;
 #[doc(hidden)]
 pub mod repo;
 pub(crate) mod rights;

@@ -10,7 +10,8 @@ use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::support::client::Client as _;
-use crate::support::part::Part;
+use crate::support::doctor::Diagnosis;
+use crate::support::part::{Part, program};
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::proxy::Wire;
@@ -217,10 +218,10 @@ fn config_check_names_the_unsupported_parameter() {
 struct PgBouncer(Child);
 
 impl PgBouncer {
-    async fn start(folder: &Path, server: &Postgres, mode: &str) -> (Self, SocketAddr) {
+    async fn start(folder: &Path, server: &Postgres, mode: &str, user: &str) -> (Self, SocketAddr) {
         let (at, file) = (free_port(), folder.join(format!("{mode}.ini")));
         let settings = format!(
-            "[databases]\n* = host=127.0.0.1 port={} user=ordain\n[pgbouncer]\nlisten_addr = 127.0.0.1\n\
+            "[databases]\n* = host=127.0.0.1 port={} user={user}\n[pgbouncer]\nlisten_addr = 127.0.0.1\n\
              listen_port = {}\nunix_socket_dir =\nauth_type = any\npool_mode = {mode}\n",
             server.port(),
             at.port()
@@ -252,7 +253,7 @@ impl Drop for PgBouncer {
 async fn pgbouncer_is_refused_in_transaction_mode_only() {
     let (postgres, folder) = (Postgres::shared(), tempfile::tempdir().unwrap());
     let migrate = async |mode| {
-        let (_bouncer, at) = PgBouncer::start(folder.path(), postgres, mode).await;
+        let (_bouncer, at) = PgBouncer::start(folder.path(), postgres, mode, "ordain").await;
         let url = postgres.database().await.replace(&address(postgres).to_string(), &at.to_string());
         Store::open(&url).await.unwrap().migrate().await
     };
@@ -262,4 +263,44 @@ async fn pgbouncer_is_refused_in_transaction_mode_only() {
         matches!(&refused, Err(StoreError::Unavailable { reason }) if reason.contains("pool_mode = session")),
         "{refused:?}"
     );
+}
+
+#[tokio::test]
+async fn doctor_says_what_a_fail_over_loses_to_a_plain_role_behind_pgbouncer() {
+    let (primary, folder) = (Postgres::start(&["fsync=off"]), tempfile::tempdir().unwrap());
+    let admin = primary.client("postgres").await;
+    let run_sql = async |sql: &str| admin.batch_execute(sql).await.unwrap();
+    run_sql("CREATE ROLE plain LOGIN").await;
+    run_sql("CREATE DATABASE dns OWNER plain").await;
+    let (_bouncer, at) = PgBouncer::start(folder.path(), &primary, "session", "plain").await;
+    let file = folder.path().join("ordain.toml");
+    std::fs::write(&file, format!("database.url = \"postgresql://plain@{at}/dns?sslmode=disable\"\n"))
+        .unwrap();
+    let doctor = || {
+        let mut command = Command::new(program());
+        command.args(["doctor", "--services", "mdns", "--config"]).arg(&file).current_dir(folder.path());
+        Diagnosis::of(&mut command)
+    };
+    doctor().skips("fail-over", "no standby is connected");
+
+    let standby = primary.replica();
+    primary.until("EXISTS (SELECT FROM pg_stat_replication WHERE state = 'streaming')").await;
+    doctor()
+        .finds("fail-over", "synchronous_standby_names is empty", "synchronous_mode")
+        .skips("standby", "GRANT pg_monitor TO plain");
+
+    run_sql("SELECT pg_create_physical_replication_slot('standby')").await;
+    standby.set("primary_slot_name", "standby").await;
+    primary.until("EXISTS (SELECT FROM pg_replication_slots WHERE active AND restart_lsn IS NOT NULL)").await;
+    primary.set("synchronous_standby_names", "*").await;
+    doctor().passes("fail-over", "loses no acknowledged change").passes("standby", "walreceiver lacks ");
+
+    run_sql("GRANT pg_monitor TO plain").await;
+    doctor().passes("standby", "walreceiver (sync) lacks ");
+
+    standby.stop();
+    primary.until("NOT EXISTS (SELECT FROM pg_stat_replication)").await;
+    doctor().finds("fail-over", "writes wait", "start a standby");
+    primary.set("synchronous_commit", "local").await;
+    doctor().finds("fail-over", "synchronous_commit is local", "set it to on");
 }

@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use super::{Process, Report, limited, with_causes};
+use super::{Process, Report, fail_over, limited, with_causes};
 use crate::config::{DatabaseUrl, PostgresUrl, Settings};
 use crate::deployment::{ServiceName, connect};
 use crate::store::driver::SqliteDriver;
@@ -64,6 +64,20 @@ async fn postgres(settings: &Settings, url: &PostgresUrl, writes: bool) -> Resul
     let store = connect::open_database(settings, !writes).await.map_err(with_causes).map_err(failed)?;
     let version = limited(store.schema_version()).await.map_err(failed)?;
     let rights = limited(Rights::of(&store)).await.map_err(failed)?;
+    let fail_over = fail_over::check(&store, &rights.role).await;
+    match expect_usable(settings, url, writes, version, &rights) {
+        Ok(report) => Ok((Report::from_iter([report, fail_over]), store)),
+        Err(report) => Err(Report::from_iter([report, fail_over])),
+    }
+}
+
+fn expect_usable(
+    settings: &Settings,
+    url: &PostgresUrl,
+    writes: bool,
+    version: Option<u32>,
+    rights: &Rights,
+) -> Result<Report, Report> {
     let role = &rights.role;
     if rights.encoding != "UTF8" {
         let problem = format!("{url} has the encoding {}", rights.encoding);
@@ -82,7 +96,7 @@ async fn postgres(settings: &Settings, url: &PostgresUrl, writes: bool) -> Resul
     let unwritable = rights.unwritable_tables.iter().filter(|_| writes);
     let closed: Vec<&str> = rights.unreadable_tables.iter().chain(unwritable).map(String::as_str).collect();
     if closed.is_empty() {
-        return Ok((report, store));
+        return Ok(report);
     }
     let needed = if writes { "SELECT, INSERT, UPDATE, DELETE" } else { "SELECT" };
     let some = closed.iter().take(MAX_TABLES).copied().collect::<Vec<_>>().join(", ");

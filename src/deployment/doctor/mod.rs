@@ -11,6 +11,7 @@ mod cluster;
 mod configuration;
 mod coordinator;
 mod database;
+mod fail_over;
 mod ns_names;
 mod pools;
 mod report;

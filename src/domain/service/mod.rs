@@ -7,6 +7,7 @@ pub(crate) mod beacon;
 pub(crate) mod brakes;
 pub(crate) mod database;
 pub(crate) mod finding;
+pub(crate) mod replication;
 pub(crate) mod setup;
 pub mod shard;
 pub mod shard_lease;

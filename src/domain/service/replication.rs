@@ -1,0 +1,107 @@
+//! Decides whether a fail-over of PostgreSQL can lose acknowledged changes.
+
+use std::fmt;
+
+/// The replication of a primary.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Replication {
+    /// `synchronous_standby_names`.
+    pub(crate) standby_names: String,
+    /// `synchronous_commit` in Ordain's sessions.
+    pub(crate) synchronous_commit: String,
+    pub(crate) standbys: Vec<Standby>,
+}
+
+/// A connected standby. A part is `None` if it is unknown, or hidden from the role.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Standby {
+    /// Its `application_name`.
+    pub(crate) name: String,
+    /// `sync_state` in `pg_stat_replication`.
+    pub(crate) sync_state: Option<String>,
+    /// The WAL that is not yet on its disk.
+    pub(crate) missing_bytes: Option<i64>,
+    pub(crate) replay_lag_millis: Option<i64>,
+}
+
+/// What a fail-over means for acknowledged changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Protection {
+    /// No standby is connected or required.
+    SingleServer,
+    /// Commits wait for no standby, because none is named.
+    NoneNamed,
+    /// Commits wait for no standby, because of `synchronous_commit`.
+    NotAwaited,
+    /// Commits wait for standbys that are not connected.
+    Blocked,
+    Synchronous,
+}
+
+impl Replication {
+    pub(crate) fn protection(&self) -> Protection {
+        if self.standby_names.trim().is_empty() {
+            return if self.standbys.is_empty() { Protection::SingleServer } else { Protection::NoneNamed };
+        }
+        if matches!(self.synchronous_commit.as_str(), "off" | "local") {
+            return Protection::NotAwaited;
+        }
+        let (required, names) = parse_names(&self.standby_names);
+        let is_named = |name: &str| names.iter().any(|one| *one == "*" || one.eq_ignore_ascii_case(name));
+        let connected = self.standbys.iter().filter(|standby| is_named(&standby.name)).count();
+        if connected < required { Protection::Blocked } else { Protection::Synchronous }
+    }
+}
+
+/// Reads `a, b` or `[FIRST | ANY] N (a, b)`. Returns how many standbys a commit waits for, and their names.
+fn parse_names(setting: &str) -> (usize, Vec<&str>) {
+    let counted = setting.split_once('(').and_then(|(head, list)| {
+        let count = head.split_whitespace().next_back()?.parse::<usize>().ok()?;
+        Some((count, list.trim_end().strip_suffix(')')?))
+    });
+    let (count, list) = counted.unwrap_or((1, setting));
+    (count, list.split(',').map(|name| name.trim().trim_matches('"')).collect())
+}
+
+impl fmt::Display for Standby {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.name)?;
+        if let Some(state) = &self.sync_state {
+            write!(f, " ({state})")?;
+        }
+        match self.missing_bytes {
+            Some(bytes) => write!(f, " lacks {} bytes of WAL", bytes.max(0))?,
+            None => f.write_str(" is connected")?,
+        }
+        self.replay_lag_millis.map_or(Ok(()), |millis| write!(f, ", and replays {millis} ms behind"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn protection_follows_from_the_settings_and_the_connected_standbys() {
+        for (names, commit, connected, expected) in [
+            ("", "on", "", Protection::SingleServer),
+            ("", "off", "", Protection::SingleServer),
+            ("", "on", "a", Protection::NoneNamed),
+            ("a", "local", "a", Protection::NotAwaited),
+            ("*", "on", "", Protection::Blocked),
+            ("a, b", "on", "c", Protection::Blocked),
+            ("2 (a,b)", "on", "a c", Protection::Blocked),
+            ("*", "remote_write", "a", Protection::Synchronous),
+            ("\"db-1\"", "on", "DB-1", Protection::Synchronous),
+            ("ANY 2 (a, \"b\", c)", "remote_apply", "b c", Protection::Synchronous),
+        ] {
+            let standby = |name: &str| Standby { name: name.to_owned(), ..Standby::default() };
+            let replication = Replication {
+                standby_names: names.to_owned(),
+                synchronous_commit: commit.to_owned(),
+                standbys: connected.split_whitespace().map(standby).collect(),
+            };
+            assert_eq!(replication.protection(), expected, "{replication:?}");
+        }
+    }
+}
