@@ -35,7 +35,10 @@ impl Assembly {
         let (at, host) = (Central::endpoint(), &self.config.node.host);
         let identify = || async {
             let now = self.dependencies.clock.now();
-            store.transact(|tx| Box::pin(deployment::ensure_id(tx))).await?;
+            // A write would wait for a missing standby, and so keep this central from serving reads.
+            if store.read(|tx| Box::pin(deployment::beacon(tx))).await?.0.is_none() {
+                store.transact(|tx| Box::pin(deployment::ensure_id(tx))).await?;
+            }
             Ok(store.read(|tx| Box::pin(deployment::state(tx, now))).await?)
         };
         let state = retry_with_backoff(condition, identify).await?;
