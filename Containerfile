@@ -21,13 +21,15 @@ RUN apt-get update \
     && useradd --uid 10053 --user-group --home-dir /var/lib/ordain --shell /usr/sbin/nologin ordain \
     && install -d -m 700 -o ordain -g ordain /var/lib/ordain /var/lib/designate
 COPY --from=binary --chmod=755 /ordain /usr/bin/ordain
-COPY --chmod=755 packaging/container/ordain /usr/local/bin/ordain
 COPY --chmod=644 packaging/ordain.toml /etc/ordain/ordain.toml
 # Published ports do not reach a container's loopback.
 RUN sed -i 's/"127\.0\.0\.1:/"0.0.0.0:/' /etc/ordain/ordain.toml \
     && chmod 755 /etc/ordain \
     && for name in api central mdns worker producer sink manage; do ln -s ordain /usr/bin/designate-$name; done \
-    && ln -s ordain /usr/bin/uwsgi
+    && ln -s ordain /usr/bin/uwsgi \
+    && ln -s /usr/bin/ordain /usr/local/bin/ordain
+# Read only if nothing names a configuration. ORDAIN_CONFIG would be combined with a designate.conf.
+ENV ORDAIN_DEFAULT_CONFIG=/etc/ordain/ordain.toml
 USER 10053:10053
 VOLUME /var/lib/ordain
 EXPOSE 9001/tcp 9002/tcp 5354/tcp 5354/udp

@@ -1,7 +1,12 @@
 //! The options that locate the configuration: Ordain's TOML file, and Designate's files and directories.
+//!
+//! Invariant: a configuration that the command line names wins over a file that the environment names.
 
 use std::path::{Path, PathBuf};
 
+use clap::builder::{OsStringValueParser, TypedValueParser as _};
+use clap::error::ErrorKind;
+use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use ordain::config::designate::{Files, Input, Loaded, Needs};
 use ordain::config::load::{ConfigError, Sources};
@@ -12,11 +17,15 @@ use ordain::store::Store;
 /// Location of the configuration.
 #[derive(Debug, Args)]
 pub(super) struct Configured {
+    // First, because the other fields remove their values from the matches.
+    #[command(flatten)]
+    origin: Origin,
     /// Configuration file (TOML); every key can also be set as `ORDAIN__SECTION__KEY`.
     #[arg(long, env = "ORDAIN_CONFIG", value_name = "FILE")]
+    #[arg(value_parser = OsStringValueParser::new().map(PathBuf::from))]
     config: Option<PathBuf>,
     /// Data directory of `ordain dev`, in place of a configuration file.
-    #[arg(long, value_name = "DIR", conflicts_with = "config", value_parser = super::dev::existing_data_dir)]
+    #[arg(long, value_name = "DIR", value_parser = super::dev::existing_data_dir)]
     data_dir: Option<PathBuf>,
     #[command(flatten)]
     designate: DesignateInputs,
@@ -36,6 +45,8 @@ impl Configured {
         if self.designate.0.is_empty() && self.data_dir.is_none() {
             self.designate.0 =
                 default_inputs(&Files::new(Vec::new()).default_directory, self.config.is_some());
+            // Nothing named these files, so ORDAIN_CONFIG overrides them.
+            self.origin.is_variable = false;
         }
         self
     }
@@ -63,7 +74,7 @@ impl Configured {
     }
 
     fn read(&self, needs: Needs, with_database: bool) -> Result<(Settings, Vec<String>), ConfigError> {
-        let (mut settings, warnings) = match self.designate(needs)? {
+        let (mut settings, warnings) = match self.designate(self.base_file(), needs)? {
             Some(loaded) => (loaded.settings, loaded.warnings),
             None => (self.sources().load_for(needs, with_database)?, Vec::new()),
         };
@@ -81,31 +92,89 @@ impl Configured {
     }
 
     pub(super) fn show(&self) -> Result<String, ConfigError> {
-        let Some(loaded) = self.designate(Needs::PRINT)? else { return self.sources().show() };
+        let Some(loaded) = self.designate(self.base_file(), Needs::PRINT)? else {
+            return self.sources().show();
+        };
         loaded.warnings.iter().for_each(super::warn);
         Ok(loaded.show())
     }
 
     pub(super) fn convert(&self) -> anyhow::Result<String> {
-        let Some(loaded) = self.designate(Needs::PRINT)? else {
+        let Some(loaded) = self.designate(None, Needs::PRINT)? else {
             anyhow::bail!("name the files to convert with --config-file or --config-dir");
         };
         loaded.warnings.iter().for_each(super::warn);
         Ok(loaded.to_toml())
     }
 
+    /// The file of `ORDAIN_CONFIG`, which Designate's files override if the command line names them.
+    fn base_file(&self) -> Option<&Path> {
+        let applies = self.origin.is_variable && self.data_dir.is_none();
+        self.config.as_deref().filter(|path| applies && !path.as_os_str().is_empty())
+    }
+
+    /// The TOML file that overrides Designate's files, or that is the whole configuration.
+    fn own_file(&self) -> Option<PathBuf> {
+        let is_variable = self.origin.is_variable;
+        if !self.designate.0.is_empty() {
+            return self.config.clone().filter(|_| !is_variable);
+        }
+        let is_unset = self.config.as_ref().is_none_or(|path| is_variable && path.as_os_str().is_empty());
+        default_file().filter(|_| is_unset).or_else(|| self.config.clone())
+    }
+
     fn sources(&self) -> Sources {
         let mut sources = self
             .data_dir
             .as_deref()
-            .map_or_else(|| Sources::of_process(self.config.as_deref()), Sources::dev);
+            .map_or_else(|| Sources::of_process(self.own_file().as_deref()), Sources::dev);
         sources.environment.extend(self.overrides.iter().cloned());
         sources
     }
 
-    fn designate(&self, needs: Needs) -> Result<Option<Loaded>, ConfigError> {
+    fn designate(&self, base: Option<&Path>, needs: Needs) -> Result<Option<Loaded>, ConfigError> {
         let inputs = &self.designate.0;
-        (!inputs.is_empty()).then(|| Files::new(inputs.clone()).load(&self.sources(), needs)).transpose()
+        (!inputs.is_empty())
+            .then(|| Files::new(inputs.clone()).load_over(base, &self.sources(), needs))
+            .transpose()
+    }
+}
+
+/// The file of a command for which nothing names a configuration. The container image sets the variable.
+pub(super) fn default_file() -> Option<PathBuf> {
+    std::env::var_os("ORDAIN_DEFAULT_CONFIG").filter(|path| !path.is_empty()).map(PathBuf::from)
+}
+
+/// Where the value of `--config` came from, which a derived parser would lose. It adds no options.
+#[derive(Debug)]
+struct Origin {
+    is_variable: bool,
+}
+
+impl Args for Origin {
+    fn augment_args(command: Command) -> Command {
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        command
+    }
+}
+
+impl FromArgMatches for Origin {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let source = matches.value_source("config");
+        // `conflicts_with` would also refuse the variable.
+        if source == Some(ValueSource::CommandLine) && matches.contains_id("data_dir") {
+            let message = "the argument '--data-dir <DIR>' cannot be used with '--config <FILE>'";
+            return Err(clap::Error::raw(ErrorKind::ArgumentConflict, message));
+        }
+        Ok(Self { is_variable: source == Some(ValueSource::EnvVariable) })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
     }
 }
 

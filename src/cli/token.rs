@@ -117,9 +117,10 @@ impl FromArgMatches for Named {
             given.filter(|source| *source != ValueSource::DefaultValue).max()
         };
         let has_keys = std::env::vars_os().any(|(name, _)| name.as_encoded_bytes().starts_with(b"ORDAIN__"));
+        let is_configured = has_keys || super::configured::default_file().is_some();
         let file = source(&["config", "data_dir", "config-file", "config-dir"]);
         Ok(Self {
-            database: file.or(has_keys.then_some(ValueSource::EnvVariable)),
+            database: file.or(is_configured.then_some(ValueSource::EnvVariable)),
             api: source(&["url", "token", "token_file"]),
         })
     }

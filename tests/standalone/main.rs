@@ -21,6 +21,7 @@ mod metrics;
 mod migrate;
 mod mistakes;
 mod policy_servers;
+mod precedence;
 mod readiness;
 mod restore;
 mod secrets;

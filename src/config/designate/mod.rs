@@ -16,7 +16,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
@@ -135,15 +135,40 @@ impl Files {
     /// # Errors
     /// If a file is unreadable or malformed, or an option that the command `needs` is invalid.
     pub fn load(&self, overrides: &Sources, needs: Needs) -> Result<Loaded, ConfigError> {
-        let overridden = overrides.tree_on(None)?;
-        let is_overridden = |key: &str| overridden.pointer(&format!("/{}", key.replace('.', "/"))).is_some();
+        self.load_over(None, overrides, needs)
+    }
+
+    /// Like [`Self::load`]. The TOML file `base` supplies the keys that no option sets, in place of Designate's defaults.
+    ///
+    /// # Errors
+    /// See [`Self::load`].
+    #[doc(hidden)]
+    pub fn load_over(
+        &self,
+        base: Option<&Path>,
+        overrides: &Sources,
+        needs: Needs,
+    ) -> Result<Loaded, ConfigError> {
+        let above = overrides.tree_on(None)?;
+        let mut overridden =
+            Sources { file: base.map(Path::to_owned), ..Sources::default() }.tree_on(None)?;
         let mut mapper = Mapper::new(Options::read(self, &overrides.environment)?);
         table::map(&mut mapper);
         connections::map(&mut mapper);
         keystone::map(&mut mapper);
         services::map(&mut mapper);
-        coordination::map(&mut mapper, needs.coordinator, is_overridden);
+        coordination::map(&mut mapper, needs.coordinator, |key| has(&above, key) || has(&overridden, key));
         let Mapper { options, mut tree, origins, mut problems, mut warnings } = mapper;
+        if let Some(base) = base {
+            let failed = problems.iter().map(|problem| (&problem.key, &problem.place));
+            for (key, place) in origins.iter().chain(failed) {
+                if remove(&mut overridden, key).is_some() {
+                    warnings.push(format!("{place} overrides {key} of {}", base.display()));
+                }
+            }
+        }
+        merge(&mut overridden, above);
+        let is_overridden = |key: &str| has(&overridden, key);
         problems.retain(|problem| !is_overridden(&problem.key));
         merge(&mut tree, overridden.clone());
         let (settings, findings) = read_tree(with_host(tree.clone()), Settings::read);
@@ -197,6 +222,20 @@ fn with_host(tree: Value) -> Value {
     let mut base = serde_json::json!({"node": {"host": host_name()}});
     merge(&mut base, tree);
     base
+}
+
+/// The JSON pointer of a dotted path.
+fn pointer(key: &str) -> String {
+    format!("/{}", key.replace('.', "/"))
+}
+
+fn has(tree: &Value, key: &str) -> bool {
+    tree.pointer(&pointer(key)).is_some()
+}
+
+fn remove(tree: &mut Value, key: &str) -> Option<Value> {
+    let (section, name) = key.rsplit_once('.')?;
+    tree.pointer_mut(&pointer(section))?.as_object_mut()?.remove(name)
 }
 
 fn merge(base: &mut Value, over: Value) {
