@@ -4,11 +4,12 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use ordain::config::designate::Needs;
 use ordain::deployment::backups::{self, KeyChoice, RestoreOptions};
 use ordain::deployment::open_store;
 
-use super::Configured;
 use super::stop::Signals;
+use super::{Configured, database_name};
 
 #[derive(Debug, Args)]
 pub(super) struct Restore {
@@ -76,7 +77,12 @@ impl Restore {
 
 impl Drill {
     pub(super) fn run(self) -> anyhow::Result<()> {
-        let config = self.from.load()?;
+        // Not `load`, which would name a database that a drill does not open.
+        let config = self.from.settings(Needs::DATABASE)?.config;
+        match self.backup.contains("://") {
+            true => database_name::print_argument("backup", &self.backup),
+            false => database_name::print_as("backup", &self.backup),
+        }
         super::run_in_system(async move {
             // With handlers for the signals, the private copy is deleted also after an interruption.
             let mut signals = Signals::new()?;

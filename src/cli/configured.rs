@@ -51,9 +51,12 @@ impl Configured {
         self
     }
 
-    /// Loads the configuration for a command that opens the database.
+    /// Loads the configuration for a command that opens the database, and prints which database that is.
     pub(super) fn load(&self) -> Result<Config, ConfigError> {
-        self.settings(Needs::DATABASE).map(|settings| settings.config)
+        let (settings, warnings) = self.read(Needs::DATABASE, true)?;
+        super::database_name::print(&settings.database.url);
+        warnings.iter().for_each(super::warn);
+        Ok(settings.config)
     }
 
     /// Loads the configuration and prints its warnings.

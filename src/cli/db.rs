@@ -91,6 +91,7 @@ impl Db {
             Self::Detach(detach) => detach.run(),
             Self::Copy(CopyTo { to, from }) => {
                 let config = from.load()?;
+                super::database_name::print_argument("target", &to);
                 super::run_in_system(async move {
                     // A failure to print shows in the last line.
                     let print =

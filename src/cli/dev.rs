@@ -43,6 +43,7 @@ impl Dev {
         }
         let has_console = config.console.enabled;
         let _logging = super::logging::start(&config, "ordain")?;
+        super::database_name::log(&config.database.url);
         super::run_in_system(async move {
             let mut signals = Signals::new()?;
             let mut services = Services::new(&ServiceKind::ALL);

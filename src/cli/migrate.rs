@@ -8,7 +8,7 @@ use anyhow::{Context as _, anyhow, ensure};
 use clap::{Args, Subcommand};
 use indicatif::{ProgressBar, ProgressStyle};
 use ordain::domain::dns::host_port::HostPort;
-use ordain::migration::{self, Finding, Observer, Options, Summary};
+use ordain::migration::{self, Finding, Observer, Options, SourceUrl, Summary};
 
 use super::Configured;
 
@@ -44,8 +44,9 @@ impl MigrateCommand {
         let Self::Designate(command) = self;
         let config = command.target.load()?;
         // Not parsed by clap, whose error would quote the password.
-        let from =
+        let from: SourceUrl =
             command.from.parse().map_err(|problem: String| anyhow!(problem)).context("invalid --from")?;
+        super::database_name::print_as("source", format_args!("{from:?}"));
         let mut options = Options::new(from);
         options.dry_run = command.dry_run;
         options.force = command.force;

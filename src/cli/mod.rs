@@ -9,6 +9,7 @@ mod client;
 mod cluster;
 mod config;
 mod configured;
+mod database_name;
 mod db;
 mod designate;
 mod dev;

@@ -47,7 +47,7 @@ impl Serve {
 
     pub(super) fn run(self) -> anyhow::Result<()> {
         let all = self.services.is_empty();
-        let names = if all {
+        let names: Vec<ServiceName> = if all {
             ServiceName::ALL.iter().copied().filter(|name| *name != ServiceName::Sink).collect()
         } else {
             self.services
@@ -56,6 +56,9 @@ impl Serve {
         self.log.apply(&mut settings.config.log);
         let program = self.program.as_deref().unwrap_or("ordain");
         let _logging = super::logging::start(&settings, program)?;
+        if names.iter().any(|name| name.needs_database()) {
+            super::database_name::log(&settings.database.url);
+        }
         for warning in warnings {
             tracing::warn!(warning, "Designate option not applied as written");
         }

@@ -91,6 +91,7 @@ async fn dry_run(settings: &Settings, planner: Planner, body: &[u8]) -> anyhow::
         amqp.ready(CONNECT_TIMEOUT).await.context("failed to connect to the broker")?;
         (ServiceRef::new(Arc::new(amqp)), None)
     } else {
+        super::database_name::print(&settings.database.url);
         if let DatabaseUrl::SqliteFile(path) = &settings.database.url {
             anyhow::ensure!(path.exists(), "there is no database {}", path.display());
         }

@@ -139,9 +139,10 @@ fn verify_finds_and_repairs_other_records_and_unknown_zones() {
     let set = json!({"name": "WWW.example.org.", "type": "MX", "records": ["10 Mail.example.org."]});
     cloud.ordain.post(&format!("{zone}/recordsets"), &set).is(202);
     [&zone, &abandoned].iter().for_each(|zone| cloud.settle(zone, false));
+    let database = format!("ordain: database: sqlite:{}/ordain.db\n", cloud.folder().display());
     assert_eq!(
         cloud.output(&["pool", "verify"]),
-        (true, "2 zones show no difference, 0 differ, 0 not compared\n".into())
+        (true, format!("2 zones show no difference, 0 differ, 0 not compared\n{database}"))
     );
 
     cloud.ordain.post_empty(&format!("{abandoned}/tasks/abandon")).is(204);
@@ -160,7 +161,7 @@ fn verify_finds_and_repairs_other_records_and_unknown_zones() {
     assert!(passed && text.contains(" 0 differ") && text.matches("lacks; removed").count() == 2, "{text}");
     assert_eq!(
         cloud.output(&["pool", "verify"]),
-        (true, "1 zone shows no difference, 0 differ, 0 not compared\n".into())
+        (true, format!("1 zone shows no difference, 0 differ, 0 not compared\n{database}"))
     );
 }
 

@@ -1,10 +1,12 @@
-//! Which configuration a command uses when options and variables name several.
+//! Which configuration a command uses when options and variables name several, and how it names its database.
 
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::part::program;
+use crate::support::part::{Part, program};
+use crate::support::ports::free_port;
+use crate::support::wait::until;
 
 /// As in the container image.
 const IMAGE: (&str, &str) = ("ORDAIN_DEFAULT_CONFIG", "default.toml");
@@ -102,4 +104,51 @@ fn unclear_choices_are_refused() {
     assert_eq!(run(folder.path(), &[("ORDAIN_CONFIG", "")], "ordain config show").0, 2);
     assert_eq!(run(folder.path(), &[IMAGE], "ordain config show --config=").0, 2);
     assert_eq!(run(folder.path(), &[("ORDAIN_DEFAULT_CONFIG", "absent.toml")], "ordain config show").0, 2);
+}
+
+#[test]
+fn commands_name_their_database_first_on_stderr() {
+    let folder = files();
+    let folder = folder.path().canonicalize().unwrap();
+    let named = format!("ordain: database: sqlite:{}/named.db\n", folder.display());
+    for command in [
+        "db migrate",
+        "db status",
+        "db backup copy.db",
+        "db restore copy.db --dry-run",
+        "db detach",
+        "token create a --project p",
+        "token list",
+        "token revoke a",
+        "pool show --all",
+        "service list",
+    ] {
+        let (_, output, errors) = run(&folder, &[], &format!("ordain {command} --config named.toml"));
+        assert!(errors.starts_with(&named) && !output.contains("ordain: "), "{command}: {output}{errors}");
+    }
+    let (_, _, errors) = run(&folder, &[], "ordain db drill copy.db --config named.toml");
+    assert!(errors.starts_with("ordain: backup: copy.db\n") && !errors.contains("named.db"), "{errors}");
+
+    let server = Part::start(&folder, "server", "central", "database.url = 'sqlite::memory:'\n");
+    until("the database's name", || server.log().contains("\"database\":\"sqlite::memory:\""));
+}
+
+#[test]
+fn passwords_are_masked_in_the_names() {
+    let (folder, closed) = (files(), free_port());
+    let (url, shown) = (format!("postgresql://u:hush@{closed}/d"), format!("postgresql://u:***@{closed}/d"));
+    let variables = [("ORDAIN__DATABASE__URL", url.as_str())];
+    let errors = |line: &str| {
+        let (code, _, errors) = run(folder.path(), &variables, line);
+        assert!(code == 1 && !errors.contains("hush"), "{line}: {errors}");
+        errors
+    };
+    let copy = errors(&format!("ordain db copy --to {url}"));
+    assert!(copy.starts_with(&format!("ordain: database: {shown}\nordain: target: {shown}\n")), "{copy}");
+    assert!(!errors("ordain db copy --to postgres:u:hush").contains("ordain: target"));
+    // The missing pool file stops it before it connects.
+    let migrate =
+        errors(&format!("ordain migrate designate --from mysql://u:hush@{closed}/old --pools absent"));
+    let source = format!("ordain: source: old at {} port {}\n", closed.ip(), closed.port());
+    assert!(migrate.starts_with(&format!("ordain: database: {shown}\n{source}")), "{migrate}");
 }

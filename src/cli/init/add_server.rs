@@ -78,6 +78,7 @@ impl AddServer {
         let needs_restart = new_config.is_some() || new_pools.is_none();
         if config_file == Path::new(PACKAGE_CONFIG) {
             systemd::run(&[if needs_restart { "restart" } else { "reload-or-restart" }])?;
+            crate::cli::database_name::print(&config.database.url);
             run_in_system(await_zones(&config, &server, code.dns, Duration::from_secs(self.timeout.into())))?;
         } else {
             print_stdout(format_args!("Restart this server. {} then gets every zone.\n", server.host()))?;

@@ -73,5 +73,6 @@ fn tokens_are_managed_over_the_api_and_in_the_database() {
         run(1, "create x --project p1 --zone example.org --config ordain.toml").contains("static tokens")
     );
     assert!(run(1, "create x --config ordain.toml").contains("--project"));
-    assert_eq!(run(0, "list --config ordain.toml").lines().count(), 2);
+    // Two tokens, and the database's name.
+    assert_eq!(run(0, "list --config ordain.toml").lines().count(), 3);
 }
