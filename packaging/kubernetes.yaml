@@ -32,9 +32,10 @@ spec:
             - {name: health, containerPort: 9002}
             - {name: dns-udp, containerPort: 5354, protocol: UDP}
             - {name: dns-tcp, containerPort: 5354}
-          # No liveness probe: /healthcheck also fails for causes that a restart does not cure.
+          # No probe uses /healthcheck. It also fails while only writes do, as on a full volume, and then neither a
+          # restart nor removal from the Service helps: both would stop DNS.
           readinessProbe:
-            httpGet: {path: /healthcheck, port: health}
+            httpGet: {path: /healthcheck/traffic, port: health}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -2,10 +2,13 @@
 
 use std::process::Command;
 
-use serde_json::json;
+use hickory_proto::rr::RecordType;
+use serde_json::{Value, json};
 
 use crate::support::client::{Client as _, Scope as _};
+use crate::support::dns::answer;
 use crate::support::netns::SmallDisk;
+use crate::support::ports::free_port;
 use crate::support::server::Server;
 
 const SETTINGS: &str = "health.detailed = true\ncentral.quotas = {zones = -1}\n";
@@ -39,6 +42,36 @@ fn health_follows_the_disk_of_sqlite() {
     let url = format!("sqlite:{}/ordain.db", data.display());
     let server = Server::on_database_with(folder.path(), &url, SETTINGS);
     assert_health_follows_disk(&server, &disk, "disk is full");
+}
+
+#[tokio::test]
+async fn probes_of_the_kubernetes_manifest_pass_while_only_writes_fail() {
+    let manifest = include_str!("../../../packaging/kubernetes.yaml").split("\n---\n").next().unwrap();
+    let manifest: Value = serde_yaml_ng::from_str(manifest).unwrap();
+    let container = manifest["spec"]["template"]["spec"]["containers"][0].as_object().unwrap();
+    let probes: Vec<_> = container.iter().filter(|(key, _)| key.ends_with("Probe")).collect();
+    assert!(!probes.is_empty());
+
+    let (folder, health) = (tempfile::tempdir().unwrap(), free_port());
+    let data = folder.path().join("data");
+    let disk = SmallDisk::under(&data, DISK_SIZE);
+    let url = format!("sqlite:{}/ordain.db", data.display());
+    let server =
+        Server::on_database_with(folder.path(), &url, &format!("health.listen = ['{health}']\n{SETTINGS}"));
+    let create = |n: u32| {
+        server.post("/v2/zones", json!({"name": format!("z{n}.example."), "email": "a@example.org"}))
+    };
+    let zone = create(0).is(202).body;
+    server.until_status(&format!("/v2/zones/{}", zone["id"].as_str().unwrap()), "ACTIVE");
+
+    disk.fill();
+    assert_eq!((1..10_000).map(|n| create(n).status).find(|status| *status != 202), Some(503));
+    server.until("/healthcheck", |status, _| status == 503);
+    for (name, probe) in probes {
+        assert_eq!(probe["httpGet"]["port"], "health", "{name}");
+        health.get(probe["httpGet"]["path"].as_str().unwrap()).is(200);
+    }
+    assert_eq!(answer(&server.dns(), "z0.example.", RecordType::SOA, false).await.unwrap().len(), 1);
 }
 
 mod postgres {
