@@ -52,6 +52,11 @@ section! {
         pub dead_letter_length: u32 = within(100_000, 1..=100_000_000);
         /// How long a deleted resource is remembered, so that its late events are ignored. Must not be zero.
         pub tombstone_ttl: Duration = get(Duration::from_secs(7 * 86_400));
+        /// Queues that a sink without handlers keeps empty. It spares one that has a consumer, and all of them
+        /// if the dead-letter queue exists, which shows that another sink has handlers.
+        pub discard_queues: Vec<String> = get(Vec::new());
+        check("discard_queues", discard_queues.iter().all(|name| (1..=255).contains(&name.len())),
+            "must be 1 to 255 octets long");
         check("listener_pool_name", are_amqp_names(&listener_pool_name), "must be 1 to 200 octets long");
         check("dead_letter_queue", are_amqp_names(&dead_letter_queue), "must be 1 to 200 octets long");
         check("tombstone_ttl", !tombstone_ttl.is_zero(), "must not be zero");

@@ -1,5 +1,6 @@
 //! Maps the service options that need more than a change of name.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
 use std::path::PathBuf;
 
@@ -180,7 +181,7 @@ fn sink(m: &mut Mapper) {
     else {
         return;
     };
-    let mut enabled = Vec::new();
+    let (mut enabled, mut zoneless) = (Vec::new(), Vec::new());
     for name in names {
         if !name.chars().all(|c| c.is_ascii_alphanumeric() || "_-".contains(c)) {
             m.fail(key, &place, expected("handler names separated by commas", &name));
@@ -188,9 +189,30 @@ fn sink(m: &mut Mapper) {
             enabled.push(name);
         } else {
             m.warn(&place, &format!("{name} has no effect: [handler:{name}] zone_id is not set"));
+            zoneless.push(name);
         }
     }
+    if enabled.is_empty() && !zoneless.is_empty() {
+        discard_queues(m, &zoneless);
+    }
     m.set_from(key, &place, enabled);
+}
+
+/// Designate consumes and drops the events of handlers without a zone, so publishers rely on that.
+fn discard_queues(m: &mut Mapper, handlers: &[String]) {
+    let key = "sink.discard_queues";
+    if let Some(pool) = m.tree.pointer("/sink/listener_pool_name").cloned() {
+        return m.set(key, vec![pool]);
+    }
+    let mut queues = BTreeSet::new();
+    for name in handlers {
+        let section = format!("handler:{}", name.to_lowercase());
+        let topics = m.get((section.as_str(), "notification_topics"), key, list);
+        // The default topic also carries the events of telemetry, whose consumer may only be restarting.
+        let own = topics.into_iter().flat_map(|found| found.value).filter(|topic| topic != "notifications");
+        queues.extend(own.map(|topic| format!("{topic}.info")));
+    }
+    m.set(key, Vec::from_iter(queues));
 }
 
 /// Returns false if the handler has no zone, in which case Designate ignores its events.

@@ -12,6 +12,7 @@ use crate::actors::sink::api::Sink;
 use crate::actors::sink::{self, Handlers, Planner, SinkService};
 use crate::config::Settings;
 use crate::deployment::StartError;
+use crate::health::Condition;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::amqp::listener::Listener;
 use crate::transport::{Fault, Service, TransportExt};
@@ -58,17 +59,20 @@ impl Assembly {
         self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
         self.serve(Tier::Producer, at, Arc::clone(&service), sink::api::all_routes).await?;
         self.start_heartbeat(self.heartbeat(at).telling(Tell::new(move || stats.stats())));
-        if config.handlers.is_empty() {
+        let is_idle = config.handlers.is_empty();
+        if is_idle {
             tracing::warn!("the sink is idle: no notification handler is enabled");
-        } else if options.listen {
+        }
+        if options.listen && !(is_idle && config.discard_queues.is_empty()) {
             let mut broker = self.config.transport.amqp.clone();
             if let Some(urls) =
                 [&config.urls, &self.config.notifications.urls].iter().find(|urls| !urls.is_empty())
             {
                 broker.urls.clone_from(urls);
             }
-            let [condition, dead_letters] =
-                ["sink queues", "sink dead letters"].map(|name| self.health.condition(name));
+            // No record depends on an idle sink, so its failures are only logged.
+            let [condition, dead_letters] = ["sink queues", "sink dead letters"]
+                .map(|name| if is_idle { Condition::alone(name) } else { self.health.condition(name) });
             dead_letters.fine();
             let listener = Listener { broker, config: config.clone(), condition, dead_letters };
             let stop = self.draining.child_token();

@@ -8,6 +8,7 @@
 
 mod consume;
 mod dead_letters;
+mod discard;
 mod queues;
 
 use std::convert::Infallible;
@@ -105,6 +106,9 @@ impl Listener {
         stop: &CancellationToken,
     ) -> Result<(), String> {
         let session = queues::Session { listener: self, connection };
+        if self.config.handlers.is_empty() {
+            return stop.run_until_cancelled(session.discard()).await.transpose().map(drop);
+        }
         let subscriptions = queues::subscriptions(&self.config);
         session.prepare(&subscriptions).await?;
         self.condition.fine();
