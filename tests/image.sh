@@ -2,7 +2,7 @@
 # Checks the container image and the Kubernetes manifest.
 #
 #   tests/image.sh manifest         packaging/kubernetes.yaml matches the schemas of Kubernetes
-#   tests/image.sh ARCHIVE BINARY   the image of scripts/release loads, has that binary, and serves a zone; needs root
+#   tests/image.sh ARCHIVE BINARY   the image of scripts/release loads, has that binary, migrates and serves; needs root
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/lib/private.sh
@@ -23,9 +23,37 @@ validate_manifest() {
 
 expect() { [ "$2" = "$1" ] || fail "expected $1, got $2"; }
 
+until_true() {
+    local deadline=$((SECONDS + 180))
+    until "$@" &>"$work/attempt"; do
+        [ "$SECONDS" -lt "$deadline" ] || fail "$1: $(cat "$work/attempt")"
+        sleep 0.2
+    done
+}
+
 # Runs a command as the image's user, with $work/designate as /etc/designate.
 inside() {
     builder run --isolation chroot --volume "$work/designate:/etc/designate" "$container" -- "$@"
+}
+
+# The servers end with the PID namespace, and their files with $storage.
+migrates_into_postgres() {
+    local url=postgresql://locked:se%3Acret@127.0.0.1:5432/postgres
+    local mariadb=(mariadb --no-defaults --socket "$storage/mariadb/mariadb.sock" --user root)
+    scripts/lib/mariadb.sh "$storage/mariadb" 3306 &>>"$work/log" &
+    sleep infinity | TMPDIR=$storage scripts/lib/postgres.sh 5432 &>>"$work/log" &
+    until_true psql --no-password "$url" --command 'SELECT 1'
+    until_true "${mariadb[@]}" --execute 'CREATE DATABASE designate CHARACTER SET utf8'
+    cat tests/support/designate_schema.sql <(echo 'SET @mdns = 1, @closed = 1;') tests/standalone/migrate/dump.sql |
+        "${mariadb[@]}" --default-character-set utf8 designate
+    printf '[storage:sqlalchemy]\nconnection = %s\n' "$url" >"$work/designate/postgres.conf"
+    chown 10053 "$work/designate/postgres.conf"
+
+    inside ordain migrate designate --config-file /etc/designate/postgres.conf \
+        --from mysql+pymysql://root@127.0.0.1/designate &>"$work/migration" || fail "$(cat "$work/migration")"
+    expect 6 "$(psql "$url" --tuples-only --no-align --command 'SELECT count(*) FROM zones')"
+    inside test ! -e /var/lib/ordain/ordain.db || fail "the migration used the image's database"
+    expect 'ordain: database: postgresql://locked:***@127.0.0.1:5432/postgres' "$(grep -m 1 ^ordain: "$work/migration")"
 }
 
 serves_a_zone() {
@@ -74,7 +102,8 @@ stands_in_for_designate() {
 case "$#:${1:-}" in
     1:manifest) validate_manifest ;;
     2:[!-]*)
-        scripts/lib/install.sh buildah dig curl
+        scripts/lib/install.sh
+        scripts/lib/install.sh buildah
         storage=$work/storage
         # The image's user must reach its root directory.
         chmod 755 "$work"
@@ -93,6 +122,7 @@ case "$#:${1:-}" in
         image=localhost/ordain:$("$4" --version | cut -d' ' -f2)
         container=$(builder from --pull-never "$image")
         expect "$(sha256sum <"$4" | cut -c -64)" "$(inside sha256sum /usr/bin/ordain | cut -c -64)"
+        migrates_into_postgres
         serves_a_zone
         stands_in_for_designate
         ;;
