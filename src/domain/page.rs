@@ -96,10 +96,10 @@ pub enum PlainSortKey {
     UpdatedAt,
 }
 
-/// Zone list filters. Strings must match the whole column; `*` is a wildcard.
+/// Zone list filters. Strings must match the whole column; `*` is a wildcard. `kind` and `status` must be in upper
+/// case, and the others ignore case.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZoneFilter {
-    /// Matched case-insensitively.
     pub name: Option<String>,
     /// PRIMARY, SECONDARY or CATALOG.
     pub kind: Option<String>,
@@ -112,10 +112,10 @@ pub struct ZoneFilter {
     pub hide_catalogs: bool,
 }
 
-/// Recordset list filters. Strings must match the whole column; `*` is a wildcard.
+/// Recordset list filters. Strings must match the whole column; `*` is a wildcard. `kind` and `status` must be in upper
+/// case, and the others ignore case.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordsetFilter {
-    /// Matched case-insensitively.
     pub name: Option<String>,
     pub kind: Option<String>,
     /// TTL in decimal.

@@ -2,6 +2,7 @@
 //!
 //! Invariants: values are always bound as arguments. SQL text never comes from user input.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use super::driver::Dialect;
@@ -11,6 +12,8 @@ use crate::domain::dns::record_type::RecordType;
 
 /// Maximum arguments per statement, set by SQLite, whose limit is the lower one.
 const MAX_ARGS: usize = 32_000;
+/// Maximum different letters outside ASCII whose case one filter ignores. Each costs a function call per row.
+const MAX_FOLDED_LETTERS: usize = 40;
 
 /// A SQL statement or fragment with its arguments.
 #[derive(Debug, Clone, Default)]
@@ -86,6 +89,33 @@ impl Query {
         }
     }
 
+    /// Like [`Self::and_text`], ignoring the case of ASCII letters. No index serves it.
+    pub(crate) fn and_ascii_caseless(
+        &mut self,
+        dialect: Dialect,
+        column: &str,
+        text: Option<&str>,
+    ) -> &mut Self {
+        self.and_text(
+            dialect,
+            &ascii_lowercase(dialect, column),
+            text.map(str::to_ascii_lowercase).as_deref(),
+        )
+    }
+
+    /// Like [`Self::and_ascii_caseless`], for the letters of any script. SQLite cannot convert those, so the ones that
+    /// occur in `text` are replaced one by one.
+    pub(crate) fn and_caseless(&mut self, dialect: Dialect, column: &str, text: Option<&str>) -> &mut Self {
+        let Some(text) = text else { return self };
+        let letters: BTreeSet<_> = text.chars().filter_map(non_ascii_cases).collect();
+        let (mut column, mut text) = (ascii_lowercase(dialect, column), text.to_ascii_lowercase());
+        for (upper, lower) in letters.into_iter().take(MAX_FOLDED_LETTERS) {
+            text = text.replace(upper.as_str(), &lower);
+            column = format!("replace({column}, {}, {})", self.argument(upper), self.argument(lower));
+        }
+        self.and_text(dialect, &column, Some(&text))
+    }
+
     /// Like [`Self::and_text`], for a numeric column and decimal text.
     pub(crate) fn and_decimal(&mut self, dialect: Dialect, column: &str, text: Option<&str>) -> &mut Self {
         match text.map(str::parse::<i64>) {
@@ -140,6 +170,20 @@ impl Query {
         }
         self
     }
+}
+
+/// The SQL for `column` with its ASCII letters in lower case, whatever the locale of the database.
+fn ascii_lowercase(dialect: Dialect, column: &str) -> String {
+    match dialect {
+        Dialect::Sqlite => format!("lower({column})"),
+        Dialect::Postgres => format!("lower({column} COLLATE \"C\")"),
+    }
+}
+
+/// The upper and the lower case of a letter, if it has both and neither is ASCII.
+fn non_ascii_cases(letter: char) -> Option<(String, String)> {
+    let (upper, lower) = (letter.to_uppercase().to_string(), letter.to_lowercase().to_string());
+    (upper != lower && !upper.is_ascii() && !lower.is_ascii()).then_some((upper, lower))
 }
 
 /// True if a filter has no wildcard.

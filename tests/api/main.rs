@@ -12,6 +12,7 @@ mod dnssec;
 mod exports;
 mod extra_ns;
 mod faults;
+mod filter_case;
 mod gophercloud;
 mod history;
 mod import_reports;

@@ -77,8 +77,8 @@ pub async fn find(
     let dialect = tx.dialect();
     let list = List::plain::<Task>(page.sort_key, visible(kind, scope));
     list.items(tx, visible(kind, scope), page, |query| {
-        query.and_text(dialect, "t.status", filter.status.as_deref());
-        query.and_text(dialect, "t.message", filter.message.as_deref());
+        query.and_ascii_caseless(dialect, "t.status", filter.status.as_deref());
+        query.and_caseless(dialect, "t.message", filter.message.as_deref());
         match filter.zone_id {
             Some(zone) => query.push(" AND t.zone_id = ").bind(zone),
             None => query,

@@ -203,12 +203,12 @@ fn filter(set: impl FnOnce(&mut ZoneFilter)) -> ZoneFilter {
     filter
 }
 
-/// Each filter matches its own column. Names ignore case, and `*` is a wildcard.
+/// Each filter matches its own column. Names and texts ignore case, and `*` is a wildcard.
 pub async fn filters_select(bench: Bench) {
     let a = Zone { description: Some("first".into()), ttl: ttl(300), ..zone("A.example.org.") };
     let b = Zone { kind: ZoneKind::Secondary, email: "b@example.net".into(), ..zone("b.example.org.") };
     let mut c = Zone { kind: ZoneKind::Catalog, ..zone("c.example.net.") };
-    c.progress.status = Status::Active;
+    (c.progress.status, c.description) = (Status::Active, Some("Über дом Straße".into()));
     insert(&bench, &[&a, &b, &c]).await;
     let text = |text: &str| Some(text.to_owned());
     for (expected, filter) in [
@@ -224,7 +224,12 @@ pub async fn filters_select(bench: Bench) {
         ("ab", filter(|f| f.hide_catalogs = true)),
         ("b", filter(|f| f.email = text("b@example.net"))),
         ("c", filter(|f| f.status = text("ACTIVE"))),
+        ("b", filter(|f| f.email = text("B@Example.NET"))),
         ("a", filter(|f| f.description = text("fir*"))),
+        ("a", filter(|f| f.description = text("FIRST"))),
+        ("c", filter(|f| f.description = text("über ДОМ straße"))),
+        ("c", filter(|f| f.description = text("*Дом*"))),
+        ("", filter(|f| f.description = text("uber*"))),
         ("", filter(|f| f.description = text(""))),
         ("a", filter(|f| f.ttl = text("300"))),
         ("a", filter(|f| f.ttl = text("30*"))),

@@ -138,6 +138,9 @@ fn lists() -> Vec<List> {
         RecordsetFilter { name: text("host-3.z77.*"), kind: text("A"), ..all_sets() },
         RecordsetFilter { data: Some(filled::address(77, 3)), ..all_sets() },
         RecordsetFilter { data: text("10.0.2.*"), ..all_sets() },
+        // All NS and SOA records begin with most of these.
+        RecordsetFilter { data: text("NS1.Example.org"), ..all_sets() },
+        RecordsetFilter { data: text("NS1.Example.net*"), ..all_sets() },
         RecordsetFilter { status: text("ACTIVE"), ..all_sets() },
         RecordsetFilter { status: text("PENDING"), ..all_sets() },
     ];

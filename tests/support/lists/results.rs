@@ -28,7 +28,7 @@ fn matches(pattern: Option<&String>, text: &str) -> bool {
             (0..=tail.len()).any(|at| tail.get(at..).is_some_and(|tail| from(rest, tail)))
         })
     }
-    pattern.is_none_or(|pattern| from(pattern, text))
+    pattern.is_none_or(|pattern| from(&pattern.to_ascii_lowercase(), &text.to_ascii_lowercase()))
 }
 
 /// Requests from the start and after markers all along the list, with the ids that each must return.
@@ -179,7 +179,11 @@ async fn recordset_lists_equal_a_plain_filter_and_sort() {
         "data=192.0.2.1",
         "data=*.2.1*",
         "data=10 mail*",
+        "data=10 MAIL1.Example.",
         "data=ns1.ex*",
+        "data=NS1.*",
+        "data=*MAIL2*",
+        "data=Ns1.EXAMPLE. A.example. 3*",
         "data=ns1.example. a.example. 62 1 2 3 4",
         "data=ns1.example. a.example. 3*",
         "data=\"a\\\\u0000\"",

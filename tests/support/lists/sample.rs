@@ -51,7 +51,8 @@ fn nth_zone(n: u32) -> Zone {
 
 fn nth_set(zone: &Zone, n: u32) -> Recordset {
     let (address, long) = (format!("10.0.{}.{}", n / 256, n % 256), format!("\"{} {n}\"", "é".repeat(120)));
-    let (soa, mx) = (format!("ns1.example. a.example. {n} 1 2 3 4"), format!("10 mail{}.example.", n % 3));
+    let (ns, mail) = [("ns1", "mail"), ("NS1", "MAIL"), ("nS1", "Mail")][n as usize / 30 % 3];
+    let (soa, mx) = (format!("{ns}.example. a.example. {n} 1 2 3 4"), format!("10 {mail}{}.example.", n % 7));
     let (kind, records): (_, &[&str]) = match n % 30 {
         1 => (RecordType::Txt, &[&long, "\"a\\\\u0000\"", "\"q\\\"x\""]),
         2 => (RecordType::Soa, &[&soa]),

@@ -180,12 +180,14 @@ async fn find(ctx: &Ctx, zone_id: Option<ZoneId>, keys: &[(&str, RecordsetSortKe
     check_filters(&ctx.query, &FILTERS)?;
     let limit = page.limit;
     let filter = |name| ctx.query.get(name).map(str::to_owned);
+    // Types and statuses are stored and indexed in upper case.
+    let keyword = |name| ctx.query.get(name).map(str::to_ascii_uppercase);
     let filter = RecordsetFilter {
         name: filter("name"),
-        kind: filter("type"),
+        kind: keyword("type"),
         ttl: filter("ttl"),
         data: filter("data"),
-        status: filter("status"),
+        status: keyword("status"),
         description: filter("description"),
         // The `zone_id` filter is ignored when the path already names a zone.
         zone_id: if zone_id.is_some() { None } else { zone_filter(ctx.query.get("zone_id"))? },

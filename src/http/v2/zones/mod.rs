@@ -121,11 +121,13 @@ async fn find(ctx: Ctx) -> Answer {
     }
     let limit = page.limit;
     let filter = |name| ctx.query.get(name).map(str::to_owned);
+    // Types and statuses are stored and indexed in upper case.
+    let keyword = |name| ctx.query.get(name).map(str::to_ascii_uppercase);
     let filter = ZoneFilter {
         name: filter("name"),
-        kind: filter("type"),
+        kind: keyword("type"),
         email: filter("email"),
-        status: filter("status"),
+        status: keyword("status"),
         description: filter("description"),
         ttl: filter("ttl"),
         hide_catalogs: !ctx.cx.caller.has_role("admin"),

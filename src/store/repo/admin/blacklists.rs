@@ -49,7 +49,7 @@ pub async fn find(
 ) -> Result<Page<Blacklist>, StoreError> {
     let dialect = tx.dialect();
     let list = List::named::<Blacklist>(page.sort_key, "b.pattern");
-    list.items(tx, everything(), page, |query| query.and_text(dialect, "b.pattern", pattern)).await
+    list.items(tx, everything(), page, |query| query.and_caseless(dialect, "b.pattern", pattern)).await
 }
 
 /// Saves an entry, incrementing its version and setting `updated_at` to `now`.

@@ -85,9 +85,9 @@ pub async fn find(
     };
     list.items(tx, everything(), page, |query| {
         query
-            .and_text(dialect, "s.hostname", filter.hostname.as_deref())
-            .and_text(dialect, "s.service_name", filter.service_name.as_deref())
-            .and_text(dialect, "s.status", filter.status.as_deref())
+            .and_ascii_caseless(dialect, "s.hostname", filter.hostname.as_deref())
+            .and_ascii_caseless(dialect, "s.service_name", filter.service_name.as_deref())
+            .and_ascii_caseless(dialect, "s.status", filter.status.as_deref())
     })
     .await
 }

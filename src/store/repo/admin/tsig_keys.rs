@@ -158,8 +158,8 @@ pub async fn find(
         .items(tx, everything(), page, |query| {
             query
                 .and_text(dialect, "lower(k.name)", name.as_deref())
-                .and_text(dialect, "k.algorithm", filter.algorithm)
-                .and_text(dialect, "k.scope", filter.scope)
+                .and_ascii_caseless(dialect, "k.algorithm", filter.algorithm)
+                .and_ascii_caseless(dialect, "k.scope", filter.scope)
         })
         .await?;
     let items = items.into_iter().map(|stored| decrypted_or_placeholder(tx.vault(), stored)).collect();

@@ -95,8 +95,10 @@ pub async fn find(
         ));
     }
     let list = List { from: FROM, ..List::plain::<Share>(page.sort_key, former) };
-    list.items(tx, visible(zone, scope), page, |query| query.and_text(dialect, "s.target_project_id", target))
-        .await
+    list.items(tx, visible(zone, scope), page, |query| {
+        query.and_ascii_caseless(dialect, "s.target_project_id", target)
+    })
+    .await
 }
 
 /// Deletes a share and returns whether it existed.

@@ -42,7 +42,7 @@ pub async fn find(
 ) -> Result<Page<TransferAccept>, StoreError> {
     let dialect = tx.dialect();
     let list = List::plain::<TransferAccept>(page.sort_key, visible(scope));
-    list.items(tx, visible(scope), page, |query| query.and_text(dialect, "a.status", status)).await
+    list.items(tx, visible(scope), page, |query| query.and_ascii_caseless(dialect, "a.status", status)).await
 }
 
 pub(super) fn visible(scope: &Scope) -> Query {

@@ -66,7 +66,7 @@ pub async fn find(
     }
     let list = List { from: FROM, ..List::plain::<TransferRequest>(page.sort_key, visible.clone()) };
     visible.push(" AND z.deleted = '0'");
-    list.items(tx, visible, page, |query| query.and_text(dialect, "t.status", status)).await
+    list.items(tx, visible, page, |query| query.and_ascii_caseless(dialect, "t.status", status)).await
 }
 
 /// Saves the description and status, incrementing the version and setting `updated_at` to `now`. Fails with

@@ -305,7 +305,7 @@ fn conditions(dialect: Dialect, within: Within<'_>, filter: &RecordsetFilter) ->
         .and_name(dialect, "r.name_key", filter.name.as_deref())
         .and_type(dialect, "r.kind", filter.kind.as_deref())
         .and_decimal(dialect, "r.ttl", filter.ttl.as_deref())
-        .and_text(dialect, "r.description", filter.description.as_deref());
+        .and_caseless(dialect, "r.description", filter.description.as_deref());
     if let Some(zone) = filter.zone_id {
         query.push(" AND r.zone_id = ").bind(zone);
     }
@@ -313,12 +313,12 @@ fn conditions(dialect: Dialect, within: Within<'_>, filter: &RecordsetFilter) ->
         // Matching the JSON text first spares most rows the decoding. JSON escapes none of these characters.
         let is_plain = |c: char| c.is_ascii_graphic() && c != '"' && c != '\\';
         if let Some(longest) = data.split(|c| c == '*' || !is_plain(c)).max_by_key(|run| run.len()) {
-            query.and_text(dialect, "r.records", Some(&format!("*{longest:.100}*")));
+            query.and_ascii_caseless(dialect, "r.records", Some(&format!("*{longest:.100}*")));
         }
         // Not EXISTS, which both engines may turn into a join that loses the order of the index.
         let each = dialect.each_text("r.records");
         query.push(" AND (SELECT count(*) FROM ").push(&each).push(" WHERE TRUE");
-        query.and_text(dialect, "d.value", Some(data)).push(") > 0");
+        query.and_ascii_caseless(dialect, "d.value", Some(data)).push(") > 0");
     }
     query
 }

@@ -4,6 +4,7 @@
 
 use super::super::list::range::{Candidates, Part, RECORDSETS_BY_ZONE_AND_NAME, Range, ZONES_BY_ID, lookup};
 use super::super::zones::{LISTED, NOT_ACTIVE};
+use super::record_keys;
 use crate::domain::ids::ZoneId;
 use crate::domain::page::{RecordsetFilter, RecordsetSortKey, Scope};
 use crate::store::driver::Dialect;
@@ -11,8 +12,6 @@ use crate::store::sql::{Query, exact_type, is_exact, name_has_prefix};
 
 /// Always true. The type index requires it, which keeps other statements from using it.
 const FOR_LISTS: &str = " AND r.name <> ''";
-/// The characters of a record that `record_keys` holds.
-const KEY_LENGTH: usize = 100;
 
 /// The recordsets of a zone or of a scope's projects.
 #[derive(Debug, Clone, Copy)]
@@ -125,19 +124,7 @@ impl Indexes<'_> {
 
     /// The recordsets that may have a record that matches `data`, or `None` if it begins with a wildcard.
     fn with_data(&self, data: &str) -> Option<Candidates> {
-        let literal = data.split_once('*').map_or(data, |(prefix, _)| prefix);
-        let key: String = literal.chars().take(KEY_LENGTH).collect();
-        let select = "SELECT k.recordset_id FROM record_keys k WHERE TRUE";
-        let mut entries = Query::new(select);
-        match data.contains('*') {
-            true if key.is_empty() => return None,
-            true => entries.and_starts("k.data", &key),
-            false => entries.push(" AND k.data = ").bind(key.as_str()),
-        };
-        // The key of an SOA record ends with its first space.
-        if let Some((first, _)) = key.split_once(' ') {
-            entries.push(" UNION ALL ").push(select).push(" AND k.data = ").bind(format!("{first} "));
-        }
+        let entries = record_keys::matching(self.dialect, data)?;
         let mut rows = Query::new("SELECT r.* FROM (SELECT DISTINCT e.recordset_id FROM (");
         rows.append(&entries).push(") e) k").push(&lookup(self.dialect, "recordsets", "r", "k.recordset_id"));
         Some(Candidates { rows, entries })

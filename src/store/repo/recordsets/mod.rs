@@ -14,6 +14,7 @@ mod indexes;
 mod located;
 pub mod managed;
 mod past;
+mod record_keys;
 mod row;
 pub(crate) mod sink;
 

@@ -134,9 +134,9 @@ fn conditions(dialect: Dialect, filter: &ZoneFilter) -> Query {
     query
         .and_name(dialect, "z.name_key", filter.name.as_deref())
         .and_text(dialect, "z.kind", filter.kind.as_deref())
-        .and_text(dialect, "z.email", filter.email.as_deref())
+        .and_caseless(dialect, "z.email", filter.email.as_deref())
         .and_text(dialect, "z.status", filter.status.as_deref())
-        .and_text(dialect, "z.description", filter.description.as_deref())
+        .and_caseless(dialect, "z.description", filter.description.as_deref())
         .and_decimal(dialect, "z.ttl", filter.ttl.as_deref());
     if filter.hide_catalogs {
         query.push(" AND z.kind <> 'CATALOG'");
