@@ -15,7 +15,7 @@ use actix_web::{App, Error};
 use bytes::Bytes;
 use futures::future::LocalBoxFuture;
 
-use super::middleware::cors;
+use super::middleware::{cors, slashes};
 use super::{Api, configure};
 
 type ResponseFuture = LocalBoxFuture<'static, Result<ServiceResponse<BoxBody>, Error>>;
@@ -48,7 +48,13 @@ impl LocalApi {
     /// Starts the application on the current thread.
     pub async fn start(api: &Arc<Api>) -> Self {
         let service = Rc::new(
-            init_service(App::new().configure(configure(Arc::clone(api))).wrap(from_fn(cors::run))).await,
+            init_service(
+                App::new()
+                    .configure(configure(Arc::clone(api)))
+                    .wrap(from_fn(slashes::run))
+                    .wrap(from_fn(cors::run)),
+            )
+            .await,
         );
         Self {
             api: Arc::clone(api),

@@ -15,7 +15,7 @@ use actix_web::middleware::from_fn;
 use actix_web::{App, HttpServer};
 
 use super::middleware::connections::{Connections, in_use};
-use super::middleware::cors;
+use super::middleware::{cors, slashes};
 use super::{Api, configure};
 
 pub(super) const BACKLOG: u32 = 4096;
@@ -66,7 +66,11 @@ impl ApiServer {
         let connections = Arc::new(Connections::new(keep_alive + client_timeout, Arc::clone(&api.counters)));
         let (api, opened) = (Arc::clone(api), Arc::clone(&connections));
         let app = move || {
-            App::new().configure(configure(Arc::clone(&api))).wrap(from_fn(cors::run)).wrap(from_fn(in_use))
+            App::new()
+                .configure(configure(Arc::clone(&api)))
+                .wrap(from_fn(slashes::run))
+                .wrap(from_fn(cors::run))
+                .wrap(from_fn(in_use))
         };
         let mut server = HttpServer::new(app)
             .on_connect(move |io, data| opened.opened(io, data))

@@ -24,7 +24,7 @@ use tokio_rustls::server::TlsStream;
 
 use super::links::ServedOverTls;
 use super::middleware::connections::{Connections, in_use};
-use super::middleware::cors;
+use super::middleware::{cors, slashes};
 use super::server::{ApiServer, BACKLOG, DISCONNECT_TIMEOUT};
 use super::{Api, configure};
 
@@ -54,6 +54,7 @@ impl ApiServer {
                 let app = App::new()
                     .app_data(ServedOverTls)
                     .configure(configure(Arc::clone(&api)))
+                    .wrap(from_fn(slashes::run))
                     .wrap(from_fn(cors::run))
                     .wrap(from_fn(in_use))
                     .into_factory()

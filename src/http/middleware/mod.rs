@@ -6,4 +6,5 @@ pub(crate) mod forwarded;
 mod observe;
 pub(crate) mod pipeline;
 pub(crate) mod rate_limit;
+pub(crate) mod slashes;
 pub(crate) mod traffic;

@@ -10,13 +10,14 @@ use std::time::Duration;
 
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
+use actix_web::http::Method;
 use actix_web::http::header::{CONTENT_LENGTH, HeaderName, HeaderValue};
-use actix_web::http::{Method, Uri};
 use actix_web::middleware::Next;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
 use tokio::time::Instant;
 
 use super::observe::Observation;
+use super::slashes::set_path;
 use crate::actors::central::api::outbox::EmitFault;
 use crate::domain::ids::RequestId;
 use crate::http::Api;
@@ -177,16 +178,9 @@ fn client(request: &HttpRequest) -> Option<IpAddr> {
 fn strip_slashes(request: &mut ServiceRequest) {
     let path = request.path();
     let stripped = path.trim_end_matches('/');
-    if stripped.len() == path.len() || stripped.is_empty() {
-        return;
-    }
-    let query = request.query_string();
-    let target = if query.is_empty() { stripped.to_owned() } else { format!("{stripped}?{query}") };
-    let mut parts = request.uri().clone().into_parts();
-    parts.path_and_query = target.parse().ok();
-    if let Ok(uri) = Uri::from_parts(parts) {
-        request.match_info_mut().get_mut().update(&uri);
-        request.head_mut().uri = uri;
+    if stripped.len() < path.len() && !stripped.is_empty() {
+        let stripped = stripped.to_owned();
+        set_path(request, stripped);
     }
 }
 

@@ -239,6 +239,11 @@ fn application_credential_access_rules_are_enforced() {
     server.api().with_token(&all_below).post("/v2/zones", &new).is(202);
     zones(&server, &all_below, &[]).is(401);
     zones(&server, &elsewhere, &[]).is(401);
+    // Rules apply to the path that is routed, not to a spelling of it.
+    let doubled = restricted("doubled", json!([{"service": "dns", "method": "GET", "path": "/v2//**"}]));
+    server.api().with_token(&reads).get("//v2//zones").is(200);
+    server.api().with_token(&reads).get("//v2//recordsets").is(401);
+    server.api().with_token(&doubled).get("/v2//zones").is(401);
 
     // Quotas can only be set for existing projects.
     let admin = keystone.project_token("admin", "admin");
