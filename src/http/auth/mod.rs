@@ -218,6 +218,22 @@ impl Authentication {
         }
     }
 
+    /// The project of Ordain's own user in Keystone, or `None` without Keystone.
+    pub(super) async fn service_project(&self) -> Result<Option<ProjectId>, ApiError> {
+        let Kind::Tokens(TokenAuth { keystone: Some(keystone), runtime, .. }) = &self.0 else {
+            return Ok(None);
+        };
+        let keystone = Arc::clone(keystone);
+        match runtime.spawn_boxed(async move { keystone.service_project().await }).await {
+            Ok(Ok(project)) => Ok(project),
+            Ok(Err(error)) => {
+                tracing::warn!(%error, "failed to log in to keystone");
+                Err(identity_unavailable())
+            }
+            Err(_) => Err(identity_unavailable()),
+        }
+    }
+
     /// Returns false only if Keystone reports that the project does not exist. Access denied and outages count as true.
     pub(super) async fn may_have_project(&self, token: Option<&Token>, project: &ProjectId) -> bool {
         let Kind::Tokens(TokenAuth { keystone: Some(keystone), runtime, .. }) = &self.0 else { return true };

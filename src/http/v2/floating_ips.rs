@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::floating_ips::{FindPtrs, Gone, SetPtr, UnsetPtr};
+use crate::actors::central::api::neutron_ptrs::ReplaceNeutronPtr;
 use crate::domain::dns::hostname::parse_domain;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::ttl::Ttl;
@@ -96,7 +97,7 @@ async fn update(ctx: Ctx, request: HttpRequest, object: Object) -> Answer {
     match ptrdname {
         Some(Some(ptrdname)) => {
             let message = SetPtr { ip: ip.clone(), ptrdname, ttl, description, age: elapsed_ms(started) };
-            let ptr = ctx.central(message).await?;
+            let ptr = set_ptr(&ctx, message, started).await?;
             Ok(json(&mut HttpResponse::Accepted(), &View::of(&ip, Some(&ptr), &ctx.base)))
         }
         Some(None) => {
@@ -106,6 +107,18 @@ async fn update(ctx: Ctx, request: HttpRequest, object: Object) -> Answer {
         // A body without `ptrdname` changes nothing.
         None => Ok(json(&mut HttpResponse::Accepted(), &Value::Null)),
     }
+}
+
+/// Sets the record. If another is in the way, tries again with the service project, in which Neutron keeps its records.
+/// So only a conflict needs Keystone and a central that knows the second message.
+async fn set_ptr(ctx: &Ctx, message: SetPtr, started: Instant) -> Result<Ptr, ApiError> {
+    let conflict = match ctx.central(message.clone()).await {
+        Err(error) if error.is("duplicate_recordset") => error,
+        result => return result,
+    };
+    let Some(service_project) = ctx.api.auth.service_project().await? else { return Err(conflict) };
+    let ptr = SetPtr { age: elapsed_ms(started), ..message };
+    ctx.central(ReplaceNeutronPtr { ptr, service_project }).await
 }
 
 fn elapsed_ms(then: Instant) -> u64 {

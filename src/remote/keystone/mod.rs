@@ -98,6 +98,7 @@ struct ServiceToken {
     header: HeaderValue,
     expires_at: Timestamp,
     catalog: Arc<Catalogue>,
+    project: Option<ProjectId>,
 }
 
 impl std::fmt::Debug for ServiceToken {
@@ -211,6 +212,13 @@ impl Keystone {
         Ok(response.status != StatusCode::NOT_FOUND)
     }
 
+    /// The project that the service user's token is scoped to.
+    pub(crate) async fn service_project(&self) -> Result<Option<ProjectId>, KeystoneError> {
+        self.session(None).await?;
+        let session = self.session.lock().await;
+        Ok(session.token.as_ref().and_then(|token| token.project.clone()))
+    }
+
     /// Sends a GET with the service token. On 401, logs in again and retries once.
     async fn get_as_service(
         &self,
@@ -241,7 +249,7 @@ impl Keystone {
         refused: Option<&HeaderValue>,
     ) -> Result<(HeaderValue, Arc<Catalogue>), KeystoneError> {
         let mut session = self.session.lock().await;
-        if let Some(ServiceToken { header, expires_at, catalog }) = &session.token {
+        if let Some(ServiceToken { header, expires_at, catalog, .. }) = &session.token {
             let is_fresh = *expires_at > self.clock.now().plus(RENEWAL_MARGIN);
             if is_fresh && refused != Some(header) {
                 return Ok((header.clone(), Arc::clone(catalog)));
@@ -276,7 +284,12 @@ impl Keystone {
                 header.set_sensitive(true);
                 let parsed = token::parse(&response.body).ok_or_else(unreadable)?;
                 let expires_at = parsed.expires_at.ok_or_else(unreadable)?;
-                Ok(ServiceToken { header, expires_at, catalog: parsed.catalogue })
+                Ok(ServiceToken {
+                    header,
+                    expires_at,
+                    catalog: parsed.catalogue,
+                    project: parsed.identity.project,
+                })
             }
             status if status.is_client_error() => Err(KeystoneError::Stranger { status: status.as_u16() }),
             status => Err(KeystoneError::Unexpected { status: status.as_u16(), asked: OPERATION }),

@@ -1,5 +1,7 @@
 //! The `keystone` auth strategy, with a real Keystone and a real server process.
 
+mod neutron_names;
+
 use std::path::Path;
 
 use crate::support::keystone::{Keystone, in_project};

@@ -22,6 +22,7 @@ pub mod ixfr;
 pub mod leases;
 pub(crate) mod lists;
 pub mod lookups;
+pub(crate) mod neutron_ptrs;
 pub mod outbox;
 pub mod pools;
 pub(crate) mod powerdns;
@@ -85,6 +86,7 @@ tables! {
     leases,
     lists,
     lookups,
+    neutron_ptrs,
     outbox,
     pools,
     powerdns,

@@ -4,7 +4,8 @@
 //! - A missing reverse zone is created with its first record, in one transaction, in the service's own project.
 //! - A record is visible only to the project, and for the floating IP, that it was created for.
 //! - A record is removed when a lookup proves that its project released the floating IP.
-//! - Records that clients created at the same name remain theirs.
+//! - Records that other projects created at the same name remain theirs. Those of the cloud's own projects, such as
+//!   Neutron's, are replaced.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::rules::writable;
 use super::writer::ZoneWriter;
 use crate::actors::central::api::floating_ips::{FindPtrs, Gone, SetPtr, UnsetPtr};
+use crate::actors::central::api::neutron_ptrs::ReplaceNeutronPtr;
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
@@ -34,7 +36,7 @@ use crate::store::Tx;
 use crate::store::repo::recordsets::managed::{self, ManagedPtr};
 use crate::store::repo::recordsets::{self, ChangeContext, Subject};
 use crate::store::repo::zones;
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Message as _};
 
 /// Maximum number of stale records removed per lookup.
 const MAX_REMOVALS: usize = 100;
@@ -104,14 +106,13 @@ impl Handle<FindPtrs> for CentralService {
 
 impl Handle<SetPtr> for CentralService {
     async fn handle(&self, cx: &Cx, m: SetPtr) -> Result<Ptr, Fault> {
-        let project = &own_project(cx)?;
-        self.allow(cx, Rule::Default, &Target::owned_by(Some(project)))?;
-        let done: Done =
-            self.once::<SetPtr, _, _>(cx, |tx| Box::pin(self.set_ptr_in(tx, cx, project, &m))).await?;
-        for zone in done.touched {
-            self.nudge(cx, zone).await;
-        }
-        Ok(done.ptr)
+        self.set_ptr(cx, SetPtr::NAME, &m, None).await
+    }
+}
+
+impl Handle<ReplaceNeutronPtr> for CentralService {
+    async fn handle(&self, cx: &Cx, m: ReplaceNeutronPtr) -> Result<Ptr, Fault> {
+        self.set_ptr(cx, ReplaceNeutronPtr::NAME, &m.ptr, Some(&m.service_project)).await
     }
 }
 
@@ -139,12 +140,31 @@ impl Handle<UnsetPtr> for CentralService {
 }
 
 impl CentralService {
+    async fn set_ptr(
+        &self,
+        cx: &Cx,
+        message: &'static str,
+        m: &SetPtr,
+        service_project: Option<&ProjectId>,
+    ) -> Result<Ptr, Fault> {
+        let project = &own_project(cx)?;
+        self.allow(cx, Rule::Default, &Target::owned_by(Some(project)))?;
+        let done: Done = self
+            .once_as(cx, message, |tx| Box::pin(self.set_ptr_in(tx, cx, project, m, service_project)))
+            .await?;
+        for zone in done.touched {
+            self.nudge(cx, zone).await;
+        }
+        Ok(done.ptr)
+    }
+
     async fn set_ptr_in(
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
         project: &ProjectId,
         m: &SetPtr,
+        service_project: Option<&ProjectId>,
     ) -> Result<Done, CentralError> {
         self.recordset_ttl(cx, m.ttl, None)?;
         let name = ptr_name(&m.ip)?;
@@ -163,7 +183,7 @@ impl CentralService {
         let record = managed::at(tx, std::slice::from_ref(&name)).await?;
         if let Some(old) = &context.set {
             let record = record.iter().find(|record| record.set.id == old.id);
-            self.check_overwrite(zone, project, m, old, record)?;
+            self.check_overwrite(zone, project, m, old, record, service_project)?;
         }
         let now = self.clock.now();
         let records = vec![m.ptrdname.as_str().to_owned()];
@@ -194,7 +214,8 @@ impl CentralService {
     }
 
     /// Refuses to overwrite a client's record in a third project's zone, or the record of another project's floating IP
-    /// that is in another region or was written after the caller's ownership was confirmed.
+    /// that is in another region or was written after the caller's ownership was confirmed. A record that `service_project`
+    /// has in its own zone is Neutron's for this address, and only the last condition applies to it.
     fn check_overwrite(
         &self,
         zone: &Zone,
@@ -202,15 +223,18 @@ impl CentralService {
         m: &SetPtr,
         old: &Recordset,
         record: Option<&ManagedPtr>,
+        service_project: Option<&ProjectId>,
     ) -> Result<(), CentralError> {
         let is_ours = [project, &self.config.managed_resource_tenant_id]
             .contains(&zone.project_id.as_ref().unwrap_or(project));
+        let is_neutrons = service_project.is_some()
+            && zone.project_id.as_ref() == service_project
+            && old.project_id.as_ref() == service_project;
+        let predates_lookup = age(old, self.clock.now()) >= Duration::from_millis(m.age);
         let free = match record {
             Some(record) if record.tenant.as_ref() == Some(project) => true,
-            Some(record) => {
-                record.region == m.ip.region && age(old, self.clock.now()) >= Duration::from_millis(m.age)
-            }
-            None => old.managed || is_ours,
+            Some(record) => record.region == m.ip.region && predates_lookup,
+            None => old.managed || is_ours || (is_neutrons && predates_lookup),
         };
         if free { Ok(()) } else { Err(refusals::duplicate_recordset().into()) }
     }

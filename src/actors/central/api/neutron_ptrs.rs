@@ -1,0 +1,21 @@
+//! The message that replaces the PTR record which Neutron wrote for a floating IP.
+
+use serde::{Deserialize, Serialize};
+
+use super::Central;
+use super::floating_ips::SetPtr;
+use crate::domain::ids::ProjectId;
+use crate::domain::zone::floating_ip::Ptr;
+use crate::rpcs;
+
+rpcs! { @visibility pub(crate), Central;
+    "replace_neutron_ptr" ReplaceNeutronPtr => Ptr, once;
+}
+
+/// Like [`SetPtr`], and may also replace a record that the service project has in a zone of its own.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ReplaceNeutronPtr {
+    pub ptr: SetPtr,
+    /// The project that Keystone gave the sender's own service user. It never comes from a client.
+    pub service_project: ProjectId,
+}
