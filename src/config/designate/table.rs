@@ -171,6 +171,10 @@ pub(super) fn hint(section: &str, key: &str) -> Option<&'static str> {
         ("database", _) => "Designate's database is set in [storage:sqlalchemy]",
         ("keystone_authtoken", key) if key.starts_with("memcache") => "each API process caches tokens itself",
         (_, "insecure") => "certificates are always verified, so set the CA file",
+        ("keystone", _) => "Ordain reaches Keystone as [keystone_authtoken] says",
+        ("network_api:neutron", "client_certificate_file") => "Ordain sends Neutron no client certificate",
+        ("pqc", "check_mode") => "Ordain does not check for algorithms that are not quantum-safe",
+        ("pqc", "tls_minimum_version") => "Ordain offers NSD both TLS 1.2 and 1.3",
         (_, "format") if section.starts_with("handler:") => "use formatv4 and formatv6",
         (section, _) if section.starts_with("handler:") => {
             "the handler is not enabled, or has no such option"

@@ -117,6 +117,21 @@ fn sink_without_a_zone_discards_only_queues_of_its_own() {
 }
 
 #[test]
+fn options_without_a_counterpart_say_what_ordain_does() {
+    for (section, option, value, hint) in [
+        ("pqc", "check_mode", "strict", "quantum-safe"),
+        ("pqc", "tls_minimum_version", "1.3", "TLS 1.2 and 1.3"),
+        ("network_api:neutron", "client_certificate_file", "/client.pem", "no client certificate"),
+        ("keystone", "valid_interfaces", "internal", "[keystone_authtoken]"),
+        ("keystone", "region_name", "R1", "[keystone_authtoken]"),
+    ] {
+        let warnings = load(&format!("[{section}]\n{option} = {value}"), Needs::NOTHING).unwrap().warnings;
+        let start = format!("[{section}] {option} has no effect: ");
+        assert!(warnings.iter().any(|line| line.contains(&start) && line.contains(hint)), "{warnings:?}");
+    }
+}
+
+#[test]
 fn log_file_is_found_as_in_oslo_log() {
     for (options, expected) in [
         ("log_file =", None),
