@@ -1,6 +1,6 @@
 //! PTR records of floating IPs that Neutron has named, with a real Keystone and Kolla's defaults.
 //!
-//! [`Driver`] replays the requests of Neutron 29's Designate driver.
+//! [`Driver`] replays the requests for reverse zones that Neutron 29.0.0 was recorded to send.
 
 use hickory_proto::rr::RecordType;
 use serde_json::{Value, json};
@@ -28,7 +28,7 @@ struct Driver<'a> {
 
 impl Driver<'_> {
     fn send(&self, method: &str, path: &str, body: Option<&Value>) -> Reply {
-        let headers = [("X-Auth-Token", self.token.as_str()), ("X-Designate-Edit-Managed-Records", "true")];
+        let headers = [("X-Auth-Token", self.token.as_str()), ("X-Designate-Edit-Managed-Records", "True")];
         self.server.api().with_headers(&headers).request(method, path, body)
     }
 
@@ -42,8 +42,9 @@ impl Driver<'_> {
             let zone = json!({"name": ZONE, "type": "PRIMARY", "email": "admin@example.org", "description": description});
             self.send("POST", "/v2/zones", Some(&zone)).is(202);
         }
-        let sets = format!("/v2/zones/{}/recordsets", self.zone_id().unwrap());
-        self.send("POST", &sets, Some(&ptr(NAME, host))).is(202);
+        let zone = format!("/v2/zones/{}", self.zone_id().unwrap());
+        self.send("GET", &zone, None).is(200);
+        self.send("POST", &format!("{zone}/recordsets"), Some(&ptr(NAME, host))).is(202);
     }
 
     /// Returns false if there was no record, which Neutron only logs.
@@ -104,7 +105,7 @@ fn project_replaces_neutrons_ptr_and_no_other_projects() {
     let zone = format!("/v2/zones/{}", driver.zone_id().unwrap());
     ada.get(&zone).refused(404, "zone_not_found");
 
-    // The floating IP moves to another port, and back after the project has removed its record.
+    // The floating IP moves to another port, and to a third after the project has removed its record.
     assert!(driver.delete());
     driver.create("db.example.org.");
     ada.get(&named).is(200).has("ptrdname", Value::Null);
@@ -113,7 +114,7 @@ fn project_replaces_neutrons_ptr_and_no_other_projects() {
     ada.patch(&named, &unset).is(202);
     until_served(&server, NAME, "");
     assert!(!driver.delete());
-    driver.create("web.example.org.");
+    driver.create("app.example.org.");
 
     // It is released.
     ada.patch(&named, &set).is(202);
