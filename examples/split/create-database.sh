@@ -3,7 +3,7 @@
 #
 #   DATABASE_PASSWORD=… runuser -u postgres -- sh create-database.sh
 #
-# pg_hba.conf must admit the hosts of central and mdns, as database/patroni.yml does with this line:
+# pg_hba.conf must admit the hosts of central and mdns, as database/patroni.yml does, with a line such as:
 #
 #   hostssl ordain ordain 192.0.2.0/24 scram-sha-256
 set -eu

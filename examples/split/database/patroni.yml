@@ -17,7 +17,9 @@ ctl:
   certfile: /etc/patroni/host.pem
   keyfile: /etc/patroni/host.key
 
-etcd3:
+# Not `etcd3` before Patroni 3.0.3: there, a primary that wakes from a freeze takes the lead back, and all that its
+# successor has acknowledged is lost.
+etcd:
   hosts: [192.0.2.31:2379, 192.0.2.32:2379, 192.0.2.33:2379]
   protocol: https
   cacert: /etc/patroni/ca.pem
@@ -92,8 +94,8 @@ postgresql:
   pg_hba:
     - local all postgres peer
     - local replication replicator scram-sha-256
-    # The hosts of central and mdns.
-    - hostssl ordain ordain 192.0.2.0/24 scram-sha-256
+    # The hosts of central and mdns. The second database is for testing a restored backup.
+    - hostssl ordain,ordain_restored ordain 192.0.2.0/24 scram-sha-256
     # The database hosts.
     - hostssl replication replicator 192.0.2.0/24 scram-sha-256
     - hostssl postgres rewinder 192.0.2.0/24 scram-sha-256
