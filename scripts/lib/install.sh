@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the programs that tests need and this machine lacks, from Debian's packages, as root or through sudo.
 # Does nothing where they are all there. Services that the packages bring are not started. With the names of further programs
-# (etcd, zookeeper) only those.
+# (etcd, patroni, zookeeper) only those.
 set -euo pipefail
 PATH="$PATH:/usr/sbin:/sbin"
 
@@ -73,6 +73,15 @@ for program in "$@"; do
         buildah) need buildah buildah ;;
         debootstrap) need debootstrap debootstrap ;;
         etcd) need etcd etcd-server ;;
+        patroni)
+            need patroni patroni
+            # Patroni's package accepts the client of any of four stores.
+            /usr/bin/python3 -c 'import etcd' 2>/dev/null || missing+=(python3-etcd)
+            # TLS to etcd needs this where python3-openssl is installed, although no package depends on it.
+            /usr/bin/python3 -c 'import idna' 2>/dev/null || missing+=(python3-idna)
+            need etcd etcd-server
+            need pgbackrest pgbackrest
+            ;;
         zookeeper)
             need java default-jre-headless
             [ -e /usr/share/java/zookeeper.jar ] || missing+=(zookeeper)

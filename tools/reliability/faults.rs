@@ -17,7 +17,7 @@ use crate::cluster::{Cluster, NODES, SERVICES};
 use crate::load::Load;
 use crate::nova::Nova;
 use crate::report::Injected;
-use crate::restore;
+use crate::{patroni, restore};
 
 const PARTITION: Duration = Duration::from_secs(30);
 const FREEZE: Duration = Duration::from_secs(60);
@@ -49,6 +49,8 @@ pub(crate) enum Kind {
     Partition(&'static str),
     /// SIGSTOP for an instance.
     Stop(&'static str),
+    /// A fault of the database hosts under Patroni.
+    Patroni { name: &'static str, title: &'static str },
 }
 
 const NAMES: [&str; 6] = ["api", "central", "worker", "mdns", "producer", "sink"];
@@ -56,6 +58,9 @@ const NAMES: [&str; 6] = ["api", "central", "worker", "mdns", "producer", "sink"
 impl Kind {
     /// From names such as `kill-api`, `broker`, `partition-worker`.
     pub(crate) fn parse(name: &str) -> anyhow::Result<Self> {
+        if let Some((name, title)) = patroni::FAULTS.into_iter().find(|(known, _)| *known == name) {
+            return Ok(Self::Patroni { name, title });
+        }
         let service = |wanted: &str| {
             NAMES.into_iter().find(|name| *name == wanted).with_context(|| format!("no service {wanted}"))
         };
@@ -99,6 +104,11 @@ impl Kind {
             .collect()
     }
 
+    /// Each fault of the database hosts, three times.
+    pub(crate) fn all_patroni() -> Vec<Self> {
+        patroni::FAULTS.map(|(name, title)| Self::Patroni { name, title }).repeat(3)
+    }
+
     /// The fault's row title in the report.
     fn title(self) -> String {
         match self {
@@ -116,12 +126,14 @@ impl Kind {
             Self::Restore => String::from("PostgreSQL dumped, and restored from the dump 5 s later"),
             Self::Partition(name) => format!("30 s partition between RabbitMQ and {}", one(name)),
             Self::Stop(name) => format!("{} stopped with SIGSTOP for 60 s", one(name)),
+            Self::Patroni { title, .. } => String::from(title),
         }
     }
 
     /// The quiet period after the fault.
     const fn aftermath(self) -> Duration {
         Duration::from_secs(match self {
+            Self::Patroni { .. } => 5,
             Self::Restore => 10,
             Self::Kill(_) | Self::Drain(_) | Self::Node { .. } => 15,
             Self::Postgres => 20,
@@ -145,7 +157,7 @@ impl Kind {
             Self::Kill(name) | Self::Drain(name) | Self::Partition(name) | Self::Stop(name) => pick(name),
             Self::Broker | Self::BrokerEmptied => "rabbitmq",
             Self::Node { index, .. } => NODES[index],
-            Self::Postgres | Self::Restore => "postgres",
+            Self::Postgres | Self::Restore | Self::Patroni { .. } => "postgres",
         };
         let loses_data = matches!(self, Self::BrokerEmptied | Self::Restore);
         let applied = if loses_data { nova.catch_up().await } else { 0 };
@@ -184,8 +196,13 @@ impl Kind {
                 sleep(FREEZE).await;
                 cluster.signal(victim, "CONT").await?;
             }
+            // Returns at the promotion, or when a standby is synchronous again.
+            Self::Patroni { name, .. } => cluster.script(&["fault", name]).await?,
         }
         let undone = load.now();
+        if matches!(self, Self::Patroni { .. }) {
+            cluster.script(&["recover"]).await?;
+        }
         sleep(self.aftermath()).await;
         Ok(Injected { title: self.title(), victim, at, undone, until: load.now() })
     }

@@ -23,6 +23,7 @@ mod measure;
 mod nova;
 mod oracle;
 mod page;
+mod patroni;
 mod publisher;
 mod report;
 mod restore;
@@ -66,6 +67,11 @@ struct Options {
     /// are then the default.
     #[arg(long)]
     three_brokers: bool,
+    /// Use the three database hosts of examples/split, and restore a backup at the end. The faults kill-primary,
+    /// freeze-primary, cut-primary, switch-over, lose-standby, lose-standbys and lose-etcd need this, and are then the
+    /// default, three times each.
+    #[arg(long, conflicts_with = "three_brokers")]
+    patroni: bool,
     /// Measure throughput and propagation latency instead of injecting faults.
     #[arg(long)]
     measure: bool,
@@ -115,9 +121,21 @@ fn main() -> anyhow::Result<()> {
 async fn run(options: &Options, folder: &Path) -> anyhow::Result<()> {
     let faults = match &*options.faults {
         [] if options.three_brokers => Kind::all_nodes(),
+        [] if options.patroni => Kind::all_patroni(),
         [] => Kind::all(),
         names => names.iter().map(|name| Kind::parse(name)).collect::<Result<_, _>>()?,
     };
+    for kind in &faults {
+        let possible = match kind {
+            Kind::Patroni { .. } => options.patroni,
+            Kind::Postgres | Kind::Restore => !options.patroni,
+            _ => true,
+        };
+        anyhow::ensure!(possible, "{kind:?} does not go with this database: see --patroni in --help");
+    }
+    if options.patroni {
+        std::fs::write(folder.join("patroni"), "")?;
+    }
     let command = command(options)?;
     log("starting the cluster");
     let cluster =
@@ -175,6 +193,18 @@ async fn run(options: &Options, folder: &Path) -> anyhow::Result<()> {
         let missed = misses_target(fault, &load.samples.lock(), FROZEN_MDNS_LIMIT);
         load.wrong.lock().extend(missed);
     }
+    if options.patroni {
+        for (kind, fault) in faults.iter().cycle().zip(&injected) {
+            if matches!(kind, Kind::Patroni { .. }) {
+                let late = patroni::resumes_late(fault, &load.samples.lock());
+                load.wrong.lock().extend(late);
+            }
+        }
+        let unanswered = serials.unanswered();
+        if unanswered > 0 {
+            load.wrong.lock().push(format!("BIND did not answer {unanswered} queries"));
+        }
+    }
     log("waiting until all is settled, then comparing");
     let findings = judge::judge(&load, &nova, &serials, &binds).await?;
     let report = Report {
@@ -194,6 +224,10 @@ async fn run(options: &Options, folder: &Path) -> anyhow::Result<()> {
     }
     println!("{text}");
     anyhow::ensure!(report.findings.wrong.is_empty(), "{} things are wrong", report.findings.wrong.len());
+    if options.patroni {
+        log("making a backup and restoring it");
+        cluster.script(&["backup"]).await?;
+    }
     Ok(())
 }
 
@@ -222,6 +256,9 @@ fn command(options: &Options) -> anyhow::Result<String> {
     }
     if options.three_brokers {
         command.push_str(" --three-brokers");
+    }
+    if options.patroni {
+        command.push_str(" --patroni");
     }
     if !options.faults.is_empty() {
         command.push_str(&format!(" --faults {}", options.faults.join(",")));

@@ -23,6 +23,7 @@ const SINK_ZONE: usize = 10;
 pub(crate) struct Serials {
     seen: Mutex<HashMap<(SocketAddr, String), u32>>,
     questions: Mutex<u64>,
+    unanswered: Mutex<u64>,
 }
 
 impl Serials {
@@ -37,6 +38,11 @@ impl Serials {
     /// The number of successful polls.
     pub(crate) fn questions(&self) -> u64 {
         *self.questions.lock()
+    }
+
+    /// The number of polls for the sinks' zone, which is never deleted, that a server did not answer although it had before.
+    pub(crate) fn unanswered(&self) -> u64 {
+        *self.unanswered.lock()
     }
 
     /// Polls every server for each zone in turn.
@@ -58,6 +64,8 @@ impl Serials {
                     if let Ok(Some(serial)) = dns::serial(*server, zone).await {
                         *self.questions.lock() += 1;
                         load.wrong.lock().extend(self.note(*server, zone, serial));
+                    } else if zone == ZONE && self.seen.lock().contains_key(&(*server, zone.to_owned())) {
+                        *self.unanswered.lock() += 1;
                     }
                 }
             }
