@@ -1,6 +1,6 @@
 //! The worker service: propagates zones to their pool's name servers and verifies that they arrive.
 //!
-//! A message only names a zone. The worker has no database, so it asks central what the zone needs.
+//! A wake-up only names a zone. The worker has no database, so it asks central what the zone needs.
 //!
 //! Invariants:
 //! - Each zone has at most one task.
@@ -39,6 +39,8 @@ use self::propagate::context::PropagationContext;
 use self::propagate::master_health::MasterHealth;
 use self::propagate::tsig::SignerCache;
 use self::publish::announce::ListSupport;
+use self::publish::evaluate::Evaluation;
+use self::publish::handover::RecentClaims;
 use self::publish::queue::PublishQueue;
 use self::publish::throttle::Throttle;
 pub(crate) use self::secondary::MasterAccess;
@@ -141,6 +143,7 @@ impl WorkerService {
             pool_cache: PoolCache::new(parts.backends),
             throttle,
             publish_queue: PublishQueue::default(),
+            recent_claims: RecentClaims::default(),
             list_support: ListSupport::default(),
             registry: TaskRegistry::new(limit.saturating_mul(TASKS_PER_PERMIT)),
             permits: KeyedSemaphore::new(limit),
@@ -184,13 +187,23 @@ impl WorkerService {
 
 /// Starts, wakes or queues the task for `zone`.
 fn schedule_zone(core: &Arc<WorkerContext>, zone: ZoneId) -> Result<(), Fault> {
-    schedule_traced(core, zone, None)
+    schedule_with(core, zone, None, None)
 }
 
-fn schedule_traced(core: &Arc<WorkerContext>, zone: ZoneId, span: Option<Span>) -> Result<(), Fault> {
-    match core.registry.wake_traced(zone, span) {
+/// Like [`schedule_zone`]. A task that this starts begins with `found`, if given, instead of asking central.
+fn schedule_with(
+    core: &Arc<WorkerContext>,
+    zone: ZoneId,
+    span: Option<Span>,
+    found: Option<Evaluation>,
+) -> Result<(), Fault> {
+    let woken = match found {
+        Some(_) => core.registry.wake_evaluated(zone),
+        None => core.registry.wake_traced(zone, span),
+    };
+    match woken {
         WakeResult::Started(guard) => {
-            core.ctx.tasks.spawn_boxed(run_zone_tasks(Arc::clone(core), guard));
+            core.ctx.tasks.spawn_boxed(run_zone_tasks(Arc::clone(core), guard, found));
             Ok(())
         }
         WakeResult::Notified | WakeResult::Queued => Ok(()),
@@ -199,11 +212,11 @@ fn schedule_traced(core: &Arc<WorkerContext>, zone: ZoneId, span: Option<Span>) 
 }
 
 /// Processes one zone, then queued zones while the registry has capacity.
-async fn run_zone_tasks(core: Arc<WorkerContext>, guard: TaskGuard) {
+async fn run_zone_tasks(core: Arc<WorkerContext>, guard: TaskGuard, mut found: Option<Evaluation>) {
     let mut next = Some(guard);
     while let Some(guard) = next {
         let span = tracing::info_span!("zone_task", zone_id = %guard.zone());
-        ZoneTask::new(Arc::clone(&core), guard).run().instrument(span).await;
+        ZoneTask::new(Arc::clone(&core), guard, found.take()).run().instrument(span).await;
         next = if core.ctx.stop.is_cancelled() { None } else { core.registry.next() };
     }
 }
@@ -220,7 +233,7 @@ impl Handle<PublishZone> for WorkerService {
         if let Some(span) = &mut span {
             span.name("propagate zone").set("ordain.zone_id", message.zone.to_string());
         }
-        schedule_traced(&self.core, message.zone, span)
+        schedule_with(&self.core, message.zone, span, None)
     }
 }
 

@@ -6,6 +6,7 @@
 pub(crate) mod aliases;
 pub(crate) mod audit;
 pub mod dnssec;
+pub(crate) mod handover;
 pub(crate) mod lists;
 
 use serde::{Deserialize, Serialize};
@@ -26,7 +27,7 @@ impl Service for Worker {
     const NAME: &'static str = "worker";
 }
 
-tables!(self, aliases, audit, dnssec, lists);
+tables!(self, aliases, audit, dnssec, handover, lists);
 
 rpcs! { Worker;
     "publish_zone"   PublishZone   => (),        repeatable, key = zone;

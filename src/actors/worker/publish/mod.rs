@@ -2,5 +2,6 @@
 
 pub(crate) mod announce;
 pub(crate) mod evaluate;
+pub(crate) mod handover;
 pub(crate) mod queue;
 pub(crate) mod throttle;

@@ -1,6 +1,7 @@
 //! End-to-end worker tests on a paused clock, from a database change to its report.
 
 mod fixture;
+mod handover;
 mod secondary;
 
 use std::time::Duration;
