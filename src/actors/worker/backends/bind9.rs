@@ -12,6 +12,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use rand::seq::SliceRandom as _;
@@ -28,6 +29,8 @@ use crate::domain::pool::ownership::Evidence;
 use crate::domain::rng;
 
 const DEFAULT_KEY_FILE: &str = "/etc/bind/rndc.key";
+/// How long BIND gets to ask the responsive masters for a zone's SOA. No command shows whether it has done so.
+const REFRESH_TIME: Duration = Duration::from_millis(300);
 
 /// Driver for a BIND 9 target.
 #[derive(Debug)]
@@ -204,6 +207,16 @@ impl Backend for Bind9 {
         }
     }
 
+    async fn end_wait(&self, zone: &ZoneSpec, silent: &[HostPort]) -> Result<Effect, BackendError> {
+        let Some(shown) = self.secondary(zone).await? else { return Ok(Effect::Unchanged) };
+        let Some(masters) = ending_refresh(&shown.masters, &addresses(silent).await?) else {
+            return Ok(Effect::Unchanged);
+        };
+        self.modify(zone, &shown, &masters).await?;
+        tokio::time::sleep(REFRESH_TIME).await;
+        self.turn_from(zone, silent).await
+    }
+
     async fn retransfer(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
         let reply = self.run(&format!("retransfer {}", self.zone_arg(zone)?)).await?;
         match ReplyKind::of(&reply) {
@@ -262,6 +275,23 @@ fn steered(shown: &[SocketAddr], silent: &[SocketAddr]) -> Option<Vec<SocketAddr
     if masters == shown {
         masters.insert(0, first);
     }
+    Some(masters)
+}
+
+/// Returns the list of masters that ends a refresh which has no new serial to find, if the zone was steered twice.
+///
+/// A NOTIFY that arrives while BIND waits causes one more refresh, which asks every master and so waits again. The next
+/// change's NOTIFY then arrives during that wait, and so on. With the silent master first, BIND takes the cancelled query
+/// for its failure, asks the others, and is done. That cannot skip a second silent master.
+fn ending_refresh(shown: &[SocketAddr], silent: &[SocketAddr]) -> Option<Vec<SocketAddr>> {
+    let is_steered_twice = matches!(shown, [first, second, third, ..] if first == second && second == third);
+    let (mut masters, mut responsive): (Vec<_>, Vec<_>) =
+        shown.iter().partition(|master| silent.contains(master));
+    if !is_steered_twice || masters.len() != 1 {
+        return None;
+    }
+    responsive.dedup();
+    masters.append(&mut responsive);
     Some(masters)
 }
 

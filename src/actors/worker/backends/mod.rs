@@ -169,6 +169,15 @@ pub trait Backend: Send + Sync + fmt::Debug {
         Ok(Effect::Unchanged)
     }
 
+    /// Called after [`Self::turn_from`], once the server has the new version. Ends a further wait for the unresponsive
+    /// masters, which would hold up the zone's next change.
+    ///
+    /// # Errors
+    /// If the order could not be changed.
+    async fn end_wait(&self, _zone: &ZoneSpec, _silent: &[HostPort]) -> Result<Effect, BackendError> {
+        Ok(Effect::Unchanged)
+    }
+
     /// Makes the server transfer the zone whatever its serial. Returns [`Effect::Unchanged`] if the driver cannot.
     ///
     /// # Errors

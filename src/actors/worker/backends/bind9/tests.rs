@@ -132,6 +132,19 @@ fn steering_always_changes_the_list_and_keeps_every_master() {
     assert!(!is_steered(&list(&[1, 1, 2]), &list(&[1, 2, 1])), "the target itself lists a master twice");
 }
 
+#[test]
+fn refresh_is_ended_only_in_a_zone_that_has_waited_twice() {
+    let list = |ports: &[u16]| {
+        ports.iter().map(|port| SocketAddr::from(([192, 0, 2, 1], *port))).collect::<Vec<_>>()
+    };
+    let end = |shown: &[u16], silent: &[u16]| ending_refresh(&list(shown), &list(silent));
+    assert_eq!(end(&[2, 2, 2, 1], &[1]), Some(list(&[1, 2])));
+    assert_eq!(end(&[2, 2, 2, 3, 1], &[1]), Some(list(&[1, 2, 3])));
+    assert_eq!(end(&[2, 2, 1], &[1]), None);
+    assert_eq!(end(&[2, 2, 2, 3, 1], &[1, 3]), None);
+    assert_eq!(end(&[2, 2, 2, 1], &[2]), None);
+}
+
 #[tokio::test]
 async fn push_undoes_steering_and_succeeds_even_if_it_cannot() {
     let shown = r#"zone "example.org" { type slave; file "f"; masters { 2001:db8::1; 2001:db8::1; 192.0.2.1 port 5354; }; };"#;

@@ -20,6 +20,7 @@ use crate::actors::worker::propagate::context::PropagationContext;
 use crate::actors::worker::propagate::pending::PendingVersion;
 use crate::actors::worker::propagate::push::push;
 use crate::dns::client::PollAnswer;
+use crate::domain::dns::host_port::HostPort;
 use crate::domain::zone::status::Outcome;
 use crate::sync::backoff::Backoff;
 use crate::sync::spawn::SpawnBoxed as _;
@@ -183,8 +184,8 @@ fn can_fail_over(bound: &BoundTarget) -> bool {
 
 /// Turns the target from its unresponsive masters, if it has any and lacks `version`.
 async fn fail_over(
-    ctx: &PropagationContext,
-    bound: &BoundTarget,
+    ctx: &Arc<PropagationContext>,
+    bound: &Arc<BoundTarget>,
     zone: &ZoneSpec,
     version: PendingVersion,
 ) -> Effect {
@@ -207,6 +208,8 @@ async fn fail_over(
         Ok(Ok(Effect::Changed)) => {
             bound.begin_steering();
             tracing::info!(zone = %zone.name, server = %at.host, port = at.port, "switched target to another master");
+            let ending = end_wait(Arc::clone(ctx), Arc::clone(bound), zone.clone(), version, silent);
+            ctx.tasks.spawn_boxed(ctx.stop.clone().run_until_cancelled_owned(ending));
             Effect::Changed
         }
         Ok(Err(error)) => {
@@ -214,5 +217,28 @@ async fn fail_over(
             Effect::Unchanged
         }
         Ok(Ok(Effect::Unchanged)) | Err(_) => Effect::Unchanged,
+    }
+}
+
+/// Calls the driver's `end_wait` if the target's server shows `version` soon after it was turned.
+async fn end_wait(
+    ctx: Arc<PropagationContext>,
+    bound: Arc<BoundTarget>,
+    zone: ZoneSpec,
+    version: PendingVersion,
+    silent: Vec<HostPort>,
+) {
+    let (Ok(backend), target) = (&bound.backend, &bound.target) else { return };
+    // The pause also lets the server reach the silent master again.
+    sleep(FIRST_DELAY).await;
+    if !version.is_shown_by(ctx.poll(&target.notify_at(), target.tsigkey_id, &zone.name).await.counts_as()) {
+        return;
+    }
+    let call = async {
+        let _permit = bound.calls.acquire().await;
+        backend.end_wait(&zone, &silent).await
+    };
+    if let Ok(Err(error)) = timeout(bound.call_timeout(ctx.config.target_timeout), call).await {
+        tracing::debug!(zone = %zone.name, %error, "failed to end the wait for a silent master");
     }
 }

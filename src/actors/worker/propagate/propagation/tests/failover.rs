@@ -16,6 +16,7 @@ struct Driver {
     server: FakeServer,
     pushes: AtomicUsize,
     turns: AtomicUsize,
+    ended_waits: AtomicUsize,
 }
 
 impl Driver {
@@ -42,13 +43,23 @@ impl Backend for Driver {
         self.server.behave(ServerBehaviour::Normal);
         Ok(Effect::Changed)
     }
+
+    async fn end_wait(&self, _zone: &ZoneSpec, silent: &[HostPort]) -> Result<Effect, BackendError> {
+        assert_eq!(silent, [addr(HUNG)]);
+        self.ended_waits.fetch_add(1, Ordering::Relaxed);
+        Ok(Effect::Changed)
+    }
 }
 
 /// Two servers with the zone's first version. The first has two masters, of which one hangs, and waits for that one.
 async fn waiting_server(threshold: u8) -> (Fixture, Arc<Driver>) {
     let mut fx = Fixture::new(2, |config| config.threshold_percentage = threshold).await;
-    let driver =
-        Arc::new(Driver { server: fx.server(0), pushes: AtomicUsize::new(0), turns: AtomicUsize::new(0) });
+    let driver = Arc::new(Driver {
+        server: fx.server(0),
+        pushes: AtomicUsize::new(0),
+        turns: AtomicUsize::new(0),
+        ended_waits: AtomicUsize::new(0),
+    });
     let shared = Arc::clone(&driver);
     let backends = Backends::default().with_fake_net(fx.net.clone());
     fx.pool_cache = PoolCache::new(backends.with("steered", move |_| Ok(shared.clone())));
@@ -79,6 +90,8 @@ async fn lagging_server_is_turned_from_a_hung_master() {
     fx.server(0).lag(WAIT);
     assert!(change(&fx, 3).await < Duration::from_millis(600), "the probe is cached");
     assert_eq!(driver.counts(), (1, 2));
+    sleep(WAIT).await;
+    assert_eq!(driver.ended_waits.load(Ordering::Relaxed), 2);
 }
 
 #[tokio::test(start_paused = true)]
