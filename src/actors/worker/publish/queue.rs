@@ -81,7 +81,7 @@ pub(crate) async fn enqueue(core: Arc<WorkerContext>, zone: ZoneId) -> Option<Ev
 async fn run_batch(core: Arc<WorkerContext>, permit: PublishPermit, own: ZoneId) {
     let queue = &core.publish_queue;
     let batch_lock = queue.batch_lock.lock().await;
-    let batch = queue.take_batch(own, MAX_BATCH_SIZE);
+    let batch = queue.take_batch(own, core.throttle.batch_size(MAX_BATCH_SIZE));
     if batch.is_empty() {
         return;
     }

@@ -5,7 +5,7 @@
 //!
 //! After a batch its permit stays idle for up to 1 s. The delay grows with the change rate and with propagation
 //! latency, which indicates load, so there is none when waiting would save nothing or the system is fast. It is capped
-//! so that the queue drains within `batch_window_max`.
+//! so that the queue drains within `batch_window_max`. A batch takes only as many zones as that 1 s can make up for.
 //!
 //! The change rate is known only for recently published zones. The delay is therefore skipped after zone creations and
 //! deletions, and ends early once 32 more zones are queued, since those may be creations or deletions.
@@ -109,14 +109,25 @@ impl Throttle {
         drop(timeout(self.delay_after(&permit, zones), burst_arrived).await);
     }
 
-    /// Computes the throttle delay after publishing `zones` zones.
-    fn delay_after(&self, permit: &PublishPermit, zones: u32) -> Duration {
+    /// The number of zones, up to `max`, whose delays add up to the longest delay.
+    pub(crate) fn batch_size(&self, max: usize) -> usize {
+        let (per_zone, allowed) = self.seconds_per_zone();
+        let fills_delay = |zones: &u32| f64::from(*zones) * per_zone.min(allowed) >= MAX_DELAY.as_secs_f64();
+        (1..).take(max.saturating_sub(1)).take_while(|zones| !fills_delay(zones)).count() + 1
+    }
+
+    /// The delay that the load asks for after each zone, and the time that a permit may spend per queued zone.
+    fn seconds_per_zone(&self) -> (f64, f64) {
         let averages = self.averages.lock();
         let per_zone = DELAY_PER_CHANGE * averages.latency.powi(2) * (averages.changes - 1.0);
         drop(averages);
-        // Time that a permit may spend per queued zone.
         let waiting = *self.waiting.borrow();
-        let allowed = f64::from(MAX_CONCURRENT) * self.max_wait.as_secs_f64() / f64::from(waiting.max(1));
+        (per_zone, f64::from(MAX_CONCURRENT) * self.max_wait.as_secs_f64() / f64::from(waiting.max(1)))
+    }
+
+    /// Computes the throttle delay after publishing `zones` zones.
+    fn delay_after(&self, permit: &PublishPermit, zones: u32) -> Duration {
+        let (per_zone, allowed) = self.seconds_per_zone();
         let zones = f64::from(zones);
         let delay =
             (zones * per_zone).min(zones * allowed - permit.acquired_at.elapsed().as_secs_f64()).max(0.0);
@@ -170,6 +181,23 @@ mod tests {
         assert_eq!(throttle.delay_after(&slow, 1), Duration::ZERO, "no time is left for a delay");
         drop(queue);
         assert_eq!(delay_for(&throttle, 100, Some(1000), 500), 1000);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn batches_shrink_under_load_but_still_drain_the_queue_in_time() {
+        let throttle = Throttle::new(millis(10_000));
+        let size_for = |changes, last, took| {
+            delay_for(&throttle, changes, last, took);
+            throttle.batch_size(32)
+        };
+        assert_eq!(size_for(1, None, 900), 32, "new zones");
+        assert_eq!(size_for(3, Some(1000), 20), 32, "low latency");
+        assert_eq!(size_for(3, Some(1000), 100), 2);
+        assert_eq!(size_for(100, Some(1000), 500), 1);
+        let _permits: Vec<PublishPermit> = join_all((0..MAX_CONCURRENT).map(|_| throttle.acquire())).await;
+        let mut queue = Box::pin(join_all((0..300).map(|_| throttle.acquire())));
+        assert!((&mut queue).now_or_never().is_none());
+        assert_eq!(throttle.batch_size(32), 8, "75 zones per permit in 10 s");
     }
 
     #[tokio::test(start_paused = true)]
