@@ -173,7 +173,8 @@ fn database_of_designate_is_left_unchanged() {
     rusqlite::Connection::open(&file).unwrap().execute_batch(tables).unwrap();
     let before = std::fs::read(&file).unwrap();
     let (code, told) = run(&["db", "migrate", "--data-dir", folder.path().to_str().unwrap()], Stdio::null());
-    assert!(code == Some(1) && told.lines().count() == 1 && told.contains("OpenStack Designate"), "{told}");
+    let error = told.strip_prefix(&format!("ordain: database: sqlite:{}\n", file.display())).unwrap();
+    assert!(code == Some(1) && error.lines().count() == 1 && error.contains("OpenStack Designate"), "{told}");
     assert!(std::fs::read(&file).unwrap() == before);
 }
 
