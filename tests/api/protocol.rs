@@ -24,7 +24,6 @@ on_every_wire!(
     health_check_honours_accept_header,
     unknown_paths_are_404_and_unknown_methods_405,
     trailing_slash_and_empty_query_are_ignored,
-    doubled_slashes_around_the_version_are_ignored,
     every_response_has_request_id,
     path_ids_are_validated_first,
     unacceptable_media_type_returns_406,
@@ -203,17 +202,6 @@ fn trailing_slash_and_empty_query_are_ignored(wire: &Wire) {
             assert!(reply["links"]["self"].as_str().unwrap().ends_with(own), "{path}");
         }
         assert_eq!(front.central.count::<FindZones>(), 6);
-    });
-}
-
-fn doubled_slashes_around_the_version_are_ignored(wire: &Wire) {
-    wire.run(async {
-        let front = FakedApi::on(wire).await;
-        for path in ["//v2/zones?limit=5", "/v2//zones?limit=5", "//v2//zones/?limit=5"] {
-            let reply = front.get(path).await.is(200);
-            assert!(reply["links"]["self"].as_str().unwrap().ends_with("/v2/zones?limit=5"), "{path}");
-        }
-        front.get("//v2/zones//recordsets").await.refused(400, "invalid_uuid");
     });
 }
 

@@ -26,6 +26,7 @@ mod readiness;
 mod restore;
 mod secrets;
 mod single_sign_on;
+mod slashes;
 mod slow;
 mod split_horizon;
 #[path = "../support/mod.rs"]
