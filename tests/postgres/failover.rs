@@ -16,7 +16,7 @@ use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::proxy::Wire;
 use crate::support::server::{Server, run};
-use crate::support::wait::LIMIT;
+use crate::support::wait::{LIMIT, until_async};
 
 fn address(server: &Postgres) -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], server.port()))
@@ -115,6 +115,30 @@ async fn frozen_primary_is_left_when_a_standby_is_promoted() {
     let write = store.transact(|tx| tx.execute("CREATE TABLE written ()".into(), Vec::new()));
     timeout(LIMIT, write).await.unwrap().unwrap();
     new.until("to_regclass('written') IS NOT NULL").await;
+}
+
+#[tokio::test]
+async fn former_primary_is_refused_but_another_system_is_not() {
+    let old = Postgres::start(&["fsync=off"]);
+    let (new, moving) = (old.replica(), Wire::to(address(&old)));
+    new.promote().await;
+    let hosts = format!("{},{}", address(&new), moving.address());
+    let store = Store::open(&format!("postgresql://ordain@{hosts}/postgres?sslmode=disable")).await.unwrap();
+    store.check().await.unwrap();
+
+    new.stop();
+    until_async("the former primary to be named", async || {
+        store.check().await.unwrap_err().to_string().contains("this server is a former primary")
+    })
+    .await;
+    new.start_again();
+    until_async("the primary to be used again", async || store.check().await.is_ok()).await;
+
+    // A dump is restored into a new system, whose timeline is the first.
+    let restored = Postgres::start(&["fsync=off"]);
+    moving.lead_to(address(&restored));
+    new.stop();
+    until_async("the new system to be used", async || store.check().await.is_ok()).await;
 }
 
 #[tokio::test]

@@ -211,8 +211,9 @@ impl Connector {
                 }
             };
             let settings = session_sql(&limits);
-            let (configured, ()) = join(client.batch_execute(&settings), timeline.record(&client, own)).await;
-            configured?;
+            let (configured, recorded) =
+                join(client.batch_execute(&settings), timeline.record(&client, own)).await;
+            configured.and(recorded)?;
             Ok((client, task))
         });
         match AbortOnDropHandle::new(opening).await {
