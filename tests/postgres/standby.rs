@@ -10,9 +10,11 @@ use serde_json::json;
 use tokio::time::timeout;
 
 use crate::support::client::Client as _;
+use crate::support::dnssec::transfer;
 use crate::support::postgres::Postgres;
 use crate::support::server::Server;
-use crate::support::wait::until_async;
+use crate::support::update::create_zone;
+use crate::support::wait::{until, until_async};
 
 const WAITING: &str = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
 
@@ -153,4 +155,24 @@ async fn abandoned_commits_do_not_pile_up_and_leave_connections_for_reads() {
     pair.standby.start_again();
     until_async("writes to resume", async || ensure(&store, &late).await.is_ok()).await;
     pair.until_waiting(0).await;
+}
+
+#[tokio::test]
+async fn process_starts_on_a_promoted_primary_that_lacks_its_standby() {
+    let (pair, folder) = (Pair::start().await, tempfile::tempdir().unwrap());
+    let port = |server: &Postgres| format!(":{}", server.port());
+    let hosts = format!("{},127.0.0.1{}", port(&pair.primary), port(&pair.standby));
+    let mut server = Server::on_database(folder.path(), &pair.url.replace(&port(&pair.primary), &hosts));
+    let zone = create_zone(&server, "example.org.");
+    server.until_status(&zone, "ACTIVE");
+    server.kill();
+    pair.primary.stop();
+    pair.standby.promote().await;
+    pair.standby.set("synchronous_standby_names", "absent").await;
+
+    server.start_again();
+    assert_eq!(server.read(&zone)["name"], "example.org.");
+    until("DNS to answer", || !transfer(server.dns().port, "example.org.").is_empty());
+    pair.standby.set("synchronous_standby_names", "").await;
+    server.until_status(&create_zone(&server, "other.example."), "ACTIVE");
 }

@@ -1,9 +1,10 @@
 //! Start-up of the central service.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::Assembly;
 use crate::actors::central::api::Central;
@@ -18,12 +19,16 @@ use crate::deployment::{StartError, open_store, policy};
 use crate::domain::auth::policy::PolicyInForce;
 use crate::domain::service::database::{DatabaseUser, Timeline};
 use crate::health::Condition;
-use crate::store::Store;
 use crate::store::repo::admin::deployment;
+use crate::store::{Store, StoreError};
 use crate::transport::Routes;
 use crate::transport::{
     Host, HostConfig, InProcess, Place, Service, ServiceRef, Serving, Transport, TransportExt,
 };
+
+/// How long the start waits to record a restore or a fail-over. That write waits for the synchronous standby, which a
+/// new primary may lack, and reads and DNS must not wait with it.
+const NOTICE_LIMIT: Duration = Duration::from_secs(5);
 
 impl Assembly {
     pub(super) async fn central(
@@ -49,7 +54,9 @@ impl Assembly {
             heartbeat_interval: self.config.heartbeat_interval,
         };
         // Before the first request, so that zones are not shown as ACTIVE on the word of a backup.
-        if let Err(error) = restore::notice(store, self.dependencies.clock.now()).await {
+        let noticed = timeout(NOTICE_LIMIT, restore::notice(store, self.dependencies.clock.now())).await;
+        let too_slow = |_| StoreError::Unavailable { reason: "a synchronous standby may be missing".into() };
+        if let Err(error) = noticed.map_err(too_slow).and_then(|noticed| noticed) {
             tracing::warn!(%error, "failed to check whether the database was restored; the first publish will");
         }
         let work =
