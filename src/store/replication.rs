@@ -8,13 +8,14 @@ const SETTINGS: &str = "SELECT pg_is_in_recovery() AS is_standby, \
 
 /// Without `pg_monitor`, `pg_stat_replication` shows only names, but a standby's slot shows its position too. Logical
 /// replication and backup tools cannot be promoted, so they count only if commits may wait for them.
-const STANDBYS: &str = "SELECT r.application_name AS name, r.sync_state, \
+const STANDBYS: &str = "SELECT r.application_name AS name, r.sync_state, t.is_tool, \
     (pg_current_wal_lsn() - COALESCE(r.flush_lsn, s.restart_lsn))::bigint AS missing, \
     (extract(epoch FROM r.replay_lag) * 1000)::bigint AS replay_lag \
-    FROM pg_stat_replication r LEFT JOIN pg_replication_slots s ON s.active_pid = r.pid \
+    FROM pg_stat_replication r LEFT JOIN pg_replication_slots s ON s.active_pid = r.pid, \
+    LATERAL (SELECT s.slot_type IS NOT DISTINCT FROM 'logical' \
+    OR r.application_name ~ '^(pg_receivewal|barman_)' AS is_tool) t \
     WHERE NOT pg_is_in_recovery() AND r.application_name <> 'pg_basebackup' \
-    AND (current_setting('synchronous_standby_names') <> '' \
-    OR s.slot_type IS DISTINCT FROM 'logical' AND r.application_name !~ '^(pg_receivewal|barman_)') ORDER BY 1";
+    AND (current_setting('synchronous_standby_names') <> '' OR NOT t.is_tool) ORDER BY 1";
 
 /// Returns `None` if the server is a standby. Fails on SQLite.
 pub(crate) async fn of(store: &Store) -> Result<Option<Replication>, StoreError> {
@@ -32,6 +33,7 @@ pub(crate) async fn of(store: &Store) -> Result<Option<Replication>, StoreError>
     for mut row in rows {
         standbys.push(Standby {
             name: row.text("name")?,
+            is_tool: row.bool("is_tool")?,
             sync_state: row.text_opt("sync_state")?,
             missing_bytes: row.int_opt("missing")?,
             replay_lag_millis: row.int_opt("replay_lag")?,

@@ -47,6 +47,21 @@ fn verdict(found: &Replication) -> Report {
             format!("writes wait, because too few of synchronous_standby_names ({names}) are connected"),
             "start a standby, or correct its application_name",
         ),
+        Protection::ConfirmedByTools => Report::problem(
+            CHECK,
+            format!(
+                "a fail-over can lose acknowledged changes, because synchronous_standby_names ({names}) lets a \
+                 backup tool or a logical subscriber confirm a commit"
+            ),
+            "name only the standbys that can be promoted",
+        ),
+        Protection::Quorum => Report::passed(
+            CHECK,
+            format!(
+                "promoting the most advanced standby loses no acknowledged change, but promoting another can: \
+                 commits wait for {names}"
+            ),
+        ),
         Protection::Synchronous => Report::passed(
             CHECK,
             format!("promoting a synchronous standby loses no acknowledged change: commits wait for {names}"),

@@ -17,6 +17,8 @@ pub(crate) struct Replication {
 pub(crate) struct Standby {
     /// Its `application_name`.
     pub(crate) name: String,
+    /// It is a backup tool or a logical subscriber, and so cannot be promoted.
+    pub(crate) is_tool: bool,
     /// `sync_state` in `pg_stat_replication`.
     pub(crate) sync_state: Option<String>,
     /// The WAL that is not yet on its disk.
@@ -35,6 +37,10 @@ pub(crate) enum Protection {
     NotAwaited,
     /// Commits wait for standbys that are not connected.
     Blocked,
+    /// Receivers that cannot be promoted can confirm a commit in place of the standbys.
+    ConfirmedByTools,
+    /// Commits wait for any few of the standbys, so only the most advanced one is sure to have them all.
+    Quorum,
     Synchronous,
 }
 
@@ -48,8 +54,19 @@ impl Replication {
         }
         let (required, names) = parse_names(&self.standby_names);
         let is_named = |name: &str| names.iter().any(|one| *one == "*" || one.eq_ignore_ascii_case(name));
-        let connected = self.standbys.iter().filter(|standby| is_named(&standby.name)).count();
-        if connected < required { Protection::Blocked } else { Protection::Synchronous }
+        let named = || self.standbys.iter().filter(|standby| is_named(&standby.name));
+        let is_quorum =
+            self.standby_names.split_whitespace().next().is_some_and(|word| word.eq_ignore_ascii_case("ANY"));
+        let can_fail_over = self.standbys.iter().any(|standby| !standby.is_tool);
+        if named().count() < required {
+            Protection::Blocked
+        } else if can_fail_over && named().filter(|standby| standby.is_tool).count() >= required {
+            Protection::ConfirmedByTools
+        } else if is_quorum && named().count() > required {
+            Protection::Quorum
+        } else {
+            Protection::Synchronous
+        }
     }
 }
 
@@ -94,8 +111,13 @@ mod tests {
             ("*", "remote_write", "a", Protection::Synchronous),
             ("\"db-1\"", "on", "DB-1", Protection::Synchronous),
             ("ANY 2 (a, \"b\", c)", "remote_apply", "b c", Protection::Synchronous),
+            ("any 1 (a, b)", "on", "a b", Protection::Quorum),
+            ("FIRST 1 (a, b)", "on", "a b", Protection::Synchronous),
+            ("*", "on", "a tool", Protection::ConfirmedByTools),
+            ("a", "on", "a tool", Protection::Synchronous),
         ] {
-            let standby = |name: &str| Standby { name: name.to_owned(), ..Standby::default() };
+            let standby =
+                |name: &str| Standby { name: name.to_owned(), is_tool: name == "tool", ..Standby::default() };
             let replication = Replication {
                 standby_names: names.to_owned(),
                 synchronous_commit: commit.to_owned(),
