@@ -192,10 +192,15 @@ fn sink(m: &mut Mapper) {
             zoneless.push(name);
         }
     }
-    if enabled.is_empty() && !zoneless.is_empty() {
+    // A site's own handler may work without a zone, so its events are kept.
+    if enabled.is_empty() && !zoneless.is_empty() && zoneless.iter().all(|name| is_built_in(name)) {
         discard_queues(m, &zoneless);
     }
     m.set_from(key, &place, enabled);
+}
+
+fn is_built_in(handler: &str) -> bool {
+    ["nova_fixed", "neutron_floatingip"].contains(&handler)
 }
 
 /// Designate consumes and drops the events of handlers without a zone, so publishers rely on that.
@@ -208,8 +213,9 @@ fn discard_queues(m: &mut Mapper, handlers: &[String]) {
     for name in handlers {
         let section = format!("handler:{}", name.to_lowercase());
         let topics = m.get((section.as_str(), "notification_topics"), key, list);
-        // The default topic also carries the events of telemetry, whose consumer may only be restarting.
-        let own = topics.into_iter().flat_map(|found| found.value).filter(|topic| topic != "notifications");
+        // The default topics also carry the events of telemetry, whose consumer may only be restarting.
+        let is_shared = |topic: &str| ["notifications", "versioned_notifications"].contains(&topic);
+        let own = topics.into_iter().flat_map(|found| found.value).filter(|topic| !is_shared(topic));
         queues.extend(own.map(|topic| format!("{topic}.info")));
     }
     m.set(key, Vec::from_iter(queues));
@@ -235,7 +241,7 @@ fn handler(m: &mut Mapper, name: &str) -> bool {
             );
         }
     }
-    if !["nova_fixed", "neutron_floatingip"].contains(&name) {
+    if !is_built_in(name) {
         let common = ["zone_id", "control_exchange", "notification_topics", "formatv4", "formatv6"];
         for option in m.options.keys(section).iter().filter(|option| !common.contains(&option.as_str())) {
             m.copy((section, option), &key(&format!("options.{option}")), text);

@@ -104,12 +104,15 @@ fn maps_a_shared_file() {
 #[test]
 fn sink_without_a_zone_discards_only_queues_of_its_own() {
     let zone = "[handler:neutron_floatingip]\nzone_id = 3e1f0c52-77aa-4d0b-9c11-5b2f6a9d0e84";
-    for (more, expected) in
-        [("", Some("dns.info")), ("[service:sink]\nlistener_pool_name = pool", Some("pool")), (zone, None)]
-    {
+    for (more, expected) in [
+        ("", Some("dns.info")),
+        ("[service:sink]\nlistener_pool_name = pool", Some("pool")),
+        (zone, None),
+        ("[service:sink]\nenabled_notification_handlers = nova_fixed, site_handler", None),
+    ] {
         let text = format!(
             "[service:sink]\nenabled_notification_handlers = nova_fixed, neutron_floatingip\n\
-             [handler:nova_fixed]\nzone_id =\nnotification_topics = notifications, dns\n{more}"
+             [handler:nova_fixed]\nzone_id =\nnotification_topics = notifications, versioned_notifications, dns\n{more}"
         );
         let sink = load(&text, Needs::NOTHING).unwrap().settings.sink;
         assert_eq!(sink.discard_queues, expected.as_slice(), "{more}");

@@ -61,7 +61,7 @@ impl Assembly {
         self.start_heartbeat(self.heartbeat(at).telling(Tell::new(move || stats.stats())));
         let is_idle = config.handlers.is_empty();
         if is_idle {
-            tracing::warn!("the sink is idle: no notification handler is enabled");
+            tracing::warn!(discard_queues = ?config.discard_queues, "the sink is idle: no notification handler is enabled");
         }
         if options.listen && !(is_idle && config.discard_queues.is_empty()) {
             let mut broker = self.config.transport.amqp.clone();
