@@ -6,6 +6,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
 use super::parse::section::section;
@@ -48,6 +49,10 @@ impl fmt::Display for PostgresUrl {
         if let Some((userinfo, location)) = rest.split_once('@') {
             let user = userinfo.split([':', '?', '/']).next().unwrap_or_default();
             f.write_str(user)?;
+            // An `@` in a parameter: a password may stand on either side of it.
+            if userinfo.split_once('?').is_some_and(|(_, parameters)| parameters.contains('=')) {
+                return f.write_str(":***");
+            }
             rest = location;
             if user != userinfo {
                 f.write_str(":***")?;
@@ -63,7 +68,8 @@ impl fmt::Display for PostgresUrl {
         f.write_str(location)?;
         for (at, parameter) in query.iter().flat_map(|query| query.split('&')).enumerate() {
             f.write_str(if at == 0 { "?" } else { "&" })?;
-            f.write_str(if parameter.starts_with("password=") { "password=***" } else { parameter })?;
+            let is_password = percent_decode_str(parameter).decode_utf8_lossy().starts_with("password=");
+            f.write_str(if is_password { "password=***" } else { parameter })?;
         }
         Ok(())
     }
@@ -148,7 +154,9 @@ mod tests {
             ("postgresql://h/db", "postgresql://h/db"),
             ("postgresql://u:s3?cret@h/db?a=b", "postgresql://u:***@h/db?a=b"),
             ("postgresql://u:s3/cret@h/db", "postgresql://u:***@h/db"),
-            ("postgresql://h/db?password=s3cret@x", "postgresql://h:***@x"),
+            ("postgresql://h/db?password=s3@cret", "postgresql://h:***"),
+            ("postgresql://h/db?user=a@b&password=s3cret", "postgresql://h:***"),
+            ("postgresql://h/db?pass%77ord=s3cret", "postgresql://h/db?password=***"),
             (
                 "postgresql://u@h/db?password=s3cret&options=a@b",
                 "postgresql://u@h/db?password=***&options=a@b",
