@@ -56,34 +56,46 @@ async fn every_version_verifies() {
 }
 
 #[tokio::test]
-async fn child_of_a_locked_parent_leaves_its_batch_and_waits_alone() {
+async fn children_of_a_locked_parent_wait_and_hold_up_no_other_zone() {
     let (postgres, folder) = (Postgres::shared(), tempfile::tempdir().unwrap());
     let url = postgres.database().await;
-    let server = Server::on_database(folder.path(), &url);
+    // The test must not pass because the waits time out.
+    let settings = "database.lock_timeout = '1h'\ndatabase.statement_timeout = '1h'";
+    let server = Server::on_database_with(folder.path(), &url, settings);
     let parent = create_zone(&server, ORIGIN);
     server.put(&format!("{parent}/dnssec"), json!({"enabled": true})).is(200);
-    let child = create_zone(&server, "child.example.org.");
-    let is_delegated = || transfer(server.dns().port, ORIGIN).iter().any(|line| line.starts_with("child."));
-    until("the delegation", is_delegated);
+    // More than a worker has permits to publish.
+    let children: Vec<_> = (0..6).map(|n| create_zone(&server, &format!("child{n}.example.org."))).collect();
+    let is_delegated = |n: usize| {
+        transfer(server.dns().port, ORIGIN).iter().any(|line| line.starts_with(&format!("child{n}.")))
+    };
+    until("the delegations", || (0..children.len()).all(is_delegated));
     server.until_status(&parent, "ACTIVE");
 
     let database = url.split(['/', '?']).nth(3).unwrap();
     let (holder, observer) = (postgres.client(database).await, postgres.client(database).await);
     let hold = format!("BEGIN; SELECT 1 FROM zones WHERE name = '{ORIGIN}' FOR NO KEY UPDATE");
     holder.batch_execute(&hold).await.unwrap();
-    server.delete(&child).is(202);
     let waiting = "SELECT xact_start::text FROM pg_stat_activity \
                    WHERE datname = current_database() AND wait_event_type = 'Lock'";
     let mut seen = HashSet::<String>::new();
-    until_async("a second transaction to wait for the parent", async || {
-        seen.extend(observer.query(waiting, &[]).await.unwrap().iter().map(|row| row.get::<_, String>(0)));
-        seen.len() > 1
-    })
-    .await;
+    for child in &children {
+        let before = seen.len();
+        server.delete(child).is(202);
+        until_async("two more transactions to wait for the parent", async || {
+            seen.extend(
+                observer.query(waiting, &[]).await.unwrap().iter().map(|row| row.get::<_, String>(0)),
+            );
+            seen.len() > before + 1
+        })
+        .await;
+    }
     server.until_status(&create_zone(&server, "other.example."), "ACTIVE");
-    assert_eq!(server.read(&child)["status"], "PENDING");
+    assert!(children.iter().all(|child| server.read(child)["status"] == "PENDING"));
 
     holder.batch_execute("ROLLBACK").await.unwrap();
-    until("the delegation to go", || !is_delegated());
-    server.until(&child, |status, _| status == 404);
+    until("the delegations to go", || !(0..children.len()).any(is_delegated));
+    for child in &children {
+        server.until(child, |status, _| status == 404);
+    }
 }

@@ -8,6 +8,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use crate::actors::central::recordsets::writer::ZoneWriter;
 use crate::clock::Clock;
@@ -32,21 +33,33 @@ pub(crate) async fn update_parents(
 
 /// Like [`update_parents`] for many zones, with one transaction for each zone above them. Each zone that changed is added
 /// to `changed` at once, so that the caller learns of it even if it stops waiting for the rest.
+///
+/// With `lock_wait`, a parent that stays locked for that long is skipped. Returns the names below the skipped parents.
 pub(crate) async fn update_parents_of_all(
     store: &Store,
     names: &[Name],
     clock: Clock,
+    mut lock_wait: Option<Duration>,
     changed: &mut Vec<ZoneId>,
-) -> Result<(), StoreError> {
+) -> Result<Vec<Name>, StoreError> {
+    let mut skipped = Vec::new();
     if names.is_empty() {
-        return Ok(());
+        return Ok(skipped);
     }
     for (parent, names) in &store.read(|tx| Box::pin(by_parent(tx, names))).await? {
-        if store.transact(|tx| Box::pin(update(tx, parent, names, clock.now()))).await? {
-            changed.push(parent.id);
+        let updated = store.transact(move |tx| Box::pin(update(tx, parent, names, lock_wait, clock.now())));
+        match updated.await {
+            Ok(is_changed) => changed.extend(is_changed.then_some(parent.id)),
+            Err(StoreError::Unavailable { reason }) if lock_wait.is_some() => {
+                tracing::debug!(zone = %parent.name, reason, "postponing the delegations in a locked zone");
+                skipped.extend_from_slice(names);
+                // The waits for several locked parents must not add up.
+                lock_wait = Some(Duration::ZERO);
+            }
+            Err(error) => return Err(error),
         }
     }
-    Ok(())
+    Ok(skipped)
 }
 
 /// Returns each zone that is above any of `names`, with the distinct names below it. The deepest zones come first.
@@ -82,7 +95,7 @@ pub(crate) async fn update_around(
 pub(super) async fn update_edited(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) -> Result<(), StoreError> {
     let names = delegations::changed_names(tx, zone, zone.progress.published).await?;
     if !names.is_empty() {
-        update(tx, zone, &names, now).await?;
+        update(tx, zone, &names, None, now).await?;
     }
     Ok(())
 }
@@ -136,7 +149,7 @@ async fn update_above(
 ) -> Result<Vec<ZoneId>, StoreError> {
     let mut changed = Vec::new();
     for parent in zones::ancestors(tx, name).await? {
-        if update(tx, &parent, names, now).await? {
+        if update(tx, &parent, names, None, now).await? {
             changed.push(parent.id);
         }
     }
@@ -144,7 +157,13 @@ async fn update_above(
 }
 
 /// Updates the delegations of `names` in `parent`, if that is signed. Returns true if it may have changed.
-async fn update(tx: &mut dyn Tx, parent: &Zone, names: &[Name], now: Timestamp) -> Result<bool, StoreError> {
+async fn update(
+    tx: &mut dyn Tx,
+    parent: &Zone,
+    names: &[Name],
+    lock_wait: Option<Duration>,
+    now: Timestamp,
+) -> Result<bool, StoreError> {
     // Most calls find nothing to do, and should not wait for a busy parent.
     if !is_signed(tx, parent).await? {
         return Ok(false);
@@ -152,6 +171,9 @@ async fn update(tx: &mut dyn Tx, parent: &Zone, names: &[Name], now: Timestamp) 
     let (stored, wanted) = derive(tx, parent, names).await?;
     if managed::plan(parent, stored, wanted, now).is_empty() {
         return Ok(false);
+    }
+    if let Some(limit) = lock_wait {
+        zones::limit_lock_waits(tx, limit).await?;
     }
     let Some(mut parent) = zones::lock(tx, parent.id).await? else { return Ok(false) };
     if !is_signed(tx, &parent).await? {

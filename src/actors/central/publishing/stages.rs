@@ -15,13 +15,18 @@ use crate::actors::central::api::work::{PublishZones, Published, Selection, Zone
 use crate::actors::central::dnssec::delegations;
 use crate::actors::central::dnssec::signer::Start;
 use crate::actors::central::repair::restore;
+use crate::domain::dns::name::Name;
 use crate::domain::ids::ZoneId;
 use crate::store::StoreError;
 
 /// How long a request waits for the signatures of its zones. Larger jobs continue, and the worker asks again.
 const SIGNING_WAIT: Duration = Duration::from_millis(100);
 const SIGNING_RETRY: Duration = Duration::from_millis(10);
-/// How long a batch waits for the locks of signed parents. Its other zones may belong to other projects.
+/// How long a batch waits for the lock of a signed parent. Its other zones may belong to other projects.
+const PARENT_LOCK_WAIT: Duration = Duration::from_millis(250);
+/// When the worker asks again for a child whose parent was locked. Waiting would hold one of its few permits to publish.
+const PARENT_RETRY: Duration = Duration::from_secs(1);
+/// How long a batch waits for all its delegations.
 const PARENT_WAIT: Duration = Duration::from_secs(1);
 
 impl Publishing {
@@ -110,17 +115,22 @@ impl Run<'_> {
     async fn update_delegations(&mut self) -> Result<(), StoreError> {
         let Publishing { store, clock, .. } = self.publishing;
         let children = &self.remaining.children;
-        let update = delegations::update_parents_of_all(store, children, *clock, &mut self.reply.follow_ups);
-        if !matches!(self.request.selection, Selection::Unlocked(_)) {
-            return update.await;
+        let lock_wait = matches!(self.request.selection, Selection::Unlocked(_)).then_some(PARENT_LOCK_WAIT);
+        let follow_ups = &mut self.reply.follow_ups;
+        let update = delegations::update_parents_of_all(store, children, *clock, lock_wait, follow_ups);
+        if lock_wait.is_none() {
+            return update.await.map(drop);
         }
-        if let Ok(updated) = timeout(PARENT_WAIT, update).await {
-            return updated;
+        let is_among = |names: &[Name], state: &ZoneState| matches!(state, ZoneState::Claimed(zone) if names.contains(&zone.name));
+        let Ok(skipped) = timeout(PARENT_WAIT, update).await else {
+            // The worker asks again for each zone that the reply leaves out, and that request has no limit.
+            self.reply.zones.retain(|(_, state)| !is_among(children, state));
+            return Ok(());
+        };
+        let skipped = skipped?;
+        for (_, state) in self.reply.zones.iter_mut().filter(|(_, state)| is_among(&skipped, state)) {
+            *state = ZoneState::TooSoon(PARENT_RETRY);
         }
-        // The worker asks again for each zone that the reply leaves out, and that request waits for the parent.
-        let is_child =
-            |state: &ZoneState| matches!(state, ZoneState::Claimed(zone) if children.contains(&zone.name));
-        self.reply.zones.retain(|(_, state)| !is_child(state));
         Ok(())
     }
 }

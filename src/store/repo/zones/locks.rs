@@ -17,6 +17,7 @@
 //! - The lock order is always pools, project, then names from the root down, which prevents deadlocks.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use crate::domain::dns::name::Name;
 use crate::domain::ids::ProjectId;
@@ -24,6 +25,7 @@ use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;
 use crate::store::repo::BoundQuery;
 use crate::store::sql::Query;
+use crate::store::value::args;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum LockMode {
@@ -116,4 +118,14 @@ fn key(kind: &str, id: &str) -> i64 {
         (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3)
     });
     i64::from_be_bytes(hash.to_be_bytes())
+}
+
+/// Makes the rest of the transaction fail as unavailable if it waits longer for a lock. SQLite has no such waits.
+pub(crate) async fn limit_lock_waits(tx: &mut dyn Tx, limit: Duration) -> Result<(), StoreError> {
+    if tx.dialect() == Dialect::Postgres {
+        // Zero would mean no limit.
+        let millis = limit.as_millis().max(1).to_string();
+        tx.rows("SELECT set_config('lock_timeout', $1, true)", args![millis.as_str()]).await?;
+    }
+    Ok(())
 }
