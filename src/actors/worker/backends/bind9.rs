@@ -5,7 +5,7 @@
 //!
 //! Invariants:
 //! - An existing zone is modified only to correct or reorder its masters, and never if it is not a secondary zone.
-//! - Reordering never drops a master, so a wrong opinion of a master's health cannot cut a zone off.
+//! - Reordering never drops a master or its key, so a wrong opinion of a master's health cannot cut a zone off.
 //! - A modified zone keeps its file. With another one, BIND shows the new masters but goes on using the old ones.
 //! - Commands contain only text that cannot escape its quoting.
 
@@ -179,6 +179,7 @@ impl Backend for Bind9 {
             Some(shown) if same_set(&shown.masters, &masters) => {
                 // The zone works with either list, so a failure to undo `turn_from` is no failure of the push.
                 if is_steered(&shown.masters, &masters)
+                    && !shown.has_master_options
                     && let Err(error) = self.modify(zone, &shown, &masters).await
                 {
                     tracing::debug!(zone = %zone.name, %error, "failed to restore the order of masters");
@@ -196,9 +197,9 @@ impl Backend for Bind9 {
     async fn turn_from(&self, zone: &ZoneSpec, silent: &[HostPort]) -> Result<Effect, BackendError> {
         let silent = addresses(silent).await?;
         let shown = match self.secondary(zone).await {
-            Ok(Some(shown)) => shown,
+            Ok(Some(shown)) if !shown.has_master_options => shown,
             // A missing or misconfigured zone is left to `ensure_zone`.
-            Ok(None) | Err(BackendError::Conflict { .. }) => return Ok(Effect::Unchanged),
+            Ok(_) | Err(BackendError::Conflict { .. }) => return Ok(Effect::Unchanged),
             Err(error) => return Err(error),
         };
         match steered(&shown.masters, &silent) {
@@ -208,7 +209,8 @@ impl Backend for Bind9 {
     }
 
     async fn end_wait(&self, zone: &ZoneSpec, silent: &[HostPort]) -> Result<Effect, BackendError> {
-        let Some(shown) = self.secondary(zone).await? else { return Ok(Effect::Unchanged) };
+        let shown = self.secondary(zone).await?.filter(|shown| !shown.has_master_options);
+        let Some(shown) = shown else { return Ok(Effect::Unchanged) };
         let Some(masters) = ending_refresh(&shown.masters, &addresses(silent).await?) else {
             return Ok(Effect::Unchanged);
         };
@@ -341,6 +343,8 @@ struct ZoneConfig {
     is_secondary: bool,
     /// In the order BIND queries them, without named lists of masters.
     masters: Vec<SocketAddr>,
+    /// The list has more than addresses and ports, such as a key or a named list, which rewriting it would drop.
+    has_master_options: bool,
     file: Option<String>,
     /// The remaining settings as BIND printed them, such as `allow-query`.
     others: String,
@@ -366,13 +370,14 @@ impl ZoneConfig {
                 ["file", file] => shown.file = Some((*file).to_owned()),
                 ["masters" | "primaries", rest @ ..] => {
                     let default = port_of(rest).unwrap_or(HostPort::DNS);
+                    shown.has_master_options |= !matches!(rest, [] | ["port", _]);
                     for master in setting.inner().ok()? {
                         let words: Vec<&str> = master.words.iter().map(String::as_str).collect();
                         let (address, rest) = words.split_first()?;
                         let port = port_of(rest).unwrap_or(default);
-                        shown
-                            .masters
-                            .extend(address.parse().ok().map(|address| SocketAddr::new(address, port)));
+                        let address = address.parse().ok().map(|address| SocketAddr::new(address, port));
+                        shown.has_master_options |= address.is_none() || !matches!(rest, [] | ["port", _]);
+                        shown.masters.extend(address);
                     }
                 }
                 _ => {}

@@ -105,6 +105,8 @@ async fn masters_are_reordered_only_when_it_helps() {
         r#"zone "example.org" { type slave; file "f"; masters { 192.0.2.1 port 5354; }; };"#,
         r#"zone "example.org" { type slave; masters { 192.0.2.1; }; };"#,
         r#"zone "example.org" { type master; file "f"; };"#,
+        r#"zone "example.org" { type slave; masters { 192.0.2.1 port 5354; 2001:db8::1 key "k"; }; };"#,
+        r#"zone "example.org" { type slave; masters { 192.0.2.1 port 5354; 2001:db8::1; "named"; }; };"#,
     ] {
         let channel = channel(move |_| done(shown)).await;
         let reordered = driver(&channel, &[]).turn_from(&zone("example.org."), &[silent()]).await;
