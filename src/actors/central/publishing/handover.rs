@@ -25,7 +25,8 @@ use crate::store::{StoreError, Tx};
 use crate::sync::spawn::spawn_boxed;
 use crate::transport::{Cx, RetryPolicy};
 
-/// How long a frozen worker can delay a change.
+/// How long central waits for the worker before it wakes any. A frozen worker may also take that wake-up from the queue,
+/// and the change then waits for recovery.
 const TIMEOUT: Duration = Duration::from_secs(1);
 /// How long no zone is handed over after a worker was busy or did not answer.
 const PAUSE: Duration = Duration::from_secs(10);
