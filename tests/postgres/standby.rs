@@ -1,5 +1,6 @@
 //! Commits that wait for a synchronous standby.
 
+use std::net::TcpStream;
 use std::time::Duration;
 
 use ordain::domain::zone::Zone;
@@ -11,6 +12,7 @@ use tokio::time::timeout;
 
 use crate::support::client::Client as _;
 use crate::support::dnssec::transfer;
+use crate::support::part::{Part, Surroundings};
 use crate::support::postgres::Postgres;
 use crate::support::server::Server;
 use crate::support::update::create_zone;
@@ -170,9 +172,15 @@ async fn process_starts_on_a_promoted_primary_that_lacks_its_standby() {
     pair.standby.promote().await;
     pair.standby.set("synchronous_standby_names", "absent").await;
 
-    server.start_again();
-    assert_eq!(server.read(&zone)["name"], "example.org.");
-    until("DNS to answer", || !transfer(server.dns().port, "example.org.").is_empty());
+    // The health check fails meanwhile, because applying the pools is a write.
+    let (config, api, port) = (folder.path().join("ordain.toml"), server.api(), server.dns().port);
+    let surroundings = Surroundings { health: Some(api), ..Surroundings::default() };
+    let mut again =
+        Part::start_from(folder.path(), "again", "api,central,mdns,worker", &config, surroundings);
+    until("the DNS listener", || TcpStream::connect(("127.0.0.1", port)).is_ok());
+    until("the zone in DNS", || transfer(port, "example.org.").iter().any(|line| line.contains(" SOA ")));
+    until("a read", || TcpStream::connect(api).is_ok() && api.get(&zone).status == 200);
     pair.standby.set("synchronous_standby_names", "").await;
+    again.until_ready();
     server.until_status(&create_zone(&server, "other.example."), "ACTIVE");
 }
