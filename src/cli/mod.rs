@@ -42,6 +42,8 @@ use ordain::config::load::ConfigError;
 use ordain::deployment::{StartError, singleton};
 use ordain::domain::dns::zonefile::decode;
 use ordain::store::Store;
+use ordain::telemetry::print_stderr;
+use tracing::Level;
 
 use self::configured::Configured;
 
@@ -152,8 +154,7 @@ fn exit_code(outcome: anyhow::Result<ExitCode>) -> ExitCode {
     match outcome {
         Ok(code) => code,
         Err(error) => {
-            // If stderr is closed, there is nowhere to report that.
-            drop(writeln!(io::stderr(), "ordain: {}", format_error_chain(&error)));
+            print_stderr(Level::ERROR, &format!("ordain: {}", format_error_chain(&error)));
             if error.is::<ConfigError>() || error.is::<InvalidConfigFile>() {
                 ExitCode::from(2)
             } else {
@@ -198,7 +199,7 @@ async fn migrate(config: &Config, store: &Store) -> Result<(), StartError> {
 
 /// Writes a warning to stderr.
 fn warn(text: impl Display) {
-    drop(writeln!(io::stderr(), "ordain: warning: {text}"));
+    print_stderr(Level::WARN, &format!("ordain: warning: {text}"));
 }
 
 /// Writes to stdout, ignoring a broken pipe.

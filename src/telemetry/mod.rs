@@ -6,6 +6,7 @@
 //! - An invalid level is rejected before the first line is written.
 
 mod buffer;
+mod journal;
 mod json;
 pub(crate) mod metrics;
 pub(crate) mod operation;
@@ -13,8 +14,8 @@ pub(crate) mod traces;
 
 use std::io::{self, IsTerminal};
 
-use tracing::Subscriber;
 use tracing::subscriber::SetGlobalDefaultError;
+use tracing::{Level, Subscriber};
 use tracing_subscriber::filter::{FilterExt as _, filter_fn};
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::fmt::format::FmtSpan;
@@ -57,6 +58,12 @@ pub fn init(log: &LogConfig) -> Result<Logging, TelemetryError> {
         LogFormat::Json => false,
         LogFormat::Auto => io::stderr().is_terminal(),
     };
+    if journal::is_stderr() {
+        let (lines, logging) = LogBuffer::start(io::stderr()).map_err(TelemetryError::Thread)?;
+        let lines = journal::Priorities(lines);
+        tracing::subscriber::set_global_default(subscriber(pretty, false, &directives(log), lines)?)?;
+        return Ok(logging);
+    }
     if !pretty {
         return init_with_writer(log, io::stderr());
     }
@@ -77,6 +84,14 @@ pub fn init_with_writer(
     let pretty = log.format == LogFormat::Pretty;
     tracing::subscriber::set_global_default(subscriber(pretty, false, &directives(log), lines)?)?;
     Ok(logging)
+}
+
+/// Writes a line to standard error, with the priority of `level` if that is the journal. A failure is ignored.
+#[doc(hidden)]
+pub fn print_stderr(level: Level, line: &str) {
+    let line = format!("{line}\n").into_bytes();
+    let line = if journal::is_stderr() { journal::with_priority(level, &line) } else { line };
+    drop(io::Write::write_all(&mut io::stderr(), &line));
 }
 
 fn directives(log: &LogConfig) -> String {

@@ -17,6 +17,7 @@ mod floating_ip_routes;
 mod floating_ips;
 mod full_disk;
 mod init;
+mod journal;
 mod metrics;
 mod migrate;
 mod mistakes;
