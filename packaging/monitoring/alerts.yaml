@@ -21,7 +21,7 @@ groups:
         expr: max by (job, check) (ordain_findings{check!="health"}) > 0
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "Processes disagree: {{ $labels.check }}. `ordain doctor` names them."}
+        annotations: {summary: "There is a finding: {{ $labels.check }}. `ordain status` shows it."}
       - alert: OrdainApiErrors
         expr: >-
           sum by (job) (rate(ordain_http_requests_total{status=~"5.."}[5m]))

@@ -242,7 +242,7 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, job: ordain, check: clock}
-            exp_annotations: {summary: "Processes disagree: clock. `ordain doctor` names them."}
+            exp_annotations: {summary: "There is a finding: clock. `ordain status` shows it."}
   - interval: 1m
     input_series:
       - {series: 'ordain_alias_overdue_seconds{job="overdue"}', values: '0+60x30'}

@@ -10,8 +10,8 @@ use serde_json::Value;
 
 use super::parse::reader::{Section, defaults, read_tree};
 use super::{
-    AliasConfig, ApiConfig, ApiTls, AuditConfig, AuthConfig, AuthStrategy, CentralConfig, Config,
-    ConsoleConfig, CoordinatorConfig, CorsConfig, DatabaseConfig, DnssecConfig, HealthConfig,
+    AliasConfig, ApiConfig, ApiTls, AuditConfig, AuthConfig, AuthStrategy, BackupConfig, CentralConfig,
+    Config, ConsoleConfig, CoordinatorConfig, CorsConfig, DatabaseConfig, DnssecConfig, HealthConfig,
     KeystoneOptions, LogConfig, LogFileConfig, MastersConfig, MdnsConfig, MdnsOptions, MdnsTlsConfig,
     MetricsConfig, NeutronConfig, NodeConfig, NotificationsConfig, OidcConfig, PolicyConfig, PowerdnsConfig,
     ProducerConfig, ProxyConfig, SearchConfig, SecretsConfig, SinkConfig, TokenConfig, TracesConfig,
@@ -30,6 +30,8 @@ pub struct Settings {
     pub api_tls: Option<ApiTls>,
     /// The comparison of zones with their name servers.
     pub audit: AuditConfig,
+    /// How often backups are expected.
+    pub backup: BackupConfig,
     /// The web console.
     pub console: ConsoleConfig,
     /// Key lifetimes, and the checks of parent zones.
@@ -189,6 +191,7 @@ impl Settings {
             tokens,
             dnssec: root.section("dnssec", "Key rollovers of signed zones.", DnssecConfig::read),
             alias: root.section("alias", "ALIAS records.", AliasConfig::read),
+            backup: root.section("backup", "Backups of the database.", BackupConfig::read),
             metrics: root.section("metrics", "Prometheus metrics.", MetricsConfig::read),
             traces: root.section("traces", "OpenTelemetry traces.", TracesConfig::read),
         }

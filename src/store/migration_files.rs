@@ -53,6 +53,7 @@ const ALL: &[Files] = files![
     "V0028__extra_ns",
     "V0029__creators_and_transfers",
     "V0030__safe_repair",
+    "V0031__alarms_and_backups",
 ];
 
 /// The latest schema version in this build.

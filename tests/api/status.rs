@@ -86,7 +86,10 @@ fn restart_is_no_finding_but_a_missing_producer_is() {
         let world = world.crash_for(Duration::from_secs(1)).await?;
         for _ in 0..20 {
             world.advance(Duration::from_secs(1)).await;
-            assert_eq!(world.api().read("/v2/status/findings").await, json!({"findings": []}));
+            assert_eq!(
+                world.api().read("/v2/status/findings").await,
+                json!({"findings": [], "last_backup": null})
+            );
         }
         let world = World::start(Spec::held()).await?;
         assert_eq!(world.api().read("/v2/status/findings").await["findings"][0]["check"], "coordinator");

@@ -1,6 +1,7 @@
 //! Tests that run Ordain inside the test process and need no server. Most use a paused clock.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "tests may panic")]
 
+mod alarms;
 mod alias;
 mod batches;
 mod catalogs;

@@ -38,6 +38,7 @@ use std::time::Duration;
 
 use tokio::sync::Semaphore;
 
+pub(crate) use self::admin::alarms::check_backup;
 pub(crate) use self::admin::deployment::{Membership, read_findings};
 use self::batching::Queues;
 pub(crate) use self::dnssec::restored_keys::take_over_keys;

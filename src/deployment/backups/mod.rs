@@ -2,6 +2,7 @@
 
 mod detach;
 mod drill;
+mod record;
 mod restore;
 
 use std::io;
@@ -12,6 +13,7 @@ use thiserror::Error;
 
 pub use self::detach::detach;
 pub use self::drill::{Drill, drill};
+pub use self::record::record_backup;
 pub use self::restore::{KeyChoice, RestoreOptions, restore};
 use super::{StartError, open_store};
 use crate::config::{Config, DatabaseUrl};

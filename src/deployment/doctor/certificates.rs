@@ -1,5 +1,6 @@
 //! Checks the certificate files that the services use: readable, matching their keys, and valid for some more time.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
@@ -16,8 +17,24 @@ const CHECK: &str = "certificates";
 /// A certificate is about to expire in this time, or in the last quarter of its life if that is shorter.
 const RENEWAL_TIME: Duration = Duration::from_secs(14 * 86_400);
 
+/// The start of the fix for a certificate whose dates are the problem.
+const RENEW: &str = "renew ";
+
 /// The start and the end of a certificate's validity, since the epoch.
 type Validity = (Duration, Duration);
+
+/// Describes the certificates that are not valid now or soon expire, by configuration key.
+pub(in crate::deployment) fn expiring(
+    settings: &Settings,
+    services: &[ServiceName],
+) -> BTreeMap<String, String> {
+    let found = check(settings, services).into_findings();
+    let dated = found.iter().filter(|one| one.fix.starts_with(RENEW));
+    dated
+        .filter_map(|one| one.problem.split_once(' '))
+        .map(|(key, problem)| (key.to_owned(), problem.to_owned()))
+        .collect()
+}
 
 pub(super) fn check(settings: &Settings, services: &[ServiceName]) -> Report {
     let runs = |service| services.contains(&service);
@@ -93,7 +110,11 @@ fn dates(
     } else {
         return Report::passed(CHECK, format!("{place} is valid until {}", date(end)));
     };
-    Report::problem(CHECK, format!("{place} {problem}"), format!("renew {key}, or correct this host's clock"))
+    Report::problem(
+        CHECK,
+        format!("{place} {problem}"),
+        format!("{RENEW}{key}, or correct this host's clock"),
+    )
 }
 
 fn read(file: &Path) -> Result<Vec<Validity>, String> {

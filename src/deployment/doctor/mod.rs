@@ -26,6 +26,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::future::LocalBoxFuture;
 
+pub(super) use self::certificates::expiring as expiring_certificates;
 pub use self::configuration::warnings;
 pub use self::report::Report;
 use super::ServiceName;

@@ -16,11 +16,11 @@ use crate::deployment::comparison::{Comparison, own_user};
 use crate::deployment::original::{Search, shown_masters};
 use crate::deployment::peers::Peers;
 use crate::deployment::startup_retry::retry_with_backoff;
-use crate::domain::service::beacon;
 use crate::domain::service::database::{DatabaseUser, Mismatch, Timeline};
 use crate::domain::service::finding::Finding;
 use crate::domain::service::setup::DEPLOYMENT;
 use crate::domain::service::standing::{Answers, Held, Standing};
+use crate::domain::service::{alarm, beacon};
 use crate::health::Condition;
 use crate::store::Store;
 use crate::store::repo::admin::deployment;
@@ -189,9 +189,10 @@ impl Assembly {
                 if watch.standing.held != Held::Nothing {
                     delay = delay.min(RETRY_DELAY);
                 } else if central.is_some()
-                    && let Ok(found) =
+                    && let Ok(mut found) =
                         store.read(|tx| Box::pin(read_findings(tx, clock.now(), interval))).await
                 {
+                    found.retain(|one| !alarm::CHECKS.contains(&one.check.as_str()));
                     log_changes(&logged, &found);
                     logged = found;
                 }

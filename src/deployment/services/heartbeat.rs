@@ -21,7 +21,7 @@ use crate::config::CoordinatorKind;
 use crate::domain::ids::InstanceId;
 use crate::domain::service::announcements::READS_LISTS;
 use crate::domain::service::brakes::{BRAKES_UPDATES, Brakes};
-use crate::domain::service::setup::{CLOCK, COORDINATOR, POLICY, POOL, PROBLEM, SOLO};
+use crate::domain::service::setup::{CERTIFICATE, CLOCK, COORDINATOR, POLICY, POOL, PROBLEM, SOLO};
 use crate::domain::service::status::Health;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Cx, Endpoint, Service as _, TransportExt};
@@ -43,6 +43,8 @@ pub(super) struct Setup {
     pub(super) brakes: Brakes,
     /// The digest of each pool in the pool file.
     pub(super) pools: BTreeMap<String, String>,
+    /// The problem of each certificate that soon expires, by configuration key.
+    pub(super) certificates: BTreeMap<String, String>,
     /// Unset if the coordinator was injected, or this process is only its client.
     pub(super) coordinator: Option<CoordinatorName>,
 }
@@ -69,6 +71,9 @@ impl Setup {
         if service == Central::NAME {
             told.extend(self.pools.iter().map(|(pool, digest)| (format!("{POOL}{pool}"), digest.clone())));
         }
+        told.extend(
+            self.certificates.iter().map(|(key, text)| (format!("{CERTIFICATE}{key}"), text.clone())),
+        );
         let coordinator =
             self.coordinator.as_ref().filter(|_| service == Producer::NAME).and_then(|name| match name {
                 CoordinatorName::Solo => Some(SOLO.to_owned()),

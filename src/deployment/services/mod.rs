@@ -5,6 +5,7 @@
 //! - Every task is registered with the lifecycle, so none outlives a drain.
 
 mod agreement;
+mod alarms;
 mod api;
 mod brakes;
 pub(super) mod central;
@@ -181,6 +182,7 @@ impl Assembly {
         let durable = coordinator.state_path.is_some() || self.dependencies.coordinator.is_some();
         let uses_locks = coordinator.kind == CoordinatorKind::Raft || (producer.is_some() && durable);
         self.state.lock().uses_locks = uses_locks;
+        self.watch_certificates(services.clone());
         let mdns_started = CancellationToken::new();
         let database_services = async {
             if central.is_none() && mdns.is_none() {
@@ -216,6 +218,7 @@ impl Assembly {
                 if let Some(condition) = &central {
                     membership = Some(self.central(&store, agreement.first_timeline(), condition).await?);
                     self.watch_database(&store);
+                    self.watch_backups(&store);
                     condition.fine();
                     self.central_reachable.cancel();
                 }

@@ -30,6 +30,7 @@ impl Assembly {
             workers: self.transport.service_ref(),
             telemetry: self.telemetry.clone(),
         }));
+        service.probe_servers(self.config.heartbeat_interval);
         let observed = Arc::clone(&service);
         self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
         // Registered before the mount, so that propagation continues until the worker stops receiving messages.

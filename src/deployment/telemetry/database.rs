@@ -78,7 +78,7 @@ async fn read(tx: &mut dyn Tx, now: Timestamp, heartbeat_interval: Duration) -> 
     for check in setup::CHECKS {
         let count = findings.iter().filter(|one| one.check == check).count();
         samples
-            .gauge("ordain_findings", "Mistakes in the set-up that the heartbeats show.")
+            .gauge("ordain_findings", "Findings that need an operator's attention.")
             .with(&[("check", check)], count as u64);
     }
 

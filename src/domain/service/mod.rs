@@ -1,6 +1,7 @@
 //! Service instances and the sharding of periodic work.
 
 pub mod activity;
+pub(crate) mod alarm;
 pub(crate) mod announcements;
 pub(crate) mod audit_cursor;
 pub(crate) mod beacon;

@@ -10,9 +10,9 @@ use std::time::Duration;
 use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
-use super::brakes;
 use super::finding::Finding;
 use super::status::{Health, ServiceStatus};
+use super::{alarm, brakes};
 use crate::domain::dnssec::newer_copy;
 use crate::domain::time::Timestamp;
 
@@ -33,6 +33,8 @@ pub(crate) const POOL: &str = "pool.";
 pub(crate) const OUTDATED: &str = "outdated";
 /// The prefix of a health condition that has failed for some time. The value is the reason.
 pub(crate) const PROBLEM: &str = "problem.";
+/// The prefix of a configuration key whose certificate has expired or soon will. The value says when.
+pub(crate) const CERTIFICATE: &str = "certificate.";
 /// The health condition of a process that disagrees with its deployment.
 pub(crate) const DEPLOYMENT: &str = "deployment";
 
@@ -40,8 +42,18 @@ pub(crate) const DEPLOYMENT: &str = "deployment";
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(10);
 
 /// The checks of a deployment's findings.
-pub(crate) const CHECKS: [&str; 7] =
-    ["clock", "coordinator", "health", "policy", "pool file", brakes::CHECK, newer_copy::CHECK];
+pub(crate) const CHECKS: [&str; 10] = [
+    "clock",
+    "coordinator",
+    "health",
+    "policy",
+    "pool file",
+    brakes::CHECK,
+    newer_copy::CHECK,
+    alarm::NAME_SERVER,
+    alarm::BACKUP,
+    alarm::CERTIFICATES,
+];
 
 /// A short digest, for comparing settings.
 pub(crate) fn digest(text: &str) -> String {
@@ -103,6 +115,8 @@ pub(crate) fn findings(
                 let is_outdated =
                     value == OUTDATED || pools.get(pool).is_some_and(|current| current != value);
                 is_outdated.then(|| pool_finding(host, pool))
+            } else if let Some(setting) = key.strip_prefix(CERTIFICATE) {
+                Some(alarm::certificate_finding(host, setting, value))
             } else {
                 key.strip_prefix(PROBLEM).map(|condition| {
                     let problem = format!("{} on {host} reports \"{condition}: {value}\"", one.service_name);

@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{Answer, method_not_allowed};
+use crate::actors::central::api::alarms::GetLastBackup;
 use crate::actors::central::api::deployment::GetFindings;
 use crate::actors::central::api::propagation::{GetActivity, GetPropagationOverview, PoolLag, ServerLag};
 use crate::actors::producer::api::cluster::{ClusterStatus, GetCluster, RaftMember, RaftStatus, ShardOwner};
@@ -31,7 +32,7 @@ pub(super) fn routes(routes: &mut Routes) {
             .answers::<ClusterView<'_>>(200)
     });
     routes.at("/status/findings", method_not_allowed).get(findings, || {
-        Operation::new("getFindings", "Shows the mistakes in the set-up of the running processes")
+        Operation::new("getFindings", "Shows what needs an operator's attention, and the last backup")
             .answers::<FindingsView>(200)
     });
     routes.at("/status/propagation", method_not_allowed).get(propagation, || {
@@ -137,12 +138,22 @@ async fn cluster(ctx: Ctx) -> Answer {
 struct FindingsView {
     /// Empty if all is well.
     findings: Vec<FindingView>,
+    /// Null if `ordain db backup` has made none.
+    last_backup: Option<BackupView>,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "LastBackup")]
+struct BackupView {
+    at: ApiTime,
+    /// Where it was written.
+    place: String,
 }
 
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "Finding")]
 struct FindingView {
-    /// clock, coordinator, health, policy or pool file.
+    /// backup, certificates, clock, coordinator, health, lost keys, name server, policy, pool file or updates.
     #[schemars(example = &"clock")]
     check: String,
     /// What is wrong, and where.
@@ -162,7 +173,10 @@ async fn findings(ctx: Ctx) -> Answer {
         )),
     }
     let view = |Finding { check, problem, fix }| FindingView { check, problem, fix };
-    Ok(json(&mut HttpResponse::Ok(), &FindingsView { findings: found.into_iter().map(view).collect() }))
+    let findings = found.into_iter().map(view).collect();
+    let last = ctx.central_if_known(GetLastBackup).await?;
+    let last_backup = last.map(|last| BackupView { at: ApiTime(last.at), place: last.place });
+    Ok(json(&mut HttpResponse::Ok(), &FindingsView { findings, last_backup }))
 }
 
 #[derive(Serialize, JsonSchema)]

@@ -42,11 +42,13 @@ pub(crate) async fn read_findings(
     now: Timestamp,
     heartbeat_interval: Duration,
 ) -> Result<Vec<Finding>, StoreError> {
-    let since = statuses::now(tx, now).await?.minus(heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS));
+    let now = statuses::now(tx, now).await?;
+    let since = now.minus(heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS));
     let mut found =
         setup::findings(&statuses::running(tx).await?, since, &deployment::current_definitions(tx).await?);
     let held = key_holds::list(tx, MAX_HELD_ZONES).await?;
     found.extend(held.iter().map(|(zone, hold)| hold.finding(zone)));
+    found.extend(super::alarms::findings(tx, now).await?);
     Ok(found)
 }
 

@@ -12,8 +12,10 @@ use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::pool::{Nameserver, Pool};
 use crate::domain::service::activity::{self, ActivityStep};
+use crate::domain::service::alarm::Alarm;
 use crate::domain::time::Timestamp;
 use crate::store::repo::admin::overview::{self, Backlog, Failing};
+use crate::store::repo::admin::{alarms, statuses};
 use crate::store::repo::{pools, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
@@ -47,13 +49,15 @@ async fn read_overview(tx: &mut dyn Tx, now: Timestamp) -> Result<PropagationOve
         let reason = detailed_reason(tx, &zone, pool).await?.unwrap_or_default();
         error_zones.push(ErrorZone { id, name: zone.name, project_id: zone.project_id, reason });
     }
+    let database_now = statuses::now(tx, now).await?;
+    let raised = alarms::raised(tx, database_now).await?;
     let lag = |pool: &Pool| PoolLag {
         id: pool.id,
         name: pool.name.clone(),
         nameservers: pool
             .nameservers
             .iter()
-            .map(|one| server_lag(pool, one, &backlogs, &failing, now))
+            .map(|one| server_lag(pool, one, &backlogs, &failing, raised.get(&alarms::subject(one.id)), now))
             .collect(),
     };
     Ok(PropagationOverview { pools: pools.iter().map(lag).collect(), error_count, error_zones })
@@ -64,6 +68,7 @@ fn server_lag(
     server: &Nameserver,
     backlogs: &[Backlog],
     failing: &[Failing],
+    alarm: Option<&Alarm>,
     now: Timestamp,
 ) -> ServerLag {
     let backlog = backlogs.iter().find(|backlog| backlog.nameserver == server.id);
@@ -75,7 +80,7 @@ fn server_lag(
         at: server.at.clone(),
         zones_behind: backlog.map_or(0, |backlog| backlog.zones),
         lag_seconds: since.map_or(0, |since| now.since(since).as_secs()),
-        error: problem.map(|problem| problem.summary.clone()),
+        error: alarm.map(|alarm| &alarm.reason).or(problem.map(|problem| &problem.summary)).cloned(),
     }
 }
 

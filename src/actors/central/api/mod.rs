@@ -4,6 +4,7 @@
 //! - Message values are already syntactically valid.
 //! - A reply reflects the database after the change, and is sent only once the change is durable.
 
+pub(crate) mod alarms;
 pub(crate) mod aliases;
 pub(crate) mod apex;
 pub(crate) mod audit;
@@ -68,6 +69,7 @@ impl Service for Central {
 }
 
 tables! {
+    alarms,
     aliases,
     apex,
     audit,

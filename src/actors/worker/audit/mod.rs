@@ -4,6 +4,7 @@
 //! - A server that does not answer is counted, but changes no zone.
 //! - A difference is reported only after central has confirmed that the zone did not change meanwhile.
 
+mod probes;
 mod signatures;
 mod unknown_zones;
 

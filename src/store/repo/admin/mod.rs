@@ -1,6 +1,8 @@
 //! Tables that operators manage, and service bookkeeping.
 
+pub(crate) mod alarms;
 pub(crate) mod api_tokens;
+pub(crate) mod backups;
 pub mod blacklists;
 pub(crate) mod deployment;
 pub(crate) mod gauges;

@@ -1,0 +1,145 @@
+//! Handlers for [`crate::actors::central::api::alarms`], and the check for an overdue backup.
+//!
+//! Invariants:
+//! - While all is well, nothing is written.
+//! - Times are those of the database's host.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use crate::actors::central::CentralService;
+use crate::actors::central::api::alarms::{FindServerProbes, GetLastBackup, ReportServer, ServerProbe};
+use crate::actors::central::error::CentralError;
+use crate::actors::central::policy::authorize::expect_worker;
+use crate::domain::auth::policy::Target;
+use crate::domain::auth::policy::rules::Rule;
+use crate::domain::service::alarm::{self, BACKUP, Failure, LastBackup};
+use crate::domain::service::finding::Finding;
+use crate::domain::time::Timestamp;
+use crate::store::repo::admin::{alarms, backups, statuses};
+use crate::store::repo::identity;
+use crate::store::{Store, StoreError, Tx};
+use crate::transport::{Cx, Fault, Handle};
+
+/// A server that lacks one zone is a matter for the audit. It fails only if it serves none of this many.
+const SAMPLE_SIZE: usize = 3;
+
+/// Returns the raised alarms as findings. That of a server which has left its pool is not among them.
+pub(super) async fn findings(tx: &mut dyn Tx, now: Timestamp) -> Result<Vec<Finding>, StoreError> {
+    let (raised, mut found) = (alarms::raised(tx, now).await?, Vec::new());
+    if raised.is_empty() {
+        return Ok(found);
+    }
+    for one in alarms::servers(tx).await? {
+        let failing = raised.get(&alarms::subject(one.server.id));
+        found.extend(failing.map(|failing| alarm::server_finding(&one.pool, &one.server.at, failing)));
+    }
+    found.extend(raised.get(BACKUP).map(|overdue| alarm::backup_finding(&overdue.reason)));
+    Ok(found)
+}
+
+impl Handle<FindServerProbes> for CentralService {
+    async fn handle(&self, cx: &Cx, _: FindServerProbes) -> Result<Vec<ServerProbe>, Fault> {
+        expect_worker(cx)?;
+        Ok(self.store.read(|tx| Box::pin(probes(tx))).await.map_err(CentralError::Store)?)
+    }
+}
+
+async fn probes(tx: &mut dyn Tx) -> Result<Vec<ServerProbe>, StoreError> {
+    let (recorded, mut samples, mut probes) = (alarms::recorded(tx).await?, HashMap::new(), Vec::new());
+    for one in alarms::servers(tx).await? {
+        let zones = match samples.remove(&one.pool_id) {
+            Some(zones) => zones,
+            None => alarms::sample(tx, one.pool_id, SAMPLE_SIZE).await?,
+        };
+        samples.insert(one.pool_id, zones.clone());
+        let has_failed = recorded.contains_key(&alarms::subject(one.server.id));
+        probes.push(ServerProbe { server: one.server, zones, has_failed });
+    }
+    Ok(probes)
+}
+
+impl Handle<ReportServer> for CentralService {
+    async fn handle(&self, cx: &Cx, m: ReportServer) -> Result<(), Fault> {
+        expect_worker(cx)?;
+        let (subject, own) = (alarms::subject(m.server.id), self.clock.now());
+        let (subject, failure) = (subject.as_str(), m.failure.as_ref());
+        let stored = self.store.transact(|tx| Box::pin(store_result(tx, subject, failure, own))).await;
+        if stored.map_err(CentralError::Store)? {
+            let server = &m.server.at;
+            match failure {
+                Some(failure) => tracing::error!(%server, reason = %failure.reason, "name server is failing"),
+                None => tracing::info!(%server, "name server has recovered"),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns true if the result of a check raises or clears its alarm.
+async fn store_result(
+    tx: &mut dyn Tx,
+    subject: &str,
+    failure: Option<&Failure>,
+    own: Timestamp,
+) -> Result<bool, StoreError> {
+    let Some(failure) = failure else { return alarms::clear(tx, subject).await };
+    let now = statuses::now(tx, own).await?;
+    alarms::fail(tx, subject, failure, now).await
+}
+
+impl Handle<GetLastBackup> for CentralService {
+    async fn handle(&self, cx: &Cx, _: GetLastBackup) -> Result<Option<LastBackup>, Fault> {
+        self.allow(cx, Rule::FindServiceStatuses, &Target::default())?;
+        Ok(self.store.read(|tx| Box::pin(backups::last(tx))).await.map_err(CentralError::Store)?)
+    }
+}
+
+/// What a check of the backups has to write.
+enum BackupState {
+    NewlyExpected(Timestamp),
+    Overdue(String),
+    Recovered,
+    Unchanged,
+}
+
+/// Raises or clears the alarm for an overdue backup. It is called every `interval`, and `own` is this host's time.
+pub(crate) async fn check_backup(
+    store: &Store,
+    max_age: Duration,
+    interval: Duration,
+    own: Timestamp,
+) -> Result<(), StoreError> {
+    let failure = match store.read(|tx| Box::pin(backup_state(tx, max_age, own))).await? {
+        BackupState::Unchanged => return Ok(()),
+        BackupState::NewlyExpected(now) => {
+            return store.transact(|tx| Box::pin(backups::expect(tx, now))).await;
+        }
+        BackupState::Overdue(reason) => Some(Failure { reason, grace: Duration::ZERO, interval }),
+        BackupState::Recovered => None,
+    };
+    let failure = failure.as_ref();
+    if store.transact(|tx| Box::pin(store_result(tx, BACKUP, failure, own))).await? {
+        match failure {
+            Some(failure) => tracing::warn!(reason = %failure.reason, "backup is overdue"),
+            None => tracing::info!("backup is no longer overdue"),
+        }
+    }
+    Ok(())
+}
+
+async fn backup_state(tx: &mut dyn Tx, max_age: Duration, own: Timestamp) -> Result<BackupState, StoreError> {
+    let now = statuses::now(tx, own).await?;
+    let Some(expected) = backups::expected_since(tx).await? else {
+        return Ok(BackupState::NewlyExpected(now));
+    };
+    // A restored database knows only of backups before the one that it came from.
+    let expected = identity::get(tx).await?.latest_restore(now).map_or(expected, |at| at.max(expected));
+    let last = backups::last(tx).await?;
+    if let Some(reason) = alarm::overdue_backup(last.as_ref(), expected, max_age, now) {
+        return Ok(BackupState::Overdue(reason));
+    }
+    // An alarm that has not expired is that of a central with a shorter max_age.
+    let has_expired = alarms::recorded(tx).await?.get(BACKUP).is_some_and(|at| *at <= now);
+    Ok(if has_expired { BackupState::Recovered } else { BackupState::Unchanged })
+}

@@ -1,0 +1,41 @@
+//! Messages about failing name servers and about backups.
+
+use serde::{Deserialize, Serialize};
+
+use super::Central;
+use crate::domain::dns::name::Name;
+use crate::domain::pool::Nameserver;
+use crate::domain::service::alarm::{Failure, LastBackup};
+use crate::rpcs;
+
+rpcs! { @visibility pub(crate), Central;
+    "find_server_probes" FindServerProbes => Vec<ServerProbe>, repeatable;
+    "report_server"      ReportServer     => (), repeatable;
+    "get_last_backup"    GetLastBackup    => Option<LastBackup>, repeatable;
+}
+
+/// Returns the name servers of all pools, with zones to query them for. Only services may send it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FindServerProbes;
+
+/// An item of the reply to [`FindServerProbes`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ServerProbe {
+    pub(crate) server: Nameserver,
+    /// A few zones of its pool, and for each whether it is ACTIVE.
+    pub(crate) zones: Vec<(Name, bool)>,
+    /// A failure is recorded, so a success must be reported.
+    pub(crate) has_failed: bool,
+}
+
+/// Reports the result of a probe. Only services may send it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ReportServer {
+    pub(crate) server: Nameserver,
+    /// `None` if the server serves a zone.
+    pub(crate) failure: Option<Failure>,
+}
+
+/// Returns the newest backup that has been recorded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct GetLastBackup;

@@ -1,0 +1,82 @@
+//! Queries every name server for a few zones at short intervals, because a round of the audit can take hours.
+//!
+//! Invariants:
+//! - Every worker probes every server, and one success ends a failure. The grace spans several probes, so a server
+//!   that some worker reaches raises no alarm.
+//! - A probe changes no zone.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::stream::{self, StreamExt as _};
+
+use crate::actors::central::api::alarms::{FindServerProbes, ReportServer, ServerProbe};
+use crate::actors::worker::WorkerService;
+use crate::actors::worker::propagate::context::PropagationContext;
+use crate::dns::client::PollAnswer;
+use crate::domain::service::alarm::Failure;
+use crate::sync::spawn::SpawnBoxed as _;
+
+const HEARTBEATS_PER_PROBE: u32 = 2;
+const MIN_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_TIMEOUT: Duration = Duration::from_secs(5);
+/// The intervals, each with one timeout, for which a server must fail.
+const GRACE_INTERVALS: u32 = 3;
+const MAX_CONCURRENT_SERVERS: usize = 256;
+
+impl WorkerService {
+    /// Probes the name servers until this worker stops.
+    pub(crate) fn probe_servers(&self, heartbeat_interval: Duration) {
+        let interval = heartbeat_interval.saturating_mul(HEARTBEATS_PER_PROBE).max(MIN_INTERVAL);
+        let (ctx, stop) = (Arc::clone(&self.core.ctx), self.core.ctx.stop.clone());
+        self.core.ctx.tasks.spawn_boxed(async move {
+            stop.run_until_cancelled(run(ctx, interval)).await;
+        });
+    }
+}
+
+async fn run(ctx: Arc<PropagationContext>, interval: Duration) {
+    loop {
+        tokio::time::sleep(interval).await;
+        match ctx.central.call(FindServerProbes).await {
+            Ok(found) => {
+                let probes: Vec<_> =
+                    found.into_iter().map(|one| probe(Arc::clone(&ctx), one, interval)).collect();
+                stream::iter(probes).buffer_unordered(MAX_CONCURRENT_SERVERS).collect::<Vec<()>>().await;
+            }
+            // The health check reports a missing central, and one of an earlier release lacks the message.
+            Err(fault) => tracing::debug!(%fault, "failed to list the name servers to probe"),
+        }
+    }
+}
+
+/// Reports nothing if the answers prove nothing: a server need not have a zone that is not ACTIVE.
+async fn probe(ctx: Arc<PropagationContext>, probe: ServerProbe, interval: Duration) {
+    let ServerProbe { server, zones, has_failed } = probe;
+    let timeout = ctx.config.poll_timeout.min(MAX_TIMEOUT);
+    let (mut serves, mut has_answered, mut reason) = (false, false, None);
+    for (zone, is_active) in &zones {
+        match ctx.poll_within(&server.at, server.tsigkey_id, zone, timeout).await {
+            PollAnswer::Serial(_) => {
+                serves = true;
+                break;
+            }
+            PollAnswer::NoZone(code) | PollAnswer::Broken(code) => {
+                has_answered = true;
+                if *is_active {
+                    reason = Some(format!("does not serve its zones ({code})"));
+                }
+            }
+            PollAnswer::NoAnswer(_) => {}
+        }
+    }
+    let is_silent = !has_answered && !zones.is_empty();
+    let reason = reason.or_else(|| is_silent.then(|| String::from("does not answer"))).filter(|_| !serves);
+    let grace = interval.saturating_add(timeout).saturating_mul(GRACE_INTERVALS);
+    let failure = reason.map(|reason| Failure { reason, grace, interval });
+    if (failure.is_some() || (serves && has_failed))
+        && let Err(fault) = ctx.central.call(ReportServer { server, failure }).await
+    {
+        tracing::debug!(%fault, "failed to report the probe of a name server");
+    }
+}

@@ -1,0 +1,104 @@
+//! Trouble that periodic checks find: a failing name server, an overdue backup, a certificate that soon expires.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::finding::Finding;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::time::Timestamp;
+
+pub(crate) const NAME_SERVER: &str = "name server";
+pub(crate) const BACKUP: &str = "backup";
+pub(crate) const CERTIFICATES: &str = "certificates";
+/// The checks whose findings are logged where they are detected.
+pub(crate) const CHECKS: [&str; 3] = [NAME_SERVER, BACKUP, CERTIFICATES];
+
+/// What a slow or restarting check may take beyond its schedule.
+const MAX_DELAY: Duration = Duration::from_secs(120);
+
+/// A failure that a check has seen.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Failure {
+    pub(crate) reason: String,
+    /// How long failures must last, without any check succeeding, to raise the alarm.
+    pub(crate) grace: Duration,
+    /// The interval of the check.
+    pub(crate) interval: Duration,
+}
+
+impl Failure {
+    /// When the failure stops counting, unless a check sees it again.
+    pub(crate) fn expires_at(&self, now: Timestamp) -> Timestamp {
+        now.plus(self.interval.saturating_mul(3).saturating_add(MAX_DELAY))
+    }
+}
+
+/// A raised alarm.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Alarm {
+    pub(crate) reason: String,
+    pub(crate) since: Timestamp,
+}
+
+/// The newest backup that has succeeded.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LastBackup {
+    pub(crate) at: Timestamp,
+    pub(crate) place: String,
+}
+
+pub(crate) fn server_finding(pool: &str, server: &HostPort, alarm: &Alarm) -> Finding {
+    let (reason, since) = (&alarm.reason, alarm.since.to_text());
+    Finding::new(
+        NAME_SERVER,
+        format!("the name server {server} of the pool {pool} {reason}, since {since}"),
+        "start or repair it (`ordain doctor` tests it), or remove it from the pool file",
+    )
+}
+
+pub(crate) fn backup_finding(reason: &str) -> Finding {
+    let fix = "run `ordain db backup`, and see the log of the timer or job that should run it";
+    Finding::new(BACKUP, reason, fix)
+}
+
+pub(crate) fn certificate_finding(host: &str, key: &str, problem: &str) -> Finding {
+    Finding::new(CERTIFICATES, format!("on {host}, {key} {problem}"), "renew the certificate")
+}
+
+/// Describes the lack of a backup, if one is overdue. The age counts from `expected_since` at the earliest.
+pub(crate) fn overdue_backup(
+    last: Option<&LastBackup>,
+    expected_since: Timestamp,
+    max_age: Duration,
+    now: Timestamp,
+) -> Option<String> {
+    let start = last.map_or(expected_since, |last| last.at.max(expected_since));
+    (now.since(start) > max_age).then(|| match last {
+        Some(last) => format!("the last backup, of {}, is older than [backup] max_age", last.at.to_text()),
+        None => String::from("no backup has been made, although [backup] max_age has passed"),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn age_of_a_backup_counts_from_when_it_was_expected_at_the_earliest() {
+        let day = |number: i64| Timestamp::from_micros(number * 86_400_000_000);
+        for (last, expected_since, is_overdue) in [
+            (None, 9, false),
+            (None, 7, true),
+            (Some(9), 0, false),
+            (Some(7), 0, true),
+            (Some(1), 9, false),
+            (Some(11), 0, false),
+        ] {
+            let last = last.map(|at| LastBackup { at: day(at), place: String::new() });
+            let max_age = Duration::from_secs(2 * 86_400);
+            let found = overdue_backup(last.as_ref(), day(expected_since), max_age, day(10));
+            assert_eq!(found.is_some(), is_overdue, "{last:?} {expected_since}");
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! The failures that periodic checks have seen.
+//!
+//! Invariant: of any number of concurrent transactions, one raises an alarm and one clears it, so each is logged once.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
+use crate::domain::ids::{NameserverId, PoolId};
+use crate::domain::pool::Nameserver;
+use crate::domain::service::alarm::{Alarm, Failure};
+use crate::domain::time::Timestamp;
+use crate::store::driver::Tx;
+use crate::store::error::StoreError;
+use crate::store::row::Row;
+use crate::store::value::args;
+
+/// How long an expired row is kept, such as that of a removed name server.
+const RETENTION: Duration = Duration::from_secs(7 * 86_400);
+/// The zones of a pool from which its sample is chosen.
+const MAX_CANDIDATES: u32 = 32;
+
+/// A name server with its pool.
+pub(crate) struct PoolServer {
+    pub(crate) pool_id: PoolId,
+    pub(crate) pool: String,
+    pub(crate) server: Nameserver,
+}
+
+/// The subject of a name server's alarm.
+pub(crate) fn subject(server: NameserverId) -> String {
+    server.uuid().to_string()
+}
+
+/// Records a failure. Returns true if that raises the alarm.
+pub(crate) async fn fail(
+    tx: &mut dyn Tx,
+    subject: &str,
+    failure: &Failure,
+    now: Timestamp,
+) -> Result<bool, StoreError> {
+    // The time in which nothing was checked does not count towards the grace.
+    let sql = "INSERT INTO alarms (subject, reason, since, expires_at, is_raised) VALUES ($1, $2, $3, $4, $5) \
+               ON CONFLICT (subject) DO UPDATE SET reason = excluded.reason, expires_at = excluded.expires_at, \
+               since = CASE WHEN alarms.expires_at < excluded.since AND NOT alarms.is_raised \
+               THEN excluded.since ELSE alarms.since END";
+    tx.run(sql, args![subject, failure.reason.as_str(), now, failure.expires_at(now), false]).await?;
+    tx.run("DELETE FROM alarms WHERE expires_at < $1", args![now.minus(RETENTION)]).await?;
+    let sql = "UPDATE alarms SET is_raised = $1 WHERE subject = $2 AND NOT is_raised AND since <= $3";
+    Ok(tx.run(sql, args![true, subject, now.minus(failure.grace)]).await? > 0)
+}
+
+/// Forgets a failure. Returns true if its alarm was raised.
+pub(crate) async fn clear(tx: &mut dyn Tx, subject: &str) -> Result<bool, StoreError> {
+    let row = tx.row("DELETE FROM alarms WHERE subject = $1 RETURNING is_raised", args![subject]).await?;
+    row.map_or(Ok(false), |mut row| row.bool("is_raised"))
+}
+
+/// Makes a failure stop counting, and leaves it to the next check to clear it.
+pub(crate) async fn expire(tx: &mut dyn Tx, subject: &str, now: Timestamp) -> Result<(), StoreError> {
+    tx.run("UPDATE alarms SET expires_at = $1 WHERE subject = $2", args![now, subject]).await.map(drop)
+}
+
+/// Returns when each recorded failure expires, by subject.
+pub(crate) async fn recorded(tx: &mut dyn Tx) -> Result<BTreeMap<String, Timestamp>, StoreError> {
+    let rows = tx.rows("SELECT subject, expires_at FROM alarms", args![]).await?;
+    rows.into_iter().map(|mut row| Ok((row.text("subject")?, row.time("expires_at")?))).collect()
+}
+
+/// Returns the alarms that are raised and have not expired, by subject.
+pub(crate) async fn raised(tx: &mut dyn Tx, now: Timestamp) -> Result<BTreeMap<String, Alarm>, StoreError> {
+    let sql = "SELECT subject, reason, since FROM alarms WHERE is_raised AND expires_at > $1";
+    let read = |mut row: Row| {
+        Ok((row.text("subject")?, Alarm { reason: row.text("reason")?, since: row.time("since")? }))
+    };
+    tx.rows(sql, args![now]).await?.into_iter().map(read).collect()
+}
+
+/// Returns the name servers of all pools, pool by pool. It reads no secret.
+pub(crate) async fn servers(tx: &mut dyn Tx) -> Result<Vec<PoolServer>, StoreError> {
+    let sql = "SELECT n.id, n.pool_id, p.name, n.host, n.port, n.tsigkey_id \
+               FROM pool_nameservers n JOIN pools p ON p.id = n.pool_id ORDER BY p.name, n.host, n.port";
+    let read = |mut row: Row| {
+        let at = HostPort::new(row.text("host")?, row.number("port")?);
+        let server = Nameserver { id: row.id("id")?, at, tsigkey_id: row.id_opt("tsigkey_id")? };
+        Ok(PoolServer { pool_id: row.id("pool_id")?, pool: row.text("name")?, server })
+    };
+    tx.rows(sql, args![]).await?.into_iter().map(read).collect()
+}
+
+/// Returns up to `limit` zones of a pool, ACTIVE ones first, and for each whether it is ACTIVE.
+pub(crate) async fn sample(
+    tx: &mut dyn Tx,
+    pool: PoolId,
+    limit: usize,
+) -> Result<Vec<(Name, bool)>, StoreError> {
+    let sql = format!(
+        "SELECT name, status FROM zones WHERE pool_id = $1 AND deleted = '0' AND kind <> 'CATALOG' \
+         ORDER BY id LIMIT {MAX_CANDIDATES}"
+    );
+    let mut zones = Vec::new();
+    for mut row in tx.rows(sql, args![pool]).await? {
+        zones.push((row.name("name")?, row.text("status")? == "ACTIVE"));
+    }
+    zones.sort_by_key(|(_, is_active)| !*is_active);
+    zones.truncate(limit);
+    Ok(zones)
+}
