@@ -24,6 +24,7 @@ mod pool;
 mod serve;
 mod service;
 mod sink;
+mod status;
 mod stop;
 mod token;
 mod zone;
@@ -75,6 +76,9 @@ enum Command {
     /// Check what the services of one process need: broker, database, Raft cluster, name servers and certificates.
     /// Changes nothing, and exits with 1 if it finds a problem.
     Doctor(doctor::Doctor),
+    /// Show the services, name servers, zones in ERROR, findings and last backup. Exits with 0 if all is well, 1 for
+    /// a warning, 2 if critical, and 3 if unknown.
+    Status(status::StatusCommand),
     /// Manage name server pools.
     #[command(subcommand)]
     Pool(pool::PoolCommand),
@@ -135,6 +139,7 @@ fn run_command(command: Command) -> anyhow::Result<ExitCode> {
         Command::Migrate(migrate) => migrate.run().map(success),
         Command::Config(config) => config.run().map(success),
         Command::Doctor(doctor) => doctor.run(),
+        Command::Status(status) => status.run(),
         Command::Pool(pool) => pool.run().map(success),
         Command::Policy(policy) => policy.run(),
         Command::Cluster(cluster) => cluster.run().map(success),

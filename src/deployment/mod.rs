@@ -31,6 +31,8 @@ mod services;
 pub mod singleton;
 mod stale_sessions;
 mod startup_retry;
+#[doc(hidden)]
+pub mod status;
 mod telemetry;
 mod token_floor;
 #[doc(hidden)]

@@ -30,6 +30,7 @@ mod single_sign_on;
 mod slashes;
 mod slow;
 mod split_horizon;
+mod status;
 #[path = "../support/mod.rs"]
 mod support;
 mod tokens;

@@ -39,7 +39,8 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 
 pub(crate) use self::admin::alarms::check_backup;
-pub(crate) use self::admin::deployment::{Membership, read_findings};
+pub(crate) use self::admin::deployment::{MAX_MISSED_HEARTBEATS, Membership, read_findings};
+pub(crate) use self::admin::overview::read_overview;
 use self::batching::Queues;
 pub(crate) use self::dnssec::restored_keys::take_over_keys;
 use self::notifications::Emitter;

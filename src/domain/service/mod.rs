@@ -15,3 +15,4 @@ pub mod shard_lease;
 pub(crate) mod standing;
 pub mod status;
 pub mod tick;
+pub(crate) mod verdict;

@@ -22,7 +22,7 @@ use crate::transport::{Cx, Fault, Handle};
 /// How long [`DescribeDatabase`] waits for the database before it answers with the id alone.
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
 /// An instance is left out of the findings once it has missed this many heartbeats.
-const MAX_MISSED_HEARTBEATS: u32 = 3;
+pub(crate) const MAX_MISSED_HEARTBEATS: u32 = 3;
 /// The findings name this many of the zones whose keys a restore has lost. All of them are in ERROR.
 const MAX_HELD_ZONES: u32 = 20;
 

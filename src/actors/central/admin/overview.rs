@@ -38,7 +38,10 @@ impl Handle<GetPropagationOverview> for CentralService {
     }
 }
 
-async fn read_overview(tx: &mut dyn Tx, now: Timestamp) -> Result<PropagationOverview, StoreError> {
+pub(crate) async fn read_overview(
+    tx: &mut dyn Tx,
+    now: Timestamp,
+) -> Result<PropagationOverview, StoreError> {
     let pools = pools::list(tx).await?;
     let (backlogs, failing) = (overview::backlogs(tx).await?, overview::failing(tx).await?);
     let (error_count, ids) = overview::zones_in_error(tx, MAX_ERROR_ZONES).await?;

@@ -51,6 +51,12 @@ pub(crate) async fn running(tx: &mut dyn Tx) -> Result<Vec<ServiceStatus>, Store
     tx.rows(sql, args![]).await?.into_iter().map(table::read).collect()
 }
 
+/// Returns all instances, whatever their status.
+pub(crate) async fn all(tx: &mut dyn Tx) -> Result<Vec<ServiceStatus>, StoreError> {
+    let sql = format!("SELECT {COLUMNS} FROM service_statuses s");
+    tx.rows(sql, args![]).await?.into_iter().map(table::read).collect()
+}
+
 /// Returns the instances of one service, whatever their status.
 pub(crate) async fn of_service(tx: &mut dyn Tx, service: &str) -> Result<Vec<ServiceStatus>, StoreError> {
     tx.expect_one();

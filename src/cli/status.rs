@@ -1,0 +1,39 @@
+//! `ordain status`: prints the state of a deployment, and exits as a Nagios plugin does.
+
+use std::process::ExitCode;
+
+use clap::Args;
+use ordain::config::designate::Needs;
+use ordain::deployment::status::{self, Status};
+
+use super::Configured;
+
+#[derive(Debug, Args)]
+pub(super) struct StatusCommand {
+    #[command(flatten)]
+    from: Configured,
+    /// Print the result as JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+impl StatusCommand {
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        // The usual exit codes of failures would mean a warning, or critical.
+        let found = self.read().unwrap_or_else(|error| Status::unknown(super::format_error_chain(&error)));
+        match self.json {
+            true => super::print_stdout(format_args!("{}\n", serde_json::to_string_pretty(&found)?))?,
+            false => super::print_stdout(&found)?,
+        }
+        Ok(ExitCode::from(found.exit_code()))
+    }
+
+    fn read(&self) -> anyhow::Result<Status> {
+        let (settings, mut found) = (self.from.settings(Needs::DATABASE)?, None);
+        super::run_in_system(async {
+            found = Some(status::read(&settings).await);
+            Ok(())
+        })?;
+        found.ok_or_else(|| anyhow::anyhow!("the status was not read"))
+    }
+}
