@@ -1,6 +1,8 @@
 //! The options that locate the configuration: Ordain's TOML file, and Designate's files and directories.
 //!
-//! Invariant: a configuration that the command line names wins over a file that the environment names.
+//! Invariants:
+//! - A configuration that the command line names wins over a file that the environment names.
+//! - Outside the container image, the file of `ordain init` is read only if no option or variable configures anything.
 
 use std::path::{Path, PathBuf};
 
@@ -13,6 +15,8 @@ use ordain::config::load::{ConfigError, Sources};
 use ordain::config::{Config, DatabaseUrl, Settings, ValidationError};
 use ordain::deployment::ServiceName;
 use ordain::store::Store;
+
+use super::default_files;
 
 /// Location of the configuration.
 #[derive(Debug, Args)]
@@ -32,12 +36,20 @@ pub(super) struct Configured {
     /// Variables that take precedence over the environment.
     #[arg(skip)]
     overrides: Vec<(String, String)>,
+    /// Without any configuration, the built-in defaults apply instead of the file of `ordain init`.
+    #[arg(skip)]
+    ignores_init_file: bool,
 }
 
 impl Configured {
     /// Overrides the key with this dotted path, whatever else sets it.
     pub(super) fn set(&mut self, key: &str, value: String) {
         self.overrides.push((format!("ORDAIN__{}", key.replace('.', "__").to_uppercase()), value));
+    }
+
+    /// For a command that must not depend on a server that is set up on this host.
+    pub(super) const fn ignore_init_file(&mut self) {
+        self.ignores_init_file = true;
     }
 
     /// Reads /etc/designate even if no option names one of Designate's files.
@@ -77,6 +89,7 @@ impl Configured {
     }
 
     fn read(&self, needs: Needs, with_database: bool) -> Result<(Settings, Vec<String>), ConfigError> {
+        self.announce()?;
         let (mut settings, warnings) = match self.designate(self.base_file(), needs)? {
             Some(loaded) => (loaded.settings, loaded.warnings),
             None => (self.sources().load_for(needs, with_database)?, Vec::new()),
@@ -95,6 +108,7 @@ impl Configured {
     }
 
     pub(super) fn show(&self) -> Result<String, ConfigError> {
+        self.announce()?;
         let Some(loaded) = self.designate(self.base_file(), Needs::PRINT)? else {
             return self.sources().show();
         };
@@ -117,13 +131,31 @@ impl Configured {
     }
 
     /// The TOML file that overrides Designate's files, or that is the whole configuration.
-    fn own_file(&self) -> Option<PathBuf> {
+    pub(super) fn own_file(&self) -> Option<PathBuf> {
+        let is_overridden = self.origin.is_variable && !self.designate.0.is_empty();
+        let is_used = self.data_dir.is_none() && !is_overridden;
+        self.default_file().or_else(|| self.config.clone().filter(|_| is_used))
+    }
+
+    /// The file that applies because nothing names a configuration.
+    fn default_file(&self) -> Option<PathBuf> {
         let is_variable = self.origin.is_variable;
-        if !self.designate.0.is_empty() {
-            return self.config.clone().filter(|_| !is_variable);
-        }
         let is_unset = self.config.as_ref().is_none_or(|path| is_variable && path.as_os_str().is_empty());
-        default_file().filter(|_| is_unset).or_else(|| self.config.clone())
+        if !is_unset || !self.designate.0.is_empty() || self.data_dir.is_some() {
+            return None;
+        }
+        let searches =
+            !self.ignores_init_file && self.config.is_none() && !default_files::has_key_variables();
+        default_files::of_image()
+            .or_else(|| searches.then(default_files::of_init).filter(|file| default_files::may_exist(file)))
+    }
+
+    /// A service's stderr is a log, so it gets no plain line.
+    fn announce(&self) -> Result<(), ConfigError> {
+        match self.default_file() {
+            Some(file) if !self.ignores_init_file => default_files::announce(&file),
+            _ => Ok(()),
+        }
     }
 
     fn sources(&self) -> Sources {
@@ -141,11 +173,6 @@ impl Configured {
             .then(|| Files::new(inputs.clone()).load_over(base, &self.sources(), needs))
             .transpose()
     }
-}
-
-/// The file of a command for which nothing names a configuration. The container image sets the variable.
-pub(super) fn default_file() -> Option<PathBuf> {
-    std::env::var_os("ORDAIN_DEFAULT_CONFIG").filter(|path| !path.is_empty()).map(PathBuf::from)
 }
 
 /// Where the value of `--config` came from, which a derived parser would lose. It adds no options.

@@ -11,6 +11,7 @@ mod config;
 mod configured;
 mod database_name;
 mod db;
+mod default_files;
 mod designate;
 mod dev;
 mod doctor;

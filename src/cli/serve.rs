@@ -45,7 +45,8 @@ impl Serve {
         Self { from, services: vec![service], log, program: Some(format!("designate-{}", service.as_str())) }
     }
 
-    pub(super) fn run(self) -> anyhow::Result<()> {
+    pub(super) fn run(mut self) -> anyhow::Result<()> {
+        self.from.ignore_init_file();
         let all = self.services.is_empty();
         let names: Vec<ServiceName> = if all {
             ServiceName::ALL.iter().copied().filter(|name| *name != ServiceName::Sink).collect()

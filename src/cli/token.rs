@@ -18,11 +18,13 @@ use ordain::store::StoreError;
 use ordain::store::repo::admin::static_tokens;
 use serde_json::json;
 
-use super::Configured;
 use super::client::Connection;
 use super::client::token::{Restrictions, Selection};
+use super::{Configured, default_files};
 
 const SECONDS_PER_DAY: u64 = 86_400;
+const STATIC_NOTE: &str = "this is a static token, which the API and the console do not show; `ordain token list` and \
+                           `revoke` see it with --config. To create a token over the API, add --url";
 
 #[derive(Debug, Subcommand)]
 pub(super) enum TokenCommand {
@@ -116,8 +118,7 @@ impl FromArgMatches for Named {
             let given = ids.iter().filter_map(|id| matches.value_source(id));
             given.filter(|source| *source != ValueSource::DefaultValue).max()
         };
-        let has_keys = std::env::vars_os().any(|(name, _)| name.as_encoded_bytes().starts_with(b"ORDAIN__"));
-        let is_configured = has_keys || super::configured::default_file().is_some();
+        let is_configured = default_files::has_key_variables() || default_files::of_image().is_some();
         let file = source(&["config", "data_dir", "config-file", "config-dir"]);
         Ok(Self {
             database: file.or(is_configured.then_some(ValueSource::EnvVariable)),
@@ -190,6 +191,7 @@ fn create(Wanted { name, project, roles, user, days, restrictions, mut at }: Wan
         Ok(policy) => policy.role_warnings(&roles).iter().for_each(super::warn),
         Err(error) => super::warn(format_args!("the roles were not compared with the policy: {error}")),
     }
+    let is_implied = at.named.database != Some(ValueSource::CommandLine);
     super::run_in_system(async move {
         let store = open_store(&config).await?;
         super::prepare(&config, &store).await?;
@@ -202,6 +204,9 @@ fn create(Wanted { name, project, roles, user, days, restrictions, mut at }: Wan
             anyhow::bail!("a token named {} already exists", token.name);
         }
         inserted?;
+        if is_implied {
+            super::database_name::print_as("note", STATIC_NOTE);
+        }
         super::print_stdout(format_args!("{}\n", secret.reveal()))
     })
 }

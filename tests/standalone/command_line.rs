@@ -9,6 +9,7 @@ fn run(arguments: &[&str], stdout: Stdio) -> (Option<i32>, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_ordain"))
         .args(arguments)
         .env_remove("ORDAIN_CONFIG")
+        .env("ORDAIN_INIT_CONFIG", "/nonexistent/ordain.toml")
         .stdin(Stdio::null())
         .stdout(stdout)
         .stderr(Stdio::piped())

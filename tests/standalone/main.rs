@@ -8,6 +8,7 @@ mod backup;
 mod client;
 mod command_line;
 mod dead_aliases;
+mod default_file;
 mod designate_conf;
 mod designate_names;
 mod dev;

@@ -38,7 +38,8 @@ fn files() -> tempfile::TempDir {
 fn run(folder: &Path, variables: &[(&str, &str)], line: &str) -> (i32, String, String) {
     let mut words = line.split(' ');
     let mut command = Command::new(folder.join(words.next().unwrap()));
-    command.args(words).current_dir(folder).env_clear().envs(variables.iter().copied());
+    command.args(words).current_dir(folder).env_clear().env("ORDAIN_INIT_CONFIG", "absent.toml");
+    command.envs(variables.iter().copied());
     let output = command.output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     (output.status.code().unwrap(), text(output.stdout), text(output.stderr))

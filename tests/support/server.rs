@@ -247,7 +247,9 @@ pub(crate) fn configure_on(
 
 /// Runs `ordain` to completion. Returns its stdout, or its stderr on failure.
 pub(crate) fn run(arguments: &[&str]) -> Result<String, String> {
-    let output = Command::new(program()).args(arguments).output().unwrap();
+    let mut command = Command::new(program());
+    let output =
+        command.args(arguments).env("ORDAIN_INIT_CONFIG", "/nonexistent/ordain.toml").output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
 }

@@ -71,7 +71,11 @@ impl Printer<'_> {
 }
 
 impl Check {
-    pub(in crate::cli) fn run(self) -> anyhow::Result<ExitCode> {
+    pub(in crate::cli) fn run(mut self) -> anyhow::Result<ExitCode> {
+        // Any user may check a file, also one who may not read the server's configuration.
+        if !self.quotas {
+            self.from.ignore_init_file();
+        }
         let names_subjects = !self.hosted && !matches!(self.subjects.as_slice(), [file] if !file.is_dir());
         let mut printer = Printer {
             reading: &self.reading,

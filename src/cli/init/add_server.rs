@@ -33,7 +33,7 @@ const PAGE_SIZE: u32 = 500;
 pub(in crate::cli) struct AddServer {
     /// The configuration that `ordain init` wrote. With the default, ordain.service is reloaded or restarted, and the
     /// command waits until the new server has every zone.
-    #[arg(long, env = "ORDAIN_CONFIG", value_name = "FILE", default_value = PACKAGE_CONFIG)]
+    #[arg(long, env = "ORDAIN_CONFIG", value_name = "FILE", default_value_os_t = crate::cli::default_files::of_init())]
     config: PathBuf,
     /// Time limit for that wait.
     #[arg(long, default_value_t = 300, value_name = "SECONDS")]

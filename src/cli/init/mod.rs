@@ -46,7 +46,7 @@ pub(super) struct Init {
     #[arg(long)]
     start: bool,
     /// The configuration file to write. The pool file and the token go into its directory.
-    #[arg(long, env = "ORDAIN_CONFIG", value_name = "FILE", default_value = PACKAGE_CONFIG)]
+    #[arg(long, env = "ORDAIN_CONFIG", value_name = "FILE", default_value_os_t = super::default_files::of_init())]
     config: PathBuf,
     /// Directory for the database. Its owner is the user that runs the service.
     #[arg(long, value_name = "DIR", default_value = "/var/lib/ordain")]
