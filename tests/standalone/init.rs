@@ -10,6 +10,7 @@ use hickory_proto::rr::RecordType;
 
 use crate::support::client::Client as _;
 use crate::support::dns::answer;
+use crate::support::doctor::Diagnosis;
 use crate::support::part::program;
 use crate::support::ports::free_port;
 use crate::support::server::Server;
@@ -253,6 +254,13 @@ async fn second_server_gets_old_new_and_signed_zones() {
         .await;
     }
     until_async("all zones", async || first.as_admin("zone list").matches("ACTIVE").count() == 4).await;
+    let allowing = |networks: &str| {
+        let mut doctor = Command::new(program());
+        doctor.args(["doctor", "--services", "mdns", "--config"]).arg(first.path("etc/ordain.toml"));
+        Diagnosis::of(doctor.env("ORDAIN__MDNS__ALLOW_TRANSFER", networks))
+    };
+    allowing("127.0.0.1/32").passes("transfers", "is in [mdns] allow_transfer");
+    allowing("::1/128").finds("transfers", "is not in [mdns] allow_transfer", "add 127.0.0.1");
     // Compares every record, signatures included.
     first.run(0, "pool verify", "");
     // A zone that the first server has lost, as after a restore.

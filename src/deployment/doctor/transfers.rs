@@ -36,7 +36,9 @@ async fn may_transfer(settings: &Settings, survey: &PoolSurvey, target: &Target)
     if !is_meant {
         return skipped("none of its masters has a port of this mdns");
     }
-    if survey.transfer_key.is_some() {
+    // A joined server signs nothing, so a key for other servers does not admit it.
+    let is_joined = is_joined(target);
+    if survey.transfer_key.is_some() && (!is_joined || settings.mdns.query_enforce_tsig) {
         return skipped("there is a TSIG key, which allows transfers from any address");
     }
     let sign = "create a TSIG key with scope POOL, and have the server sign with it";
@@ -61,7 +63,7 @@ async fn may_transfer(settings: &Settings, survey: &PoolSurvey, target: &Target)
         }
         return skipped("this mdns does not show the pool, and is none of its masters");
     }
-    if !OWN_SERVERS.contains(&target.driver.as_str()) {
+    if !is_joined && !OWN_SERVERS.contains(&target.driver.as_str()) {
         return skipped("the addresses from which this kind of target transfers are unknown");
     }
     let host = target.notify_at().host;
@@ -75,6 +77,13 @@ async fn may_transfer(settings: &Settings, survey: &PoolSurvey, target: &Target)
     let addresses = addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let fix = format!("add {addresses} to [mdns] allow_transfer and restart mdns, or {sign}");
     Report::problem(CHECK, format!("{place} is not in [mdns] allow_transfer"), fix)
+}
+
+/// Whether `ordain pool add-server` wrote the target, which names the certificate after the server. Another
+/// `designate` target may be a cloud whose workers transfer from any address.
+fn is_joined(target: &Target) -> bool {
+    let files = target.description.as_ref().zip(target.options.get("api_ca_cert"));
+    target.driver == "designate" && files.is_some_and(|(name, file)| file.ends_with(&format!("/{name}.pem")))
 }
 
 /// Another port is right if it leads to an mdns all the same, which only a query can show.
