@@ -25,9 +25,10 @@ impl Doctor {
         let services = if self.services.is_empty() { ServiceName::ALL } else { &self.services };
         let (settings, warnings) = self.from.of_services(services)?;
         warnings.iter().for_each(super::warn);
+        let user = doctor::become_service_user(&settings, services, self.from.own_file().as_deref());
         let mut code = ExitCode::SUCCESS;
         super::run_in_system(async {
-            let report = doctor::examine(&settings, services).await;
+            let report = doctor::Report::from_iter([user, doctor::examine(&settings, services).await]);
             if !report.is_clean() {
                 code = ExitCode::FAILURE;
             }

@@ -103,7 +103,10 @@ fn ns_names_need_addresses_and_a_native_pool_the_port_of_mdns() {
     for (name, kind, address) in [(names[0], "AAAA", "2001:db8::1"), ("*.example.org.", "A", "192.0.2.1")] {
         server.post(&recordsets, json!({"name": name, "type": kind, "records": [address]})).is(202);
     }
-    doctor(folder, "--config ordain.toml").expect_clean().passes("NS names", "in the zone example.org.");
+    doctor(folder, "--config ordain.toml")
+        .expect_clean()
+        .passes("NS names", "in the zone example.org.")
+        .passes("listeners", "/udp is held by the service's own user");
 
     let mut listed: serde_json::Value =
         serde_json::from_str(&native_pool(&names, server.dns().port)).unwrap();
@@ -133,6 +136,17 @@ fn ns_names_need_addresses_and_a_native_pool_the_port_of_mdns() {
 
     server.kill();
     doctor(folder, "--config ordain.toml").expect_clean().skips("name server", "not running");
+}
+
+#[test]
+fn listeners_need_an_address_of_the_host_and_a_port_of_their_own() {
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, api) = (folder.path(), free_port());
+    configure(folder, api, "192.0.2.53:53".parse().unwrap(), &format!("health.listen = ['{api}']\n"));
+    doctor(folder, "--config ordain.toml")
+        .passes("listeners", &format!("[api] listen {api}/tcp is free"))
+        .finds("listeners", "192.0.2.53:53 cannot be bound", "[mdns] listen")
+        .finds("listeners", "overlaps [api] listen", "its own port");
 }
 
 #[test]

@@ -115,6 +115,8 @@ follow_the_manual() {
     expect "root:ordain 640 root:ordain 640 root:ordain 640" \
         "$(stat -c '%U:%G %a' /etc/ordain/{ordain.toml,pools.yaml,ns2.example.org.pem} | xargs)"
     on first "runuser -u ordain -- ordain doctor --config /etc/ordain/ordain.toml"
+    on first "ordain doctor" >"$work/doctor" || fail "$(cat "$work/doctor")"
+    grep -q 'the checks ran as ordain' "$work/doctor" || fail "doctor did not run as the service's user"
 
     # The key of the database that a purge keeps.
     dpkg --purge ordain

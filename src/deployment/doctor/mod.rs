@@ -12,12 +12,14 @@ mod configuration;
 mod coordinator;
 mod database;
 mod fail_over;
+mod listeners;
 mod ns_names;
 mod pools;
 mod report;
 mod servers;
 mod single_sign_on;
 mod transfers;
+mod user;
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -29,6 +31,7 @@ use futures::future::LocalBoxFuture;
 pub(super) use self::certificates::expiring as expiring_certificates;
 pub use self::configuration::warnings;
 pub use self::report::Report;
+pub use self::user::become_service_user;
 use super::ServiceName;
 use crate::config::Settings;
 use crate::store::Store;
@@ -83,7 +86,8 @@ async fn run_checks(settings: &Settings, services: &[ServiceName]) -> Report {
         tokio::join!(connected, coordinator::check(settings), single_sign_on::check(settings, services));
     let (configuration, certificates) =
         (configuration::check(settings, services), certificates::check(settings, services));
-    Report::from_iter([configuration, certificates, single_sign_on, connected, coordinator])
+    let listeners = listeners::check(settings, services);
+    Report::from_iter([configuration, certificates, listeners, single_sign_on, connected, coordinator])
 }
 
 /// Runs probes concurrently, and joins their reports in order.
