@@ -3,6 +3,7 @@
 //! Invariant: opening touches only local files, so it fails only on local problems. An unavailable database or broker
 //! is detected later, by callers that can retry.
 
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -33,7 +34,25 @@ pub async fn open_store(config: &Config) -> Result<Store, StartError> {
 /// Boxed, so that a calling crate does not compile it again.
 #[inline(never)]
 fn open_store_boxed(config: &Config) -> BoxFuture<'_, Result<Store, StartError>> {
-    Box::pin(open_database(config, false))
+    Box::pin(async move {
+        if let DatabaseUrl::SqliteFile(path) = &config.database.url {
+            // The file exists, or else opening it reports the cause.
+            drop(create_for_owner(path));
+        }
+        open_database(config, false).await
+    })
+}
+
+/// As root, creates a missing database for the owner of its directory, because the service could not open a file of
+/// root's. SQLite gives the WAL and the shared-memory file the same owner.
+fn create_for_owner(path: &Path) -> std::io::Result<()> {
+    let path = std::path::absolute(path)?;
+    let owner = path.parent().unwrap_or(&path).metadata()?;
+    if !nix::unistd::geteuid().is_root() || owner.uid() == 0 {
+        return Ok(());
+    }
+    let file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(&path)?;
+    fchown(&file, Some(owner.uid()), Some(owner.gid()))
 }
 
 /// With `only_reads`, a PostgreSQL standby is used while there is no primary, unless the URL says otherwise.
