@@ -30,6 +30,8 @@ RUN sed -i 's/"127\.0\.0\.1:/"0.0.0.0:/' /etc/ordain/ordain.toml \
     && ln -s /usr/bin/ordain /usr/local/bin/ordain
 # Read only if nothing names a configuration. ORDAIN_CONFIG would be combined with a designate.conf.
 ENV ORDAIN_DEFAULT_CONFIG=/etc/ordain/ordain.toml
+# `ordain init` writes this file. Once it exists, it is read in place of the one above.
+ENV ORDAIN_INIT_CONFIG=/var/lib/ordain/config/ordain.toml
 USER 10053:10053
 VOLUME /var/lib/ordain
 EXPOSE 9001/tcp 9002/tcp 5354/tcp 5354/udp

@@ -73,6 +73,23 @@ serves_a_zone() {
     expect 192.0.2.1 "$(dig @127.0.0.2 -p 5354 www.example.org +short +tcp)"
 }
 
+# Beside the server of the first volume, on other ports.
+init_makes_a_real_server() {
+    local run=(builder run --isolation chroot --volume "$storage/volume:/var/lib/ordain" "$container" --)
+    local init=(ordain init --ns ns1.example.org=192.0.2.53 --dns 0.0.0.0:5355 --api 0.0.0.0:9021 --health 0.0.0.0:9022)
+    local admin=(--url http://127.0.0.1:9021 --token-file /var/lib/ordain/config/admin.token)
+    ! inside "${init[@]}" &>"$work/refusal" || fail "init ran on a volume with a database"
+    grep -q 'these exist: /var/lib/ordain/ordain.db' "$work/refusal" || fail "$(cat "$work/refusal")"
+
+    install -d -m 700 -o 10053 -g 10053 "$storage/volume"
+    "${run[@]}" "${init[@]}" | grep '^Start a container on this volume'
+    "${run[@]}" ordain serve &>>"$work/log" &
+    answers_at http://127.0.0.2:9022/healthcheck
+    "${run[@]}" ordain zone create example.org --wait "${admin[@]}"
+    expect ns1.example.org. "$(dig @127.0.0.2 -p 5355 example.org NS +short)"
+    "${run[@]}" ordain doctor
+}
+
 stands_in_for_designate() {
     local name
     for name in api central mdns worker producer sink; do
@@ -124,6 +141,7 @@ case "$#:${1:-}" in
         expect "$(sha256sum <"$4" | cut -c -64)" "$(inside sha256sum /usr/bin/ordain | cut -c -64)"
         migrates_into_postgres
         serves_a_zone
+        init_makes_a_real_server
         stands_in_for_designate
         ;;
     *) sed -n '2,5s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
