@@ -21,6 +21,7 @@ pub(super) mod quota;
 pub(super) mod record;
 mod refusal;
 pub(super) mod token;
+mod transfer_key;
 mod update_key;
 pub(super) mod zone;
 

@@ -174,7 +174,7 @@ async fn find(client: &Client, zone: &str, name: &str) -> anyhow::Result<(String
     Ok((collection, key.with_context(|| format!("the zone {zone} has no update key {name}"))?))
 }
 
-fn key_file(key: &Value) -> String {
+pub(super) fn key_file(key: &Value) -> String {
     let [name, algorithm, secret] = ["name", "algorithm", "secret"].map(|field| printable(&text(key, field)));
     format!("key \"{name}\" {{\n\talgorithm {algorithm};\n\tsecret \"{secret}\";\n}};\n")
 }

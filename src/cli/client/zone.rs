@@ -14,6 +14,7 @@ use super::dnssec::DnssecRequest;
 use super::keys::ForeignKeys;
 use super::local::Reading;
 use super::output::{Column, fields, printable, table, text};
+use super::transfer_key::TransferKeyRequest;
 use super::update_key::UpdateKeyRequest;
 use super::{Changing, Client, Connection, deletion, files, names, path};
 
@@ -163,6 +164,9 @@ pub(in crate::cli) enum ZoneRequest {
     /// Manage the TSIG keys for dynamic updates (RFC 2136).
     #[command(subcommand)]
     UpdateKey(UpdateKeyRequest),
+    /// Manage the TSIG keys with which outside secondaries transfer a zone. Needs the admin role.
+    #[command(subcommand)]
+    TransferKey(TransferKeyRequest),
 }
 
 impl ZoneRequest {
@@ -245,6 +249,7 @@ impl ZoneRequest {
             Self::Ns(request) => request.run(),
             Self::Dnssec(request) => request.run(),
             Self::UpdateKey(request) => request.run(),
+            Self::TransferKey(request) => request.run(),
             Self::Export { zone, all, api } => api.run(async |client| match all {
                 Some(folder) => files::export_all(client, &folder).await,
                 None => files::export(client, &zone.unwrap_or_default()).await,

@@ -1,0 +1,75 @@
+//! `ordain zone transfer-key`: TSIG keys with the scope of one zone.
+
+use anyhow::{Context as _, ensure};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use clap::Subcommand;
+use hyper::Method;
+use ordain::domain::dns::name::Name;
+use serde_json::{Value, json};
+
+use super::output::text;
+use super::update_key::key_file;
+use super::{Connection, absolute, path};
+
+#[derive(Debug, Subcommand)]
+pub(in crate::cli) enum TransferKeyRequest {
+    /// Create a key that may transfer this zone from any address, and print it in BIND's format.
+    Create {
+        /// The zone's name or id.
+        zone: String,
+        /// The key's name in TSIG records.
+        name: String,
+        #[command(flatten)]
+        api: Connection,
+    },
+    /// Delete a key of this zone.
+    Delete {
+        /// The zone's name or id.
+        zone: String,
+        /// The key's name.
+        name: String,
+        #[command(flatten)]
+        api: Connection,
+    },
+}
+
+impl TransferKeyRequest {
+    pub(super) fn run(self) -> anyhow::Result<()> {
+        match self {
+            Self::Create { zone, name, api } => api.run(async |client| {
+                // The API takes any name, and mdns ignores a key whose name is invalid.
+                let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+                ensure!(
+                    is_plain && Name::parse(&absolute(&name)).is_ok_and(|name| !name.is_root()),
+                    "the key's name must be a DNS name of letters, digits, - and _"
+                );
+                let zone = client.zone(&zone).await?;
+                ensure!(
+                    text(&zone, "type") == "PRIMARY",
+                    "only a primary zone can get a transfer key: a secondary zone would use it towards its masters"
+                );
+                let body = json!({
+                    "name": name,
+                    "algorithm": "hmac-sha256",
+                    "secret": STANDARD.encode(rand::random::<[u8; 32]>()),
+                    "scope": "ZONE",
+                    "resource_id": text(&zone, "id"),
+                });
+                let key = client.call(Method::POST, "/tsigkeys", Some(body)).await?;
+                client.print(&key, || key_file(&key))
+            }),
+            Self::Delete { zone, name, api } => api.run(async |client| {
+                let id = text(&client.zone(&zone).await?, "id");
+                let is_meant = |key: &&Value| {
+                    text(key, "resource_id") == id
+                        && absolute(&text(key, "name")).eq_ignore_ascii_case(&absolute(&name))
+                };
+                let keys = client.list("/tsigkeys", &[("scope", Some("ZONE"))], ("tsigkeys", "id")).await?;
+                let key = keys.iter().find(is_meant);
+                let key = key.with_context(|| format!("the zone {zone} has no transfer key {name}"))?;
+                client.call(Method::DELETE, &path("/tsigkeys", key), None).await.map(drop)
+            }),
+        }
+    }
+}
