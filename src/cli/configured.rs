@@ -116,6 +116,11 @@ impl Configured {
         Ok(loaded.show())
     }
 
+    /// The TOML file that is the whole configuration, if there is one.
+    pub(super) fn toml_file(&self) -> Option<PathBuf> {
+        self.sources().file.filter(|_| self.designate.0.is_empty() && self.data_dir.is_none())
+    }
+
     pub(super) fn convert(&self) -> anyhow::Result<String> {
         let Some(loaded) = self.designate(None, Needs::PRINT)? else {
             anyhow::bail!("name the files to convert with --config-file or --config-dir");

@@ -1,15 +1,13 @@
 //! `ordain db`: schema migrations, encryption of stored secrets, backups and the move to PostgreSQL.
 
-use std::path::PathBuf;
-
-use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use ordain::config::{Config, DatabaseUrl};
+use ordain::config::Config;
 use ordain::deployment::open_store;
 use ordain::migration::to_postgres;
+use ordain::store::Store;
 use ordain::store::repo::admin::secrets::{self, Forgetting};
-use ordain::store::{Store, backup_sqlite};
 
+use super::db_backup::Backup;
 use super::{Configured, backups};
 
 #[derive(Debug, Subcommand)]
@@ -46,14 +44,6 @@ pub(super) struct ForgetKey {
 }
 
 #[derive(Debug, Args)]
-pub(super) struct Backup {
-    /// The file to create.
-    file: PathBuf,
-    #[command(flatten)]
-    from: Configured,
-}
-
-#[derive(Debug, Args)]
 pub(super) struct CopyTo {
     /// The target: postgresql://USER:PASSWORD@HOST/DATABASE.
     #[arg(long, env = "ORDAIN_COPY_TO", hide_env_values = true, value_name = "URL")]
@@ -77,15 +67,7 @@ impl Db {
                 with_store(&config, true, seal)
             }
             Self::ForgetKey(key) => with_store(&key.from.load()?, true, |store| key.forget(store)),
-            Self::Backup(Backup { file, from }) => {
-                let DatabaseUrl::SqliteFile(database) = from.load()?.database.url else {
-                    anyhow::bail!("[database] url is not a SQLite file; back up PostgreSQL with pg_dump");
-                };
-                let (source, target) = (database.display(), file.display());
-                backup_sqlite(&database, &file)
-                    .with_context(|| format!("failed to back up {source} to {target}"))?;
-                super::print_stdout(format_args!("{source} backed up to {target}\n"))
-            }
+            Self::Backup(backup) => backup.run(),
             Self::Restore(restore) => restore.run(),
             Self::Drill(drill) => drill.run(),
             Self::Detach(detach) => detach.run(),

@@ -4,6 +4,7 @@
 //! - Nothing starts until the whole configuration has been validated.
 //! - Command output goes to stdout, logs go to stderr or a file.
 
+mod archive;
 mod backups;
 mod client;
 mod cluster;
@@ -11,6 +12,7 @@ mod config;
 mod configured;
 mod database_name;
 mod db;
+mod db_backup;
 mod default_files;
 mod designate;
 mod dev;

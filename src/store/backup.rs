@@ -18,6 +18,16 @@ use super::repo::identity::MARK_AS_BACKUP;
 /// # Errors
 /// If `file` exists or cannot be written, or `database` is not a readable database.
 pub fn backup_sqlite(database: &Path, file: &Path) -> io::Result<()> {
+    backup_sqlite_with(database, file, &|_| Ok(()))
+}
+
+/// Like [`backup_sqlite`]. `finish` may add to the backup before it gets its name.
+#[doc(hidden)]
+pub fn backup_sqlite_with(
+    database: &Path,
+    file: &Path,
+    finish: &dyn Fn(&Connection) -> rusqlite::Result<()>,
+) -> io::Result<()> {
     if file.symlink_metadata().is_ok() {
         return Err(io::Error::new(io::ErrorKind::AlreadyExists, "the file exists"));
     }
@@ -29,13 +39,14 @@ pub fn backup_sqlite(database: &Path, file: &Path) -> io::Result<()> {
     Connection::open_with_flags(database, OpenFlags::SQLITE_OPEN_READ_ONLY)
         .and_then(|connection| connection.execute("VACUUM INTO ?1", [name]))
         .and_then(|_| mark(partial.path()))
+        .and_then(|backup| finish(&backup))
         .map_err(|error| io::Error::other(error.to_string()))?;
     partial.as_file().sync_all()?;
     partial.persist_noclobber(&file)?;
     File::open(folder)?.sync_all()
 }
 
-fn mark(backup: &Path) -> rusqlite::Result<()> {
+fn mark(backup: &Path) -> rusqlite::Result<Connection> {
     let connection = Connection::open(backup)?;
     // The file is not in use yet, and is synced afterwards.
     connection.execute_batch("PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF")?;
@@ -43,5 +54,7 @@ fn mark(backup: &Path) -> rusqlite::Result<()> {
     if connection.table_exists(None, "database_identity")? {
         connection.execute(MARK_AS_BACKUP, [])?;
     }
-    Ok(())
+    // The files of an archive must not get into a restored database.
+    connection.execute_batch("PRAGMA secure_delete = ON; DROP TABLE IF EXISTS sqlar")?;
+    Ok(connection)
 }

@@ -40,7 +40,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use rand::Rng as _;
 
-pub use self::backup::backup_sqlite;
+pub use self::backup::{backup_sqlite, backup_sqlite_with};
 pub use self::connections::Connections;
 use self::disk_full::DiskFull;
 pub use self::driver::{Dialect, Driver, Mode, Must, Tx};

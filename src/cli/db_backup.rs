@@ -1,0 +1,150 @@
+//! `ordain db backup`: to a file, to a folder that keeps the newest backups, or to standard output.
+//!
+//! Invariants:
+//! - Old backups are deleted only after a complete new one is durable and checked, and never that one.
+//! - Only regular files with the name that this command gives to backups of this database are deleted.
+//! - With `-`, standard output gets the backup and nothing else.
+
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, IsTerminal as _, Write as _};
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, bail, ensure};
+use clap::Args;
+use ordain::clock::Clock;
+use ordain::config::DatabaseUrl;
+use ordain::deployment::backups::record_backup;
+use ordain::store::backup_sqlite_with;
+
+use super::Configured;
+use super::archive::{Archive, open, open_checked};
+
+/// Sorts by time.
+const TIME_FORMAT: &str = "%Y%m%dT%H%M%S%.3fZ";
+/// What follows the prefix in a backup's name, with 0 for any digit.
+const NAME_PATTERN: &str = "00000000T000000.000Z.db";
+
+#[derive(Debug, Args)]
+pub(super) struct Backup {
+    /// The file to create, a folder for a file that is named by the time, or - for standard output.
+    file: PathBuf,
+    /// FILE is a folder, which is created if missing. Afterwards, delete all but this many backups of this database
+    /// from it.
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..))]
+    keep: Option<u16>,
+    /// Also store the configuration without its secrets key, and the files that it names, for `ordain init
+    /// --from-backup`.
+    #[arg(long)]
+    archive: bool,
+    #[command(flatten)]
+    from: Configured,
+}
+
+impl Backup {
+    pub(super) fn run(self) -> anyhow::Result<()> {
+        let config = self.from.load()?;
+        let DatabaseUrl::SqliteFile(database) = &config.database.url else {
+            bail!("[database] url is not a SQLite file; back up PostgreSQL with pg_dump");
+        };
+        let mut archive = None;
+        if self.archive {
+            let file =
+                self.from.toml_file().context("--archive needs a configuration file; pass --config")?;
+            archive = Some(Archive::collect(&file, &config)?);
+        }
+        let (source, target) = (database.display(), self.file.display());
+        let place = self.write(database, archive.as_ref());
+        let place = place.with_context(|| format!("failed to back up {source} to {target}"))?;
+        if let Err(error) = super::run_in_system(async { Ok(record_backup(&config, &place).await?) }) {
+            super::warn(format_args!(
+                "the backup is complete, but `ordain status` will not show it: {error}"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns where the backup is.
+    fn write(&self, database: &Path, archive: Option<&Archive>) -> anyhow::Result<String> {
+        if self.file.as_os_str() == "-" {
+            ensure!(self.keep.is_none(), "--keep needs a folder");
+            ensure!(!io::stdout().is_terminal(), "standard output is a terminal; redirect it");
+            to_stdout(database, archive)?;
+            expect_complete(archive)?;
+            return Ok(String::from("standard output"));
+        }
+        let (mut file, mut prefix) = (self.file.clone(), String::new());
+        if self.keep.is_some() || self.file.is_dir() {
+            prefix = name_prefix(database)?;
+            DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(&self.file)
+                .context("cannot create that folder")?;
+            let now = jiff::Timestamp::from_microsecond(Clock::system().now().micros())?;
+            file.push(format!("{prefix}{}.db", now.strftime(TIME_FORMAT)));
+        }
+        snapshot(database, &file, archive)?;
+        super::print_stdout(format_args!("{} backed up to {}\n", database.display(), file.display()))?;
+        expect_complete(archive)?;
+        if let Some(keep) = self.keep {
+            rotate(&self.file, &prefix, &file, keep.into()).context("cannot delete the old backups")?;
+        }
+        Ok(std::path::absolute(&file)?.display().to_string())
+    }
+}
+
+fn snapshot(database: &Path, file: &Path, archive: Option<&Archive>) -> io::Result<()> {
+    backup_sqlite_with(database, file, &|backup| archive.map_or(Ok(()), |archive| archive.store(backup)))
+}
+
+fn expect_complete(archive: Option<&Archive>) -> anyhow::Result<()> {
+    let problems = archive.map(|archive| archive.problems.join("; ")).unwrap_or_default();
+    ensure!(problems.is_empty(), "the backup has the database, but lacks files: {problems}");
+    Ok(())
+}
+
+/// A closed pipe is a failure here, unlike for other output.
+fn to_stdout(database: &Path, archive: Option<&Archive>) -> io::Result<()> {
+    let folder = tempfile::tempdir()?;
+    let file = folder.path().join("backup.db");
+    snapshot(database, &file, archive)?;
+    let mut backup = File::open(&file)?;
+    // An interrupted copy leaves nothing behind.
+    folder.close()?;
+    let mut output = io::stdout().lock();
+    io::copy(&mut backup, &mut output)?;
+    output.flush()
+}
+
+/// Has the database's id, so that neither another server nor an empty new database displaces these backups.
+fn name_prefix(database: &Path) -> anyhow::Result<String> {
+    let sql = "SELECT coalesce((SELECT database_id FROM deployment), 'unused')";
+    let id: String = open(database)?.query_row(sql, [], |row| row.get(0))?;
+    Ok(format!("ordain-{}-", id.chars().filter(char::is_ascii_alphanumeric).take(8).collect::<String>()))
+}
+
+fn rotate(folder: &Path, prefix: &str, new: &Path, keep: usize) -> anyhow::Result<()> {
+    open_checked(new).context("the new one is unusable")?;
+    let mut old = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        let has_our_name = entry.file_name().to_str().is_some_and(|name| is_backup_name(name, prefix));
+        // After the clock went back, the new backup does not have the latest name.
+        if has_our_name && entry.file_type()?.is_file() && entry.path() != new {
+            old.push(entry.path());
+        }
+    }
+    old.sort_unstable();
+    for file in old.iter().rev().skip(keep.saturating_sub(1)) {
+        fs::remove_file(file).with_context(|| file.display().to_string())?;
+        super::print_stdout(format_args!("deleted {}\n", file.display()))?;
+    }
+    Ok(())
+}
+
+fn is_backup_name(name: &str, prefix: &str) -> bool {
+    name.strip_prefix(prefix).is_some_and(|rest| {
+        rest.chars().map(|c| if c.is_ascii_digit() { '0' } else { c }).eq(NAME_PATTERN.chars())
+    })
+}
