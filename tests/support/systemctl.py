@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Stands in for systemctl in a namespace without systemd, for the installed ordain.service.
+"""Stands in for systemctl in a namespace without systemd, for the installed ordain.service and its backup.
 
 It runs the unit's command with its user, environment and capability, and waits for its readiness notification.
 The pid and the log are in the folder $UNIT_STATE.
@@ -17,12 +17,37 @@ STATE = Path(os.environ["UNIT_STATE"])
 NOTIFY = Path("/run/notify")
 TIMEOUT = 120
 # The tarball's and the package's, in the order in which systemd searches.
-UNITS = [Path(prefix, "lib/systemd/system/ordain.service") for prefix in ("/usr/local", "/")]
+FOLDERS = [Path(prefix, "lib/systemd/system") for prefix in ("/usr/local", "/")]
 
 
-def unit_value(key: str) -> str:
-    lines = next(unit for unit in UNITS if unit.exists()).read_text().splitlines()
+def unit_file(unit: str) -> Path:
+    return next(folder / unit for folder in FOLDERS if (folder / unit).exists())
+
+
+def unit_value(key: str, unit: str = "ordain.service") -> str:
+    lines = unit_file(unit).read_text().splitlines()
     return next(line.partition("=")[2] for line in lines if line.startswith(f"{key}="))
+
+
+def as_user_of(unit: str) -> list[str]:
+    """Returns the start of a command line, which more options of setpriv may follow."""
+    file = Path(unit_value("EnvironmentFile", unit).removeprefix("-"))
+    variables = [unit_value("Environment", unit), *(file.read_text().split() if file.exists() else [])]
+    user = ["--reuid", unit_value("User", unit), "--regid", unit_value("Group", unit), "--clear-groups"]
+    return ["env", "-i", f"NOTIFY_SOCKET={NOTIFY}", *variables, "setpriv", *user, "--no-new-privs"]
+
+
+def enable(unit: str) -> None:
+    for wanting in unit_value("WantedBy", unit).split():
+        link = Path(f"/etc/systemd/system/{wanting}.wants/{unit}")
+        link.parent.mkdir(parents=True, exist_ok=True)
+        link.unlink(missing_ok=True)
+        link.symlink_to(unit_file(unit))
+
+
+def run_once(unit: str) -> None:
+    command = as_user_of(unit) + unit_value("ExecStart", unit).split()
+    subprocess.run(command, check=True, stdin=subprocess.DEVNULL, cwd="/", umask=int(unit_value("UMask", unit), 8))
 
 
 def running() -> int | None:
@@ -40,9 +65,7 @@ def start() -> None:
     NOTIFY.chmod(0o777)
     listener.settimeout(TIMEOUT)
     capability = "+" + unit_value("AmbientCapabilities").lower().removeprefix("cap_")
-    command = ["env", "-i", f"NOTIFY_SOCKET={NOTIFY}", unit_value("Environment")]
-    command += ["setpriv", "--reuid", unit_value("User"), "--regid", unit_value("Group"), "--clear-groups"]
-    command += ["--no-new-privs", "--inh-caps", capability, "--ambient-caps", capability]
+    command = [*as_user_of("ordain.service"), "--inh-caps", capability, "--ambient-caps", capability]
     command += unit_value("ExecStart").split()
     with (STATE / "log").open("ab") as log:
         umask = int(unit_value("UMask"), 8)
@@ -67,11 +90,17 @@ def main() -> None:
             start()
         case ["stop", "ordain"], int(pid):
             stop(pid)
-        case ["restart", "ordain"], int(pid):
+        case ["restart" | "try-restart", "ordain"], int(pid):
             stop(pid)
             start()
         case ["reload-or-restart", "ordain"], int(pid):
             os.kill(pid, signal.SIGHUP)
+        case ["try-restart", "ordain"], None:
+            pass
+        case ["enable", "ordain-db-backup.timer" as unit], _:
+            enable(unit)
+        case ["start", "ordain-db-backup.service" as unit], _:
+            run_once(unit)
         case arguments, _:
             raise SystemExit(f"unexpected: systemctl {arguments}")
 
