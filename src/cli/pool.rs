@@ -29,6 +29,8 @@ pub(super) enum PoolCommand {
     Update(Update),
     /// Add a second server to one that `ordain init` set up. Reads its join code from standard input.
     AddServer(super::init::AddServer),
+    /// Replace the first server's address in the files that `ordain init` wrote. Run it on every server.
+    ChangeAddress(super::init::ChangeAddress),
     /// Print a pool in pool file format, with secrets masked.
     Show(Show),
     /// Export all pools as a usable pool file, including secrets.
@@ -115,6 +117,7 @@ impl PoolCommand {
                 super::run_in_system(async move { update.apply(&config).await })
             }
             Self::AddServer(add) => add.run(),
+            Self::ChangeAddress(change) => change.run(),
             Self::Show(show) => {
                 let config = show.from.load()?;
                 let print = async { super::print_stdout(self::show(&config, show.pool_id, show.all).await?) };

@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep};
 
 use super::join_code::JoinCode;
 use super::name_server::{LocalAddresses, NameServer};
-use super::{PACKAGE_CONFIG, absolute, edit, files, prompt, summary, systemd};
+use super::{PACKAGE_CONFIG, absolute, edit, files, prompt, remove, summary, systemd};
 use crate::cli::{print_stdout, read, run_in_system};
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -38,6 +38,9 @@ pub(in crate::cli) struct AddServer {
     /// Time limit for that wait.
     #[arg(long, default_value_t = 300, value_name = "SECONDS")]
     timeout: u32,
+    /// The server takes the place of the one of its name, which was rebuilt or has another address.
+    #[arg(long)]
+    replace: bool,
 }
 
 impl AddServer {
@@ -54,14 +57,20 @@ impl AddServer {
 
         let certificate = config_file.with_file_name(format!("{}.pem", server.host()));
         let cannot_edit = |file: &Path| format!("cannot add {} to {}", server.host(), file.display());
+        let (pool_text, retired) = match self.replace {
+            true => {
+                remove::predecessor(&pool_text, &server, &code).with_context(|| cannot_edit(&pool_file))?
+            }
+            false => (pool_text, Vec::new()),
+        };
         let new_pools = edit::add_to_pool(&pool_text, &server, &code, &certificate)
             .with_context(|| cannot_edit(&pool_file))?;
-        let new_config =
-            edit::allow_transfer(&config_text, &code.sources).with_context(|| cannot_edit(&config_file))?;
+        let new_config = edit::allow_transfer(&config_text, &code.sources, &retired)
+            .with_context(|| cannot_edit(&config_file))?;
         let is_free = certificate.symlink_metadata().is_err() || read(&certificate)? == code.certificate;
         ensure!(
-            is_free,
-            "{} holds another certificate; remove it if its server is gone",
+            is_free || self.replace,
+            "{} holds another certificate; pass --replace if its server is gone",
             certificate.display()
         );
         run_in_system(probe(&server, &code)).context("nothing was changed")?;

@@ -1,21 +1,41 @@
 //! Builds the database of a new server, with its first token, away from the data directory.
 
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
 use anyhow::Context as _;
 use ordain::clock::Clock;
 use ordain::domain::auth::static_token::{SecretToken, StaticToken, TokenHash};
 use ordain::domain::ids::{ProjectId, StaticTokenId};
 use ordain::store::Store;
 use ordain::store::repo::admin::static_tokens;
+use tempfile::TempDir;
 
 /// Returns the content of the SQLite file. `name` is that of the token and of the project whose admin it is.
 pub(super) fn create(name: &str, secret: &SecretToken) -> anyhow::Result<Vec<u8>> {
-    let folder = tempfile::tempdir().context("failed to create a temporary directory")?;
-    let (draft, whole) = (folder.path().join("draft.db"), folder.path().join("whole.db"));
+    let folder = private_folder()?;
+    with_token(&folder.path().join("draft.db"), name, name, secret)
+}
+
+pub(super) fn private_folder() -> anyhow::Result<TempDir> {
+    let folder = tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir();
+    folder.context("failed to create a temporary directory")
+}
+
+/// Adds an admin's token to the database `draft` in a private folder, and returns the content of the result.
+pub(super) fn with_token(
+    draft: &Path,
+    name: &str,
+    project: &str,
+    secret: &SecretToken,
+) -> anyhow::Result<Vec<u8>> {
+    let whole = draft.with_file_name("whole.db");
     let token = StaticToken {
         id: StaticTokenId::random(),
         name: name.to_owned(),
         user: None,
-        project: Some(ProjectId::new(name)),
+        project: Some(ProjectId::new(project)),
         roles: ["admin", "member", "reader"].map(String::from).to_vec(),
         created_at: Clock::system().now(),
         expires_at: None,
@@ -28,6 +48,6 @@ pub(super) fn create(name: &str, secret: &SecretToken) -> anyhow::Result<Vec<u8>
         Ok(())
     })?;
     // One file, whatever is still in the WAL. `Store::backup` would mark it as restored.
-    rusqlite::Connection::open(&draft)?.execute("VACUUM INTO ?1", [whole.to_string_lossy()])?;
+    rusqlite::Connection::open(draft)?.execute("VACUUM INTO ?1", [whole.to_string_lossy()])?;
     std::fs::read(&whole).context("failed to read the new database")
 }

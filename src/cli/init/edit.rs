@@ -25,8 +25,13 @@ pub(super) fn parse_config(text: &str) -> anyhow::Result<Settings> {
     Ok(Settings::from_tree(tree).map_err(|mistakes| ConfigError::Mistakes { mistakes })?)
 }
 
-/// Returns the configuration with these addresses in `[mdns] allow_transfer`, or `None` if it has them.
-pub(super) fn allow_transfer(text: &str, sources: &[IpAddr]) -> anyhow::Result<Option<String>> {
+/// Returns the configuration with `sources` in `[mdns] allow_transfer` and without the entries for exactly the addresses
+/// `retired`, or `None` if that changes nothing.
+pub(super) fn allow_transfer(
+    text: &str,
+    sources: &[IpAddr],
+    retired: &[IpAddr],
+) -> anyhow::Result<Option<String>> {
     #[derive(Deserialize)]
     struct File {
         mdns: Mdns,
@@ -38,16 +43,19 @@ pub(super) fn allow_transfer(text: &str, sources: &[IpAddr]) -> anyhow::Result<O
     let allowed = parse_config(text)?.config.mdns.allow_transfer;
     let missing = sources.iter().filter(|ip| !allowed.iter().any(|network| network.contains(**ip)));
     let missing: Vec<String> = missing.map(|ip| IpNet::from(*ip).to_string()).collect();
-    if missing.is_empty() {
+    let file = toml::from_str::<File>(text).ok();
+    let is_kept = |entry: &&String| !retired.iter().any(|ip| IpNet::from(*ip).to_string() == **entry);
+    let keeps_all =
+        file.iter().flat_map(|file| file.mdns.allow_transfer.get_ref()).all(|entry| is_kept(&entry));
+    if missing.is_empty() && keeps_all {
         return Ok(None);
     }
-    let file = toml::from_str::<File>(text).ok();
     let old = file
         .with_context(|| format!("add {} to [mdns] allow_transfer first", list(&missing)))?
         .mdns
         .allow_transfer;
     let mut edited = text.to_owned();
-    edited.replace_range(old.span(), &list(old.get_ref().iter().chain(&missing)));
+    edited.replace_range(old.span(), &list(old.get_ref().iter().filter(is_kept).chain(&missing)));
     parse_config(&edited)?;
     Ok(Some(edited))
 }
@@ -65,11 +73,7 @@ pub(super) fn add_to_pool(
         old.targets.iter().flatten().find(|one| one.options.get("endpoint") == Some(&endpoint))
     {
         let is_same = target.options.get("auth_token") == Some(&code.token);
-        ensure!(
-            is_same,
-            "it has {endpoint} with another token; remove that target and {}",
-            certificate.display()
-        );
+        ensure!(is_same, "it has {endpoint} with another token; if that server was rebuilt, pass --replace");
         return Ok(None);
     }
     let additions = additions(&old, server, code, certificate)?;
@@ -86,7 +90,7 @@ pub(super) fn add_to_pool(
     Ok(Some(edited))
 }
 
-fn only_pool(text: &str) -> anyhow::Result<PoolSpec> {
+pub(super) fn only_pool(text: &str) -> anyhow::Result<PoolSpec> {
     let [pool] =
         <[PoolSpec; 1]>::try_from(read_pools(text)?).map_err(|_| anyhow!("it must have exactly one pool"))?;
     Ok(pool)
@@ -111,7 +115,7 @@ fn additions(
         let is_listed = |ip: &IpAddr| listed.split(' ').any(|word| word.parse::<IpAddr>().ok() == Some(*ip));
         ensure!(
             server.addresses.iter().any(is_listed),
-            "it lists {listed:?}, but the join code is from {}; correct that line, or use another name",
+            "it lists {listed:?}, but the join code is from {}; pass --replace, or use another name",
             server.joined_addresses(", ")
         );
     } else {

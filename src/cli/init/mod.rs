@@ -5,11 +5,14 @@
 //! - No secret is an argument of a command.
 
 mod add_server;
+mod change_address;
 mod database;
 mod edit;
 mod files;
 mod join_code;
 mod name_server;
+mod rebuild;
+mod remove;
 mod summary;
 mod systemd;
 mod templates;
@@ -26,6 +29,7 @@ use ordain::domain::auth::static_token::SecretToken;
 use ordain::domain::dns::host_port::HostPort;
 
 pub(super) use self::add_server::AddServer;
+pub(super) use self::change_address::ChangeAddress;
 use self::files::{Access, NewFiles};
 use self::join_code::JoinCode;
 use self::name_server::{LocalAddresses, NameServer};
@@ -66,6 +70,16 @@ pub(super) struct Init {
     /// PEM private key for --tls-cert.
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     tls_key: Option<PathBuf>,
+    /// Set up a lost server again from a backup with --archive. Reads its secrets key from standard input.
+    #[arg(long, value_name = "FILE")]
+    #[arg(conflicts_with_all = ["name_servers", "secondary_of", "dns", "api", "health", "tls_cert"])]
+    from_backup: Option<PathBuf>,
+    /// Also create the backup's files that lie outside the configuration's folder, if they are missing.
+    #[arg(long, requires = "from_backup")]
+    outside_files: bool,
+    /// Go on even if the key does not open all secrets of the backup.
+    #[arg(long, requires = "from_backup")]
+    ignore_secrets: bool,
 }
 
 /// The server that is being set up. Its paths are absolute.
@@ -82,6 +96,7 @@ struct Setup {
     /// The API's certificate and key.
     tls: Option<(PathBuf, PathBuf)>,
     local: LocalAddresses,
+    has_backup_timer: bool,
 }
 
 impl Init {
@@ -92,17 +107,30 @@ impl Init {
         // Before the questions. SQLite would apply a leftover WAL to the new database.
         let database = ["", "-wal", "-shm"].map(|suffix| self.data_dir.join(format!("ordain.db{suffix}")));
         files::expect_absent([&self.config].into_iter().chain(&database))?;
-        let setup = self.into_setup()?;
-        setup.check_listeners()?;
-        let summary = setup.write()?;
-        super::print_stdout(summary + &summary::how_to_start(&setup, start, is_packaged))?;
+        // A second server holds only copies.
+        let has_backup_timer = is_packaged && self.secondary_of.is_none() && systemd::has_backup_timer();
+        let how_to_start = summary::how_to_start(&self.config, start, is_packaged);
+        let mut summary = if let Some(backup) = &self.from_backup {
+            rebuild::run(&self, backup)?
+        } else {
+            let setup = self.into_setup(has_backup_timer)?;
+            setup.check_listeners()?;
+            setup.write()?
+        };
+        if has_backup_timer {
+            match systemd::run_on(systemd::BACKUP_TIMER, &["enable"]) {
+                Ok(()) => summary += summary::BACKUPS,
+                Err(error) => super::warn(format_args!("no backups are scheduled: {error:#}")),
+            }
+        }
+        super::print_stdout(summary + &how_to_start)?;
         if start {
             systemd::run(&["enable", "--now"]).context("the server is set up, but did not start")?;
         }
         Ok(())
     }
 
-    fn into_setup(self) -> anyhow::Result<Setup> {
+    fn into_setup(self, has_backup_timer: bool) -> anyhow::Result<Setup> {
         let primary = self.secondary_of;
         let mut servers = self.name_servers;
         if servers.is_empty() {
@@ -135,7 +163,7 @@ impl Init {
         }
         let api = api.unwrap_or(SocketAddr::from(([127, 0, 0, 1], API_PORT)));
         let (config, data_dir, health) = (self.config, self.data_dir, self.health);
-        Ok(Setup { own, others, primary, config, data_dir, dns, api, health, tls, local })
+        Ok(Setup { own, others, primary, config, data_dir, dns, api, health, tls, local, has_backup_timer })
     }
 }
 

@@ -65,7 +65,7 @@ fn addresses(list: &str) -> Result<Vec<IpAddr>, String> {
     }
 }
 
-fn address(text: &str) -> Result<IpAddr, String> {
+pub(super) fn address(text: &str) -> Result<IpAddr, String> {
     let ip = text.parse::<IpAddr>().map_err(|_| format!("{text:?} is not an IP address"))?.to_canonical();
     let is_special = match ip {
         IpAddr::V4(ip) => ip.is_broadcast() || ip.is_link_local(),

@@ -1,10 +1,14 @@
 //! What `ordain init` prints for the operator.
 
+use std::path::Path;
+
 use ordain::domain::auth::static_token::SecretToken;
 use ordain::domain::dns::host_port::HostPort;
 
 use super::Setup;
 use super::name_server::{NameServer, from_here};
+
+pub(super) const BACKUPS: &str = "ordain-db-backup.timer writes a daily backup to /var/lib/ordain/backups. Copy those to another machine.\n\n";
 
 pub(super) fn first(setup: &Setup, token: &SecretToken) -> String {
     let (token, file, config) = (token.reveal(), setup.secret_file(), setup.config.display());
@@ -34,7 +38,7 @@ pub(super) fn first(setup: &Setup, token: &SecretToken) -> String {
         text += "Most registrars require a second name server. To add one, run this on another host:\n";
         text += &join_command(setup, "NAME=ADDRESS");
     }
-    text + &format!("Back up {config}: its key decrypts the secrets in the database.\n\n")
+    text + &format!("Store the line `keys` of {config} elsewhere: backups lack it, and need it.\n\n")
 }
 
 pub(super) fn registrar_line(server: &NameServer) -> String {
@@ -59,13 +63,13 @@ pub(super) fn secondary(setup: &Setup, code: &str) -> String {
     )
 }
 
-pub(super) fn how_to_start(setup: &Setup, is_starting: bool, is_packaged: bool) -> String {
+pub(super) fn how_to_start(config: &Path, is_starting: bool, is_packaged: bool) -> String {
     match (is_starting, is_packaged) {
         (true, _) => String::from("Starting ordain.service.\n"),
         _ if crate::cli::default_files::of_image().as_ref() == Some(&setup.config) => {
             String::from("Start a container on this volume. It uses the new configuration.\n")
         }
         (false, true) => String::from("Start the server:\n  systemctl enable --now ordain\n"),
-        (false, false) => format!("Start the server:\n  ordain serve --config {}\n", setup.config.display()),
+        (false, false) => format!("Start the server:\n  ordain serve --config {}\n", config.display()),
     }
 }

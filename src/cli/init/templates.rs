@@ -48,6 +48,12 @@ pub(super) fn config(setup: &Setup) -> String {
     let database = quoted(format_args!("sqlite:{}", setup.data_dir.join("ordain.db").display()));
     let state = quoted(setup.data_dir.join("coordinator").display());
     let pools = quoted(setup.pool_file().display());
+    let backup = match setup.has_backup_timer {
+        true => {
+            "[backup]\n# ordain-db-backup.timer makes one a day. An older one is a finding.\nmax_age = \"2d\"\n\n"
+        }
+        false => "",
+    };
     format!(
         r#"# Written by `ordain init`: one process with all services, on SQLite. `ordain config sample` describes every key, and
 # `ordain config check` checks this file. Restart the service after a change.
@@ -85,7 +91,7 @@ keys = [{key}]
 [database]
 url = {database}
 
-[coordinator]
+{backup}[coordinator]
 state_path = {state}
 
 [pools]

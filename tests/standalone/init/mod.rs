@@ -1,5 +1,7 @@
 //! `ordain init` and `ordain pool add-server`, in temporary folders. `tests/package.sh` covers the package's paths.
 
+mod second_day;
+
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpListener};
 use std::os::unix::fs::PermissionsExt as _;

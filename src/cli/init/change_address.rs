@@ -1,0 +1,119 @@
+//! `ordain pool change-address`: follows the first server to a new address, in the files of one server.
+//!
+//! Invariants: no file changes unless both are valid afterwards. Running the command again completes a run that was
+//! interrupted.
+
+use std::net::{IpAddr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use ordain::deployment::read_pools;
+
+use super::name_server::{self, LocalAddresses};
+use super::{PACKAGE_CONFIG, absolute, edit, files, systemd};
+use crate::cli::{print_stdout, read};
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct ChangeAddress {
+    /// The first server's address until now.
+    old: IpAddr,
+    /// Its new address, of the same IP version.
+    #[arg(value_parser = name_server::address)]
+    new: IpAddr,
+    /// The configuration that `ordain init` wrote. With the default, ordain.service is restarted if it runs.
+    #[arg(long, env = "ORDAIN_CONFIG", value_name = "FILE", default_value = PACKAGE_CONFIG)]
+    config: PathBuf,
+}
+
+impl ChangeAddress {
+    pub(in crate::cli) fn run(self) -> anyhow::Result<()> {
+        let (old, new, config_file) = (self.old, self.new, absolute(&self.config)?);
+        ensure!(
+            old != new && old.is_ipv4() == new.is_ipv4(),
+            "give two different addresses of one IP version"
+        );
+        let config_text = read(&config_file)?;
+        let config = edit::parse_config(&config_text)?.config;
+        let pool_file = config.pools_file.clone().context("the configuration has no [pools] file")?;
+        let pool_text = read(&pool_file)?;
+
+        let has = |text: &str, ip: IpAddr| words(text).any(|(word, _)| address_in(word) == Some(ip));
+        let mut targets =
+            read_pools(&pool_text)?.into_iter().flat_map(|pool| pool.targets.unwrap_or_default());
+        let is_joined = targets.any(|target| target.options.get("endpoint").is_some_and(|url| has(url, old)));
+        let is_secondary =
+            config.worker.xfr.allow_masters.is_some() && config_file.with_file_name("join-code").exists();
+        ensure!(
+            !(is_joined || is_secondary && has(&pool_text, old)),
+            "{old} belongs to a second server, whose certificate names it; set that server up again, and join it \
+             with `ordain pool add-server --replace`"
+        );
+        ensure!(
+            [old, new].into_iter().any(|ip| has(&config_text, ip) || has(&pool_text, ip)),
+            "neither {} nor {} has {old}",
+            config_file.display(),
+            pool_file.display()
+        );
+        ensure!(
+            !config.mdns.listen.iter().any(|at| at.ip() == old) || LocalAddresses::read()?.has(new),
+            "the server listens on {old}, and this host does not have {new} yet; nothing was changed"
+        );
+        let (new_config, new_pools) = (replaced(&config_text, old, new), replaced(&pool_text, old, new));
+        edit::parse_config(&new_config).context("nothing was changed")?;
+        read_pools(&new_pools).context("nothing was changed")?;
+
+        for (file, before, after) in
+            [(&config_file, config_text, new_config), (&pool_file, pool_text, new_pools)]
+        {
+            if before != after {
+                files::write_like(file, &after, file)?;
+                print_stdout(format_args!("Replaced {old} by {new} in {}.\n", file.display()))?;
+            }
+        }
+        if config_file == Path::new(PACKAGE_CONFIG) {
+            systemd::run(&["try-restart"])
+        } else {
+            print_stdout("Restart this server.\n")
+        }
+    }
+}
+
+/// Splits a text into words that may be addresses, each with the separator after it.
+fn words(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    let is_separator = |c: char| !c.is_alphanumeric() && !".:_-".contains(c);
+    text.split_inclusive(is_separator)
+        .map(move |piece| piece.split_at(piece.trim_end_matches(is_separator).len()))
+}
+
+/// An IPv6 address with a port has brackets, which are separators.
+fn address_in(word: &str) -> Option<IpAddr> {
+    word.parse::<IpAddr>().ok().or_else(|| word.parse::<SocketAddr>().ok().map(|at| at.ip()))
+}
+
+fn replaced(text: &str, old: IpAddr, new: IpAddr) -> String {
+    let replace = |(word, separator): (&str, &str)| match word.parse::<SocketAddr>() {
+        _ if address_in(word) != Some(old) => [word, separator].concat(),
+        Ok(at) => SocketAddr::new(new, at.port()).to_string() + separator,
+        Err(_) => new.to_string() + separator,
+    };
+    words(text).map(replace).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_whole_addresses_are_replaced() {
+        let replace = |text, old: &str, new: &str| replaced(text, old.parse().unwrap(), new.parse().unwrap());
+        assert_eq!(
+            replace("é \"192.0.2.5:53\", 192.0.2.5/32 192.0.2.53 192.0.2.5", "192.0.2.5", "192.0.2.9"),
+            "é \"192.0.2.9:53\", 192.0.2.9/32 192.0.2.53 192.0.2.9"
+        );
+        assert_eq!(
+            replace("[2001:DB8:0::5]:53 2001:db8::5/128 2001:db8::5:53\n", "2001:db8::5", "2001:db8::9"),
+            "[2001:db8::9]:53 2001:db8::9/128 2001:db8::5:53\n"
+        );
+    }
+}

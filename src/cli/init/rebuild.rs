@@ -1,0 +1,100 @@
+//! `ordain init --from-backup`: sets up a lost server again, from an archive and its secrets key.
+//!
+//! Invariants:
+//! - The backup and the key are checked on a private copy before any file is created, and no file is replaced.
+//! - The service's user wrote the archive, so it alone cannot make root create files outside the two folders.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, ensure};
+use ordain::config::{Config, DatabaseUrl};
+use ordain::deployment::backups::{RestoreOptions, restore};
+use ordain::domain::auth::static_token::SecretToken;
+
+use super::files::{Access, NewFiles};
+use super::name_server::LocalAddresses;
+use super::{Init, database, edit, prompt};
+use crate::cli::{archive, run_in_system, warn};
+
+/// Creates the files. Returns the text for the operator.
+pub(super) fn run(init: &Init, backup: &Path) -> anyhow::Result<String> {
+    let (own, mut others) =
+        archive::read(backup).with_context(|| format!("cannot use the backup {}", backup.display()))?;
+    ensure!(own.path == init.config, "the backup's configuration is {:?}; pass that as --config", own.path);
+    let is_inside = |path: &Path| init.config.parent().is_some_and(|folder| path.starts_with(folder));
+    // Such as a certificate that was issued again on this machine.
+    others.retain(|entry| is_inside(&entry.path) || entry.path.symlink_metadata().is_err());
+    let outside: Vec<&PathBuf> =
+        others.iter().map(|entry| &entry.path).filter(|path| !is_inside(path)).collect();
+    ensure!(
+        outside.is_empty() || init.outside_files,
+        "the backup has files outside the configuration's folder; provide them, or pass --outside-files to create \
+         them: {outside:?}"
+    );
+
+    let text = String::from_utf8(own.content).context("the backup's configuration is not UTF-8")?;
+    let text = archive::with_keys(&text, &keys(&prompt("Secrets key of the lost server: ")?))?;
+    let config = edit::parse_config(&text)?.config;
+    let file = match &config.database.url {
+        DatabaseUrl::SqliteFile(file) if file.parent() == Some(init.data_dir.as_path()) => file.clone(),
+        other => {
+            let name = crate::cli::database_name::of(other);
+            anyhow::bail!("the backup's database is {name:?}; pass its folder as --data-dir")
+        }
+    };
+    let (token, token_file) = (SecretToken::of(rand::random()), init.config.with_file_name("admin.token"));
+    let content = restored(&config, backup, init.ignore_secrets, &token)?;
+
+    let mut files = NewFiles::new(&init.data_dir);
+    files.add(file, content, Access::ServiceOwns);
+    files.add(token_file.clone(), format!("{}\n", token.reveal()), Access::Operator);
+    for entry in others {
+        files.add(entry.path, entry.content, Access::ServiceReads);
+    }
+    // Last, so that the service cannot start without the others.
+    files.add(own.path, text, Access::ServiceReads);
+    let written: String = files.paths().map(|path| format!("  {}\n", path.display())).collect();
+    let local = LocalAddresses::read()?;
+    files.create()?;
+    for ip in config.mdns.listen.iter().map(std::net::SocketAddr::ip) {
+        if !ip.is_unspecified() && !local.has(ip) {
+            warn(format_args!(
+                "this host lacks {ip}; before the start, run `ordain pool change-address {ip} NEW`"
+            ));
+        }
+    }
+    Ok(format!(
+        "Created:\n{written}\n{} has a new admin token. The backup's tokens and keys work too, also those that\n\
+         were revoked after it. Changes since the backup are lost.\n\n",
+        token_file.display()
+    ))
+}
+
+/// Reads the line `keys = ["NAME:KEY", …]` of the configuration, or the keys alone.
+fn keys(line: &str) -> Vec<String> {
+    let words = line.split(['"', '\'', ',', ' ', '[', ']']);
+    words.filter(|word| word.contains(':')).map(String::from).collect()
+}
+
+/// Returns the content of the new database, which also accepts `token`.
+fn restored(
+    config: &Config,
+    backup: &Path,
+    ignores_secrets: bool,
+    token: &SecretToken,
+) -> anyhow::Result<Vec<u8>> {
+    let folder = database::private_folder()?;
+    let (draft, mut config, mut options) =
+        (folder.path().join("draft.db"), config.clone(), RestoreOptions::default());
+    config.database.url = DatabaseUrl::SqliteFile(draft.clone());
+    options.ignores_secrets = ignores_secrets;
+    // The other lines compare the backup with a database that does not exist here.
+    let print = |line: &str| {
+        if let Some(problem) = line.strip_prefix("problem: ") {
+            warn(problem);
+        }
+    };
+    run_in_system(async { Ok(restore(&config, backup, options, &print).await?) })?;
+    let name = format!("admin-{:08x}", rand::random::<u32>());
+    database::with_token(&draft, &name, "admin", token)
+}

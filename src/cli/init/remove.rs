@@ -1,0 +1,83 @@
+//! Takes a joined server out of the text of the pool file, so that another of its name can take its place.
+//!
+//! Invariant: the edited file is parsed again, and must differ from the old one by exactly that server's target, its
+//! addresses and its entry under `nameservers`. Its NS record stays.
+
+use std::net::IpAddr;
+
+use anyhow::ensure;
+use ordain::config::files::pool_file::{PoolSpec, TargetSpec};
+use ordain::domain::dns::host_port::HostPort;
+
+use super::edit::only_pool;
+use super::join_code::JoinCode;
+use super::name_server::NameServer;
+
+/// Returns the pool file without the server's predecessor, and the addresses that only that one had.
+pub(super) fn predecessor(
+    text: &str,
+    server: &NameServer,
+    code: &JoinCode,
+) -> anyhow::Result<(String, Vec<IpAddr>)> {
+    let old = only_pool(text)?;
+    let is_named = |target: &TargetSpec| {
+        target.driver == "designate" && target.description.as_deref() == Some(server.host())
+    };
+    let target = old.targets.iter().flatten().find(|target| is_named(target));
+    if target.is_some_and(|target| target.options.get("auth_token") == Some(&code.token)) {
+        return Ok((text.to_owned(), Vec::new()));
+    }
+    let at: Option<HostPort> = target.map(|target| target.to_target().notify_at());
+    let is_servers = |value: &str| value.split(' ').next() == Some(server.name.as_str());
+    let without = |mut pool: PoolSpec| {
+        pool.targets.iter_mut().for_each(|all| all.retain(|target| !is_named(target)));
+        pool.nameservers.iter_mut().for_each(|all| all.retain(|one| Some(&one.at) != at.as_ref()));
+        pool.attributes.iter_mut().for_each(|all| all.retain(|_, value| !is_servers(value)));
+        pool
+    };
+    let expected = without(old.clone());
+
+    // An entry goes if the file is valid without it, and it holds nothing that must stay.
+    let mut entries = entries(text);
+    for index in (0..entries.len()).rev() {
+        let mut fewer = entries.clone();
+        let entry = fewer.remove(index);
+        let changes_only_server = |pool: PoolSpec| {
+            only_pool(&entries.concat()).is_ok_and(|before| before != pool) && without(pool) == expected
+        };
+        if starts_entry(&entry) && only_pool(&fewer.concat()).is_ok_and(changes_only_server) {
+            entries = fewer;
+        }
+    }
+    let edited = entries.concat();
+    ensure!(
+        only_pool(&edited).is_ok_and(|pool| pool == expected),
+        "{} can be replaced only if each of its entries begins on a line of its own, indented by four spaces",
+        server.host()
+    );
+    let in_use = addresses(&expected);
+    let is_retired = |ip: &IpAddr| !in_use.contains(ip) && !code.sources.contains(ip);
+    Ok((edited, addresses(&old).into_iter().filter(is_retired).collect()))
+}
+
+fn addresses(pool: &PoolSpec) -> Vec<IpAddr> {
+    let listed = pool.attributes.iter().flatten().flat_map(|(_, value)| value.split(' '));
+    let polled = pool.nameservers.iter().flatten().map(|one| one.at.host.as_str());
+    listed.chain(polled).filter_map(|word| word.parse().ok()).collect()
+}
+
+fn starts_entry(line: &str) -> bool {
+    line.strip_prefix("    ").is_some_and(|rest| !rest.starts_with(' '))
+}
+
+/// Splits the text into lines, each together with the lines below it that are indented by more than an entry.
+fn entries(text: &str) -> Vec<String> {
+    let mut found: Vec<String> = Vec::new();
+    for line in text.split_inclusive('\n') {
+        match found.last_mut() {
+            Some(last) if line.starts_with("     ") => last.push_str(line),
+            _ => found.push(line.to_owned()),
+        }
+    }
+    found
+}

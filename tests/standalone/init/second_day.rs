@@ -1,0 +1,208 @@
+//! Scheduled backups, archives, and the loss of a server.
+
+use std::os::unix::fs::PermissionsExt as _;
+use std::process::Command;
+
+use hickory_proto::rr::RecordType;
+
+use super::{Host, ask};
+use crate::support::part::program;
+use crate::support::server::Server;
+use crate::support::wait::until_async;
+
+fn first_server() -> (Host, Server) {
+    let host = Host::new();
+    host.init(0, "--ns ns1.example.org=127.0.0.1");
+    let server = host.start();
+    host.as_admin("zone create example.org --wait");
+    host.as_admin("zone dnssec enable example.org");
+    (host, server)
+}
+
+fn names(host: &Host, folder: &str) -> Vec<String> {
+    let entries = std::fs::read_dir(host.path(folder)).unwrap();
+    let mut found: Vec<_> = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+    found.sort();
+    found
+}
+
+fn mode(host: &Host, name: &str) -> u32 {
+    host.path(name).metadata().unwrap().permissions().mode() & 0o777
+}
+
+fn write(host: &Host, name: &str, text: &str) {
+    std::fs::write(host.path(name), text).unwrap();
+}
+
+#[test]
+fn rotation_deletes_only_its_own_backups_and_only_after_a_success() {
+    let (host, mut server) = first_server();
+    host.run(0, "db backup kept --keep 2", "");
+    let oldest = names(&host, "kept").remove(0);
+    assert_eq!((mode(&host, "kept"), mode(&host, &format!("kept/{oldest}"))), (0o700, 0o600));
+    let prefix = oldest.rsplit_once('-').unwrap().0;
+    let link = format!("{prefix}-20000101T000000.000Z.db");
+    std::os::unix::fs::symlink("notes", host.path("kept").join(&link)).unwrap();
+    let foreign =
+        ["notes", "ordain-other-20000101T000000.000Z.db", &format!("{oldest}.gpg")].map(String::from);
+    foreign.iter().for_each(|name| write(&host, &format!("kept/{name}"), "mine"));
+    let own = || {
+        let all = names(&host, "kept");
+        assert!(foreign.iter().chain([&link]).all(|name| all.contains(name)), "{all:?}");
+        Vec::from_iter(all.into_iter().filter(|name| !foreign.contains(name) && *name != link))
+    };
+    host.run(0, "db backup kept", "");
+    host.run(0, "db backup kept", "");
+    assert_eq!(own().len(), 3);
+    host.run(0, "db backup kept --keep 2", "");
+    assert!(own().len() == 2 && !own().contains(&oldest));
+
+    // As after the clock went back.
+    let future = format!("{prefix}-29990101T000000.000Z.db");
+    write(&host, &format!("kept/{future}"), "");
+    host.run(0, "db backup kept --keep 1", "");
+    let good = own();
+    assert!(good.len() == 1 && !good.contains(&future), "{good:?}");
+
+    host.run(2, "db backup kept --keep 0", "");
+    write(&host, "etc/pools.yaml", "[");
+    assert!(host.run(1, "db backup kept --keep 1 --archive", "").contains("lacks files"));
+    let after = own();
+    assert!(after.len() == 2 && after.contains(&good[0]), "{after:?}");
+    server.kill();
+    std::fs::remove_dir_all(host.path("data")).unwrap();
+    host.run(1, "db backup kept --keep 1", "");
+    assert_eq!(own(), after);
+}
+
+#[test]
+fn standard_output_gets_only_the_backup() {
+    let (host, _server) = first_server();
+    let shell = |code, line: &str| {
+        host.execute(code, Command::new("sh").args(["-c", line]).env("PROGRAM", program()), "")
+    };
+    shell(0, "\"$PROGRAM\" db backup - --archive >piped.db");
+    assert!(!host.path("-").exists());
+    // The drill refuses a file whose size is not a number of pages.
+    assert!(host.run(0, "db drill piped.db", "").contains("the backup is usable"));
+    assert!(shell(1, "\"$PROGRAM\" db backup - >/dev/full").contains("failed to back up"));
+    assert!(host.run(1, "db backup - --keep 3", "").contains("--keep needs a folder"));
+}
+
+#[tokio::test]
+async fn first_server_is_rebuilt_from_an_archive_and_its_key() {
+    let (host, mut server) = first_server();
+    until_async("the keys", async || !ask(&server, "example.org.", RecordType::DNSKEY).await.is_empty())
+        .await;
+    let dnskeys = ask(&server, "example.org.", RecordType::DNSKEY).await;
+    write(&host, "policy.yaml", "{}\n");
+    let config =
+        format!("{}\n[policy]\nfile = {:?}\n", host.read("etc/ordain.toml"), host.path("policy.yaml"));
+    write(&host, "etc/ordain.toml", &config);
+    write(&host, "etc/ordain.toml~", &config);
+    let (pools, old_token) = (host.read("etc/pools.yaml"), host.read("etc/admin.token"));
+    write(&host, "old.token", &old_token);
+    host.run(0, "db backup archive.db --archive", "");
+    host.run(0, "db backup plain.db", "");
+    let key = format!("{}\n", config.lines().find(|line| line.starts_with("keys")).unwrap());
+    let (start, secret) = key.split_once(':').unwrap();
+    let bytes = std::fs::read(host.path("archive.db")).unwrap();
+    assert!(!String::from_utf8_lossy(&bytes).contains(&secret[..40]));
+    std::fs::write(host.path("cut.db"), &bytes[..bytes.len() - 100]).unwrap();
+
+    server.kill();
+    let rebuild = |code, more: &str, key: &str| {
+        host.run(code, &format!("init --data-dir data --from-backup {more}"), key)
+    };
+    host.refuses("replaces no file", || rebuild(1, "archive.db", &key));
+    ["etc", "data"].into_iter().for_each(|folder| std::fs::remove_dir_all(host.path(folder)).unwrap());
+    let wrong = format!("{start}:{}=\"]\n", "A".repeat(43));
+    for (arguments, key, expected) in [
+        ("missing.db", key.as_str(), "cannot use the backup"),
+        ("plain.db", &key, "without --archive"),
+        ("cut.db", &key, "cannot use the backup"),
+        ("archive.db --config other/ordain.toml", &key, "pass that as --config"),
+        ("archive.db", &wrong, "does not fit the backup"),
+        ("archive.db", "\n", "does not fit the backup"),
+    ] {
+        host.refuses(expected, || rebuild(1, arguments, key));
+    }
+    std::fs::remove_file(host.path("policy.yaml")).unwrap();
+    host.refuses("--outside-files", || rebuild(1, "archive.db", &key));
+    rebuild(0, "archive.db --outside-files", &key);
+    assert_eq!(names(&host, "etc"), ["admin.token", "ordain.toml", "pools.yaml"]);
+    assert_eq!((host.read("etc/ordain.toml"), host.read("etc/pools.yaml")), (config, pools));
+    assert_eq!(host.read("policy.yaml"), "{}\n");
+    let database = std::fs::read(host.path("data/ordain.db")).unwrap();
+    assert!(!String::from_utf8_lossy(&database).contains("CREATE TABLE sqlar"));
+
+    let server = host.start();
+    host.as_admin("record set example.org www A 192.0.2.1 --wait");
+    assert!(host.run(0, "zone list --token-file old.token", "").contains("example.org."));
+    assert_eq!(ask(&server, "example.org.", RecordType::DNSKEY).await, dnskeys);
+}
+
+#[tokio::test]
+async fn rebuilt_second_server_replaces_the_lost_one() {
+    let ((first, mut ns1), second, moved) = (first_server(), Host::new(), Host::new());
+    let arguments = format!("--ns ns2.example.org=127.0.0.1 --secondary-of {}", first.dns);
+    // The first join, a new host at the same address, and one at another.
+    for (host, refusal) in
+        [(&second, None), (&second, Some("another token")), (&moved, Some("another certificate"))]
+    {
+        host.init(0, &arguments);
+        let (mut ns2, code) = (host.start(), host.read("etc/join-code"));
+        if let Some(refusal) = refusal {
+            assert!(first.run(1, "pool add-server", &code).contains(refusal));
+        }
+        first.run(0, "pool add-server --replace", &code);
+        let pools = first.read("etc/pools.yaml");
+        first.run(0, "pool add-server --replace", &code);
+        assert_eq!(first.read("etc/pools.yaml"), pools);
+        for (part, count) in
+            [("type: designate", 1), ("ns_addresses_", 2), ("    - { host:", 2), ("hostname:", 2)]
+        {
+            assert_eq!(pools.matches(part).count(), count, "{part}: {pools}");
+        }
+        ns1.kill();
+        ns1.start_again();
+        until_async("the zone", async || !ask(&ns2, "example.org.", RecordType::DNSKEY).await.is_empty())
+            .await;
+        for host in [&first, host] {
+            assert!(host.run(1, "pool change-address 127.0.0.1 127.0.0.2", "").contains("--replace"));
+        }
+        ns2.kill();
+        ["etc", "data"].into_iter().for_each(|folder| std::fs::remove_dir_all(host.path(folder)).unwrap());
+    }
+}
+
+#[test]
+fn address_changes_in_both_files_or_in_none() {
+    let host = Host::new();
+    host.init(0, "--ns ns1.example.org=192.0.2.5,192.0.2.53");
+    let change = |code, addresses: &str| host.run(code, &format!("pool change-address {addresses}"), "");
+    host.refuses("one IP version", || change(1, "192.0.2.5 2001:db8::5"));
+    host.refuses("neither", || change(1, "192.0.2.6 192.0.2.7"));
+    host.refuses("does not have 192.0.2.7", || change(1, "127.0.0.1 192.0.2.7"));
+    for _ in 0..2 {
+        change(0, "192.0.2.5 192.0.2.9");
+        assert!(host.read("etc/pools.yaml").contains("\"ns1.example.org. 192.0.2.9 192.0.2.53\""));
+        assert_eq!(host.read("etc/ordain.toml").matches("\"192.0.2.9/32\", \"192.0.2.53/32\"").count(), 2);
+    }
+}
+
+#[test]
+fn transfer_key_belongs_to_one_zone() {
+    let (host, _server) = first_server();
+    let fails = |arguments: &str| {
+        host.run(1, &format!("zone transfer-key {arguments} --token-file etc/admin.token"), "")
+    };
+    let key = host.as_admin("zone transfer-key create example.org xfr");
+    assert!(key.starts_with("key \"xfr\" {\n\talgorithm hmac-sha256;\n\tsecret \""), "{key}");
+    assert!(fails("create example.org a..b").contains("must be a DNS name"));
+    host.as_admin(&format!("zone create example.net --master {}", host.dns));
+    assert!(fails("create example.net other").contains("only a primary zone"));
+    assert!(fails("delete example.net xfr").contains("has no transfer key"));
+    host.as_admin("zone transfer-key delete example.org xfr");
+    assert!(fails("delete example.org xfr").contains("has no transfer key"));
+}
