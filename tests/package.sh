@@ -3,13 +3,14 @@
 #
 #   tests/package.sh FILE lint      lintian finds no error, the manual has no dead link, and systemd accepts the units
 #   tests/package.sh FILE install   installed with dpkg and run as its unit says, it serves a zone; needs root
-#   tests/package.sh FILE manual    the commands of docs/first-server.md set up two servers; needs root
+#   tests/package.sh FILE manual    the commands of docs/first-server.md set up two servers, and those of second-day.md rebuild each; needs root
 #
 # The installation goes into overlays in private mount and network namespaces, so the machine does not change.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/lib/private.sh
 source tests/support/first_server.sh
+source tests/support/second_day.sh
 
 # Fails if a page in this folder, or below it, links to a file that is not there.
 check_links() {
@@ -31,12 +32,14 @@ lint() {
     # The units name /usr/bin/ordain, which must exist.
     sed -i "s|=/usr/bin/|=$work/root/usr/bin/|" "$work"/root/lib/systemd/system/*.service
     local unit problems
-    for unit in ordain.service ordain@central.service; do
+    for unit in ordain.service ordain@central.service ordain-db-backup.{service,timer}; do
         problems=$(SYSTEMD_UNIT_PATH="$work/root/lib/systemd/system:" systemd-analyze verify --man=no "$unit" 2>&1) ||
             fail "$unit: $problems"
         ! grep ordain <<<"$problems" || fail "systemd warns about $unit"
     done
-    systemd-analyze security --offline=yes --threshold=20 "$work/root/lib/systemd/system/ordain.service" | tail -n 1
+    for unit in ordain.service ordain-db-backup.service; do
+        systemd-analyze security --offline=yes --threshold=20 "$work/root/lib/systemd/system/$unit" | tail -n 1
+    done
 }
 
 isolate() {

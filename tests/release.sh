@@ -82,7 +82,7 @@ tar --extract --to-stdout --file "$folder"/ordain-*-linux-"$architecture".tar.gz
 failed=''
 part "package: lint" tests/package.sh "${package[0]}" lint
 part "package: install and serve" tests/package.sh "${package[0]}" install
-part "package: Your first server" tests/package.sh "${package[0]}" manual
+part "package: Your first server, and The second day" tests/package.sh "${package[0]}" manual
 part "package and tarball: the commands of docs/install.md" \
     env ORDAIN_TEST_RELEASE_FILES="$folder" tests/start_pages/main.py "$binary" downloaded_package downloaded_tarball
 part "image" tests/image.sh "${image[0]}" "$binary"

@@ -3,11 +3,16 @@
 import re
 from collections.abc import Callable
 
-from pages import FIRST_SERVER, ROOT, TESTING, Block, Place
+from pages import FIRST_SERVER, ROOT, SECOND_DAY, TESTING, Block, Place
 
 
 def is_followed_on_two_hosts(block: Block, test: str) -> bool:
     return block.info in ("sh first", "sh second") and f"follow '{block.place.heading}'" in test
+
+
+def is_followed_on_the_second_day(block: Block, test: str) -> bool:
+    call = rf"follow_today ['\"]?{re.escape(block.place.heading)}['\"]? \d"
+    return block.info in ("sh first", "sh second") and re.search(call, test) is not None
 
 
 def is_in_crate_header(block: Block, test: str) -> bool:
@@ -23,6 +28,19 @@ ELSEWHERE: dict[Place, tuple[str, Callable[[Block, str], bool]]] = {
     Place(FIRST_SERVER, "Three commands"): ("tests/support/first_server.sh", is_followed_on_two_hosts),
     Place(FIRST_SERVER, "A second server"): ("tests/support/first_server.sh", is_followed_on_two_hosts),
     Place(FIRST_SERVER, "A second server", 2): ("tests/support/first_server.sh", is_followed_on_two_hosts),
+    **{
+        Place(SECOND_DAY, heading, number): ("tests/support/second_day.sh", is_followed_on_the_second_day)
+        for heading, number in (
+            ("Learn of trouble", 1),
+            ("Backups", 1),
+            ("Rebuild the second server", 1),
+            ("Rebuild the second server", 2),
+            ("Rebuild the first server", 1),
+            ("Change the first server's address", 1),
+            ("Change the first server's address", 2),
+            ("A key for an outside secondary", 1),
+        )
+    },
     # tests/example_crate.sh
     Place(TESTING, "Testing your code against Ordain"): ("examples/world.rs", is_in_crate_header),
     Place(TESTING, "In real time"): ("tests/in_process/manual.rs", is_copied),

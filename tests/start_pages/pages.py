@@ -10,12 +10,13 @@ ROOT = Path(__file__).resolve().parents[2]
 README = "README.md"
 QUICKSTART = "docs/quickstart.md"
 FIRST_SERVER = "docs/first-server.md"
+SECOND_DAY = "docs/second-day.md"
 INSTALL = "docs/install.md"
 CLIENT = "docs/client.md"
 TESTING = "docs/testing-your-code.md"
 # Only its commands for SQLite are run.
 BACKUP = "docs/backup-restore.md"
-PAGES = (README, QUICKSTART, FIRST_SERVER, INSTALL, CLIENT, TESTING)
+PAGES = (README, QUICKSTART, FIRST_SERVER, SECOND_DAY, INSTALL, CLIENT, TESTING)
 
 # Indented lines after an empty one count as code even in a list, so that no block can be missed.
 PARTS = re.compile(

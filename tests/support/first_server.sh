@@ -43,9 +43,10 @@ write_zone_files() {
     done
 }
 
-# Runs the marked commands of a section, and checks their number. A join code is pasted into the next command.
-follow() { # HEADING COUNT
-    local host command count=0 code=''
+# Runs the marked commands of a section, and checks their number. A join code is pasted into the next command,
+# and PASTED into the first.
+follow() { # HEADING COUNT [PAGE [PASTED]]
+    local host command count=0 code=${4:-}
     while read -r host command; do
         [[ $command != *[\;\&\|]* ]] || fail "more than one command: $command"
         echo "$host# $command"
@@ -55,7 +56,7 @@ follow() { # HEADING COUNT
     done < <(awk -v heading="## $1" '
         /^## / { wanted = $0 == heading }
         /^```/ { host = $2; next }
-        wanted && host { print host, $0 }' /usr/share/doc/ordain/docs/first-server.md)
+        wanted && host { print host, $0 }' "/usr/share/doc/ordain/docs/${3:-first-server.md}")
     expect "$2 commands" "$count commands"
 }
 
@@ -117,6 +118,8 @@ follow_the_manual() {
     on first "runuser -u ordain -- ordain doctor --config /etc/ordain/ordain.toml"
     on first "ordain doctor" >"$work/doctor" || fail "$(cat "$work/doctor")"
     grep -q 'the checks ran as ordain' "$work/doctor" || fail "doctor did not run as the service's user"
+
+    follow_the_second_day
 
     # The key of the database that a purge keeps.
     dpkg --purge ordain
