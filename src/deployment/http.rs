@@ -75,6 +75,7 @@ impl Assembly {
         }
         let oidc = Provider::new(&self.config, self.dependencies.clock)?;
         let api = api.with_console(Console::new(&self.config, oidc), self.transport.service_ref());
+        let api = api.with_mdns(self.transport.service_ref());
         let api = api.with_powerdns(self.config.powerdns.enabled);
         let api = api.with_proxy_header(self.config.proxies.trusted_proxy_header);
         Ok(Arc::new(api.observed(&self.telemetry, self.config.metrics.on_api)))

@@ -49,6 +49,7 @@ use self::middleware::forwarded::Origin;
 use self::middleware::rate_limit::RateLimiter;
 use self::middleware::traffic::Counters;
 use crate::actors::central::api::Central;
+use crate::actors::mdns::api::Mdns;
 use crate::actors::producer::api::Producer;
 use crate::config::ProxyHeader;
 use crate::domain::ids::ProjectId;
@@ -80,6 +81,8 @@ pub struct Api {
     proxy_header: Option<ProxyHeader>,
     /// Reports the state of the coordinator.
     producer: Option<ServiceRef<Producer>>,
+    /// Reports the counts of DNS responses.
+    mdns: Option<ServiceRef<Mdns>>,
     /// Permits to hold a zone file and its zone in memory.
     plans: Arc<tokio::sync::Semaphore>,
     plans_per_project: KeyedSemaphore<Option<ProjectId>>,
@@ -128,6 +131,7 @@ impl Api {
             serves_powerdns: false,
             proxy_header: None,
             producer,
+            mdns: None,
             plans: Arc::new(tokio::sync::Semaphore::new(v2::MAX_RUNNING_PLANS)),
             plans_per_project: KeyedSemaphore::new(v2::MAX_RUNNING_PLANS_PER_PROJECT),
         }
@@ -136,6 +140,11 @@ impl Api {
     /// Adds the web console, and the producer that its cluster status comes from.
     pub(crate) fn with_console(self, console: Console, producer: ServiceRef<Producer>) -> Self {
         Self { console, producer: Some(producer), ..self }
+    }
+
+    /// Adds the name servers that the query counts come from.
+    pub(crate) fn with_mdns(self, mdns: ServiceRef<Mdns>) -> Self {
+        Self { mdns: Some(mdns), ..self }
     }
 
     /// Switches the PowerDNS API on or off.

@@ -1,8 +1,15 @@
 //! `/v2/status/…`, `/v2/session`, and the guard against other sites' pages.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use hickory_proto::rr::RecordType;
+use ordain::actors::central::api::Central;
+use ordain::actors::central::api::services::Heartbeat;
+use ordain::domain::ids::InstanceId;
+use ordain::domain::service::status::Health;
 use ordain::testing::{ServerBehaviour, Spec, World, run};
+use ordain::transport::Cx;
 use serde_json::json;
 
 use crate::support::client::{Client as _, Scope as _};
@@ -61,6 +68,72 @@ fn activity_counts_changes_and_measures_the_slowest_server() {
         };
         assert_eq!((values("changes").len(), values("changes").iter().sum::<u64>()), (60, 2));
         assert!(matches!(values("latency_max_ms")[..], [3000..10_000]), "{activity}");
+        Ok(())
+    });
+}
+
+#[test]
+fn queries_are_counted_by_response_code_for_an_hour() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        world.advance(Duration::from_secs(90)).await;
+        for _ in 0..3 {
+            world.dig("elsewhere.example.", RecordType::A).await?;
+        }
+        world.advance(Duration::from_secs(150)).await;
+        let found = world.api().read("/v2/status/queries").await;
+        assert_eq!((&found["instances"], &found["missing"]), (&json!(1), &json!([])));
+        assert_eq!(found["steps"][57]["responses"]["REFUSED"], 3, "{found}");
+        assert_eq!(found["steps"][0], json!({"instances": 0, "responses": {}}));
+
+        world.advance(Duration::from_secs(3600)).await;
+        let found = world.api().read("/v2/status/queries").await;
+        let steps = found["steps"].as_array().unwrap();
+        assert_eq!(steps.len(), 60);
+        assert!(steps.iter().all(|step| step["instances"] == 1 && step["responses"]["REFUSED"].is_null()));
+        Ok(())
+    });
+}
+
+#[test]
+fn queries_name_an_old_and_a_silent_mdns_and_count_the_others() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        world.advance(Duration::from_secs(30)).await;
+        let current = BTreeMap::from([("counts_queries".to_owned(), "true".to_owned())]);
+        for (hostname, health, capabilities) in [
+            ("old", Health::Up, BTreeMap::new()),
+            ("silent", Health::Up, current.clone()),
+            ("stopped", Health::Stopped, current),
+        ] {
+            let beat = Heartbeat {
+                service_name: "mdns".to_owned(),
+                hostname: hostname.to_owned(),
+                instance: InstanceId::random(),
+                health,
+                stats: BTreeMap::new(),
+                capabilities,
+            };
+            world.service::<Central>().call(&Cx::system(Duration::from_secs(5)), beat).await?;
+        }
+        let found = world.api().read("/v2/status/queries").await;
+        assert_eq!((&found["instances"], &found["missing"]), (&json!(1), &json!(["old", "silent"])));
+        Ok(())
+    });
+}
+
+#[test]
+fn queries_start_again_after_a_crash() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        world.dig("elsewhere.example.", RecordType::A).await?;
+        world.advance(Duration::from_secs(300)).await;
+        let world = world.crash().await?;
+        world.advance(Duration::from_secs(50)).await;
+        let found = world.api().read("/v2/status/queries").await;
+        assert_eq!((&found["instances"], &found["missing"]), (&json!(1), &json!([])));
+        assert_eq!(found["steps"][59]["instances"], 1);
+        assert_eq!(found["steps"][55], json!({"instances": 0, "responses": {}}));
         Ok(())
     });
 }

@@ -205,6 +205,7 @@ pub(super) fn all() -> Vec<Input> {
         input(AllHeavy, "GET /v2/status/findings", 200, "ten heavy zones").admin(),
         input(AllHeavy, "GET /v2/status/propagation", 200, "ten heavy zones").admin(),
         input(AllHeavy, "GET /v2/status/activity", 200, "ten heavy zones").admin(),
+        input(AllHeavy, "GET /v2/status/queries", 200, "ten heavy zones").admin(),
         input(AllHeavy, "GET /admin/reports/counts", 200, "ten heavy zones").admin(),
         input(AllHeavy, "GET /admin/reports/counts/{what}", 200, "ten heavy zones").admin(),
         input(AllHeavy, "GET /admin/reports/tenants", 200, "ten heavy zones").admin(),

@@ -22,6 +22,7 @@ mod load;
 mod notify_in;
 mod on_demand;
 mod pools;
+mod query_counts;
 mod read;
 mod update_loads;
 mod updates;
@@ -29,6 +30,8 @@ mod updates;
 use std::sync::Arc;
 
 use futures::future::join_all;
+use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use crate::actors::central::api::Central;
 use crate::actors::worker::api::Worker;
@@ -39,6 +42,7 @@ use crate::dns::authority::{Authority, Peer};
 use crate::dns::server::{BindError, Limits, Responder, Server};
 use crate::domain::ids::PoolId;
 use crate::domain::pool::visibility::{ALL_POOLS, Visibility};
+use crate::domain::service::query_history::QueryHistory;
 use crate::store::{Store, StoreError};
 use crate::transport::{Cx, Fault, Handle, ServiceRef};
 
@@ -68,6 +72,8 @@ pub struct MdnsService {
     responder: Arc<Responder>,
     config: MdnsConfig,
     pub(crate) brakes: Arc<UpdateBrakes>,
+    started: Instant,
+    history: Mutex<QueryHistory>,
 }
 
 impl MdnsService {
@@ -135,7 +141,8 @@ impl MdnsService {
             .with_expiries(Arc::new(ExpiryReader::new(loader.store().clone(), clock)))
             .with_updates(updates);
         let follower = Arc::new(Follower::new(Arc::clone(&loader), keys, Arc::clone(&responder.beacon)));
-        Self { loader, follower, responder: Arc::new(responder), config, brakes }
+        let (started, history) = (Instant::now(), Mutex::default());
+        Self { loader, follower, responder: Arc::new(responder), config, brakes, started, history }
     }
 
     /// Prepares for queries in constant time. The follower then loads the zones.

@@ -21,6 +21,7 @@ use crate::config::CoordinatorKind;
 use crate::domain::ids::InstanceId;
 use crate::domain::service::announcements::READS_LISTS;
 use crate::domain::service::brakes::{BRAKES_UPDATES, Brakes};
+use crate::domain::service::query_history::COUNTS_QUERIES;
 use crate::domain::service::setup::{CERTIFICATE, CLOCK, COORDINATOR, POLICY, POOL, PROBLEM, SOLO};
 use crate::domain::service::status::Health;
 use crate::sync::spawn::SpawnBoxed as _;
@@ -66,6 +67,7 @@ impl Setup {
         }
         if service == Mdns::NAME {
             told.insert(BRAKES_UPDATES.to_owned(), true.to_string());
+            told.insert(COUNTS_QUERIES.to_owned(), true.to_string());
             told.insert(READS_LISTS.to_owned(), true.to_string());
         }
         if service == Central::NAME {

@@ -71,6 +71,9 @@ impl Assembly {
         Listening { service, brakes }: Listening,
     ) -> Result<(), StartError> {
         let follower = Arc::clone(service.follower());
+        let sampler = MdnsService::sample_queries(Arc::downgrade(&service));
+        let sampling = AbortOnDropHandle::new(self.runtime().spawn_boxed(sampler));
+        self.on_shutdown(Tier::Mdns, "query samples", async move { drop(sampling) });
         self.mount(Tier::Mdns, Mdns::endpoint(), service, mdns::api::all_routes).await?;
         let cadence = Cadence::every(self.config.mdns.follow_interval);
         let following = Reconciler::start(follower, cadence, &self.draining, self.runtime());

@@ -1,5 +1,6 @@
 //! Counts of the name server's responses and zone transfers.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::threads::MAX_THREADS;
@@ -67,6 +68,12 @@ impl Counters {
 
     pub(super) fn udp_responses(&self, rcode: usize) -> u64 {
         self.udp.read(rcode) + self.udp_by_thread.iter().map(|own| own.0.read(rcode)).sum::<u64>()
+    }
+
+    /// The responses so far over all transports, by the name of their code.
+    pub(crate) fn by_rcode(&self) -> BTreeMap<&'static str, u64> {
+        let total = |number: usize| self.udp_responses(number) + self.tcp.read(number);
+        RCODES.into_iter().enumerate().map(|(number, rcode)| (rcode, total(number))).collect()
     }
 
     pub(super) fn rate_limited(&self) {

@@ -8,6 +8,7 @@ pub(crate) mod beacon;
 pub(crate) mod brakes;
 pub(crate) mod database;
 pub(crate) mod finding;
+pub(crate) mod query_history;
 pub(crate) mod replication;
 pub(crate) mod setup;
 pub mod shard;

@@ -15,6 +15,7 @@ mod inherited;
 mod limits;
 mod plans;
 mod pools;
+mod query_counts;
 mod quota_usage;
 mod quotas;
 mod recordsets;
@@ -53,6 +54,7 @@ pub(super) fn routes() -> Routes {
     limits::routes(&mut routes);
     service_statuses::routes(&mut routes);
     status::routes(&mut routes);
+    query_counts::routes(&mut routes);
     super::console::session::routes(&mut routes);
     tlds::routes(&mut routes);
     blacklists::routes(&mut routes);

@@ -1,9 +1,10 @@
 //! RPC messages of the mdns service.
 //!
-//! Invariant: a message is only a wake-up, sent to every instance. Zone data comes from the database, and the change
-//! feed covers lost messages.
+//! Invariant: a message about a zone is only a wake-up, sent to every instance. Zone data comes from the database, and
+//! the change feed covers lost messages.
 
 pub(crate) mod lists;
+pub(crate) mod queries;
 
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +22,7 @@ impl Service for Mdns {
     const NAME: &'static str = "mdns";
 }
 
-tables!(self, lists);
+tables!(self, lists, queries);
 
 rpcs! { Mdns;
     "zone_published" ZonePublished => (), repeatable, key = zone, schema = 2, older = ZonePublishedV1;

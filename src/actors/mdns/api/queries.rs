@@ -1,0 +1,15 @@
+//! The request for an instance's recent responses.
+
+use serde::{Deserialize, Serialize};
+
+use super::Mdns;
+use crate::domain::service::query_history::Counts;
+use crate::rpcs;
+
+rpcs! { @visibility pub(crate), Mdns;
+    "get_query_counts" GetQueryCounts => Vec<Counts>, repeatable;
+}
+
+/// Returns the instance's responses in each minute of the last hour, newest first. Only services may send it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct GetQueryCounts;
