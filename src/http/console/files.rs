@@ -42,6 +42,7 @@ const FILES: &[(&str, &str)] = embedded! {
     "pages/charts.js"
     "pages/deleted.js"
     "pages/import.js"
+    "pages/queries.js"
     "pages/quotas.js"
     "pages/reference.js"
     "pages/sign-in.js"

@@ -60,7 +60,8 @@
  * @typedef {{state: string, addresses: string[], resolved_at: string | null, checked_at: string | null,
  *   error: string | null}} Alias
  * @typedef {{name: string, type: string, old: Content | null, new: Content | null}} Difference
- * @typedef {Difference & {old: Recordset | null}} Edit An edit that has not been applied yet.
+ * @typedef {Difference & {old: Recordset | null, from?: string}} Edit An edit that has not been applied yet.
+ *   After a rename, `from` is the key of the recordset that is deleted in exchange.
  * @typedef {{generation: number, serial: number | null, created_at: string, user_id: string | null,
  *   recordsets: Difference[], dnssec?: string, previous_serial?: number}} Change
  * @typedef {{path: (string | number)[], message: string, validator: string}} Violation
@@ -120,6 +121,9 @@
  *   members: {name: string, address: string, role: string, reachable: boolean, entries_behind: number | null}[],
  *   producers: {id: string, hostname: string, shards: {first: number, last: number}[]}[]}} Cluster
  * @typedef {{check: string, problem: string, fix: string}} SetupFinding
+ * @typedef {{findings: SetupFinding[], last_backup?: {at: string, place: string} | null}} SetupReport
+ * @typedef {{step_seconds: number, instances: number, missing: string[],
+ *   steps: {instances: number, responses: Record<string, number>}[]}} QueryCounts
  * @typedef {{start: string, changes: number | null, latency_median_ms: number | null,
  *   latency_max_ms: number | null}} Step
  */

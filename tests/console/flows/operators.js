@@ -58,6 +58,40 @@ export function operatorTests() {
     });
   });
 
+  test('the status page plots queries by response code', async (t) => {
+    const server = await Server.dev();
+    t.after(() => server.stop());
+    await server.zone('asked.example.');
+    for (const name of ['a', 'b', 'c']) await server.dig(`${name}.asked.example`, 'A');
+    await open(server, '/status', async (page) => {
+      const plot = page.getByRole('figure', { name: 'Queries' });
+      await shows(plot, /^NXDOMAIN 3$/);
+      await shows(plot, 'an mdns had not started yet');
+      assert.ok(await plot.locator('rect.series').count() > 0);
+    });
+  });
+
+  test('the status page shows a failing server, the last backup, and an mdns that is not counted', async (t) => {
+    const server = await Server.dev();
+    t.after(() => server.stop());
+    await open(server, '/api', async (page) => {
+      const amend = (path, change) => page.route(`**/v2/status/${path}`, async (route) => {
+        const json = await server.api('GET', `/status/${path}`).catch(() => null);
+        if (!json) return route.abort();
+        change(json);
+        return route.fulfill({ json });
+      });
+      await amend('propagation', (json) => (json.pools[0].nameservers[0].error = 'fails its audits'));
+      await amend('findings', (json) => (json.last_backup = { at: new Date().toISOString(), place: '/var/backups/ordain' }));
+      await amend('queries', (json) => (json.missing = ['old-host']));
+      await click(page, 'Status', 'link');
+      await shows(page.locator('.notice.bad'), '1 name server failing');
+      await shows(page.locator('.servers .badge.bad'), 'Failing');
+      await shows(page, /Last backup: .*\/var\/backups\/ordain/);
+      await shows(page, 'Not counted: mdns on old-host');
+    });
+  });
+
   test('the API reference renders every operation', async (t) => {
     const server = await Server.dev();
     t.after(() => server.stop());

@@ -1,6 +1,6 @@
-// The admins' overview: findings, name servers, zones in ERROR, activity, services and the coordinator.
+// The admins' overview: findings, name servers, zones in ERROR, the last backup, queries, activity, services and the coordinator.
 
-/** @import {Cluster, Overview, Page, ServerLag, Service, SetupFinding} from '../../types.js' */
+/** @import {Cluster, Overview, Page, ServerLag, Service, SetupReport} from '../../types.js' */
 /** @import {Child} from '../lib/dom.js' */
 import { request } from '../lib/api.js';
 import { h, svg } from '../lib/dom.js';
@@ -9,6 +9,7 @@ import { readable } from '../lib/idn.js';
 import { live } from '../lib/live.js';
 import { badge, empty, notice, section, statusBadge, table } from '../lib/ui.js';
 import { charts } from './charts.js';
+import { queriesChart } from './queries.js';
 
 const POLL_MILLISECONDS = 3000;
 /** A change normally arrives within this time, so a smaller lag is not flagged. */
@@ -20,18 +21,21 @@ const hasTrouble = (server) => server.error !== null || server.lag_seconds > NOR
 
 /** @param {ServerLag} server */
 function serverState(server) {
-  if (hasTrouble(server)) return [badge('Lagging', 'bad'), h('small', {}, server.error)];
+  if (hasTrouble(server)) return [badge(server.zones_behind > 0 ? 'Lagging' : 'Failing', 'bad'), h('small', {}, server.error)];
   return server.zones_behind > 0 ? badge('Updating', 'busy') : badge('Current', 'good');
 }
 
 /**
  * The findings. If they cannot be loaded, that is one itself, so that the page is never green without them.
  * @param {AbortSignal} signal
- * @returns {Promise<SetupFinding[]>}
+ * @returns {Promise<SetupReport>}
  */
-const loadFindings = (signal) => request('GET', 'v2/status/findings', { signal }).then(
-  (body) => body.findings,
-  (error) => [{ check: 'health', problem: `The findings cannot be loaded: ${error.message}`, fix: 'run `ordain doctor`' }]);
+const loadFindings = (signal) => request('GET', 'v2/status/findings', { signal }).catch(
+  (error) => ({ findings: [{ check: 'health', problem: `The findings cannot be loaded: ${error.message}`, fix: 'run `ordain doctor`' }] }));
+
+/** @param {SetupReport['last_backup']} backup Undefined if the API has not said. */
+const backupView = (backup) => backup !== undefined && h('p', { class: 'hint backup' },
+  backup ? ['Last backup: ', time(backup.at), ', to ', h('code', {}, backup.place)] : 'No backup is recorded.');
 
 /**
  * One row for each reason, since a failing server is the reason for all its zones.
@@ -47,11 +51,11 @@ function errorTable(zones) {
   }));
 }
 
-/** @param {[Overview, SetupFinding[]]} status */
-function overview([{ pools, error_count: errorCount, error_zones: errorZones }, findings]) {
-  const lagging = pools.flatMap((pool) => pool.nameservers).filter(hasTrouble).length;
-  const problems = [findings.length > 0 && `${count(findings.length, 'problem')} in the set-up`,
-    lagging > 0 && `${count(lagging, 'name server')} lagging`, errorCount > 0 && `${count(errorCount, 'zone')} in ERROR`];
+/** @param {[Overview, SetupReport]} status */
+function overview([{ pools, error_count: errorCount, error_zones: errorZones }, { findings, last_backup: backup }]) {
+  const troubled = pools.flatMap((pool) => pool.nameservers).filter(hasTrouble).length;
+  const problems = [findings.length > 0 && count(findings.length, 'finding'),
+    troubled > 0 && `${count(troubled, 'name server')} failing or lagging`, errorCount > 0 && `${count(errorCount, 'zone')} in ERROR`];
   const servers = pools.flatMap(({ name, nameservers }) => {
     if (nameservers.length === 0) return [{ cells: ['None', name, badge('No name servers', 'warn'), '–', '–'] }];
     return nameservers.map((server) => /** @type {{cells: Child[]}} */ ({
@@ -61,11 +65,12 @@ function overview([{ pools, error_count: errorCount, error_zones: errorZones }, 
   });
   return [
     problems.some(Boolean)
-      ? notice('warn', `${problems.filter(Boolean).join(', ')}.`)
+      ? notice(troubled + errorCount > 0 ? 'bad' : 'warn', `${problems.filter(Boolean).join(', ')}.`)
       : notice('good', 'No name server lags, no zone is in ERROR, and the processes agree.'),
+    backupView(backup),
     findings.length > 0 && section('Findings', table('findings', ['Check', 'Problem', 'Fix'],
       findings.map(({ check, problem, fix }) => ({ cells: [check, problem, fix] })))),
-    section('Pools', table('servers', ['Name server', 'Pool', 'State', 'Zones behind', 'Lag'], servers)),
+    section('Name servers', table('servers', ['Name server', 'Pool', 'State', 'Zones behind', 'Lag'], servers)),
     errorCount > 0 && section('Zones in ERROR',
       errorTable(errorZones),
       errorCount > errorZones.length && h('p', { class: 'pager' }, `And ${number(errorCount - errorZones.length)} more.`)),
@@ -131,6 +136,7 @@ export function statusPage({ session, signal }) {
     heading,
     live(signal, (own) => Promise.all([request('GET', 'v2/status/propagation', { signal: own }), loadFindings(own)]),
       overview, () => POLL_MILLISECONDS).element,
+    h('div', { class: 'block' }, queriesChart(signal)),
     h('div', { class: 'block' }, charts(signal)),
     h('div', { class: 'pair' },
       section('Services', polled('v2/service_statuses?limit=max', services)),
