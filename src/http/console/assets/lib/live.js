@@ -24,6 +24,8 @@ export function live(signal, load, view, interval) {
   let shown;
   let running = new AbortController();
   let timer = 0;
+  /** The view may name the question, so an equal answer to another one is drawn too. */
+  let isNewQuestion = false;
   const redraw = () => shown && fill(content, view(shown.data));
   const poll = () => {
     if (document.hidden) document.addEventListener('visibilitychange', poll, { once: true, signal });
@@ -37,12 +39,14 @@ export function live(signal, load, view, interval) {
     if (signal.aborted) return;
     const own = (running = new AbortController()).signal;
     if (!keep) element.ariaBusy = 'true';
+    isNewQuestion ||= !keep;
     let delay = RETRY_MILLISECONDS;
     try {
       const data = await load(own);
       own.throwIfAborted();
       const json = JSON.stringify(data);
-      if (json !== shown?.json) {
+      if (isNewQuestion || json !== shown?.json) {
+        isNewQuestion = false;
         shown = { data, json };
         redraw();
       }
