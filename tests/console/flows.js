@@ -3,11 +3,13 @@
 import { describe, after } from 'node:test';
 import { accessTests } from './flows/access.js';
 import { aliasTests } from './flows/aliases.js';
+import { bulkTests } from './flows/bulk.js';
 import { editorTests } from './flows/editor.js';
 import { fileTests } from './flows/files.js';
 import { layoutTests } from './flows/layout.js';
 import { operatorTests } from './flows/operators.js';
 import { recordTests } from './flows/records.js';
+import { searchTests } from './flows/search.js';
 import { settingsTests } from './flows/settings.js';
 import { singleSignOnTests } from './flows/single-sign-on.js';
 import { tokenTests } from './flows/tokens.js';
@@ -18,6 +20,8 @@ describe('the console', () => {
   after(closeBrowser);
   describe('zones', zoneTests);
   describe('records', recordTests);
+  describe('bulk changes', bulkTests);
+  describe('search', searchTests);
   describe('editor', editorTests);
   describe('aliases', aliasTests);
   describe('files', fileTests);

@@ -32,6 +32,7 @@ export function aliasTests() {
 
       await enter(page, { 'Filter by type': 'A' });
       await row(page, 'Addresses of the ALIAS record').getByRole('img', { name: 'Managed by Ordain' }).waitFor();
+      assert.equal(await page.getByRole('checkbox').count(), 0);
       await enter(page, { 'Filter by type': '' });
       await click(page, 'Add record');
       await refuses(page, { Values: '192.0.2.9' }, 'Add to changes', 'provides the A and AAAA records');

@@ -119,6 +119,16 @@ export function tokenTests() {
       await shows(page, 'Your token may change A, AAAA records at *.dev.narrow.example.');
       await offers(page, 'Add record', 'Edit app.dev A', 'Delete app.dev A');
       assert.deepEqual(await texts(page, '.tabs a'), ['Records', 'History']);
+      assert.equal(await page.getByRole('checkbox').count(), 1);
+      await click(page, 'Select app.dev A', 'checkbox');
+      await click(page, 'Select all');
+      await page.locator('.bulk [aria-busy]').waitFor({ state: 'detached' });
+      await shows(page, '1 selected');
+      await click(page, 'Clear the selection');
+      await click(page, 'Edit app.dev A');
+      await refuses(page, { Name: 'app' }, 'Add to changes', 'do not cover A records at app.narrow.example.');
+      await click(page, 'Cancel');
+      await page.locator('dialog').waitFor({ state: 'detached' });
       await click(page, 'Add record');
       assert.deepEqual(await texts(page.getByRole('dialog'), 'option'), ['A', 'AAAA']);
       await refuses(page, { Name: 'mail', Values: '192.0.2.3' }, 'Add to changes', 'do not cover A records at mail.narrow.example.');

@@ -58,7 +58,19 @@ async function tourCluster(stop) {
     await at('zones', 'shop.example.');
     await page.getByRole('searchbox').fill('www');
     await at('search', 'Matching records');
+    await page.getByRole('searchbox').fill('mail.example.org');
+    await at('search-data', '20 backup.example.net.');
     await page.goto(`${server.console}#${zone}`);
+    for (const label of ['mail A', 'www CNAME']) await click(page, `Select ${label}`, 'checkbox');
+    await at('selection', '2 selected');
+    await click(page, 'Set TTL');
+    await at('set-ttl', 'Leave it empty');
+    await page.keyboard.press('Escape');
+    await click(page, 'Clear the selection');
+    await click(page, 'Edit staging A');
+    await enter(page.getByRole('dialog'), { Name: 'preview' });
+    await at('rename', 'This renames');
+    await page.keyboard.press('Escape');
     await makeEdits(page);
     await at('records', '3 changes not applied');
     await click(page, 'Edit @ MX');
@@ -96,6 +108,7 @@ async function tourCluster(stop) {
     await at('zone-error', 'does not answer');
     await tab(page, 'Status');
     await shows(page, 'Unreachable');
+    await shows(page, '1 hour ago');
     await at('status', 'Zones in ERROR');
     await tab(page, 'API');
     await page.getByRole('searchbox').fill('post update_keys');

@@ -21,6 +21,9 @@ const SHORTCUTS = [
   ['/', 'Search'],
   ['n', 'New zone, record, key or token'],
   ['r', 'Review the edits'],
+  ['a', 'With a record selected: select all'],
+  ['t', 'Set the TTL of the selected records'],
+  ['d', 'Delete the selected records'],
   ['Ctrl+Enter', 'Submit a form'],
   ['Esc', 'Close a dialog'],
   ['?', 'Show this list'],
@@ -51,7 +54,7 @@ function showShortcuts() {
 
 /** @param {KeyboardEvent} event */
 function runShortcut(event) {
-  const isTyping = event.target instanceof Element && event.target.closest('input, textarea, select');
+  const isTyping = event.target instanceof Element && event.target.closest('input:not([type="checkbox"]), textarea, select');
   if (isTyping || event.ctrlKey || event.metaKey || event.altKey || document.querySelector('dialog[open]')) return;
   const control = document.querySelector(`[aria-keyshortcuts="${CSS.escape(event.key)}"]`);
   if (!(control instanceof HTMLElement)) return;

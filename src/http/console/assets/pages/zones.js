@@ -1,19 +1,18 @@
 // The list of zones, the search for zones and records, and the form for a new zone.
 
-/** @import {Page, Recordset, Session, Zone} from '../../types.js' */
+/** @import {Page, Session, Zone} from '../../types.js' */
 import { request } from '../lib/api.js';
 import { fill, h, icon } from '../lib/dom.js';
 import { absolute, pattern, time, words } from '../lib/format.js';
 import { asciiRemark, readable } from '../lib/idn.js';
-import { live, paged, searchBox } from '../lib/live.js';
+import { paged, searchBox } from '../lib/live.js';
 import { keepOnExpiry, restore, resume, valuesOf } from '../lib/resume.js';
 import { reverseZone } from '../lib/reverse.js';
-import { ask, badge, button, empty, field, input, section, select, statusBadge, table } from '../lib/ui.js';
+import { ask, badge, button, empty, field, input, select, statusBadge, table } from '../lib/ui.js';
 import { dnssecBadge } from '../zone/dnssec.js';
 import { undelete } from './deleted.js';
+import { foundRecords } from './found.js';
 import { acceptDrops, importFiles } from './import.js';
-
-const MAX_FOUND_RECORDS = 20;
 
 /**
  * The name of the zone for a typed name or network. Throws if no zone can have it.
@@ -88,25 +87,10 @@ function zoneTable(zones, session, withProject) {
   })));
 }
 
-/** @param {Recordset[]} found */
-function foundRecords(found) {
-  const link = (/** @type {Recordset} */ set) => `#/zones/${set.zone_id}/records?q=${encodeURIComponent(set.name)}`;
-  const rows = found.slice(0, MAX_FOUND_RECORDS).map((set) => ({
-    cells: [
-      h('a', { href: link(set), title: set.name }, readable(set.name)),
-      h('span', { class: 'type' }, set.type),
-      set.records.map((record) => h('code', { class: 'line' }, record)),
-    ],
-  }));
-  return section('Matching records',
-    table('found', ['Name', 'Type', 'Value'], rows),
-    found.length > MAX_FOUND_RECORDS && h('p', { class: 'pager' }, 'There are more. Type on to narrow the search.'));
-}
-
 /** @param {Page} page */
 export function zonesPage({ session, query, signal }) {
   const { permissions } = session;
-  const restart = () => Promise.all([zones.restart(), records.reload(false)]);
+  const restart = () => Promise.all([zones.restart(), records.restart()]);
   const search = searchBox('Search zones and records', query, restart);
   const all = h('input', { type: 'checkbox', checked: session.is_admin && !!sessionStorage.getItem('all-projects') });
   all.addEventListener('change', () => {
@@ -131,13 +115,7 @@ export function zonesPage({ session, query, signal }) {
     view: (items) => (items.length > 0 ? zoneTable(items, session, all.checked) : nothing(search.text())),
     interval: (items) => (items.some((zone) => zone.status === 'PENDING') ? 2000 : 30_000),
   });
-  const records = live(signal, async (own) => {
-    const text = search.text();
-    if (text.length < 2) return [];
-    const filter = /^(\d+\.){3}\d+$|:/.test(text) ? { data: text } : { name: pattern(text, '') };
-    const options = { query: { ...filter, sort_key: 'name', limit: MAX_FOUND_RECORDS + 1 }, allProjects: all.checked };
-    return /** @type {Recordset[]} */ ((await request('GET', 'v2/recordsets', { ...options, signal: own })).recordsets);
-  }, (found) => found.length > 0 && foundRecords(found));
+  const records = foundRecords(signal, () => ({ text: search.text(), allProjects: all.checked }));
   if (permissions.create_zone_import) acceptDrops(signal, importFiles);
   if (permissions.create_zone) resume(createZone);
   return [

@@ -45,9 +45,12 @@ export class Draft {
     return this.edits.find((edit) => keyOf(edit) === keyOf(set));
   }
 
-  /** @param {{name: string, type: string}} set */
-  without(set) {
-    return this.edits.filter((edit) => keyOf(edit) !== keyOf(set));
+  /**
+   * Drops an edit. With the new name of a rename, the deletion of the old one goes too, so that no record is lost.
+   * @param {Edit} edit
+   */
+  drop(edit) {
+    this.replace(this.edits.filter((one) => keyOf(one) !== keyOf(edit) && (one.new || keyOf(one) !== edit.from)));
   }
 
   /**
@@ -57,7 +60,18 @@ export class Draft {
    * @param {Content | null} now
    */
   put({ name, type }, old, now) {
-    this.replace([...this.without({ name, type }), ...(isSame(old, now) ? [] : [{ name, type, old, new: now }])]);
+    this.putAll([{ name, type, old, new: now }]);
+  }
+
+  /** @param {Edit[]} edits Like `put` for each, in one step. */
+  putAll(edits) {
+    const all = new Map(this.edits.map((edit) => [keyOf(edit), edit]));
+    for (const edit of edits) {
+      const from = edit.from ?? all.get(keyOf(edit))?.from;
+      all.delete(keyOf(edit));
+      if (!isSame(edit.old, edit.new)) all.set(keyOf(edit), { ...edit, from });
+    }
+    this.replace([...all.values()]);
   }
 
   /** @param {Edit[]} edits */

@@ -1,4 +1,4 @@
-// The dialog that adds or edits one recordset in the draft.
+// The dialog that adds, edits or renames one recordset in the draft.
 
 /** @import {Edit, ZonePage} from '../../types.js' */
 /** @import {Draft} from './draft.js' */
@@ -26,12 +26,14 @@ const SINGLE_VALUED = ['ALIAS', 'CNAME', 'DNAME'];
  */
 async function validate({ call }, draft, edits) {
   const others = draft.edits.filter((edit) => !edits.some((own) => keyOf(own) === keyOf(edit)));
+  // Renaming a recordset that is only in the draft leaves nothing at its old name.
+  const sent = edits.filter((edit) => edit.old || edit.new);
   try {
-    await call('POST', '/changesets', { body: { dry_run: true, changes: [...edits, ...others].map(itemOf) } });
+    await call('POST', '/changesets', { body: { dry_run: true, changes: [...sent, ...others].map(itemOf) } });
   } catch (error) {
     if (!(error instanceof ApiError && error.type === 'invalid_changeset')) throw error;
     const own = error.violations.filter(({ path, validator }) =>
-      Number(path[1]) < edits.length && !['version_mismatch', 'recordset_not_found'].includes(validator));
+      Number(path[1]) < sent.length && !['version_mismatch', 'recordset_not_found'].includes(validator));
     if (own.length > 0) throw new Error(own.map(({ message }) => message).join('\n'));
   }
 }
@@ -75,6 +77,20 @@ function merged({ name, new: content }, added) {
 }
 
 /**
+ * The edits that move a recordset to another name. The API has no rename, so they are a deletion and a creation.
+ * @param {ZonePage} page
+ * @param {Draft} draft
+ * @param {Edit} edit With the content that it is to have.
+ * @param {{name: string, type: string}} set
+ * @returns {Promise<Edit[]>}
+ */
+async function renamed(page, draft, edit, set) {
+  const target = await present(page, draft, set);
+  if (target.new) throw new Error(`${readable(set.name)} already has ${set.type} records. Edit those, or delete them first.`);
+  return [{ ...edit, new: null }, { ...target, new: edit.new, from: edit.old ? keyOf(edit) : edit.from }];
+}
+
+/**
  * @param {ZonePage} page
  * @param {Draft} draft
  * @param {Edit} [start] Omitted to add values, to a new recordset or to one that exists.
@@ -84,7 +100,9 @@ export function openEditor(page, draft, start, saved) {
   const { zone } = page;
   const content = start?.new;
   const placeholder = isReverse(zone.name) ? 'An address, or a name' : '@';
-  const name = input({ value: start && readable(shortened(start.name, zone.name)), placeholder, autofocus: !start, disabled: !!start });
+  const { permissions } = page.session;
+  const mayRename = permissions.create_recordset && (!start?.old || permissions.delete_recordset);
+  const name = input({ value: start && readable(shortened(start.name, zone.name)), placeholder, autofocus: !start, disabled: !!start && !mayRename });
   const offered = Object.keys(TYPES).filter((one) => rulesOf(page)?.some(({ types }) => types?.includes(one) ?? true) ?? true);
   const type = select((start ? [start.type] : offered).map((one) => [one, one]), isReverse(zone.name) ? 'PTR' : null, { disabled: !!start });
   const ttl = input({ type: 'number', min: 0, max: 2 ** 31 - 1, value: content?.ttl, placeholder: `${zone.ttl} (the zone’s)` });
@@ -95,7 +113,7 @@ export function openEditor(page, draft, start, saved) {
 
   /** Throws for an address outside the zone. */
   const wanted = () => {
-    if (start) return { name: start.name, type: start.type };
+    if (start && name.value === name.defaultValue) return { name: start.name, type: start.type };
     const reversed = (isReverse(zone.name) || type.value === 'PTR') && reverseName(name.value.trim(), zone.name);
     return { name: reversed || qualified(name.value, zone.name), type: type.value };
   };
@@ -122,6 +140,7 @@ export function openEditor(page, draft, start, saved) {
     try {
       const set = wanted();
       fill(fullName, h('code', {}, set.name));
+      if (start && keyOf(set) !== keyOf(start)) fill(remark, notice('', `This renames the recordset: ${readable(start.name)} loses its ${start.type} records.`));
       // Only a remark. Submitting repeats the lookup, and shows its error.
       if (!start) timer = setTimeout(() => lookUp(set, own).catch(() => null), 300);
     } catch (error) {
@@ -153,14 +172,15 @@ export function openEditor(page, draft, start, saved) {
       ttl: ttl.value === '' ? kept?.ttl ?? null : Number(ttl.value),
       description: description.value || kept?.description || null,
     };
-    const deletions = (start ? [] : await displaced(page, draft, set)).map((edit) => ({ ...edit, new: null }));
-    const edits = [{ ...earlier, new: now }, ...deletions];
+    const deletions = (start ? [] : await displaced(page, draft, set)).map((one) => ({ ...one, new: null }));
+    const edit = { ...earlier, new: now };
+    const edits = start && keyOf(set) !== keyOf(start) ? await renamed(page, draft, edit, set) : [edit, ...deletions];
     await validate(page, draft, edits);
     // The user has cancelled meanwhile.
     if (!name.isConnected) return;
     // Closing first returns the focus to the table, which keeps it when it is drawn again.
     close();
-    for (const edit of edits) draft.put(edit, edit.old, edit.new);
+    draft.putAll(edits);
   });
   keepOnExpiry(opened, () => ({ start, fields: valuesOf({ name, type, ttl, description }), lines: values.read() }));
 }

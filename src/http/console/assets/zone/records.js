@@ -7,6 +7,7 @@ import { readable } from '../lib/idn.js';
 import { paged, searchBox } from '../lib/live.js';
 import { resume } from '../lib/resume.js';
 import { addressOf } from '../lib/reverse.js';
+import { canonicalIpv6, everySpelling, hasAddress } from '../lib/search.js';
 import { ask, badge, button, empty, iconButton, select, statusBadge, table } from '../lib/ui.js';
 import { isOpen, isOwnedByPool, mayEdit, rulesOf } from './access.js';
 import { aliasView, mayBeAddresses } from './alias.js';
@@ -14,13 +15,15 @@ import { Draft, keyOf } from './draft.js';
 import { openEditor } from './editor.js';
 import { TYPES } from './record-types.js';
 import { openReview } from './review.js';
+import { Selected } from './selection.js';
 
 /**
  * @param {ZonePage} page
  * @param {Draft} draft
+ * @param {Selected} selected
  * @param {Edit} shown An edit of the draft, or a stored recordset as both `old` and `new`.
  */
-function row(page, draft, shown) {
+function row(page, draft, selected, shown) {
   const { session: { permissions }, zone } = page;
   const { name, type, old, new: now } = shown;
   const [content, isEdited, key] = [now ?? old, old !== now, keyOf(shown)];
@@ -34,14 +37,14 @@ function row(page, draft, shown) {
       now && mayChange && permissions[old ? 'update_recordset' : 'create_recordset'] &&
         iconButton('edit', `Edit ${label}`, () => openEditor(page, draft, shown), `edit ${key}`),
       isEdited
-        ? iconButton('undo', `Undo ${label}`, () => draft.replace(draft.without(shown)), key)
+        ? iconButton('undo', `Undo ${label}`, () => draft.drop(shown), key)
         : mayChange && permissions.delete_recordset && iconButton('trash', `Delete ${label}`, () => draft.put(shown, old, null), key),
     ];
   return {
     class: isEdited ? `edited ${tone}` : undefined,
     cells: [
       // In a zone in ERROR every recordset has that status, though none of them is the cause.
-      [h('code', { title: name }, short), ' ', isEdited ? badge(state, tone) : old?.status === 'PENDING' && statusBadge(old.status),
+      [selected.checkbox(shown, label), h('code', { title: name }, short), ' ', isEdited ? badge(state, tone) : old?.status === 'PENDING' && statusBadge(old.status),
         h('small', {}, addressOf(name) ?? (short !== shortened(name, zone.name) && shortened(name, zone.name)))],
       h('span', { class: 'type' }, type),
       content?.ttl ?? h('span', { class: 'hint', title: 'The zone’s TTL' }, zone.ttl),
@@ -77,15 +80,38 @@ function draftBar(page, draft) {
     button('Review', () => openReview(page, draft), { class: 'primary', 'aria-keyshortcuts': 'r', 'data-key': 'review' }));
 }
 
+/**
+ * The recordsets that have an IPv6 address in any spelling, as one page of the API.
+ * @param {(filter: object) => Promise<any>} get
+ * @param {string} address
+ */
+async function withAddress(get, address) {
+  /** @type {Map<string, Recordset>} */
+  const found = new Map();
+  for (const filter of everySpelling(address)) {
+    for (const set of (await get({ ...filter, limit: 'max' })).recordsets) if (hasAddress(set, address)) found.set(set.id, set);
+  }
+  return { recordsets: [...found.values()], links: {} };
+}
+
 /** @param {ZonePage} page */
 export function recordsTab(page) {
   const { zone, call, query, signal } = page;
   const bar = h('div', { class: 'draft', role: 'status' });
-  const draft = new Draft(page, () => {
-    list.redraw();
-    fill(bar, draftBar(page, draft));
+  const drawBar = () => fill(bar, selected.bar(loadAll) || draftBar(page, draft));
+  /** @type {Draft} */
+  const draft = new Draft(page, () => selected.set([]));
+  /** @type {Selected} */
+  const selected = new Selected(page, draft, (isInTable) => {
+    if (!isInTable) list.redraw();
+    drawBar();
   });
-  const restart = () => list.restart();
+  let searches = 0;
+  const restart = () => {
+    searches += 1;
+    if (selected.rows.size > 0) selected.set([]);
+    return list.restart();
+  };
   const search = searchBox('Search records', query, restart);
   const within = select([['name', 'By name'], ['data', 'By value']], null, { 'aria-label': 'Search by', onchange: restart });
   const types = [...Object.keys(TYPES), 'SOA'].map((one) => /** @type {[string, string]} */ ([one, one]));
@@ -101,7 +127,7 @@ export function recordsTab(page) {
     ? empty('No record matches', 'Try another search or type.')
     : empty('No records yet', mayEdit(page) && 'Add one, or drop the zone’s file on this page.'));
   const tableOf = (/** @type {Edit[]} */ rows) =>
-    table('records', ['Name', 'Type', 'TTL', 'Value', ''], rows.map((shown) => row(page, draft, shown)));
+    table(mayEdit(page) ? 'records selectable' : 'records', ['Name', 'Type', 'TTL', 'Value', ''], rows.map((shown) => row(page, draft, selected, shown)));
   /** @type {boolean | undefined} Undefined until the user opens or closes it. */
   let isApexOpen;
   const apexView = (/** @type {Edit[]} */ rows, /** @type {boolean} */ isAlone) => {
@@ -112,34 +138,48 @@ export function recordsTab(page) {
       tableOf(rows));
     return element;
   };
+  /**
+   * @param {{limit: number | string, marker?: string}} paging
+   * @param {AbortSignal} own
+   */
+  const load = async (paging, own) => {
+    const get = (/** @type {object} */ more) =>
+      call('GET', '/recordsets', { query: { sort_key: 'name', type: type.value, ...more }, signal: own });
+    // The API sorts by the full name, which would put the zone's own records somewhere in the middle.
+    const apexFirst = search.text() === '';
+    const address = within.value === 'data' && ['', 'AAAA'].includes(type.value) && canonicalIpv6(search.text());
+    const [body, apex] = await Promise.all([
+      address ? withAddress(get, address) : get({ ...paging, ...filter() }),
+      apexFirst && !paging.marker ? get({ name: literal(zone.name), limit: 'max' }) : { recordsets: [] },
+    ]);
+    const isApex = (/** @type {Recordset} */ set) => set.name.toLowerCase() === zone.name.toLowerCase();
+    const rank = (/** @type {Recordset} */ set) => ({ SOA: '0', NS: '1' })[set.type] ?? set.type;
+    /** @type {Recordset[]} */
+    const items = [...apex.recordsets, ...body.recordsets.filter((/** @type {Recordset} */ set) => !(apexFirst && isApex(set)))];
+    if (items.some(mayBeAddresses)) {
+      const aliases = (await get({ type: 'ALIAS', limit: 'max' })).recordsets.map((/** @type {Recordset} */ set) => set.name.toLowerCase());
+      for (const set of items.filter(mayBeAddresses)) set.isAddresses = aliases.includes(set.name.toLowerCase());
+    }
+    const names = items.map((set) => set.name.toLowerCase());
+    const place = (/** @type {Recordset} */ set) => names.indexOf(set.name.toLowerCase());
+    return { items: items.toSorted((a, b) => place(a) - place(b) || rank(a).localeCompare(rank(b))), body };
+  };
+  /** @type {(set: Recordset) => Edit} */
+  const drafted = (set) => (mayEdit(page) && draft.find(set)) || { name: set.name, type: set.type, old: set, new: set };
+  const loadAll = async () => {
+    const own = searches;
+    const { items, body } = await load({ limit: 'max' }, signal);
+    // Additions are shown whatever the search is, so they count only without one.
+    const added = isFiltered() ? [] : draft.edits.filter((edit) => !edit.old);
+    return own === searches ? { rows: [...added, ...items.map(drafted)], hasMore: !!body.links.next } : null;
+  };
   const list = paged(signal, {
     noun: 'recordset',
-    load: async (paging, own) => {
-      const get = (/** @type {object} */ more) =>
-        call('GET', '/recordsets', { query: { sort_key: 'name', type: type.value, ...more }, signal: own });
-      // The API sorts by the full name, which would put the zone's own records somewhere in the middle.
-      const apexFirst = search.text() === '';
-      const [body, apex] = await Promise.all([
-        get({ ...paging, ...filter() }),
-        apexFirst && !paging.marker ? get({ name: literal(zone.name), limit: 'max' }) : { recordsets: [] },
-      ]);
-      const isApex = (/** @type {Recordset} */ set) => set.name.toLowerCase() === zone.name.toLowerCase();
-      const rank = (/** @type {Recordset} */ set) => ({ SOA: '0', NS: '1' })[set.type] ?? set.type;
-      /** @type {Recordset[]} */
-      const items = [...apex.recordsets, ...body.recordsets.filter((/** @type {Recordset} */ set) => !(apexFirst && isApex(set)))];
-      if (items.some(mayBeAddresses)) {
-        const aliases = (await get({ type: 'ALIAS', limit: 'max' })).recordsets.map((/** @type {Recordset} */ set) => set.name.toLowerCase());
-        for (const set of items.filter(mayBeAddresses)) set.isAddresses = aliases.includes(set.name.toLowerCase());
-      }
-      const names = items.map((set) => set.name.toLowerCase());
-      const place = (/** @type {Recordset} */ set) => names.indexOf(set.name.toLowerCase());
-      return { items: items.toSorted((a, b) => place(a) - place(b) || rank(a).localeCompare(rank(b))), body };
-    },
+    load,
     view: (items, isFirst) => {
       // An ALIAS shows its addresses itself.
       const hasAlias = (/** @type {Recordset} */ { name }) => items.some((set) => keyOf(set) === keyOf({ name, type: 'ALIAS' }));
-      const stored = items.filter((set) => !(set.isAddresses && hasAlias(set)))
-        .map((set) => (mayEdit(page) && draft.find(set)) || { name: set.name, type: set.type, old: set, new: set });
+      const stored = items.filter((set) => !(set.isAddresses && hasAlias(set))).map(drafted);
       const added = isFirst && mayEdit(page) ? draft.edits.filter((edit) => !edit.old && !stored.includes(edit)) : [];
       const apex = isFiltered() ? [] : stored.filter((shown) => isOwnedByPool(page, shown));
       const rows = [...added, ...stored].filter((shown) => !apex.includes(shown));
@@ -149,7 +189,7 @@ export function recordsTab(page) {
     interval: (items) => Math.min(60_000, ...items.map(({ alias }) => (!alias ? Infinity : alias.state === 'pending' ? 1000 : 5000))),
   });
   page.onChange(() => list.reload());
-  fill(bar, draftBar(page, draft));
+  drawBar();
   const add = mayEdit(page) && page.session.permissions.create_recordset &&
     button([icon('plus'), h('span', { class: 'label-desktop' }, 'Add record')], () => openEditor(page, draft), { class: 'primary', 'aria-keyshortcuts': 'n' });
   if (mayEdit(page)) resume(({ start, ...saved }) => openEditor(page, draft, start, saved));

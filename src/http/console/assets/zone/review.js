@@ -46,7 +46,7 @@ export function openReview(page, draft) {
     };
     const entry = (/** @type {Edit} */ edit) => {
       const problem = refused.get(edit);
-      const drop = resolve(() => draft.replace(draft.without(edit)));
+      const drop = resolve(() => draft.drop(edit));
       if (!problem) return diff(edit);
       if ('messages' in problem) {
         return h('div', { class: 'stack tight' }, diff(edit),

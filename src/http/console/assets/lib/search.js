@@ -1,0 +1,63 @@
+// Finds recordsets by name or data. The API compares data as it was written, so the other spellings are made here.
+
+/** @import {Recordset} from '../../types.js' */
+import { pattern } from './format.js';
+
+/** @typedef {{name?: string, data?: string, type?: string}} Filter */
+
+/**
+ * The canonical form (RFC 5952) of an IPv6 address, or null if the text is none.
+ * @param {string} text
+ */
+export const canonicalIpv6 = (text) =>
+  (/^[\da-f:.]+$/i.test(text) && URL.canParse(`http://[${text}]`) ? new URL(`http://[${text}]`).hostname.slice(1, -1) : null);
+
+/** @param {string} address In canonical form. */
+function groupsOf(address) {
+  const [head = [], tail = []] = address.split('::').map((half) => half.split(':').filter(Boolean));
+  return [...head, ...Array.from({ length: 8 - head.length - tail.length }, () => '0'), ...tail];
+}
+
+/**
+ * Patterns that together match every spelling of an address, and few other addresses. Any spelling has the groups that
+ * are not zero, in order, unless it writes the last two as an IPv4 address.
+ * @param {string} address In canonical form.
+ * @returns {Filter[]}
+ */
+export function everySpelling(address) {
+  const groups = groupsOf(address);
+  const parts = groups.map((group, at) => (group === '0' ? '' : at < 7 ? `${group}:` : group));
+  const octets = groups.slice(6).map((group) => parseInt(group, 16)).flatMap((value) => [value >> 8, value & 255]);
+  // A first group of four digits has no other spelling, which lets the API use its index.
+  const start = groups[0]?.length === 4 ? '' : '*';
+  const patterns = [parts, [...parts.slice(0, 6), octets.join('.')]].map((own) => `${start}${own.join('*')}`.replace(/\*+/g, '*'));
+  // The canonical form is found even if the patterns match more than a page.
+  return [address, ...patterns].map((data) => ({ type: 'AAAA', data }));
+}
+
+/**
+ * @param {Recordset} set
+ * @param {string} address In canonical form.
+ */
+export const hasAddress = (set, address) => set.records.some((record) => canonicalIpv6(record) === address);
+
+/**
+ * The filters for a search across zones. Those under `quick` use an index, unless the text starts with `*`. Those under
+ * `thorough` find more, and may read every recordset that the user can see.
+ * @param {string} text
+ * @returns {{quick: Filter[], thorough: Filter[] | null}}
+ */
+export function filtersFor(text) {
+  if (/^(\d+\.){3}\d+$/.test(text)) return { quick: [{ data: text }], thorough: null };
+  const address = canonicalIpv6(text);
+  if (address) {
+    const groups = groupsOf(address);
+    const usual = new Set([address, text.toLowerCase(), groups.join(':'), groups.map((group) => group.padStart(4, '0')).join(':')]);
+    return { quick: [...usual].map((data) => ({ data })), thorough: everySpelling(address) };
+  }
+  const name = pattern(text, '');
+  if (text.includes('*')) return { quick: [{ name }, { data: name }], thorough: null };
+  // An international host name is stored in its `xn--` form, and the same word in a TXT record as it is.
+  const inside = [...new Set([`*${name}`, `*${text}*`])].map((data) => ({ data }));
+  return { quick: [{ name }, { data: name }, { data: `"${text}*` }], thorough: [{ name }, ...inside] };
+}
