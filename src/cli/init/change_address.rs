@@ -22,7 +22,7 @@ pub(in crate::cli) struct ChangeAddress {
     #[arg(value_parser = name_server::address)]
     new: IpAddr,
     /// The configuration that `ordain init` wrote. With the default, ordain.service is restarted if it runs.
-    #[arg(long, env = "ORDAIN_CONFIG", value_name = "FILE", default_value = PACKAGE_CONFIG)]
+    #[arg(long, env = "ORDAIN_CONFIG", value_name = "FILE", default_value_os_t = crate::cli::default_files::of_init())]
     config: PathBuf,
 }
 
