@@ -34,7 +34,8 @@ impl ChangeAddress {
             "give two different addresses of one IP version"
         );
         let config_text = read(&config_file)?;
-        let config = edit::parse_config(&config_text)?.config;
+        let settings = edit::parse_config(&config_text)?;
+        let config = &settings.config;
         let pool_file = config.pools_file.clone().context("the configuration has no [pools] file")?;
         let pool_text = read(&pool_file)?;
 
@@ -43,7 +44,7 @@ impl ChangeAddress {
             read_pools(&pool_text)?.into_iter().flat_map(|pool| pool.targets.unwrap_or_default());
         let is_joined = targets.any(|target| target.options.get("endpoint").is_some_and(|url| has(url, old)));
         let is_secondary =
-            config.worker.xfr.allow_masters.is_some() && config_file.with_file_name("join-code").exists();
+            settings.masters.allow_masters.is_some() && config_file.with_file_name("join-code").exists();
         ensure!(
             !(is_joined || is_secondary && has(&pool_text, old)),
             "{old} belongs to a second server, whose certificate names it; set that server up again, and join it \

@@ -427,7 +427,7 @@ async fn listens_on_configured_addresses() {
     let mdns = MdnsService::new(fx.store.clone(), fx.clock, config, None);
     let server = mdns.listen().await.unwrap();
     assert_ne!(server.addresses()[0].port(), 0);
-    assert!(server.drain(tokio::time::Instant::now() + Duration::from_secs(5)).await);
+    assert!(server.drain(Instant::now() + Duration::from_secs(5)).await);
 }
 
 #[tokio::test]
