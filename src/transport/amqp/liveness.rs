@@ -12,6 +12,8 @@
 //!   then fail immediately, until one appears.
 //! - Only a call that is safe to rerun is hedged, at most once, and only after [`LATER_REPLIES`] later calls were
 //!   answered.
+//! - No call is hedged while every instance keeps answering. The service is then busy, not stalled, and second copies
+//!   would add the work that keeps it overloaded.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
@@ -63,6 +65,8 @@ pub(super) struct RecentReplies {
     by: ShortString,
     /// The highest call numbers that were answered.
     latest: [u64; LATER_REPLIES],
+    /// When each instance last answered. Silent instances are removed when a new one answers.
+    answered_at: Vec<(ShortString, Instant)>,
 }
 
 impl RecentReplies {
@@ -76,7 +80,21 @@ impl RecentReplies {
         self.latest.iter().all(|later| *later > number)
     }
 
+    /// True if at least `instances` different instances have answered within [`SLOW_CALL`].
+    fn all_answer(&self, instances: u32, now: Instant) -> bool {
+        let answering = self.answered_at.iter().filter(|(_, at)| now < *at + SLOW_CALL).count();
+        usize::try_from(instances).is_ok_and(|instances| answering >= instances)
+    }
+
     fn add(&mut self, number: u64, by: &ShortString) {
+        let now = Instant::now();
+        match self.answered_at.iter_mut().find(|(instance, _)| instance == by) {
+            Some((_, at)) => *at = now,
+            None => {
+                self.answered_at.retain(|(_, at)| now < *at + SLOW_CALL);
+                self.answered_at.push((by.clone(), now));
+            }
+        }
         if self.latest.iter().all(|before| *before < number) && self.by != *by {
             self.by = by.clone();
         }
@@ -99,7 +117,8 @@ impl Liveness {
         match self.served.get_mut(service) {
             Some(served) => served.add(number, by),
             None => {
-                let mut served = RecentReplies { by: by.clone(), latest: [0; LATER_REPLIES] };
+                let mut served =
+                    RecentReplies { by: by.clone(), latest: [0; LATER_REPLIES], answered_at: Vec::new() };
                 served.add(number, by);
                 self.served.insert(service, served);
             }
@@ -131,9 +150,12 @@ pub(super) async fn watch(session: Arc<Session>, waiting: Arc<PendingRequests>, 
             tokio::time::sleep(CHECK_INTERVAL).await;
             let Awaited { services, instances } = waiting.with(scan);
             for service in services {
-                // A presence queue that cannot be queried says nothing about the instances.
-                let count = count(&session, &mut cached_channel, &topology, service).await.unwrap_or(1);
-                waiting.with(|state| fail_if_no_instances(state, service, count));
+                let count = count(&session, &mut cached_channel, &topology, service).await;
+                waiting.with(|state| {
+                    hedge_stuck_calls(state, service, count);
+                    // A presence queue that cannot be queried says nothing about the instances.
+                    fail_if_no_instances(state, service, count.unwrap_or(1));
+                });
             }
             let mut missing = HashSet::new();
             for at in instances {
@@ -151,33 +173,36 @@ pub(super) async fn watch(session: Arc<Session>, waiting: Arc<PendingRequests>, 
     }
 }
 
-/// Requests hedges for stuck calls, and returns the services and instances to check.
+/// Returns the services and instances to check.
 fn scan(state: &mut State) -> Awaited {
     let now = Instant::now();
     let mut services: BTreeSet<_> = state.availability.empty.keys().copied().collect();
     let mut instances = HashSet::new();
-    let mut stuck: BTreeMap<&'static str, Vec<u64>> = BTreeMap::new();
-    for (number, waiter) in &state.waiters {
-        if now < waiter.since + SLOW_CALL {
-            continue;
-        }
+    for waiter in state.waiters.values().filter(|waiter| now >= waiter.since + SLOW_CALL) {
         instances.extend(waiter.info.addressee());
-        if !waiter.info.is_call_to_any() {
-            continue;
-        }
-        services.insert(waiter.info.service);
-        if waiter.info.again && !waiter.hedged {
-            stuck.entry(waiter.info.service).or_default().push(*number);
-        }
-    }
-    for (service, mut numbers) in stuck {
-        if let Some(served) = state.availability.served.remove(service) {
-            numbers.retain(|number| served.is_past(*number));
-            state.request_hedges(&numbers, &served);
-            state.availability.served.insert(service, served);
+        if waiter.info.is_call_to_any() {
+            services.insert(waiter.info.service);
         }
     }
     Awaited { services, instances }
+}
+
+/// Requests hedges for the stuck calls to a service, unless all its instances answer. `instances` is their number, if
+/// the broker told it.
+fn hedge_stuck_calls(state: &mut State, service: &'static str, instances: Option<u32>) {
+    let now = Instant::now();
+    let Some(served) = state.availability.served.remove(service) else { return };
+    if !instances.is_some_and(|instances| served.all_answer(instances, now)) {
+        let is_stuck = |number: u64, waiter: &Waiter| {
+            let may_hedge = waiter.info.is_call_to_any() && waiter.info.again && !waiter.hedged;
+            let is_slow = now >= waiter.since + SLOW_CALL;
+            waiter.info.service == service && may_hedge && is_slow && served.is_past(number)
+        };
+        let stuck = state.waiters.iter().filter(|(number, waiter)| is_stuck(**number, waiter));
+        let numbers: Vec<u64> = stuck.map(|(number, _)| *number).collect();
+        state.request_hedges(&numbers, &served);
+    }
+    state.availability.served.insert(service, served);
 }
 
 /// Fails the slow calls to a service that has no instances.
@@ -300,16 +325,41 @@ mod tests {
         let once = waiting.register(info(false)).unwrap();
         tokio::time::advance(SLOW_CALL).await;
         for number in 3..6 {
-            waiting.with(scan);
+            waiting.with(hedge_among_two);
             assert!(futures::FutureExt::now_or_never(hangs.slot.next()).is_none());
             waiting.with(|state| state.availability.answered("probe", number, &"second".into()));
         }
-        waiting.with(scan);
+        waiting.with(hedge_among_two);
         let SlotEvent::Hedge(instance) = hangs.slot.next().await else { panic!("expected a hedge request") };
         assert_eq!(instance.as_str(), "second");
         assert!(futures::FutureExt::now_or_never(once.slot.next()).is_none());
-        waiting.with(scan);
+        waiting.with(hedge_among_two);
         assert!(futures::FutureExt::now_or_never(hangs.slot.next()).is_none(), "a call is hedged only once");
+    }
+
+    fn hedge_among_two(state: &mut State) {
+        hedge_stuck_calls(state, "probe", Some(2));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn slow_calls_are_hedged_only_once_an_instance_is_silent() {
+        let waiting = Arc::new(PendingRequests::default());
+        let slow = waiting.register(info(true)).unwrap();
+        let answer = |number, by: &str| {
+            waiting.with(|state| state.availability.answered("probe", number, &by.into()));
+        };
+        for number in (2..20).step_by(2) {
+            tokio::time::advance(SLOW_CALL).await;
+            answer(number, "first");
+            answer(number + 1, "second");
+            waiting.with(hedge_among_two);
+            assert!(futures::FutureExt::now_or_never(slow.slot.next()).is_none(), "both are only busy");
+        }
+        tokio::time::advance(SLOW_CALL).await;
+        answer(20, "first");
+        waiting.with(hedge_among_two);
+        let SlotEvent::Hedge(instance) = slow.slot.next().await else { panic!("expected a hedge request") };
+        assert_eq!(instance.as_str(), "first");
     }
 
     #[tokio::test(start_paused = true)]
