@@ -71,9 +71,6 @@ follow_the_second_day() {
     watch_signed_zone &
     watcher=$!
     processes+=("$watcher")
-    # The test cannot wait for an hour. No archive has this file.
-    echo ORDAIN__PRODUCER__AUDIT__INTERVAL=5s >/etc/ordain/environment
-    on first 'systemctl restart ordain'
 
     on first "test -e $timer && grep -x 'max_age = \"2d\"' /etc/ordain/ordain.toml"
     on second "test ! -e $timer"
