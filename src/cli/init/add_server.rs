@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep};
 
 use super::join_code::JoinCode;
 use super::name_server::{LocalAddresses, NameServer};
-use super::{PACKAGE_CONFIG, absolute, edit, files, prompt, remove, summary, systemd};
+use super::{PACKAGE_CONFIG, absolute, edit, files, own_records, prompt, remove, summary, systemd};
 use crate::cli::{print_stdout, read, run_in_system};
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -95,7 +95,8 @@ impl AddServer {
         print_stdout(format_args!(
             "At the registrar, add this name server:\n{}",
             summary::registrar_line(&server)
-        ))
+        ))?;
+        own_records::expect_current(&config_file, &pool_file)
     }
 }
 

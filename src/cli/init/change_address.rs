@@ -11,7 +11,7 @@ use clap::Args;
 use ordain::deployment::read_pools;
 
 use super::name_server::{self, LocalAddresses};
-use super::{PACKAGE_CONFIG, absolute, edit, files, systemd};
+use super::{PACKAGE_CONFIG, absolute, edit, files, own_records, systemd};
 use crate::cli::{print_stdout, read};
 
 #[derive(Debug, Args)]
@@ -73,10 +73,11 @@ impl ChangeAddress {
             }
         }
         if config_file == Path::new(PACKAGE_CONFIG) {
-            systemd::run(&["try-restart"])
+            systemd::run(&["try-restart"])?;
         } else {
-            print_stdout("Restart this server.\n")
+            print_stdout("Restart this server.\n")?;
         }
+        own_records::expect_current(&config_file, &pool_file)
     }
 }
 

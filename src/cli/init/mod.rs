@@ -11,6 +11,7 @@ mod edit;
 mod files;
 mod join_code;
 mod name_server;
+mod own_records;
 mod rebuild;
 mod remove;
 mod summary;

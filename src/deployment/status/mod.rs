@@ -18,13 +18,17 @@ use tokio::time::timeout;
 use self::report::Facts;
 pub use self::report::Status;
 use super::connect::open_database;
+use crate::actors::central::pools::ns_addresses;
 use crate::actors::central::{MAX_MISSED_HEARTBEATS, read_findings, read_overview};
 use crate::clock::Clock;
+use crate::config::files::pool_file::PoolSpec;
 use crate::config::{DatabaseUrl, Settings, TransportKind};
+use crate::domain::pool::Pool;
 use crate::domain::service::status::Health;
 use crate::domain::service::verdict;
 use crate::store::driver::SqliteDriver;
 use crate::store::repo::admin::{backups, statuses};
+use crate::store::repo::pools;
 use crate::store::{Store, StoreError, Tx, Vault};
 
 const TIME_LIMIT: Duration = Duration::from_secs(20);
@@ -41,6 +45,33 @@ pub fn read(settings: &Settings) -> LocalBoxFuture<'_, Status> {
                 Status::unknown(format!("the database gave no answer within {} s", TIME_LIMIT.as_secs()))
             }
         }
+    })
+}
+
+/// Describes each record in a hosted zone that gives a name server another address than the pool file does, with the
+/// command that corrects it. The file need not be applied yet.
+///
+/// # Errors
+/// If the database cannot be read.
+#[inline(never)]
+pub fn outdated_addresses<'a>(
+    settings: &'a Settings,
+    pool_file: &'a [PoolSpec],
+) -> LocalBoxFuture<'a, anyhow::Result<Vec<String>>> {
+    Box::pin(async move {
+        let (store, mut found) = (open(settings).await?, Vec::new());
+        let stored = store.read(|tx| Box::pin(pools::list(tx))).await?;
+        for spec in pool_file {
+            let is_same = |pool: &&Pool| spec.id.map_or(pool.name == spec.name, |id| id == pool.id);
+            let (Some(pool), Some(attributes)) = (stored.iter().find(is_same), &spec.attributes) else {
+                continue;
+            };
+            let names = &Vec::from_iter(spec.ns_records.iter().flatten().map(|ns| ns.hostname.clone()));
+            found.extend(
+                store.read(|tx| Box::pin(ns_addresses::outdated(tx, pool.id, attributes, names))).await?,
+            );
+        }
+        Ok(found.iter().map(ToString::to_string).collect())
     })
 }
 
@@ -77,10 +108,16 @@ async fn read_facts(tx: &mut dyn Tx, heartbeat_interval: Duration) -> Result<Fac
     let now = statuses::now(tx, Clock::system().now()).await?;
     let since = now.minus(heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS));
     let instances = statuses::all(tx).await?;
+    let mut findings = read_findings(tx, now, heartbeat_interval).await?;
+    for pool in pools::list(tx).await? {
+        findings.extend(
+            ns_addresses::outdated(tx, pool.id, &pool.attributes, &ns_addresses::ns_names(&pool)).await?,
+        );
+    }
     Ok(Facts {
         services: verdict::services(&instances, since),
         overview: read_overview(tx, now).await?,
-        findings: read_findings(tx, now, heartbeat_interval).await?,
+        findings,
         last_backup: backups::last(tx).await?,
     })
 }

@@ -11,6 +11,7 @@ use std::net::IpAddr;
 use super::Pool;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
+use crate::domain::service::finding::Finding;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::managed::Write;
@@ -35,10 +36,18 @@ pub(crate) fn parse(value: &str) -> Option<(Name, BTreeSet<IpAddr>)> {
 
 /// The addresses that the pool lists for each name of its NS set, by the name's key.
 pub(crate) fn listed(pool: &Pool) -> BTreeMap<String, BTreeSet<IpAddr>> {
-    let values = pool.attributes.iter().filter(|(key, _)| is_attribute(key));
+    listed_in(&pool.attributes, &Vec::from_iter(pool.ns_records.iter().map(|ns| ns.hostname.clone())))
+}
+
+/// The addresses that a pool's `attributes` list for each of these `names`, by the name's key.
+pub(crate) fn listed_in(
+    attributes: &BTreeMap<String, String>,
+    names: &[Name],
+) -> BTreeMap<String, BTreeSet<IpAddr>> {
+    let values = attributes.iter().filter(|(key, _)| is_attribute(key));
     let mut found: BTreeMap<String, BTreeSet<IpAddr>> = BTreeMap::new();
     for (name, addresses) in values.filter_map(|(_, value)| parse(value)) {
-        if pool.ns_records.iter().any(|ns| ns.hostname == name) {
+        if names.contains(&name) {
             found.entry(name.key()).or_default().extend(addresses);
         }
     }
@@ -111,6 +120,26 @@ impl Host {
             Write { before, after }
         };
         KINDS.into_iter().map(write).filter(|write| write.before != write.after).collect()
+    }
+
+    /// A finding for each of the owner's recordsets that has an address which is not among the pool's `addresses`.
+    /// The pool's own recordsets are left out, because they follow the pool.
+    pub(crate) fn outdated(&self, zone: &Name, addresses: &BTreeSet<IpAddr>) -> Vec<Finding> {
+        let finding = |set: &Recordset| {
+            let served = set.records.iter().filter_map(|text| text.parse().ok()).collect();
+            let (name, kind, problem) = (&self.name, set.kind, mismatch(&served, addresses)?);
+            let of_kind = addresses.iter().filter(|ip| ip.is_ipv4() == (kind == RecordType::A));
+            let command = match Vec::from_iter(of_kind.map(IpAddr::to_string)).join(" ") {
+                none if none.is_empty() => format!("delete {zone} {name} {kind}"),
+                right => format!("set {zone} {name} {kind} {right}"),
+            };
+            Some(Finding::new(
+                "NS names",
+                format!("the name server {name} is in the zone {zone}, and {problem}"),
+                format!("run `ordain record {command}`, or correct `ns_addresses` of the pool"),
+            ))
+        };
+        self.sets.iter().filter(|set| self.pools_set(set.kind).is_none()).filter_map(finding).collect()
     }
 
     /// A sentence for the zone's owner, if resolvers would not find the server under this name.

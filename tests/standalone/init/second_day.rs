@@ -206,3 +206,37 @@ fn transfer_key_belongs_to_one_zone() {
     host.as_admin("zone transfer-key delete example.org xfr");
     assert!(fails("delete example.org xfr").contains("has no transfer key"));
 }
+
+#[tokio::test]
+async fn imported_address_of_a_moved_server_is_reported_until_it_is_corrected() {
+    let (first, second) = (Host::new(), Host::new());
+    first.init(0, "--ns ns1.example.org=192.0.2.5");
+    let mut server = first.start();
+    let file = "$ORIGIN example.org.\n@ 300 SOA ns1 admin 1 3600 600 86400 300\nns1 300 A 192.0.2.5\nns2 300 A 192.0.2.60\n";
+    write(&first, "example.org.zone", file);
+    first.as_admin("zone import example.org.zone --wait");
+    let command_in = |text: &str| {
+        let (_, rest) = text.split_once("run `ordain ").unwrap_or_else(|| panic!("{text}"));
+        rest.split_once('`').unwrap().0.to_owned()
+    };
+
+    let command = command_in(&first.run(1, "pool change-address 192.0.2.5 192.0.2.9", ""));
+    server.kill();
+    server.start_again();
+    let status = || {
+        let mut command = Command::new(program());
+        let output =
+            command.current_dir(&first.folder).args(["status", "--config", "etc/ordain.toml"]).output();
+        String::from_utf8(output.unwrap().stdout).unwrap()
+    };
+    until_async("the finding", async || status().contains(&command)).await;
+    first.as_admin(&format!("{command} --wait"));
+    assert_eq!(ask(&server, "ns1.example.org.", RecordType::A).await, ["192.0.2.9"]);
+    assert!(!status().contains("NS names"));
+    first.run(0, "pool change-address 192.0.2.5 192.0.2.9", "");
+
+    second.init(0, &format!("--ns ns2.example.org=127.0.0.1 --secondary-of {}", first.dns));
+    let _second = second.start();
+    let command = command_in(&first.run(1, "pool add-server --replace", &second.read("etc/join-code")));
+    assert_eq!(command, "record set example.org. ns2.example.org. A 127.0.0.1");
+}

@@ -2,11 +2,13 @@
 //!
 //! Invariant: a zone that contains none of the names costs no query of its records.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use crate::domain::dns::name::Name;
+use crate::domain::ids::PoolId;
 use crate::domain::pool::Pool;
-use crate::domain::pool::ns_addresses::{Host, KINDS, listed};
+use crate::domain::pool::ns_addresses::{Host, KINDS, listed, listed_in};
+use crate::domain::service::finding::Finding;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::managed::Write;
 use crate::domain::zone::recordset::Recordset;
@@ -56,7 +58,28 @@ pub(crate) async fn warnings(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<String>
     Ok(hosts.iter().filter_map(|host| host.warning(addresses.get(&host.name.key()))).collect())
 }
 
-fn ns_names(pool: &Pool) -> Vec<Name> {
+/// Finds the records that the owners of a pool's zones have for its name servers, with addresses that its `attributes`
+/// do not list. The caller may take `attributes` and `names` from a pool file that is not applied yet.
+pub(crate) async fn outdated(
+    tx: &mut dyn Tx,
+    pool: PoolId,
+    attributes: &BTreeMap<String, String>,
+    names: &[Name],
+) -> Result<Vec<Finding>, StoreError> {
+    let (listed, mut found) = (listed_in(attributes, names), Vec::new());
+    for name in names {
+        let Some(addresses) = listed.get(&name.key()) else { continue };
+        let mut around = zones::by_name(tx, name).await?;
+        around.extend(zones::ancestors(tx, name).await?);
+        for zone in around.iter().filter(|zone| zone.pool_id == pool && !zone.progress.is_deleting()) {
+            let hosts = hosts(tx, zone, vec![name.clone()]).await?;
+            found.extend(hosts.iter().flat_map(|host| host.outdated(&zone.name, addresses)));
+        }
+    }
+    Ok(found)
+}
+
+pub(crate) fn ns_names(pool: &Pool) -> Vec<Name> {
     pool.ns_in_order().into_iter().map(|ns| ns.hostname.clone()).collect()
 }
 

@@ -1,0 +1,34 @@
+//! After a name server has got another address, looks for records of a zone's owner that still have the old one.
+//!
+//! An imported zone usually has such records, and the pool does not overwrite them.
+
+use std::path::Path;
+
+use anyhow::ensure;
+use ordain::deployment::{read_pools, status};
+
+use super::edit;
+use crate::cli::{read, run_in_system, warn};
+
+/// Fails with the commands that correct such records, because resolvers would go on asking the old address.
+pub(super) fn expect_current(config_file: &Path, pool_file: &Path) -> anyhow::Result<()> {
+    let (settings, pools) = (edit::parse_config(&read(config_file)?)?, read_pools(&read(pool_file)?)?);
+    let mut outdated = Vec::new();
+    run_in_system(async {
+        match status::outdated_addresses(&settings, &pools).await {
+            Ok(found) => outdated = found,
+            Err(error) => warn(format_args!(
+                "run `ordain status` to check the name servers' records, which were not read: {error:#}"
+            )),
+        }
+        Ok(())
+    })?;
+    ensure!(
+        outdated.is_empty(),
+        "the files are changed, but resolvers still get a wrong address. Correct it while the server runs, and add \
+         `--token-file {}`:\n  {}",
+        config_file.with_file_name("admin.token").display(),
+        outdated.join("\n  ")
+    );
+    Ok(())
+}
