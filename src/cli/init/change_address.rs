@@ -40,15 +40,22 @@ impl ChangeAddress {
         let pool_text = read(&pool_file)?;
 
         let has = |text: &str, ip: IpAddr| words(text).any(|(word, _)| address_in(word) == Some(ip));
-        let mut targets =
-            read_pools(&pool_text)?.into_iter().flat_map(|pool| pool.targets.unwrap_or_default());
-        let is_joined = targets.any(|target| target.options.get("endpoint").is_some_and(|url| has(url, old)));
+        let targets: Vec<_> =
+            read_pools(&pool_text)?.into_iter().flat_map(|pool| pool.targets.unwrap_or_default()).collect();
         let is_secondary =
             settings.masters.allow_masters.is_some() && config_file.with_file_name("join-code").exists();
+        let is_second_servers = |ip: IpAddr| {
+            let mut endpoints = targets.iter().filter_map(|target| target.options.get("endpoint"));
+            endpoints.any(|url| has(url, ip)) || is_secondary && has(&pool_text, ip)
+        };
         ensure!(
-            !(is_joined || is_secondary && has(&pool_text, old)),
+            !is_second_servers(old),
             "{old} belongs to a second server, whose certificate names it; set that server up again, and join it \
              with `ordain pool add-server --replace`"
+        );
+        ensure!(
+            !is_second_servers(new),
+            "{new} belongs to a second server; give the first server's new address"
         );
         ensure!(
             [old, new].into_iter().any(|ip| has(&config_text, ip) || has(&pool_text, ip)),

@@ -170,6 +170,9 @@ async fn rebuilt_second_server_replaces_the_lost_one() {
             .await;
         for host in [&first, host] {
             assert!(host.run(1, "pool change-address 127.0.0.1 127.0.0.2", "").contains("--replace"));
+            host.refuses("the first server's new address", || {
+                host.run(1, "pool change-address 127.0.0.2 127.0.0.1", "")
+            });
         }
         ns2.kill();
         ["etc", "data"].into_iter().for_each(|folder| std::fs::remove_dir_all(host.path(folder)).unwrap());
