@@ -57,6 +57,7 @@ impl AddServer {
 
         let certificate = config_file.with_file_name(format!("{}.pem", server.host()));
         let cannot_edit = |file: &Path| format!("cannot add {} to {}", server.host(), file.display());
+        remove::expect_other_than_first(&pool_text, &server).with_context(|| cannot_edit(&pool_file))?;
         let (pool_text, retired) = match self.replace {
             true => {
                 remove::predecessor(&pool_text, &server, &code).with_context(|| cannot_edit(&pool_file))?

@@ -20,9 +20,7 @@ pub(super) fn predecessor(
     code: &JoinCode,
 ) -> anyhow::Result<(String, Vec<IpAddr>)> {
     let old = only_pool(text)?;
-    let is_named = |target: &TargetSpec| {
-        target.driver == "designate" && target.description.as_deref() == Some(server.host())
-    };
+    let is_named = |target: &TargetSpec| is_target_of(target, server);
     let target = old.targets.iter().flatten().find(|target| is_named(target));
     if target.is_some_and(|target| target.options.get("auth_token") == Some(&code.token)) {
         return Ok((text.to_owned(), Vec::new()));
@@ -58,6 +56,22 @@ pub(super) fn predecessor(
     let in_use = addresses(&expected);
     let is_retired = |ip: &IpAddr| !in_use.contains(ip) && !code.sources.contains(ip);
     Ok((edited, addresses(&old).into_iter().filter(is_retired).collect()))
+}
+
+/// Fails if a joining server has the first server's name, whose addresses it would take over.
+pub(super) fn expect_other_than_first(text: &str, server: &NameServer) -> anyhow::Result<()> {
+    let pool = only_pool(text)?;
+    let first = pool.ns_records.iter().flatten().min_by_key(|ns| ns.priority);
+    let has_joined = pool.targets.iter().flatten().any(|target| is_target_of(target, server));
+    ensure!(
+        has_joined || first.is_none_or(|ns| ns.hostname != server.name),
+        "that is the first server's name; set the second server up again with another name in --ns"
+    );
+    Ok(())
+}
+
+fn is_target_of(target: &TargetSpec, server: &NameServer) -> bool {
+    target.driver == "designate" && target.description.as_deref() == Some(server.host())
 }
 
 fn addresses(pool: &PoolSpec) -> Vec<IpAddr> {

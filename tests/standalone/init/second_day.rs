@@ -243,3 +243,14 @@ async fn imported_address_of_a_moved_server_is_reported_until_it_is_corrected() 
     let command = command_in(&first.run(1, "pool add-server --replace", &second.read("etc/join-code")));
     assert_eq!(command, "record set example.org. ns2.example.org. A 127.0.0.1");
 }
+
+#[test]
+fn second_server_cannot_take_the_first_servers_name() {
+    let (first, second) = (Host::new(), Host::new());
+    first.init(0, "--ns ns1.example.org=192.0.2.5");
+    second.init(0, &format!("--ns ns1.example.org=127.0.0.1 --secondary-of {}", first.dns));
+    let (_second, code) = (second.start(), second.read("etc/join-code"));
+    for command in ["pool add-server", "pool add-server --replace"] {
+        first.refuses("the first server's name", || first.run(1, command, &code));
+    }
+}
