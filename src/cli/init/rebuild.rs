@@ -55,18 +55,35 @@ pub(super) fn run(init: &Init, backup: &Path) -> anyhow::Result<String> {
     files.add(own.path, text, Access::ServiceReads);
     let written: String = files.paths().map(|path| format!("  {}\n", path.display())).collect();
     let local = LocalAddresses::read()?;
+    let mut listened = config.mdns.listen.iter().map(std::net::SocketAddr::ip);
+    let lacking = listened.find(|ip| !ip.is_unspecified() && !local.has(*ip));
+    if let Some(ip) = lacking {
+        ensure!(
+            !init.start,
+            "this host lacks {ip}; add that address, or leave out --start and change it afterwards"
+        );
+    }
     files.create()?;
-    for ip in config.mdns.listen.iter().map(std::net::SocketAddr::ip) {
-        if !ip.is_unspecified() && !local.has(ip) {
-            warn(format_args!(
-                "this host lacks {ip}; before the start, run `ordain pool change-address {ip} NEW`"
-            ));
-        }
+    if let Some(ip) = lacking {
+        warn(format_args!(
+            "this host lacks {ip}; before the start, run `ordain pool change-address {ip} NEW`"
+        ));
     }
     Ok(format!(
         "Created:\n{written}\n{} has a new admin token. The backup's tokens and keys work too, also those that\n\
-         were revoked after it. Changes since the backup are lost.\n\n",
-        token_file.display()
+         were revoked after it. Changes since the backup are lost.\n\n{}\
+         While the old server runs, this one waits for it to stop, and `journalctl --unit ordain` says so.\n\n",
+        token_file.display(),
+        name_servers(&config).unwrap_or_default()
+    ))
+}
+
+/// A server that joined after the backup would get no changes, and nothing could notice that.
+fn name_servers(config: &Config) -> Option<String> {
+    let pool = edit::only_pool(&crate::cli::read(config.pools_file.as_ref()?).ok()?).ok()?;
+    let names = Vec::from_iter(pool.ns_records?.iter().map(|ns| ns.hostname.to_string())).join(" ");
+    Some(format!(
+        "The backup's name servers: {names}\nJoin any other one again with `ordain pool add-server`.\n\n"
     ))
 }
 

@@ -129,7 +129,11 @@ async fn first_server_is_rebuilt_from_an_archive_and_its_key() {
     }
     std::fs::remove_file(host.path("policy.yaml")).unwrap();
     host.refuses("--outside-files", || rebuild(1, "archive.db", &key));
-    rebuild(0, "archive.db --outside-files", &key);
+    let printed = rebuild(0, "archive.db --outside-files", &key);
+    assert!(
+        printed.contains("name servers: ns1.example.org.\n") && printed.contains("waits for it"),
+        "{printed}"
+    );
     assert_eq!(names(&host, "etc"), ["admin.token", "ordain.toml", "pools.yaml"]);
     assert_eq!((host.read("etc/ordain.toml"), host.read("etc/pools.yaml")), (config, pools));
     assert_eq!(host.read("policy.yaml"), "{}\n");
