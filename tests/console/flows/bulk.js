@@ -59,6 +59,23 @@ export function bulkTests() {
     });
   });
 
+  test('a row that is ticked while a search loads does not stay selected', async () => {
+    const zone = await server.zone('slow.example.', [['old1', 'A', '192.0.2.1'], ['www', 'A', '192.0.2.3']]);
+    await open(server, zone, async (page) => {
+      await shows(page, '192.0.2.3');
+      let hold;
+      const held = new Promise((resolve) => (hold = resolve));
+      await page.route('**/recordsets?*old*', (route) => hold(route), { times: 1 });
+      await enter(page, { 'Search records': 'old' });
+      const search = await held;
+      await tick(page, 'www A');
+      await shows(page, '1 selected');
+      await search.fallback();
+      await shows(page, /^1 recordset$/);
+      await eventually(async () => assert.equal(await page.locator('.bulk').count(), 0));
+    });
+  });
+
   test('a rename is one change, overwrites nothing, and is undone as a whole', async () => {
     const zone = await server.zone('move.example.', [['taken', 'A', '192.0.2.9']]);
     await server.api('POST', `${zone}/recordsets`, { name: 'a.move.example.', type: 'A', records: ['192.0.2.1'], ttl: 300, description: 'web' });

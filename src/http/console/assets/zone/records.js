@@ -107,10 +107,13 @@ export function recordsTab(page) {
     drawBar();
   });
   let searches = 0;
-  const restart = () => {
+  const clearSelection = () => void (selected.rows.size > 0 && selected.set([]));
+  const restart = async () => {
     searches += 1;
-    if (selected.rows.size > 0) selected.set([]);
-    return list.restart();
+    clearSelection();
+    await list.restart();
+    // A row that was ticked while the results loaded may no longer be shown.
+    clearSelection();
   };
   const search = searchBox('Search records', query, restart);
   const within = select([['name', 'By name'], ['data', 'By value']], null, { 'aria-label': 'Search by', onchange: restart });
