@@ -102,4 +102,16 @@ export function bulkTests() {
       assert.deepEqual([moved.ttl, moved.description], [300, 'web']);
     });
   });
+
+  test('undoing a rename through a reused name brings back the recordset that it began with', async () => {
+    const zone = await server.zone('chain.example.', [['a', 'A', '192.0.2.1'], ['c', 'A', '192.0.2.3']]);
+    await open(server, zone, async (page) => {
+      for (const [from, to] of [['a', 'b'], ['c', 'a'], ['a', 'd']]) await editRecord(page, `${from} A`, { Name: to });
+      await click(page, 'Undo d A');
+      await applyDraft(page, 'Apply 2 changes');
+      await server.resolves('b.chain.example', 'A', '192.0.2.1');
+      await server.resolves('c.chain.example', 'A', '192.0.2.3');
+      await server.resolves('a.chain.example', 'A');
+    });
+  });
 }

@@ -87,7 +87,7 @@ function merged({ name, new: content }, added) {
 async function renamed(page, draft, edit, set) {
   const target = await present(page, draft, set);
   if (target.new) throw new Error(`${readable(set.name)} already has ${set.type} records. Edit those, or delete them first.`);
-  return [{ ...edit, new: null }, { ...target, new: edit.new, from: edit.old ? keyOf(edit) : edit.from }];
+  return [{ ...edit, new: null }, { ...target, new: edit.new, from: edit.from ?? (edit.old ? keyOf(edit) : undefined) }];
 }
 
 /**
