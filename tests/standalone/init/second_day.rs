@@ -174,9 +174,9 @@ async fn rebuilt_second_server_replaces_the_lost_one() {
             .await;
         for host in [&first, host] {
             assert!(host.run(1, "pool change-address 127.0.0.1 127.0.0.2", "").contains("--replace"));
-            host.refuses("the first server's new address", || {
-                host.run(1, "pool change-address 127.0.0.2 127.0.0.1", "")
-            });
+            let files = || (host.read("etc/ordain.toml"), host.read("etc/pools.yaml"));
+            let (before, text) = (files(), host.run(1, "pool change-address 127.0.0.2 127.0.0.1", ""));
+            assert!(text.contains("the first server's new address") && files() == before, "{text}");
         }
         ns2.kill();
         ["etc", "data"].into_iter().for_each(|folder| std::fs::remove_dir_all(host.path(folder)).unwrap());
