@@ -11,6 +11,8 @@ use ordain::config::load::ConfigError;
 const PACKAGE_FILE: &str = "/etc/ordain/ordain.toml";
 /// The container image moves the file of `init` to its volume with this variable.
 const INIT_VARIABLE: &str = "ORDAIN_INIT_CONFIG";
+/// The container image names its own file with this variable.
+const IMAGE_VARIABLE: &str = "ORDAIN_DEFAULT_CONFIG";
 
 fn variable(name: &str) -> Option<PathBuf> {
     std::env::var_os(name).filter(|path| !path.is_empty()).map(PathBuf::from)
@@ -23,8 +25,14 @@ pub(super) fn of_init() -> PathBuf {
 
 /// The file of every command in the container image: that of `init` on the volume, or else the image's own.
 pub(super) fn of_image() -> Option<PathBuf> {
-    let own = variable("ORDAIN_DEFAULT_CONFIG")?;
+    let own = variable(IMAGE_VARIABLE)?;
     Some(variable(INIT_VARIABLE).filter(|file| may_exist(file)).unwrap_or(own))
+}
+
+/// Whether this is the container image, and its commands will read the file at this absolute path once it exists.
+pub(super) fn is_read_by_image(file: &Path) -> bool {
+    let of_init = variable(INIT_VARIABLE).and_then(|path| std::path::absolute(path).ok());
+    variable(IMAGE_VARIABLE).is_some() && of_init.as_deref() == Some(file)
 }
 
 /// Whether the environment sets a key of the configuration.

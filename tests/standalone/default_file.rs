@@ -118,7 +118,8 @@ fn image_uses_its_own_file_until_init_has_run() {
     let folder = folder.path();
     std::fs::write(folder.join("image.toml"), "central.quotas.zones = 71\n").unwrap();
     assert!(succeeds(folder, &[IMAGE], "config show").contains("\nzones = 71\n"));
-    init(folder, &[IMAGE]);
+    let summary = init(folder, &[IMAGE]);
+    assert!(summary.contains("\nStart a container on this volume."), "{summary}");
     let shown = succeeds(folder, &[IMAGE, ("ORDAIN__CENTRAL__QUOTAS__ZONE_RECORDS", "72")], "config show");
     assert!(shown.contains("\nzones = 1000\n") && shown.contains("\nzone_records = 72\n"), "{shown}");
 

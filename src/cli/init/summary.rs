@@ -66,7 +66,7 @@ pub(super) fn secondary(setup: &Setup, code: &str) -> String {
 pub(super) fn how_to_start(config: &Path, is_starting: bool, is_packaged: bool) -> String {
     match (is_starting, is_packaged) {
         (true, _) => String::from("Starting ordain.service.\n"),
-        _ if crate::cli::default_files::of_image().as_deref() == Some(config) => {
+        _ if crate::cli::default_files::is_read_by_image(config) => {
             String::from("Start a container on this volume. It uses the new configuration.\n")
         }
         (false, true) => String::from("Start the server:\n  systemctl enable --now ordain\n"),
