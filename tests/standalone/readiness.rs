@@ -40,7 +40,10 @@ fn listeners_are_bound_when_ready_is_reported() {
         for address in [api, dns, part.health()] {
             TcpStream::connect(address).unwrap();
         }
-        assert_eq!(part.wants().unwrap(), "OK");
+        // The producer joins its group in the background, and the report to systemd does not wait for that.
+        let health = part.wants().unwrap();
+        assert!(health == "OK" || (!by_health_check && health == "coordinator: starting"), "{health}");
+        part.until_ready();
         part.terminate();
         until("STOPPING=1\n");
         assert!(part.until_ended().success());
