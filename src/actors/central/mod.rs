@@ -27,6 +27,7 @@ pub(crate) mod repair;
 mod searches;
 mod wakeups;
 mod work;
+mod writer;
 mod zone_files;
 mod zones;
 
@@ -48,6 +49,7 @@ pub use self::policy::remote::WithRemotePolicy;
 pub(crate) use self::policy::remote::with_remote_policy;
 use self::searches::Searches;
 pub(crate) use self::work::ZoneWork;
+pub(crate) use self::writer::ns_addresses;
 use self::zones::lag::Lag;
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;

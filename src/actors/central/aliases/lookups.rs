@@ -12,7 +12,7 @@ use crate::actors::central::CentralService;
 use crate::actors::central::api::aliases::{DueAliases, DueTarget, FindDueAliases, ReportAliasLookups};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
-use crate::actors::central::recordsets::writer::ZoneWriter;
+use crate::actors::central::writer::ZoneWriter;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{RecordsetId, ZoneId};
 use crate::domain::rng;

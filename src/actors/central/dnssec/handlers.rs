@@ -5,8 +5,8 @@ use crate::actors::central::api::dnssec::{ChangeDnssec, Command, DnssecStatus, F
 use crate::actors::central::api::signing::{ChangeSigning, ConfirmKeyLoss, GetSigning, Request, Signing};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::recordsets::rules::writable;
-use crate::actors::central::recordsets::writer::author;
 use crate::actors::central::repair::newer_copies;
+use crate::actors::central::writer::author;
 use crate::actors::central::zones::handlers::lock_visible;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;

@@ -16,7 +16,7 @@ pub use crate::actors::central::notifications::Notices;
 use crate::actors::central::publishing;
 
 use super::catalog;
-use crate::actors::central::recordsets::writer::ZoneWriter;
+use crate::actors::central::writer::ZoneWriter;
 use crate::clock::Clock;
 use crate::config::files::pool_file::{CatalogSpec, PoolSpec};
 use crate::domain::ids::{AlsoNotifyId, NameserverId, NsRecordId, PoolId, ZoneId};

@@ -3,7 +3,6 @@
 pub mod apply;
 pub mod catalog;
 pub(crate) mod handlers;
-pub(crate) mod ns_addresses;
 pub mod recheck;
 pub(crate) mod resume;
 #[doc(hidden)]

@@ -12,7 +12,7 @@ use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::token_rules::check_write;
 use crate::actors::central::recordsets::prepared::{Prepared, needs_more};
 use crate::actors::central::recordsets::rules::writable;
-use crate::actors::central::recordsets::writer::ZoneWriter;
+use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::zones::creation::{self, Created, NewZone};
 use crate::actors::central::zones::handlers::lock_visible;
 use crate::actors::central::zones::lag::Lag;

@@ -1,6 +1,6 @@
 //! Keeps the members of a pool's catalog zone equal to the pool's zones.
 
-use crate::actors::central::recordsets::writer::ZoneWriter;
+use crate::actors::central::writer::ZoneWriter;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{PoolId, ZoneId};

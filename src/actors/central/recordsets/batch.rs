@@ -18,12 +18,12 @@ use tracing::{Instrument as _, Span};
 
 use super::job::{Change, Changed, Job, Request};
 use super::prepared::{Prepared, needs_more};
-use super::writer::ZoneWriter;
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::idempotency::Outcomes;
 use crate::actors::central::publishing::handover::Handover;
+use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::zones::handlers::visible;
 use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};

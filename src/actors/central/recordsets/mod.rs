@@ -17,5 +17,4 @@ mod signing_data;
 mod sink;
 pub(super) mod targets;
 mod warnings;
-pub(crate) mod writer;
 mod writes;

@@ -7,12 +7,12 @@
 use std::collections::HashMap;
 
 use super::scan::Scan;
-use super::writer::ZoneWriter;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::warnings::GetZoneWarnings;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::has_direct_access;
-use crate::actors::central::pools::ns_addresses;
+use crate::actors::central::writer::ZoneWriter;
+use crate::actors::central::writer::ns_addresses;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::zone::ZoneKind;

@@ -1,8 +1,8 @@
 //! Checks writes against the [limit on the bytes of a zone's records](record_bytes).
 
-use super::writer::ZoneWriter;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::refusals;
+use crate::actors::central::writer::ZoneWriter;
 use crate::domain::tenancy::quota::Quotas;
 use crate::domain::tenancy::record_bytes::{self, Bytes};
 use crate::domain::zone::recordset::Recordset;

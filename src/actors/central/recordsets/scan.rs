@@ -13,9 +13,9 @@ use parking_lot::Mutex;
 
 use super::occlusion::MAX_HIDDEN;
 use super::prepared::{self, Prepared};
-use super::writer::ZoneWriter;
 use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
+use crate::actors::central::writer::ZoneWriter;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::zone::ZoneKind;

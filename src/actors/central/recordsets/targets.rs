@@ -18,9 +18,9 @@ use parking_lot::Mutex;
 use tokio::time::timeout_at;
 
 use super::prepared;
-use super::writer::ZoneWriter;
 use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
+use crate::actors::central::writer::ZoneWriter;
 use crate::actors::worker::api::aliases::LookUpTargets;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
@@ -83,7 +83,7 @@ impl Targets {
     }
 
     /// The addresses that were found for a new ALIAS recordset.
-    pub(super) fn addresses(&self, set: &Recordset) -> Vec<IpAddr> {
+    pub(crate) fn addresses(&self, set: &Recordset) -> Vec<IpAddr> {
         let addresses = match self.starts.lock().get(&set.name) {
             Some(Start::Zone(addresses)) => Some(addresses.clone()),
             Some(Start::Lookup(target)) => {

@@ -4,8 +4,8 @@
 
 use super::job::{Change, Job};
 use super::rules::{Request, Source, Surroundings, Write, owned_by_caller};
-use super::writer::ZoneWriter;
 use crate::actors::central::error::CentralError;
+use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::recordset::{Recordset, RecordsetChanges};

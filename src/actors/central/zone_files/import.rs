@@ -18,7 +18,7 @@ use crate::actors::central::api::tasks::CreateImport;
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
-use crate::actors::central::pools::ns_addresses;
+use crate::actors::central::writer::ns_addresses;
 use crate::actors::central::zones::admission::{self, Admitted, Privileges};
 use crate::actors::central::zones::creation::{self, Imported, NewZone};
 use crate::actors::central::{CentralService, refusals};

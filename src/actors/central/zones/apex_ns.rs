@@ -12,7 +12,7 @@ use crate::actors::central::api::apex::{GetZoneNs, UpdateZoneNs, ZoneNs};
 use crate::actors::central::api::details::GetNameserverNames;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::recordsets::rules::writable;
-use crate::actors::central::recordsets::writer::ZoneWriter;
+use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::host_port::HostPort;

@@ -14,7 +14,7 @@ use super::admission::{self, Admitted, Limits, Privileges};
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::dnssec;
 use crate::actors::central::error::CentralError;
-use crate::actors::central::pools::ns_addresses;
+use crate::actors::central::writer::ns_addresses;
 use crate::actors::central::zone_files::validate;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;

@@ -14,7 +14,7 @@ use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::policy::token_rules;
-use crate::actors::central::recordsets::writer::author;
+use crate::actors::central::writer::author;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;

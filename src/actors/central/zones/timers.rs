@@ -8,7 +8,7 @@ use crate::actors::central::api::apex::{GetZoneSoa, UpdateZoneSoa, ZoneSoa};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::recordsets::rules::writable;
-use crate::actors::central::recordsets::writer::author;
+use crate::actors::central::writer::author;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::zone::status::Status;

@@ -14,7 +14,7 @@ use crate::actors::central::api::deleted_zones::{FindDeletedZones, UndeleteZone}
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::policy::authorize::scope;
-use crate::actors::central::recordsets::writer::{ZoneWriter, author};
+use crate::actors::central::writer::{ZoneWriter, author};
 use crate::actors::central::{CentralService, dnssec, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;

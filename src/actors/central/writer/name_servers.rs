@@ -9,8 +9,7 @@ use std::collections::HashSet;
 
 use futures::future::BoxFuture;
 
-use super::ZoneWriter;
-use crate::actors::central::pools::ns_addresses;
+use super::{ZoneWriter, ns_addresses};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::pool::Pool;
 use crate::domain::pool::ns_addresses::KINDS;

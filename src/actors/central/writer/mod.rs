@@ -10,11 +10,11 @@
 
 mod aliases;
 mod name_servers;
+pub(crate) mod ns_addresses;
 
-use super::targets::Targets;
 use crate::actors::central::CentralService;
 use crate::actors::central::notifications::Event;
-use crate::actors::central::pools::ns_addresses;
+use crate::actors::central::recordsets::targets::Targets;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::pool::Pool;
 use crate::domain::time::Timestamp;
@@ -202,7 +202,7 @@ pub(crate) struct ChangeWriter<'a> {
 
 impl<'a> ChangeWriter<'a> {
     /// Lets new aliases start with the addresses that were looked up for them.
-    pub(super) const fn with_targets(self, targets: &'a Targets) -> Self {
+    pub(crate) const fn with_targets(self, targets: &'a Targets) -> Self {
         Self { targets: Some(targets), ..self }
     }
 
