@@ -13,6 +13,7 @@ mod admin;
 mod aliases;
 mod batched_reads;
 mod batching;
+mod delegations;
 mod dnssec;
 mod error;
 mod idempotency;

@@ -1,6 +1,6 @@
 //! Handlers for the DNSSEC messages that a zone's owner sends.
 
-use super::{begin_version, check_pool, conflict, delegations, moment};
+use super::{begin_version, check_pool, conflict, moment};
 use crate::actors::central::api::dnssec::{ChangeDnssec, Command, DnssecStatus, FindDnssecEvents, GetDnssec};
 use crate::actors::central::api::signing::{ChangeSigning, ConfirmKeyLoss, GetSigning, Request, Signing};
 use crate::actors::central::error::CentralError;
@@ -8,7 +8,7 @@ use crate::actors::central::recordsets::rules::writable;
 use crate::actors::central::repair::newer_copies;
 use crate::actors::central::writer::author;
 use crate::actors::central::zones::handlers::lock_visible;
-use crate::actors::central::{CentralService, refusals};
+use crate::actors::central::{CentralService, delegations, refusals};
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::dnssec::given_keys::Known;

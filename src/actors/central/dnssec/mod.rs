@@ -1,4 +1,4 @@
-//! DNSSEC: the owner's commands, the producer's steps, signing, and the delegations of hosted child zones.
+//! DNSSEC: the owner's commands, the producer's steps, and signing.
 //!
 //! Invariants:
 //! - Every change to the keys in use is a new generation of the zone, so a generation fixes what is signed and how.
@@ -6,7 +6,6 @@
 //! - Private keys never leave central.
 
 mod checks;
-pub(super) mod delegations;
 mod handlers;
 mod job;
 pub(super) mod restored_keys;
@@ -32,6 +31,7 @@ use crate::store::repo::zones;
 use crate::store::{StoreError, Tx};
 use crate::transport::Fault;
 
+use super::delegations;
 use super::error::CentralError;
 use super::zones::writes::record_author;
 

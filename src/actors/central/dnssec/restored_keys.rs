@@ -3,7 +3,8 @@
 //! Invariant: each zone is signed with those keys before this returns, so that mdns never serves it without them.
 
 use super::signer::{Signer, Start};
-use super::{delegations, warnings};
+use super::warnings;
+use crate::actors::central::delegations;
 use crate::actors::central::repair::{restore, serials};
 use crate::clock::Clock;
 use crate::domain::dns::serial::Serial;

@@ -16,8 +16,8 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tracing::Instrument as _;
 
-use super::delegations;
 use super::job::{self, Failure, Snapshot, Version};
+use crate::actors::central::delegations;
 use crate::clock::Clock;
 use crate::domain::dnssec::key::SigningError;
 use crate::domain::ids::ZoneId;

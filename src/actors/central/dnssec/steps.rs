@@ -7,13 +7,13 @@
 
 use std::time::Duration;
 
-use super::{begin_version, delegations, moment};
-use crate::actors::central::CentralService;
+use super::{begin_version, moment};
 use crate::actors::central::api::dnssec::{AdvanceDnssec, Observation};
 use crate::actors::central::api::signing::{Checked, ReportDnssecChecks};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::repair::serials::quiet_time;
+use crate::actors::central::{CentralService, delegations};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::read_stored;
 use crate::domain::dnssec::lifecycle::{Lifecycle, Moment, Wait};

@@ -1,6 +1,6 @@
 //! Resumes the signing of an undeleted zone, with the keys and the rollover step that it had.
 
-use super::delegations;
+use crate::actors::central::delegations;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::store::repo::dnssec::{self, owners};

@@ -1,6 +1,6 @@
 //! Finds what a hosted parent holds that keeps a zone from validating, and that only an owner can correct.
 
-use super::delegations::{closest_above, is_signed};
+use crate::actors::central::delegations::{closest_above, is_signed};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::{StoreError, Tx};
 

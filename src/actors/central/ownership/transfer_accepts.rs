@@ -5,7 +5,7 @@
 use super::inherited::as_offered;
 use super::transfer_requests::target;
 use crate::actors::central::api::transfers::{AcceptTransfer, FindTransferAccepts, GetTransferAccept};
-use crate::actors::central::dnssec::delegations;
+use crate::actors::central::delegations;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::authorize::scope;

@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::Publishing;
 use super::transaction::Remaining;
 use crate::actors::central::api::work::{PublishZones, Published, Selection, ZoneState};
-use crate::actors::central::dnssec::delegations;
+use crate::actors::central::delegations;
 use crate::actors::central::dnssec::signer::Start;
 use crate::actors::central::repair::restore;
 use crate::domain::dns::name::Name;

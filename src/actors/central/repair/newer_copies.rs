@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::serials::{renew_when_asked, republish};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::audit::ReportNewerCopies;
-use crate::actors::central::dnssec::delegations::closest_above;
+use crate::actors::central::delegations::closest_above;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::dns::serial::Serial;

@@ -7,13 +7,12 @@
 use super::handlers::lock_visible;
 use super::writes;
 use crate::actors::central::api::zones::{AbandonZone, MoveZone};
-use crate::actors::central::dnssec::{self, delegations};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::publishing;
 use crate::actors::central::recordsets::rules::writable;
 use crate::actors::central::writer::ZoneWriter;
-use crate::actors::central::{CentralService, refusals};
+use crate::actors::central::{CentralService, delegations, dnssec, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::ids::PoolId;

@@ -14,7 +14,7 @@ use crate::actors::central::CentralService;
 use crate::actors::central::api::lists::ReportZones;
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
-use crate::actors::central::dnssec::delegations;
+use crate::actors::central::delegations;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::repair::serials;

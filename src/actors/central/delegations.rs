@@ -92,7 +92,7 @@ pub(crate) async fn update_around(
 }
 
 /// Updates the delegations whose recordsets were changed since `zone` was last published, for example by its owner.
-pub(super) async fn update_edited(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) -> Result<(), StoreError> {
+pub(crate) async fn update_edited(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) -> Result<(), StoreError> {
     let names = delegations::changed_names(tx, zone, zone.progress.published).await?;
     if !names.is_empty() {
         update(tx, zone, &names, None, now).await?;
@@ -101,7 +101,7 @@ pub(super) async fn update_edited(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) 
 }
 
 /// Updates all delegations in a locked zone or, if it is no longer signed, removes them.
-pub(super) async fn update_all(
+pub(crate) async fn update_all(
     tx: &mut dyn Tx,
     parent: &mut Zone,
     is_signed: bool,
@@ -112,7 +112,7 @@ pub(super) async fn update_all(
     write(tx, parent, stored, if is_signed { wanted } else { Vec::new() }, now).await
 }
 
-pub(super) async fn is_signed(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
+pub(crate) async fn is_signed(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
     let state = dnssec::get(tx, zone.id).await?;
     Ok(!zone.progress.is_deleting() && state.is_some_and(|state| !state.lifecycle.keys.is_empty()))
 }
