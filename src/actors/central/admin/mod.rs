@@ -1,7 +1,6 @@
 //! Resources that operators manage, and service bookkeeping.
 
 pub(super) mod alarms;
-mod creators;
 pub(super) mod deployment;
 pub(crate) mod leases;
 mod name_rules;

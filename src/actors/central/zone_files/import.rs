@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
 use super::claim::{CLAIM_TTL, taken_over};
-use super::validate;
 use crate::actors::central::api::tasks::CreateImport;
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::error::CentralError;
@@ -21,6 +20,7 @@ use crate::actors::central::notifications::Event;
 use crate::actors::central::writer::ns_addresses;
 use crate::actors::central::zones::admission::{self, Admitted, Privileges};
 use crate::actors::central::zones::creation::{self, Imported, NewZone};
+use crate::actors::central::zones::imported;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::identity::Identity;
 use crate::domain::dns::name::Name;
@@ -196,7 +196,7 @@ impl CentralService {
                 serial,
                 size: file.size(),
                 address_sets: file.aliases().derived_sets(),
-                children: validate::children(&admitted),
+                children: imported::children(&admitted),
                 signing,
             }),
         };
@@ -232,7 +232,7 @@ impl CentralService {
             quotas,
             min_ttl: if privileges.low_ttl { 0 } else { limits.min_ttl },
             max_name_len: self.config.max_recordset_name_len,
-            children: admitted.iter().flat_map(validate::children).collect(),
+            children: admitted.iter().flat_map(imported::children).collect(),
             servers: servers.map(|ns| ns.hostname.clone()).collect(),
             ..Rules::default()
         };
@@ -274,9 +274,9 @@ impl CentralService {
                 .zip(ids)
                 .map(|(set, id)| match file.aliases().ttl_for(&set) {
                     Some(ttl) => {
-                        alias::into_derived(validate::row(ImportedSet { ttl, ..set }, new, &zone, id))
+                        alias::into_derived(imported::row(ImportedSet { ttl, ..set }, new, &zone, id))
                     }
-                    None => validate::row(set, new, &zone, id),
+                    None => imported::row(set, new, &zone, id),
                 })
                 .collect();
             if rows.is_empty() {
@@ -325,7 +325,7 @@ impl CentralService {
                         && recordsets::count_of_project(tx, new.id, &new.project).await?
                             != created.zone.recordset_count
                     {
-                        return Err(validate::tree_changed().into());
+                        return Err(imported::tree_changed().into());
                     }
                     self.emit(tx, &cx, Event::ZoneCreated(&created.zone), new.now).await?;
                     let (mut report, zone) = (report.clone(), &created.zone);

@@ -6,4 +6,3 @@ pub(crate) mod import;
 pub(crate) mod jobs;
 mod signing;
 mod upload;
-pub(crate) mod validate;

@@ -11,11 +11,11 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::admission::{self, Admitted, Limits, Privileges};
+use super::imported::add_to_counts;
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::dnssec;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::writer::ns_addresses;
-use crate::actors::central::zone_files::validate;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
@@ -160,7 +160,7 @@ pub(crate) async fn create(tx: &mut dyn Tx, new: &NewZone) -> Result<Created, Ce
         if imported.signing.is_some() {
             dnssec::check_pool(&admitted.pool)?;
         }
-        validate::add_to_counts(tx, new, imported, &mut draft.created.zone, &admitted).await?;
+        add_to_counts(tx, new, imported, &mut draft.created.zone, &admitted).await?;
     }
     draft.add_ns_addresses(tx, &admitted.pool).await?;
     write(tx, &[&draft], new.now).await?;

@@ -5,6 +5,7 @@ pub(crate) mod apex_ns;
 pub(crate) mod create_batch;
 pub(crate) mod creation;
 pub(crate) mod handlers;
+pub(crate) mod imported;
 mod journal_trim;
 pub(crate) mod lag;
 pub(crate) mod propagation;

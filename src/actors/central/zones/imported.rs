@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use super::admission::Admitted;
+use super::creation::{Imported, NewZone};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::refusals;
-use crate::actors::central::zones::admission::Admitted;
-use crate::actors::central::zones::creation::{Imported, NewZone};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::zonefile::import::ImportedSet;
 use crate::domain::ids::RecordsetId;
@@ -18,7 +18,7 @@ use crate::store::repo::admin::quotas;
 use crate::transport::Fault;
 
 /// The child zones decide which recordsets are imported, so what has been written may no longer be right.
-pub(super) fn tree_changed() -> Fault {
+pub(crate) fn tree_changed() -> Fault {
     Fault::conflict("tree_changed", "The child zones changed during the import; import the file again")
 }
 
