@@ -29,6 +29,7 @@ mod searches;
 mod wakeups;
 mod work;
 mod writer;
+mod zone_access;
 mod zone_files;
 mod zones;
 

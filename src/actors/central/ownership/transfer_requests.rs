@@ -13,7 +13,7 @@ use crate::actors::central::api::transfers::{
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::authorize::scope;
-use crate::actors::central::zones::handlers::lock_visible;
+use crate::actors::central::zone_access::lock_visible;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;

@@ -4,7 +4,7 @@ mod reads;
 mod writes;
 
 use crate::actors::central::error::CentralError;
-use crate::actors::central::zones::handlers::visible;
+use crate::actors::central::zone_access::visible;
 use crate::domain::dns::name::Name;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;

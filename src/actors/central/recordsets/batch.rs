@@ -24,7 +24,7 @@ use crate::actors::central::error::CentralError;
 use crate::actors::central::idempotency::Outcomes;
 use crate::actors::central::publishing::handover::Handover;
 use crate::actors::central::writer::ZoneWriter;
-use crate::actors::central::zones::handlers::visible;
+use crate::actors::central::zone_access::visible;
 use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::ids::ZoneId;

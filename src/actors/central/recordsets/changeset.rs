@@ -7,12 +7,12 @@
 use std::collections::HashSet;
 
 use super::prepared::Prepared;
-use super::rules::{Breach, Request, Source, Surroundings, Write, owned_by_caller, refused, writable};
+use super::rules::{Breach, Request, Source, Surroundings, Write, owned_by_caller, refused};
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::remote;
 use crate::actors::central::writer::ZoneWriter;
-use crate::actors::central::zones::handlers::lock_visible;
+use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;

@@ -12,13 +12,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::rules::writable;
 use crate::actors::central::api::floating_ips::{FindPtrs, Gone, SetPtr, UnsetPtr};
 use crate::actors::central::api::neutron_ptrs::ReplaceNeutronPtr;
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::writer::ZoneWriter;
+use crate::actors::central::zone_access::writable;
 use crate::actors::central::zones::creation::{self, NewZone};
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;

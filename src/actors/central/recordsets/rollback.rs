@@ -10,10 +10,10 @@ use std::collections::HashSet;
 
 use super::changeset::Changeset;
 use super::prepared::Prepared;
-use super::rules::{Source, writable};
+use super::rules::Source;
 use crate::actors::central::api::changes::RollbackZone;
 use crate::actors::central::error::CentralError;
-use crate::actors::central::zones::handlers::lock_visible;
+use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;

@@ -7,10 +7,10 @@
 
 use std::time::Duration;
 
-use super::rules::writable;
 use crate::actors::central::api::sink::{Applied, ApplyResources, Outcome};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::writer::ZoneWriter;
+use crate::actors::central::zone_access::writable;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;

@@ -7,12 +7,11 @@
 
 use std::net::IpAddr;
 
-use super::handlers::{lock_visible, visible};
 use crate::actors::central::api::apex::{GetZoneNs, UpdateZoneNs, ZoneNs};
 use crate::actors::central::api::details::GetNameserverNames;
 use crate::actors::central::error::CentralError;
-use crate::actors::central::recordsets::rules::writable;
 use crate::actors::central::writer::ZoneWriter;
+use crate::actors::central::zone_access::{lock_visible, visible, writable};
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::host_port::HostPort;

@@ -13,20 +13,18 @@ use crate::actors::central::api::zones::{
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::policy::authorize::scope;
-use crate::actors::central::policy::token_rules;
 use crate::actors::central::writer::author;
+use crate::actors::central::zone_access::lock_visible;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::ids::ZoneId;
-use crate::domain::page::{Page, Scope};
+use crate::domain::page::Page;
 use crate::domain::pool::NsRecord;
 use crate::domain::rng;
 use crate::domain::tenancy::quota::Quotas;
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
-use crate::store::Tx;
 use crate::store::repo::admin::quotas;
-use crate::store::repo::ownership::shares;
 use crate::store::repo::{pools, zones};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -163,26 +161,6 @@ impl Handle<GetQuotas> for CentralService {
     }
 }
 
-/// Locks and returns the zone if it is visible to the caller, otherwise "not found".
-pub(crate) async fn lock_visible(tx: &mut dyn Tx, cx: &Cx, id: ZoneId) -> Result<Zone, CentralError> {
-    let zone = zones::lock(tx, id).await?.ok_or_else(refusals::zone_not_found)?;
-    visible(tx, cx, zone).await
-}
-
-/// Returns the zone if it is visible to the caller, otherwise "not found".
-pub(crate) async fn visible(tx: &mut dyn Tx, cx: &Cx, zone: Zone) -> Result<Zone, CentralError> {
-    let id = zone.id;
-    token_rules::check_read(cx, id)?;
-    let Scope::Project(project) = scope(cx) else { return Ok(zone) };
-    if zone.project_id.is_none() || zone.project_id == project {
-        return Ok(zone);
-    }
-    match project {
-        Some(project) if shares::is_shared_with(tx, id, &project).await? => Ok(Zone { shared: true, ..zone }),
-        _ => Err(refusals::zone_not_found().into()),
-    }
-}
-
 impl CentralService {
     /// Runs the checks of a new zone that need no transaction, and fills in its defaults.
     pub(crate) async fn prepare_zone(&self, cx: &Cx, m: CreateZone) -> Result<NewZone, Fault> {
@@ -215,29 +193,6 @@ impl CentralService {
         if created.zone.kind == ZoneKind::Secondary {
             self.nudge_refresh(cx, created.zone.id).await;
         }
-    }
-
-    /// Returns the zone if it is visible to the caller, otherwise "not found".
-    pub(crate) async fn visible_zone(&self, cx: &Cx, id: ZoneId) -> Result<Zone, Fault> {
-        token_rules::check_read(cx, id)?;
-        let scope = scope(cx);
-        let zone = match self.lookup_zone(id).await? {
-            Some(zone) if zones::is_own(&zone, &scope) => return Ok(zone),
-            // Query the shares only if another project's zone has any.
-            Some(zone) if zone.shared => zone,
-            _ => return Err(refusals::zone_not_found()),
-        };
-        let zone = self
-            .store
-            .read(|tx| {
-                Box::pin(async {
-                    tx.expect_one();
-                    tx.expect_few();
-                    Ok::<_, CentralError>(zones::seen_by(tx, Some(zone), &scope).await?)
-                })
-            })
-            .await?;
-        zone.ok_or_else(refusals::zone_not_found)
     }
 
     pub(crate) fn limits(&self) -> Limits {

@@ -4,14 +4,13 @@
 //! pool's NS set and is reparented within that pool. Both leave the old pool's catalog zone and
 //! update the delegations in the signed zones that they affect. Recovery publishes those.
 
-use super::handlers::lock_visible;
 use super::writes;
 use crate::actors::central::api::zones::{AbandonZone, MoveZone};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::publishing;
-use crate::actors::central::recordsets::rules::writable;
 use crate::actors::central::writer::ZoneWriter;
+use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::{CentralService, delegations, dnssec, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;

@@ -8,9 +8,9 @@ use futures::future::try_join_all;
 use tokio::net::lookup_host;
 use tokio::time::timeout;
 
-use super::handlers::lock_visible;
 use crate::actors::central::api::zones::XfrZone;
 use crate::actors::central::error::CentralError;
+use crate::actors::central::zone_access::lock_visible;
 use crate::actors::central::{CentralService, refusals, wakeups};
 use crate::actors::worker::api::RefreshZone;
 use crate::domain::auth::policy::rules::Rule;

@@ -8,13 +8,13 @@
 
 use super::admission::{self, Admitted};
 use super::creation::{self, Created};
-use super::handlers::visible;
 use super::writes::record_author;
 use crate::actors::central::api::deleted_zones::{FindDeletedZones, UndeleteZone};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::writer::{ZoneWriter, author};
+use crate::actors::central::zone_access::visible;
 use crate::actors::central::{CentralService, dnssec, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;

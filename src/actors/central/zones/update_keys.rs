@@ -9,7 +9,6 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::handlers::{lock_visible, visible};
 use crate::actors::central::api::creators::{
     CreateUpdateKeyBy, FindAllUpdateKeys, FindUpdateKeyCreators, ListedUpdateKey, NewUpdateKey,
 };
@@ -18,7 +17,7 @@ use crate::actors::central::api::updates::{CreateUpdateKey, DeleteUpdateKey, Fin
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::authorize::scope;
-use crate::actors::central::recordsets::rules::writable;
+use crate::actors::central::zone_access::{lock_visible, visible, writable};
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::creator::Creator;
 use crate::domain::auth::policy::Target;

@@ -13,7 +13,6 @@
 mod own;
 mod result;
 
-pub(crate) use self::own::writable;
 use self::result::Resulting;
 pub(crate) use self::result::Surroundings;
 use super::prepared::Prepared;

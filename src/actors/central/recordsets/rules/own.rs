@@ -3,6 +3,7 @@
 use super::{Judge, Source, Write, refused};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::token_rules::check_write;
+use crate::actors::central::zone_access::writable;
 use crate::actors::central::zones::admission;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;
@@ -12,7 +13,6 @@ use crate::domain::tenancy::quota::Resource;
 use crate::domain::zone::edit::{self, Protected};
 use crate::domain::zone::record_rules::{Held, check_file_records, check_records};
 use crate::domain::zone::recordset_rules::{PlacementError, check_creatable, check_owner};
-use crate::domain::zone::{Zone, ZoneKind};
 use crate::transport::{Cx, Fault};
 
 pub(super) fn token_rules(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
@@ -132,15 +132,4 @@ impl CentralService {
             false => Ok(()),
         }
     }
-}
-
-/// Rejects catalog zones and zones being deleted.
-pub(crate) fn writable(zone: &Zone) -> Result<(), Fault> {
-    if zone.kind == ZoneKind::Catalog {
-        return Err(refusals::catalog_is_read_only());
-    }
-    if zone.progress.is_deleting() {
-        return Err(refusals::zone_is_deleting());
-    }
-    Ok(())
 }
