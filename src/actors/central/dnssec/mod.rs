@@ -33,7 +33,7 @@ use crate::transport::Fault;
 
 use super::delegations;
 use super::error::CentralError;
-use super::zones::writes::record_author;
+use super::writer::record_author;
 
 impl From<SigningError> for CentralError {
     fn from(error: SigningError) -> Self {

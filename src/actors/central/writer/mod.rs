@@ -13,6 +13,7 @@ mod name_servers;
 pub(crate) mod ns_addresses;
 
 use crate::actors::central::CentralService;
+use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::recordsets::targets::Targets;
 use crate::domain::dns::record_type::RecordType;
@@ -354,4 +355,21 @@ pub(crate) fn author(cx: &Cx) -> Author {
         user: cx.caller.user.clone(),
         project: cx.caller.project.clone(),
     }
+}
+
+/// Journals the author of a zone update. The next publish journals its DNS effects, without an author.
+pub(crate) async fn record_author(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    now: Timestamp,
+    author: &Author,
+) -> Result<(), CentralError> {
+    let marker = JournalEntry {
+        generation: zone.progress.generation,
+        name: zone.name.clone(),
+        kind: RecordType::Other(0),
+        before: None,
+        after: None,
+    };
+    Ok(journal::append_by(tx, zone.id, &[marker], now, author).await?)
 }

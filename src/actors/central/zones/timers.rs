@@ -2,11 +2,10 @@
 //!
 //! Invariant: the timers are fields of the zone, from which the next publish builds its SOA record.
 
-use super::writes::record_author;
 use crate::actors::central::api::apex::{GetZoneSoa, UpdateZoneSoa, ZoneSoa};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
-use crate::actors::central::writer::author;
+use crate::actors::central::writer::{author, record_author};
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;

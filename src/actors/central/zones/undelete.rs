@@ -8,12 +8,11 @@
 
 use super::admission::{self, Admitted};
 use super::creation::{self, Created};
-use super::writes::record_author;
 use crate::actors::central::api::deleted_zones::{FindDeletedZones, UndeleteZone};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::policy::authorize::scope;
-use crate::actors::central::writer::{ZoneWriter, author};
+use crate::actors::central::writer::{ZoneWriter, author, record_author};
 use crate::actors::central::zone_access::visible;
 use crate::actors::central::{CentralService, dnssec, refusals};
 use crate::domain::auth::policy::Target;

@@ -6,16 +6,13 @@
 use std::time::Duration;
 
 use crate::domain::auth::identity::CallerFlags;
-use crate::domain::dns::record_type::RecordType;
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
-use crate::domain::zone::delta::JournalEntry;
-use crate::domain::zone::history::Author;
 use crate::domain::zone::{Zone, ZoneChanges};
 use crate::store::Tx;
 use crate::store::repo::ownership::shares;
-use crate::store::repo::{fences, idempotency, journal, zones};
+use crate::store::repo::{fences, idempotency, zones};
 
 use crate::actors::central::api::zones::PurgeZones;
 use crate::actors::central::error::CentralError;
@@ -43,23 +40,6 @@ pub(crate) async fn update(
     };
     zones::update(tx, &mut zone, now).await?;
     Ok(zone)
-}
-
-/// Journals the author of a zone update. The next publish journals its DNS effects, without an author.
-pub(crate) async fn record_author(
-    tx: &mut dyn Tx,
-    zone: &Zone,
-    now: Timestamp,
-    author: &Author,
-) -> Result<(), CentralError> {
-    let marker = JournalEntry {
-        generation: zone.progress.generation,
-        name: zone.name.clone(),
-        kind: RecordType::Other(0),
-        before: None,
-        after: None,
-    };
-    Ok(journal::append_by(tx, zone.id, &[marker], now, author).await?)
 }
 
 /// Rejects deleting a zone that has subzones or shares. With `delete_shares`, removes the shares instead.
