@@ -20,7 +20,7 @@ use tokio::time::timeout_at;
 use super::prepared;
 use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
-use crate::actors::central::writer::ZoneWriter;
+use crate::actors::central::writer::{FirstAddresses, ZoneWriter};
 use crate::actors::worker::api::aliases::LookUpTargets;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
@@ -77,13 +77,8 @@ enum Start {
     Lookup(Name),
 }
 
-impl Targets {
-    pub(super) fn are_wanted(&self) -> bool {
-        !self.wanted.lock().is_empty()
-    }
-
-    /// The addresses that were found for a new ALIAS recordset.
-    pub(crate) fn addresses(&self, set: &Recordset) -> Vec<IpAddr> {
+impl FirstAddresses for Targets {
+    fn addresses(&self, set: &Recordset) -> Vec<IpAddr> {
         let addresses = match self.starts.lock().get(&set.name) {
             Some(Start::Zone(addresses)) => Some(addresses.clone()),
             Some(Start::Lookup(target)) => {
@@ -92,6 +87,12 @@ impl Targets {
             None => None,
         };
         addresses.unwrap_or_default()
+    }
+}
+
+impl Targets {
+    pub(super) fn are_wanted(&self) -> bool {
+        !self.wanted.lock().is_empty()
     }
 
     /// Fails if valid writes must be tried again after [`CentralService::look_up_targets`].

@@ -15,6 +15,12 @@ use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::{aliases, recordsets};
 use crate::store::{StoreError, Tx};
 
+/// The addresses that were looked up for a request's new aliases before its transaction.
+pub(crate) trait FirstAddresses: Sync {
+    /// The addresses that were found for a new ALIAS recordset.
+    fn addresses(&self, set: &Recordset) -> Vec<IpAddr>;
+}
+
 impl ChangeWriter<'_> {
     /// Follows the write of an ALIAS recordset.
     pub(super) async fn follow_alias(

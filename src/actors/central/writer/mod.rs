@@ -12,10 +12,10 @@ mod aliases;
 mod name_servers;
 pub(crate) mod ns_addresses;
 
+pub(crate) use self::aliases::FirstAddresses;
 use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
-use crate::actors::central::recordsets::targets::Targets;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::pool::Pool;
 use crate::domain::time::Timestamp;
@@ -194,7 +194,7 @@ struct Request<'a> {
 pub(crate) struct ChangeWriter<'a> {
     writer: &'a mut ZoneWriter,
     request: Option<Request<'a>>,
-    targets: Option<&'a Targets>,
+    targets: Option<&'a dyn FirstAddresses>,
     now: Timestamp,
     has_generation: bool,
     /// The number of new recordsets that earlier changes left in the buffer.
@@ -203,7 +203,7 @@ pub(crate) struct ChangeWriter<'a> {
 
 impl<'a> ChangeWriter<'a> {
     /// Lets new aliases start with the addresses that were looked up for them.
-    pub(crate) const fn with_targets(self, targets: &'a Targets) -> Self {
+    pub(crate) const fn with_targets(self, targets: &'a dyn FirstAddresses) -> Self {
         Self { targets: Some(targets), ..self }
     }
 
