@@ -7,6 +7,7 @@
 //! - If the worker does not take the zone, its claim is released and any worker is woken.
 //! - Hand-overs pause when the worker is busy, because they pass by its throttle and its batches.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -32,8 +33,8 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_secs(10);
 
 /// The worker that gets the next lone change.
-#[derive(Debug, Default)]
-pub(super) struct Recipient(Mutex<RecipientState>);
+#[derive(Debug, Clone, Default)]
+pub(super) struct Recipient(Arc<Mutex<RecipientState>>);
 
 #[derive(Debug, Default)]
 struct RecipientState {
@@ -60,6 +61,8 @@ impl Recipient {
 pub(crate) struct Handover {
     worker: InstanceId,
     message: TakeZone,
+    /// Is paused if the worker turns out to be busy.
+    recipient: Recipient,
 }
 
 impl Publishing {
@@ -91,7 +94,8 @@ impl Publishing {
         };
         let (mut reply, _) = self.claim_loaded(tx, &m, &request_of(&m, false), loaded, now).await?;
         let Some((_, ZoneState::Claimed(zone))) = reply.zones.pop() else { return Ok(None) };
-        Ok(Some(Handover { worker: m.worker, message: TakeZone { zone: *zone, pool: pool.version() } }))
+        let message = TakeZone { zone: *zone, pool: pool.version() };
+        Ok(Some(Handover { worker: m.worker, message, recipient: self.recipient.clone() }))
     }
 }
 
@@ -104,11 +108,11 @@ impl CentralService {
         }
     }
 
-    async fn send_handover(self, Handover { worker, message }: Handover) {
+    async fn send_handover(self, Handover { worker, message, recipient }: Handover) {
         let (zone, cx) = (message.zone.id, Cx::system(TIMEOUT));
         let is_idle = self.worker.retrying(RetryPolicy::NEVER).at(worker).call(&cx, message).await;
         if !matches!(is_idle, Ok(true)) {
-            self.work.publishing.recipient.pause();
+            recipient.pause();
         }
         let Err(fault) = is_idle else { return };
         tracing::debug!(%zone, %worker, %fault, "a worker did not take a zone; waking another");
