@@ -1,13 +1,14 @@
 //! Resources that operators manage, and service bookkeeping.
 
 pub(super) mod alarms;
+mod blacklists;
 pub(super) mod deployment;
 pub(crate) mod leases;
-mod name_rules;
 pub(crate) mod overview;
 pub(crate) mod quotas;
 pub(crate) mod reports;
 pub(crate) mod service_statuses;
 pub(crate) mod static_tokens;
+mod tlds;
 mod tokens;
 pub(crate) mod tsig_keys;
