@@ -119,7 +119,9 @@ impl CentralService {
         changeset: &Changeset<'_>,
     ) -> Result<Vec<Effected>, CentralError> {
         let Changeset { cx, prepared, source, items, existing } = *changeset;
-        // A new recordset must not be older than its journal entry, or a rollback would keep it, without records.
+        // New recordsets and their journal entries must get the same time. If a recordset is older than the first
+        // change that a rollback undoes, the rollback assumes that it existed without records, and empties it
+        // instead of deleting it.
         let now = self.clock.now();
         let around = Surroundings::of_changeset(existing, released(changeset));
         let writes = changeset.resolve(writer.zone(), &around.released, now);
