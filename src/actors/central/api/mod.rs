@@ -1,56 +1,43 @@
 //! Messages handled by central, which owns the business rules, quotas and all writes.
 //!
+//! Each file has one table of messages, and the folders group the files by subject. The folders are private because the
+//! paths of the tables are released: `admin/tlds.rs` is imported as `api::tlds`.
+//!
 //! Invariants:
 //! - Message values are already syntactically valid.
 //! - A reply reflects the database after the change, and is sent only once the change is durable.
 
-pub(crate) mod alarms;
-pub(crate) mod aliases;
-pub(crate) mod apex;
-pub(crate) mod audit;
-pub mod blacklists;
-pub mod changes;
-pub(crate) mod creators;
-pub(crate) mod deleted_zones;
-pub(crate) mod deployment;
+mod admin;
+mod credentials;
 pub(crate) mod details;
-pub mod dnssec;
-pub(crate) mod file_changes;
-pub mod floating_ips;
-pub mod imports;
-pub mod inbox;
-pub mod ixfr;
-pub mod leases;
-pub(crate) mod lists;
-pub mod lookups;
-pub(crate) mod neutron_ptrs;
-pub mod outbox;
-pub mod pools;
-pub(crate) mod powerdns;
-pub mod propagation;
-pub mod quotas;
-pub mod recordsets;
-pub(crate) mod refresh;
-pub mod reports;
-pub mod services;
-pub mod shares;
-pub(crate) mod signing;
-pub mod sink;
-pub mod static_tokens;
-pub mod status;
-pub(crate) mod survey;
-pub mod tasks;
-pub mod tlds;
+mod managed_records;
+mod operations;
+mod ownership;
+mod records;
+mod signed_zones;
 mod token_gate;
-pub(crate) mod tokens;
-pub mod transfers;
-pub mod tsig_keys;
-pub(crate) mod update_keys;
-pub mod updates;
-pub(crate) mod warnings;
-pub mod work;
-pub mod zones;
+mod workers;
+mod zone;
+mod zone_files;
 
+pub(crate) use self::admin::survey;
+pub use self::admin::{blacklists, pools, quotas, reports, tlds};
+pub(crate) use self::credentials::{creators, tokens, update_keys};
+pub use self::credentials::{static_tokens, tsig_keys};
+pub(crate) use self::managed_records::{aliases, neutron_ptrs};
+pub use self::managed_records::{floating_ips, sink};
+pub(crate) use self::operations::{alarms, deployment};
+pub use self::operations::{inbox, leases, outbox, services};
+pub use self::ownership::{shares, transfers};
+pub use self::records::{changes, lookups, recordsets, updates};
+pub(crate) use self::records::{file_changes, powerdns};
+pub use self::signed_zones::dnssec;
+pub(crate) use self::signed_zones::signing;
+pub(crate) use self::workers::{audit, lists, refresh};
+pub use self::workers::{ixfr, propagation, status, work};
+pub use self::zone::zones;
+pub(crate) use self::zone::{apex, deleted_zones, warnings};
+pub use self::zone_files::{imports, tasks};
 use crate::actors::tables::tables;
 #[doc(hidden)]
 pub use crate::compat::messages::*;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Central;
 use super::dnssec::{DnssecStatus, Observation};
-use super::imports::StartImport;
+use crate::actors::central::api::imports::StartImport;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;

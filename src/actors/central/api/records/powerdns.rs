@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use super::zones::CreateZone;
+use crate::actors::central::api::zones::CreateZone;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;

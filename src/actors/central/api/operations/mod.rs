@@ -1,0 +1,10 @@
+//! Messages for running a deployment: heartbeats, alarms, fencing tokens, notifications and cleanup.
+
+pub(crate) mod alarms;
+pub(crate) mod deployment;
+pub mod inbox;
+pub mod leases;
+pub mod outbox;
+pub mod services;
+
+use super::Central;

@@ -1,0 +1,6 @@
+//! Messages for sharing zones and for transferring them between projects.
+
+pub mod shares;
+pub mod transfers;
+
+use super::Central;

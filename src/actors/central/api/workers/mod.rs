@@ -1,0 +1,11 @@
+//! Messages for the workers' jobs: publishing, propagation, audits and the refresh of secondary zones.
+
+pub(crate) mod audit;
+pub mod ixfr;
+pub(crate) mod lists;
+pub mod propagation;
+pub(crate) mod refresh;
+pub mod status;
+pub mod work;
+
+use super::Central;
