@@ -4,6 +4,12 @@
 //! - Every change commits in one transaction before any other service is notified.
 //! - A lost worker wake-up ("nudge") is harmless: the producer's recovery task finds lagging zones.
 //! - Any number of instances can run concurrently; they coordinate only through the database.
+//!
+//! The modules depend on each other in one direction; `tests/repo/layers/central.rs` has the order. From the top:
+//! - The resources of the API: `admin`, `powerdns`, `ownership`, `zone_files`, `recordsets`, `zones` and `pools`.
+//! - What keeps a stored zone consistent and gets it published: `work`, `publishing`, `dnssec`, `repair`, `aliases`,
+//!   `delegations` and `writer`.
+//! - What all handlers share, such as `zone_access`, `policy`, `notifications` and the messages in `api`.
 
 pub mod api;
 #[doc(hidden)]

@@ -1,6 +1,7 @@
 //! Project rules the compiler does not check: imports only go down the layers, every source file has a header and is at
 //! most 500 lines long, and all database engines have the same migrations.
 
+mod central;
 /// Included here because Cargo does not run the tests of examples.
 #[path = "../../../tools/reliability/page.rs"]
 mod page;

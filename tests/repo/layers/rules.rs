@@ -6,6 +6,8 @@
 //! - Layer 3: store, transport, remote, dns::client, dns::tsig
 //! - Layer 2: domain, clock, telemetry, health, config, tls
 //! - Layer 1: coordinator (a separate crate)
+//!
+//! The order of the parts within central is in [`super::central`].
 
 /// The actors that are services. Each one's `api` module is its contract; the rest is private.
 const SERVICES: [&str; 6] = ["api", "central", "worker", "producer", "mdns", "sink"];
