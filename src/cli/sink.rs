@@ -14,7 +14,7 @@ use ordain::actors::sink::{Handlers, Planner, SinkService};
 use ordain::clock::Clock;
 use ordain::config::designate::Needs;
 use ordain::config::{DatabaseUrl, Settings, TransportKind};
-use ordain::deployment::{SinkOptions, local_central};
+use ordain::deployment::{SinkOptions, start_local_central};
 use ordain::domain::dns::hostname::parse_domain;
 use ordain::domain::dns::name::Name;
 use ordain::domain::sink::Record;
@@ -95,7 +95,7 @@ async fn dry_run(settings: &Settings, planner: Planner, body: &[u8]) -> anyhow::
         if let DatabaseUrl::SqliteFile(path) = &settings.database.url {
             anyhow::ensure!(path.exists(), "there is no database {}", path.display());
         }
-        let (central, serving) = local_central(settings).await?;
+        let (central, serving) = start_local_central(settings).await?;
         (central, Some(serving))
     };
     let sink = SinkService::new(planner, &settings.sink, central, Clock::system()).dry_run();

@@ -4,10 +4,12 @@
 //! This module may import any other. No other module uses it, except to re-export from it at the released path:
 //! `#[doc(hidden)] pub use crate::compat::area::*;`. Released methods are `impl` blocks here and need no re-export.
 
+pub(crate) mod central;
 mod deployment;
 pub(crate) mod messages;
 pub(crate) mod names;
 pub(crate) mod paths;
 pub(crate) mod policy;
+pub(crate) mod services;
 pub(crate) mod store;
 pub(crate) mod uncalled;

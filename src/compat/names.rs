@@ -1,7 +1,7 @@
 //! The former names of public items. Each is re-exported by the module that has the item under its current name.
 
+pub use super::central::WithRemotePolicy as Inquiring;
 pub use crate::actors::api::api::FrontEnd as Front;
-pub use crate::actors::central::WithRemotePolicy as Inquiring;
 pub use crate::actors::producer::{
     AmqpPublisher as AmqpOutlet, LogPublisher as LogOutlet, NotificationPublisher as Outlet,
     OutboxSettings as Emission,

@@ -56,12 +56,15 @@ pub use self::pool_history::record_pool_file;
 pub use self::pools::{read as read_pools, read_with as read_pools_with};
 pub use self::service_list::{ServiceKind, ServiceName, Services, UnknownService};
 use self::services::Assembly;
+pub(crate) use self::services::central::serve_central_locally;
 #[doc(hidden)]
-pub use self::services::central::local_central;
+pub use self::services::central::start_local_central;
 pub use self::services::mdns::check_certificate;
 pub use self::services::sink::SinkOptions;
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
+#[doc(hidden)]
+pub use crate::compat::central::local_central;
 #[doc(hidden)]
 pub use crate::compat::names::Edges;
 use crate::config::files::pool_file::PoolSpec;

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ordain::actors::central::CentralService;
+use ordain::actors::central::api::Central;
 use ordain::actors::central::api::recordsets::CreateRecordset;
 use ordain::actors::central::api::zones::CreateZone;
-use ordain::actors::central::api::{self, Central};
+use ordain::actors::central::{CentralDependencies, CentralService};
 use ordain::actors::worker::api::{PublishZone, Worker};
 use ordain::clock::Clock;
-use ordain::config::CentralConfig;
+use ordain::config::{CentralConfig, Settings};
 use ordain::domain::auth::identity::Identity;
 use ordain::domain::auth::policy::{Policy, PolicyInForce};
 use ordain::domain::dns::name::Name;
@@ -43,8 +43,11 @@ pub(crate) async fn rig(store: Store, transport: Arc<dyn Transport>, config: Cen
     made.unwrap();
     let worker = Fake::<Worker>::on(|_: PublishZone| Ok(())).mount(&*transport).await.unwrap();
     let policy = PolicyInForce::new(Policy::defaults().unwrap());
-    let state = CentralService::new(store.clone(), clock, policy, config, transport.service_ref());
-    let routes = api::routes().and(api::work::routes());
+    let mut settings = Settings::default();
+    settings.config.central = config;
+    let dependencies = CentralDependencies::new(store.clone(), clock, policy.into(), transport.service_ref());
+    let state = CentralService::from_settings(&settings, dependencies);
+    let routes = CentralService::routes();
     let inbox = Host::start(Arc::new(state), routes, HostConfig::default(), &Place::current().unwrap());
     let serving = transport.serve(Central::endpoint(), inbox).await.unwrap();
     Rig { central: transport.service_ref(), store, _mounted: (serving, worker) }

@@ -52,9 +52,9 @@ pub(crate) use self::admin::deployment::{MAX_MISSED_HEARTBEATS, Membership, read
 pub(crate) use self::admin::overview::read_overview;
 use self::batching::Queues;
 pub(crate) use self::dnssec::restored_keys::take_over_keys;
-use self::notifications::Emitter;
-pub use self::policy::remote::WithRemotePolicy;
-pub(crate) use self::policy::remote::with_remote_policy;
+pub(crate) use self::notifications::Emitter;
+pub(crate) use self::policy::remote as remote_policy;
+use self::policy::remote::with_remote_policy;
 use self::searches::Searches;
 pub(crate) use self::work::ZoneWork;
 pub(crate) use self::writer::ns_addresses;
@@ -62,24 +62,25 @@ use self::zones::lag::Lag;
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
 #[doc(hidden)]
+pub use crate::compat::central::WithRemotePolicy;
+#[doc(hidden)]
 pub use crate::compat::names::Inquiring;
 use crate::config::{
-    AliasConfig, CentralConfig, DnssecConfig, MastersConfig, NotificationsConfig, SearchConfig, TokenConfig,
-    ZonesConfig,
+    AliasConfig, CentralConfig, DnssecConfig, MastersConfig, Settings, TokenConfig, ZonesConfig,
 };
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::remote::policy::PolicyEnforcer;
 use crate::store::Store;
 use crate::sync::batcher::Batcher;
 use crate::sync::keyed_semaphore::KeyedSemaphore;
-use crate::transport::{Cx, ServiceRef};
+use crate::transport::{Cx, Routes, ServiceRef};
 
 /// One central instance. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct CentralService {
     store: Store,
     clock: Clock,
-    policy: PolicyEnforcer,
+    pub(crate) policy: PolicyEnforcer,
     config: Arc<CentralConfig>,
     masters: Arc<MastersConfig>,
     dnssec: Arc<DnssecConfig>,
@@ -87,8 +88,8 @@ pub struct CentralService {
     zones: Arc<ZonesConfig>,
     worker: ServiceRef<Worker>,
     wakeups: wakeups::Wakeups,
-    emitter: Option<Arc<Emitter>>,
-    outbox_age: Duration,
+    pub(crate) emitter: Option<Arc<Emitter>>,
+    pub(crate) outbox_age: Duration,
     /// Limits concurrent imports and exports on this instance.
     jobs: Arc<Semaphore>,
     /// Limits them per project.
@@ -107,32 +108,48 @@ pub struct CentralService {
     membership: Option<Arc<Membership>>,
 }
 
-impl CentralService {
-    /// Creates a central that uses `store` and wakes `worker` after changes.
+/// What a central needs besides its settings.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct CentralDependencies {
+    pub(crate) store: Store,
+    pub(crate) clock: Clock,
+    pub(crate) policy: PolicyEnforcer,
+    pub(crate) worker: ServiceRef<Worker>,
+    /// `None` for a central that no deployment has started, such as one that serves one command.
+    pub(crate) membership: Option<Membership>,
+}
+
+impl CentralDependencies {
+    /// The dependencies of a central outside a deployment. It wakes `worker` after each change.
     #[must_use]
-    pub fn new(
-        store: Store,
-        clock: Clock,
-        policy: impl Into<PolicyEnforcer>,
-        config: CentralConfig,
-        worker: ServiceRef<Worker>,
-    ) -> Self {
+    pub const fn new(store: Store, clock: Clock, policy: PolicyEnforcer, worker: ServiceRef<Worker>) -> Self {
+        Self { store, clock, policy, worker, membership: None }
+    }
+}
+
+impl CentralService {
+    /// Creates a central. Mount it with [`Self::routes`].
+    #[must_use]
+    pub fn from_settings(settings: &Settings, dependencies: CentralDependencies) -> Self {
+        let CentralDependencies { store, clock, policy, worker, membership } = dependencies;
+        let instance = membership.as_ref().and_then(|membership| membership.user.instance);
         Self {
-            work: Arc::new(ZoneWork::new(store.clone(), clock)),
+            work: Arc::new(ZoneWork::from_settings(settings, store.clone(), clock, instance)),
             large_writes: Arc::new(recordsets::prepared::LargeWrites::new(&store)),
             lookup_turns: Arc::default(),
             store,
             clock,
-            policy: policy.into(),
-            config: Arc::new(config),
-            masters: Arc::default(),
-            dnssec: Arc::default(),
-            alias: Arc::default(),
-            zones: Arc::default(),
+            policy,
+            config: Arc::new(settings.central.clone()),
+            masters: Arc::new(settings.masters.clone()),
+            dnssec: Arc::new(settings.dnssec.clone()),
+            alias: Arc::new(settings.alias.clone()),
+            zones: Arc::new(settings.zones.clone()),
             worker,
             wakeups: wakeups::Wakeups::default(),
-            emitter: None,
-            outbox_age: Duration::from_secs(86_400),
+            emitter: Emitter::new(&settings.notifications, &settings.node.host).map(Arc::new),
+            outbox_age: settings.notifications.outbox_age,
             jobs: Arc::new(Semaphore::new(zone_files::jobs::MAX_CONCURRENT_JOBS)),
             jobs_per_project: Arc::new(KeyedSemaphore::new(zone_files::jobs::MAX_CONCURRENT_JOBS / 2)),
             changes: Batcher::default(),
@@ -140,54 +157,16 @@ impl CentralService {
             new_zones: Batcher::default(),
             lookups: Batcher::default(),
             reports: Batcher::default(),
-            searches: Arc::new(Searches::new(SearchConfig::default())),
-            tokens: TokenConfig::default(),
-            membership: None,
+            searches: Arc::new(Searches::new(settings.searches)),
+            tokens: settings.tokens,
+            membership: membership.map(Arc::new),
         }
     }
 
-    /// Enables notifications as configured. `host` becomes part of the publisher ID.
+    /// Returns the routes of all of central's messages. They also query the policy server, if a rule names one.
     #[must_use]
-    pub fn notifying(self, config: &NotificationsConfig, host: &str) -> Self {
-        let emitter = Emitter::new(config, host).map(Arc::new);
-        Self { emitter, outbox_age: config.outbox_age, ..self }
-    }
-
-    /// Restricts the masters that secondary zones may name.
-    pub(crate) fn with_masters(self, masters: MastersConfig) -> Self {
-        Self { masters: Arc::new(masters), ..self }
-    }
-
-    pub(crate) fn with_dnssec(self, dnssec: DnssecConfig) -> Self {
-        Self { dnssec: Arc::new(dnssec), ..self }
-    }
-
-    /// Sets the names and SOA timers that owners may choose.
-    pub(crate) fn with_zones(self, zones: ZonesConfig) -> Self {
-        Self { zones: Arc::new(zones), ..self }
-    }
-
-    pub(crate) fn with_alias(self, alias: AliasConfig) -> Self {
-        Self { alias: Arc::new(alias), ..self }
-    }
-
-    /// Sets the limits on searches.
-    pub(crate) fn with_searches(self, config: SearchConfig) -> Self {
-        Self { searches: Arc::new(Searches::new(config)), ..self }
-    }
-
-    /// Sets the limits on tokens.
-    pub(crate) fn with_tokens(self, tokens: TokenConfig) -> Self {
-        Self { tokens, ..self }
-    }
-
-    pub(crate) fn with_membership(self, membership: Membership) -> Self {
-        Self { membership: Some(Arc::new(membership)), ..self }
-    }
-
-    /// Replaces the handler of the workers' messages.
-    pub(crate) fn with_work(self, work: ZoneWork) -> Self {
-        Self { work: Arc::new(work), ..self }
+    pub fn routes() -> Routes<Self> {
+        api::all_routes().wrapped(with_remote_policy)
     }
 
     /// Wakes a worker for a change, unless a recent wake-up already covers it.

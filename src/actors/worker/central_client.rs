@@ -76,6 +76,7 @@ mod tests {
     use super::*;
     use crate::actors::central::ZoneWork;
     use crate::clock::Clock;
+    use crate::config::Settings;
     use crate::domain::dns::serial::Serial;
     use crate::domain::ids::ZoneId;
     use crate::store::Store;
@@ -84,7 +85,8 @@ mod tests {
     impl CentralClient {
         /// A client that runs central's handlers on `store`.
         pub(crate) fn over(store: &Store) -> Self {
-            Self::new(ZoneWork::new(store.clone(), Clock::system()).into_service())
+            let work = ZoneWork::from_settings(&Settings::default(), store.clone(), Clock::system(), None);
+            Self::new(work.into_service())
         }
     }
 

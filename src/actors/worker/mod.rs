@@ -22,6 +22,7 @@ mod secondary;
 mod task_registry;
 mod zone_task;
 
+use std::io;
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
@@ -50,10 +51,11 @@ use self::zone_task::ZoneTask;
 use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
 use crate::clock::Clock;
-use crate::config::{NotificationsConfig, RecoveryConfig, WorkerConfig};
+#[doc(hidden)]
+pub use crate::compat::services::WorkerParts;
+use crate::config::Settings;
 use crate::dns::client::{Exchange, Transfers};
 use crate::domain::ids::{InstanceId, ZoneId};
-use crate::store::Store;
 use crate::sync::keyed_semaphore::KeyedSemaphore;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::telemetry::Telemetry;
@@ -64,45 +66,13 @@ use crate::transport::{Cx, Fault, Handle, RetryPolicy, Service as _, ServiceRef}
 /// Zone tasks per propagation permit. Tasks without a permit publish, then wait.
 const TASKS_PER_PERMIT: usize = 16;
 
-/// Dependencies and settings of a worker that is given a database instead of asking central.
+/// What a worker needs besides its settings.
 #[derive(Debug)]
-pub struct WorkerParts {
-    /// The worker's instance id on the transport.
-    pub instance: InstanceId,
-    /// The database.
-    pub store: Store,
-    /// Source of wall-clock time.
-    pub clock: Clock,
-    /// The `[worker]` settings.
-    pub config: WorkerConfig,
-    /// Retry intervals for lagging zones.
-    pub recovery: RecoveryConfig,
-    /// DNS client for queries and NOTIFY messages.
-    pub exchange: Arc<dyn Exchange>,
-    /// Zone transfer client for the masters of secondary zones.
-    pub transfers: Arc<dyn Transfers>,
-    /// Notification settings and this host's name, for events about secondary zones.
-    pub notifications: (NotificationsConfig, String),
-    /// Drivers for pool targets.
-    pub backends: Backends,
-    /// Receives propagation reports.
-    pub central: ServiceRef<Central>,
-    /// Is notified of each published version.
-    pub mdns: ServiceRef<Mdns>,
-    /// Used to forward a zone to the worker that has claimed it.
-    pub workers: ServiceRef<Worker>,
-}
-
-/// Dependencies and settings of a worker.
-#[derive(Debug)]
-pub(crate) struct WorkerSetup {
+pub(crate) struct WorkerDependencies {
     pub(crate) instance: InstanceId,
     pub(crate) clock: Clock,
-    pub(crate) config: WorkerConfig,
-    pub(crate) recovery: RecoveryConfig,
     pub(crate) exchange: Arc<dyn Exchange>,
     pub(crate) transfers: Arc<dyn Transfers>,
-    pub(crate) master_access: MasterAccess,
     pub(crate) backends: Backends,
     /// Handles the messages of [`work`](crate::actors::central::api::work).
     pub(crate) work: ServiceRef<Central>,
@@ -120,27 +90,28 @@ pub struct WorkerService {
 }
 
 impl WorkerService {
-    /// Creates an idle worker.
-    pub(crate) fn with_setup(parts: WorkerSetup) -> Self {
-        let limit = parts.config.max_propagations.clamp(1, Semaphore::MAX_PERMITS);
-        let throttle = Throttle::new(parts.config.batch_window_max);
-        let secondaries =
-            Secondaries::new(parts.transfers, parts.master_access, parts.config.xfr.max_running);
-        let central = CentralClient::new(parts.work);
+    /// Creates an idle worker. Fails if `worker.xfr.tls_ca_file` is unusable.
+    pub(crate) fn from_settings(settings: &Settings, dependencies: WorkerDependencies) -> io::Result<Self> {
+        let config = &settings.worker;
+        let master_access = MasterAccess::new(&settings.masters)?;
+        let limit = config.max_propagations.clamp(1, Semaphore::MAX_PERMITS);
+        let throttle = Throttle::new(config.batch_window_max);
+        let secondaries = Secondaries::new(dependencies.transfers, master_access, config.xfr.max_running);
+        let central = CentralClient::new(dependencies.work);
         let ctx = Arc::new(PropagationContext {
-            exchange: parts.exchange,
-            signers: SignerCache::new(central.clone(), parts.clock),
+            exchange: dependencies.exchange,
+            signers: SignerCache::new(central.clone(), dependencies.clock),
             central,
             masters: MasterHealth::default(),
-            config: parts.config,
+            config: config.clone(),
             tasks: TaskTracker::new(),
             stop: CancellationToken::new(),
         });
         let core = WorkerContext {
-            instance: parts.instance,
+            instance: dependencies.instance,
             ctx,
-            recovery: parts.recovery,
-            pool_cache: PoolCache::new(parts.backends),
+            recovery: settings.producer.recovery,
+            pool_cache: PoolCache::new(dependencies.backends),
             throttle,
             publish_queue: PublishQueue::default(),
             recent_claims: RecentClaims::default(),
@@ -151,12 +122,12 @@ impl WorkerService {
             listings: audit::Listings::default(),
             aliases: aliases::AliasLookups::default(),
             reports: reports::Reports::default(),
-            central: parts.central,
-            mdns: parts.mdns,
-            workers: parts.workers.retrying(RetryPolicy::NEVER),
-            telemetry: parts.telemetry,
+            central: dependencies.central,
+            mdns: dependencies.mdns,
+            workers: dependencies.workers.retrying(RetryPolicy::NEVER),
+            telemetry: dependencies.telemetry,
         };
-        Self { core: Arc::new(core) }
+        Ok(Self { core: Arc::new(core) })
     }
 
     /// Cancels all zone tasks and waits for them to exit. Recovery resumes their work.

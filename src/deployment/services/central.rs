@@ -9,19 +9,19 @@ use tokio::time::{Instant, timeout};
 use super::Assembly;
 use crate::actors::central::api::Central;
 use crate::actors::central::repair::restore;
-use crate::actors::central::{self, CentralService, Membership, ZoneWork, with_remote_policy};
+use crate::actors::central::{CentralDependencies, CentralService, Membership};
 use crate::actors::lifecycle::Tier;
 use crate::clock::Clock;
-use crate::config::Config;
+use crate::config::Settings;
 use crate::deployment::comparison::own_user;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::deployment::{StartError, open_store, policy};
 use crate::domain::auth::policy::PolicyInForce;
 use crate::domain::service::database::{DatabaseUser, Timeline};
 use crate::health::Condition;
+use crate::remote::policy::PolicyEnforcer;
 use crate::store::repo::admin::deployment;
 use crate::store::{Store, StoreError};
-use crate::transport::Routes;
 use crate::transport::{
     Host, HostConfig, InProcess, Place, Service, ServiceRef, Serving, Transport, TransportExt,
 };
@@ -37,7 +37,7 @@ impl Assembly {
         first_timeline: Option<Timeline>,
         condition: &Condition,
     ) -> Result<Membership, StartError> {
-        let (at, host) = (Central::endpoint(), &self.config.node.host);
+        let at = Central::endpoint();
         let identify = || async {
             let now = self.dependencies.clock.now();
             // A write would wait for a missing standby, and so keep this central from serving reads.
@@ -59,56 +59,46 @@ impl Assembly {
         if let Err(error) = noticed.map_err(too_slow).and_then(|noticed| noticed) {
             tracing::warn!(%error, "failed to check whether the database was restored; the first publish will");
         }
-        let work =
-            ZoneWork::new(store.clone(), self.dependencies.clock).notifying(&self.config.notifications, host);
-        let service = CentralService::new(
-            store.clone(),
-            self.dependencies.clock,
-            self.enforcer.clone(),
-            self.config.central.clone(),
-            self.transport.service_ref(),
-        )
-        .notifying(&self.config.notifications, host)
-        .with_masters(self.config.masters.clone())
-        .with_dnssec(self.config.dnssec.clone())
-        .with_alias(self.config.alias.clone())
-        .with_searches(self.config.searches)
-        .with_tokens(self.config.tokens)
-        .with_zones(self.config.zones.clone())
-        .with_membership(membership.clone())
-        .with_work(work.mounted_as(at.instance));
-        self.mount(Tier::Central, at, Arc::new(service), routes).await?;
+        let dependencies = CentralDependencies {
+            store: store.clone(),
+            clock: self.dependencies.clock,
+            policy: self.enforcer.clone(),
+            worker: self.transport.service_ref(),
+            membership: Some(membership.clone()),
+        };
+        let service = CentralService::from_settings(&self.config, dependencies);
+        self.mount(Tier::Central, at, Arc::new(service), CentralService::routes).await?;
         Ok(membership)
     }
-}
-
-fn routes() -> Routes<CentralService> {
-    central::api::all_routes().wrapped(with_remote_policy)
 }
 
 /// Runs a central on the configured database for one command. It sends no heartbeats and reaches no worker.
 ///
 /// # Errors
-/// If the database is unavailable or has another schema version, or a policy file is invalid.
-pub async fn local_central(config: &Config) -> Result<(ServiceRef<Central>, Serving), StartError> {
-    local_central_boxed(config).await
+/// If the database is unavailable or has another schema version, or a file of `[policy]` is invalid.
+pub async fn start_local_central(settings: &Settings) -> Result<(ServiceRef<Central>, Serving), StartError> {
+    let policy = PolicyInForce::new(policy::load(settings)?);
+    let enforcer = PolicyEnforcer::new(policy, &settings.policy, Place::current()?.runtime().clone())?;
+    serve_central_locally(settings, enforcer).await
 }
 
-/// Keeps central's code out of the calling crate, which would otherwise compile all of it again.
+/// Mounts a central on a transport of its own. The future is boxed to keep central's code out of the calling crate,
+/// which would otherwise compile all of it again.
 #[inline(never)]
-fn local_central_boxed(config: &Config) -> BoxFuture<'_, Result<(ServiceRef<Central>, Serving), StartError>> {
-    Box::pin(start_local_central(config))
-}
-
-async fn start_local_central(config: &Config) -> Result<(ServiceRef<Central>, Serving), StartError> {
-    let store = open_store(config).await?;
-    store.expect_schema().await?;
-    let (transport, executor): (Arc<dyn Transport>, _) = (Arc::new(InProcess::typed()), Place::current()?);
-    let policy = PolicyInForce::new(policy::load(config)?);
-    let service =
-        CentralService::new(store, Clock::system(), policy, config.central.clone(), transport.service_ref());
-    let inbox = Host::start(Arc::new(service), routes(), HostConfig::default(), &executor);
-    let serving = transport.serve(Central::endpoint(), inbox).await;
-    let serving = serving.map_err(|fault| StartError::Service { service: Central::NAME, fault })?;
-    Ok((transport.service_ref(), serving))
+pub(crate) fn serve_central_locally(
+    settings: &Settings,
+    policy: PolicyEnforcer,
+) -> BoxFuture<'_, Result<(ServiceRef<Central>, Serving), StartError>> {
+    Box::pin(async move {
+        let store = open_store(settings).await?;
+        store.expect_schema().await?;
+        let transport: Arc<dyn Transport> = Arc::new(InProcess::typed());
+        let executor = Place::current()?;
+        let dependencies = CentralDependencies::new(store, Clock::system(), policy, transport.service_ref());
+        let service = Arc::new(CentralService::from_settings(settings, dependencies));
+        let inbox = Host::start(service, CentralService::routes(), HostConfig::default(), &executor);
+        let serving = transport.serve(Central::endpoint(), inbox).await;
+        let serving = serving.map_err(|fault| StartError::Service { service: Central::NAME, fault })?;
+        Ok((transport.service_ref(), serving))
+    })
 }

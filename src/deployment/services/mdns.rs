@@ -109,7 +109,7 @@ impl Assembly {
 /// If a file is unreadable or invalid, or the two do not belong together.
 pub fn check_certificate(settings: &Settings) -> Result<(), StartError> {
     crate::deployment::http::load_api_certificate(settings)?;
-    super::worker::master_access(settings)?;
+    super::worker::check_ca_file(settings)?;
     crate::deployment::telemetry::exporter(settings)?;
     load_certificate(settings).map(drop)
 }

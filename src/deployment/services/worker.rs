@@ -3,33 +3,30 @@
 use std::sync::Arc;
 
 use super::Assembly;
-use crate::actors::central::ZoneWork;
 use crate::actors::lifecycle::Tier;
 use crate::actors::worker::api::Worker;
-use crate::actors::worker::{self, MasterAccess, WorkerParts, WorkerService, WorkerSetup};
+use crate::actors::worker::{self, MasterAccess, WorkerDependencies, WorkerService};
 use crate::config::Settings;
 use crate::deployment::StartError;
-use crate::telemetry::Telemetry;
 use crate::transport::{Fault, Service, TransportExt};
 
 impl Assembly {
     pub(super) async fn worker(&self) -> Result<(), StartError> {
         let at = Worker::endpoint();
-        let service = Arc::new(WorkerService::with_setup(WorkerSetup {
+        let dependencies = WorkerDependencies {
             instance: at.instance,
             clock: self.dependencies.clock,
-            config: self.config.worker.clone(),
-            recovery: self.config.producer.recovery,
             exchange: Arc::clone(&self.dependencies.exchange),
             transfers: Arc::clone(&self.dependencies.transfers),
-            master_access: master_access(&self.config)?,
-            work: self.transport.service_ref(),
             backends: self.dependencies.backends.clone(),
+            work: self.transport.service_ref(),
             central: self.transport.service_ref(),
             mdns: self.transport.service_ref(),
             workers: self.transport.service_ref(),
             telemetry: self.telemetry.clone(),
-        }));
+        };
+        let service = WorkerService::from_settings(&self.config, dependencies);
+        let service = Arc::new(service.map_err(|error| invalid_ca_file(&error))?);
         service.probe_servers(self.config.heartbeat_interval);
         let observed = Arc::clone(&service);
         self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
@@ -40,32 +37,11 @@ impl Assembly {
     }
 }
 
-pub(super) fn master_access(settings: &Settings) -> Result<MasterAccess, StartError> {
-    MasterAccess::new(&settings.masters).map_err(|error| StartError::Service {
-        service: Worker::NAME,
-        fault: Fault::invalid("certificate", error.to_string()),
-    })
+/// Checks the CA file of `[worker.xfr]` without starting a worker.
+pub(super) fn check_ca_file(settings: &Settings) -> Result<(), StartError> {
+    MasterAccess::new(&settings.masters).map(drop).map_err(|error| invalid_ca_file(&error))
 }
 
-impl WorkerService {
-    /// Creates an idle worker that runs central's handlers for workers itself, on `parts.store`.
-    #[must_use]
-    pub fn new(parts: WorkerParts) -> Self {
-        let (notifications, host) = &parts.notifications;
-        Self::with_setup(WorkerSetup {
-            instance: parts.instance,
-            clock: parts.clock,
-            config: parts.config,
-            recovery: parts.recovery,
-            exchange: parts.exchange,
-            transfers: parts.transfers,
-            master_access: MasterAccess::default(),
-            backends: parts.backends,
-            work: ZoneWork::new(parts.store, parts.clock).notifying(notifications, host).into_service(),
-            central: parts.central,
-            mdns: parts.mdns,
-            workers: parts.workers,
-            telemetry: Telemetry::default(),
-        })
-    }
+fn invalid_ca_file(error: &std::io::Error) -> StartError {
+    StartError::Service { service: Worker::NAME, fault: Fault::invalid("certificate", error.to_string()) }
 }

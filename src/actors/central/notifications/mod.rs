@@ -141,7 +141,7 @@ impl Event<'_> {
 
 /// Writes notifications to the outbox.
 #[derive(Debug)]
-pub(in crate::actors) struct Emitter {
+pub(crate) struct Emitter {
     publisher: String,
     format: PayloadFormat,
     limit: Limit,
@@ -151,7 +151,7 @@ pub(in crate::actors) struct Emitter {
 
 impl Emitter {
     /// Returns `None` if notifications are disabled.
-    pub(in crate::actors) fn new(config: &NotificationsConfig, host: &str) -> Option<Self> {
+    pub(crate) fn new(config: &NotificationsConfig, host: &str) -> Option<Self> {
         config.is_on().then(|| Self {
             publisher: format!("central.{host}"),
             format: config.payload,

@@ -9,20 +9,10 @@ use futures::future::BoxFuture;
 
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Question;
-use crate::transport::{Cx, Fault, FaultCode, Handle, Handling, Message, Payload, Run};
+use crate::transport::{Cx, Fault, FaultCode, Handling, Payload, Run};
 
 /// Kind of the fault that carries a policy query to [`with_remote_policy`].
 const PENDING_QUERY: &str = "policy_question";
-
-/// Wraps a central that a program mounts itself, and performs the remote policy queries that its handlers need.
-#[derive(Debug)]
-pub struct WithRemotePolicy(CentralService);
-
-impl From<CentralService> for WithRemotePolicy {
-    fn from(central: CentralService) -> Self {
-        Self(central)
-    }
-}
 
 /// Builds the fault that requests a remote decision.
 pub(crate) fn pending_query(question: &Question) -> Fault {
@@ -35,13 +25,14 @@ pub(crate) fn is_pending_query(fault: &Fault) -> bool {
     fault.kind == PENDING_QUERY
 }
 
-fn question(fault: &Fault) -> Option<Question> {
+/// The remote decision that `fault` requests, if it requests one.
+pub(crate) fn question(fault: &Fault) -> Option<Question> {
     let json = fault.message.as_deref().filter(|_| fault.kind == PENDING_QUERY)?;
     serde_json::from_str(json).ok()
 }
 
 /// Runs a handler of central, and again after each remote policy query that it needs. It wraps the type-erased routes,
-/// so it is compiled once, while [`WithRemotePolicy`] is compiled for each message.
+/// so that it is compiled once and not for each message.
 pub(crate) fn with_remote_policy(
     run: &Run<CentralService>,
     central: Arc<CentralService>,
@@ -65,27 +56,13 @@ pub(crate) fn with_remote_policy(
     })
 }
 
-impl<M: Message + Sync> Handle<M> for WithRemotePolicy
-where
-    CentralService: Handle<M>,
-{
-    async fn handle(&self, cx: &Cx, message: M) -> Result<M::Reply, Fault> {
-        // One call site for the handler, so that its code is not inlined twice.
-        let mut message = message;
-        loop {
-            let copy = self.0.policy.asks_others().then(|| message.clone());
-            let outcome = self.0.handle(cx, message).await;
-            let (Some(copy), Err(fault)) = (copy, &outcome) else { return outcome };
-            let Some(question) = question(fault) else { return outcome };
-            ask(&self.0, cx, question).await?;
-            message = copy;
-        }
-    }
-}
-
 /// Queries the policy server, whose decision is then cached. Boxed, so that it is compiled once.
 #[inline(never)]
-fn ask<'a>(central: &'a CentralService, cx: &'a Cx, question: Question) -> BoxFuture<'a, Result<(), Fault>> {
+pub(crate) fn ask<'a>(
+    central: &'a CentralService,
+    cx: &'a Cx,
+    question: Question,
+) -> BoxFuture<'a, Result<(), Fault>> {
     Box::pin(async move {
         match tokio::time::timeout(cx.remaining(), central.policy.ask(question)).await {
             Ok(Ok(())) if !cx.is_expired() => return Ok(()),

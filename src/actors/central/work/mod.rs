@@ -20,7 +20,7 @@ use super::notifications::Emitter;
 use super::policy::authorize::expect_worker;
 use super::publishing::Publishing;
 use crate::clock::Clock;
-use crate::config::NotificationsConfig;
+use crate::config::Settings;
 use crate::domain::ids::InstanceId;
 use crate::domain::time::Timestamp;
 use crate::store::{Store, StoreError};
@@ -47,27 +47,17 @@ pub(crate) struct ZoneWork {
 }
 
 impl ZoneWork {
-    pub(crate) fn new(store: Store, clock: Clock) -> Self {
+    /// `instance` is that of the central, if it is mounted in a deployment.
+    pub(crate) fn from_settings(
+        settings: &Settings,
+        store: Store,
+        clock: Clock,
+        instance: Option<InstanceId>,
+    ) -> Self {
         let uploads = Uploads::new(MAX_UPLOAD_BYTES, MAX_TOTAL_UPLOAD_BYTES);
         let publishing = Publishing::new(store.clone(), clock);
-        Self {
-            store,
-            clock,
-            emitter: None,
-            instance: None,
-            uploads,
-            publishing,
-            restored_at: Mutex::default(),
-        }
-    }
-
-    /// Enables notifications about transferred zones.
-    pub(crate) fn notifying(self, config: &NotificationsConfig, host: &str) -> Self {
-        Self { emitter: Emitter::new(config, host), ..self }
-    }
-
-    pub(crate) fn mounted_as(self, instance: InstanceId) -> Self {
-        Self { instance: Some(instance), ..self }
+        let emitter = Emitter::new(&settings.notifications, &settings.node.host);
+        Self { store, clock, emitter, instance, uploads, publishing, restored_at: Mutex::default() }
     }
 
     /// Returns a client that runs the handlers in the caller's task.

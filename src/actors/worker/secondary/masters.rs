@@ -11,7 +11,7 @@ use crate::config::MastersConfig;
 use crate::dns::client::TlsClient;
 use crate::domain::dns::host_port::HostPort;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct MasterAccess {
     config: MastersConfig,
     tls: TlsClient,

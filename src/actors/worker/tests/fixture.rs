@@ -8,11 +8,12 @@ use hickory_proto::rr::{RData, Record, RecordType as WireType};
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
+use crate::actors::central::ZoneWork;
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::mdns::api::ZonePublished;
 use crate::actors::worker::api::{self, RecoverShards};
 use crate::actors::worker::*;
-use crate::config::Config;
+use crate::config::{Config, WorkerConfig};
 use crate::dns::client::SocketExchange;
 use crate::dns::fake_server::{FakeNet, FakeServer, TransferSource};
 use crate::domain::dns::host_port::HostPort;
@@ -29,8 +30,8 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::status::{Outcome, Progress, Verdict};
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
-use crate::store::StoreError;
 use crate::store::repo::{pools, recordsets, versions, zones};
+use crate::store::{Store, StoreError};
 use crate::transport::fake::{Fake, Faked};
 use crate::transport::{Host, HostConfig, InProcess, Place, Serving, Transport as _};
 
@@ -157,20 +158,20 @@ impl Fixture {
 
     pub(super) async fn worker_with(&self, config: WorkerConfig) -> Mounted {
         let endpoint = Worker::endpoint();
-        let service = Arc::new(WorkerService::new(WorkerParts {
+        let settings = Settings::from(Config { worker: config, ..Config::default() });
+        let dependencies = WorkerDependencies {
             instance: endpoint.instance,
-            store: self.store.clone(),
             clock: self.clock,
-            config,
-            recovery: Config::default().producer.recovery,
             exchange: Arc::new(self.net.clone()),
             transfers: Arc::new(SocketExchange::default()),
-            notifications: (Config::default().notifications, "here".to_owned()),
             backends: Backends::default().with_fake_net(self.net.clone()),
+            work: ZoneWork::from_settings(&settings, self.store.clone(), self.clock, None).into_service(),
             central: self.transport.service_ref(),
             mdns: self.transport.service_ref(),
             workers: self.transport.service_ref(),
-        }));
+            telemetry: Telemetry::default(),
+        };
+        let service = Arc::new(WorkerService::from_settings(&settings, dependencies).unwrap());
         let executor = Place::current().unwrap();
         let inbox = Host::start(Arc::clone(&service), api::routes(), HostConfig::default(), &executor);
         Mounted { service, serving: self.transport.serve(endpoint, inbox).await.unwrap() }

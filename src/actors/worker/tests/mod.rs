@@ -12,7 +12,7 @@ use self::fixture::{Fixture, TIMEOUT, nameserver, pool, recover_all};
 use super::*;
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::mdns::api::ZonePublished;
-use crate::config::Config;
+use crate::config::{Config, WorkerConfig};
 use crate::dns::fake_server::ServerBehaviour;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::PoolId;
