@@ -11,7 +11,7 @@ use hickory_proto::op::{Message, Query};
 use hickory_proto::rr::{Name as HickoryName, RecordType as HickoryType};
 use ordain::actors::mdns::MdnsService;
 use ordain::clock::Clock;
-use ordain::config::{Config, MdnsConfig};
+use ordain::config::Settings;
 use ordain::dns::authority::zone_table::Catalog;
 use ordain::dns::authority::{Authority, Peer, TransportProtocol};
 use ordain::dns::server::{InMemory, Limits, Responder, Server};
@@ -100,9 +100,10 @@ async fn from_database(names: usize) -> anyhow::Result<()> {
         .await;
     write?;
     for answer_queries in [true, false] {
-        let config =
-            MdnsConfig { listen: vec![([127, 0, 0, 1], 0).into()], answer_queries, ..Config::default().mdns };
-        let mdns = MdnsService::new(store.clone(), Clock::system(), config, None);
+        let mut settings = Settings::default();
+        settings.mdns.listen = vec![([127, 0, 0, 1], 0).into()];
+        settings.mdns.answer_queries = answer_queries;
+        let mdns = MdnsService::from_settings(&settings, store.clone(), Clock::system(), None, None);
         let started = Instant::now();
         mdns.load().await?;
         report(&format!("loading, memory filled: {answer_queries}"), names, "records", started.elapsed());

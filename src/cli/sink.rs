@@ -98,7 +98,7 @@ async fn dry_run(settings: &Settings, planner: Planner, body: &[u8]) -> anyhow::
         let (central, serving) = start_local_central(settings).await?;
         (central, Some(serving))
     };
-    let sink = SinkService::new(planner, &settings.sink, central, Clock::system()).dry_run();
+    let sink = SinkService::from_settings(settings, planner, central, Clock::system()).dry_run();
     Ok(sink.process(&Cx::system(CALL_TIMEOUT), &[body]).await?.pop().unwrap_or_default())
 }
 

@@ -10,6 +10,7 @@ use super::parse::network::Network;
 use super::parse::reader::Section;
 use super::parse::section::section;
 use super::parse::setting::choices;
+use crate::domain::service::brakes::Brakes;
 
 choices! {
     /// An extension of the `/admin` API.
@@ -107,5 +108,12 @@ section! {
         pub enable_api_admin: bool = get(false);
         /// Enabled extensions of the /admin API: any of reports, quotas and zones.
         pub enabled_extensions_admin: Vec<AdminExtension> = get(Vec::new());
+    }
+}
+
+impl ApiConfig {
+    /// The maintenance mode and the rate limit, which mdns also applies to dynamic updates.
+    pub(crate) fn brakes(&self) -> Brakes {
+        Brakes::new(self.maintenance_mode, self.rate_limit, self.rate_burst)
     }
 }

@@ -12,7 +12,7 @@ use crate::actors::lifecycle::Tier;
 use crate::config::{AuthStrategy, Settings};
 use crate::dns::server::certificate::Certificate;
 use crate::health::Condition;
-use crate::http::{Api, ApiServer, ApiSettings, Authentication, Console, HealthCheck, HealthServer};
+use crate::http::{Api, ApiDependencies, ApiServer, Authentication, HealthCheck, HealthServer};
 use crate::remote::neutron::Neutron;
 use crate::remote::oidc::Provider;
 use crate::sync::spawn::SpawnBoxed as _;
@@ -58,27 +58,23 @@ impl Assembly {
         self.state.lock().api_certificate = load_api_certificate(&self.config)?.map(Arc::new);
         let auth = self.authentication()?;
         let neutron = Neutron::new(self.config.neutron.clone(), self.runtime().clone())?;
-        let settings = ApiSettings::from(&*self.config);
-        let check = self.health_check(self.config.health.detailed);
-        let api = Api::unshared(
-            self.transport.service_ref(),
-            self.enforcer.clone(),
-            auth,
-            neutron,
-            settings,
-            check,
-        );
         for mapping in &self.config.oidc.groups {
             for warning in self.enforcer.role_warnings(&mapping.roles) {
                 tracing::warn!(group = mapping.group, warning, "doubtful role in [auth.oidc] groups");
             }
         }
-        let oidc = Provider::new(&self.config, self.dependencies.clock)?;
-        let api = api.with_console(Console::new(&self.config, oidc), self.transport.service_ref());
-        let api = api.with_mdns(self.transport.service_ref());
-        let api = api.with_powerdns(self.config.powerdns.enabled);
-        let api = api.with_proxy_header(self.config.proxies.trusted_proxy_header);
-        Ok(Arc::new(api.observed(&self.telemetry, self.config.metrics.on_api)))
+        let dependencies = ApiDependencies {
+            central: self.transport.service_ref(),
+            producer: Some(self.transport.service_ref()),
+            mdns: Some(self.transport.service_ref()),
+            policy: self.enforcer.clone(),
+            auth,
+            oidc: Provider::new(&self.config, self.dependencies.clock)?,
+            neutron,
+            health: self.health_check(self.config.health.detailed),
+            telemetry: self.telemetry.clone(),
+        };
+        Ok(Arc::new(Api::from_settings(&self.config, dependencies)))
     }
 
     /// Builds the configured authentication and starts its revocation poller, if any.

@@ -44,16 +44,17 @@ pub use local::{LocalApi, Reply};
 pub use server::{ApiServer, ServerHandle};
 pub use settings::ApiSettings;
 
-pub(crate) use self::console::Console;
+use self::console::Console;
 use self::middleware::forwarded::Origin;
 use self::middleware::rate_limit::RateLimiter;
 use self::middleware::traffic::Counters;
 use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::producer::api::Producer;
-use crate::config::ProxyHeader;
+use crate::config::{ProxyHeader, Settings};
 use crate::domain::ids::ProjectId;
 use crate::remote::neutron::Neutron;
+use crate::remote::oidc::Provider;
 use crate::remote::policy::PolicyEnforcer;
 use crate::sync::keyed_semaphore::KeyedSemaphore;
 use crate::telemetry::Telemetry;
@@ -68,7 +69,7 @@ pub struct Api {
     auth: Authentication,
     neutron: Neutron,
     limiter: Option<RateLimiter>,
-    settings: ApiSettings,
+    pub(crate) settings: ApiSettings,
     health: HealthCheck,
     counters: Arc<Counters>,
     document: openapi::Document,
@@ -88,73 +89,53 @@ pub struct Api {
     plans_per_project: KeyedSemaphore<Option<ProjectId>>,
 }
 
-impl Api {
-    /// Creates an API that forwards requests to `central`.
-    #[must_use]
-    pub fn new(
-        central: ServiceRef<Central>,
-        policy: impl Into<PolicyEnforcer>,
-        auth: Authentication,
-        neutron: Neutron,
-        settings: ApiSettings,
-        health: HealthCheck,
-    ) -> Arc<Self> {
-        Arc::new(Self::unshared(central, policy.into(), auth, neutron, settings, health))
-    }
+/// What the API needs besides its settings.
+#[derive(Debug)]
+pub(crate) struct ApiDependencies {
+    pub(crate) central: ServiceRef<Central>,
+    /// Reports the state of the coordinator. `None` for an API outside a deployment.
+    pub(crate) producer: Option<ServiceRef<Producer>>,
+    /// Reports the counts of DNS responses. `None` for an API outside a deployment.
+    pub(crate) mdns: Option<ServiceRef<Mdns>>,
+    pub(crate) policy: PolicyEnforcer,
+    pub(crate) auth: Authentication,
+    /// The provider of single sign-on to the console, if one is configured.
+    pub(crate) oidc: Option<Provider>,
+    pub(crate) neutron: Neutron,
+    pub(crate) health: HealthCheck,
+    pub(crate) telemetry: Telemetry,
+}
 
-    /// Like [`Self::new`], for a caller that sets further options.
-    pub(crate) fn unshared(
-        central: ServiceRef<Central>,
-        policy: PolicyEnforcer,
-        auth: Authentication,
-        neutron: Neutron,
-        settings: ApiSettings,
-        health: HealthCheck,
-    ) -> Self {
-        let limiter = RateLimiter::new(settings.rate_limit, settings.rate_burst);
-        let (counters, document) = (Arc::default(), openapi::Document::default());
-        let (telemetry, served_metrics) = (Telemetry::default(), Metrics::default());
-        let (console, producer) = (Console::default(), None);
+impl Api {
+    /// Creates an API that forwards requests to central.
+    pub(crate) fn from_settings(settings: &Settings, dependencies: ApiDependencies) -> Self {
+        let ApiDependencies { central, producer, mdns, policy, auth, oidc, neutron, health, telemetry } =
+            dependencies;
+        let counters = Arc::<Counters>::default();
+        let observed = Arc::clone(&counters);
+        telemetry.metrics.add_collector(move |samples| observed.collect(samples));
+        let served_metrics =
+            if settings.metrics.on_api { telemetry.metrics.clone() } else { Metrics::default() };
         Self {
             central,
             policy,
             auth,
             neutron,
-            limiter,
-            settings,
+            limiter: RateLimiter::new(settings.api.rate_limit, settings.api.rate_burst),
+            settings: ApiSettings::from(&settings.config),
             health,
             counters,
-            document,
+            document: openapi::Document::default(),
             telemetry,
             served_metrics,
-            console,
-            serves_powerdns: false,
-            proxy_header: None,
+            console: Console::new(settings, oidc),
+            serves_powerdns: settings.powerdns.enabled,
+            proxy_header: settings.proxies.trusted_proxy_header,
             producer,
-            mdns: None,
+            mdns,
             plans: Arc::new(tokio::sync::Semaphore::new(v2::MAX_RUNNING_PLANS)),
             plans_per_project: KeyedSemaphore::new(v2::MAX_RUNNING_PLANS_PER_PROJECT),
         }
-    }
-
-    /// Adds the web console, and the producer that its cluster status comes from.
-    pub(crate) fn with_console(self, console: Console, producer: ServiceRef<Producer>) -> Self {
-        Self { console, producer: Some(producer), ..self }
-    }
-
-    /// Adds the name servers that the query counts come from.
-    pub(crate) fn with_mdns(self, mdns: ServiceRef<Mdns>) -> Self {
-        Self { mdns: Some(mdns), ..self }
-    }
-
-    /// Switches the PowerDNS API on or off.
-    pub(crate) fn with_powerdns(self, serves_powerdns: bool) -> Self {
-        Self { serves_powerdns, ..self }
-    }
-
-    /// Trusts only this forwarding header.
-    pub(crate) fn with_proxy_header(self, proxy_header: Option<ProxyHeader>) -> Self {
-        Self { proxy_header, ..self }
     }
 
     /// The client of a request and the URL that it used, as far as trusted proxies report them.
@@ -165,14 +146,6 @@ impl Api {
     /// The base URL for the links in the response to `request`.
     fn link_base(&self, request: &HttpRequest) -> String {
         links::base(request, &self.origin(request.head()), &self.settings)
-    }
-
-    /// Records metrics and spans. With `serve_metrics`, also serves `/metrics`.
-    pub(crate) fn observed(self, telemetry: &Telemetry, serve_metrics: bool) -> Self {
-        let counters = Arc::clone(&self.counters);
-        telemetry.metrics.add_collector(move |samples| counters.collect(samples));
-        let served_metrics = if serve_metrics { telemetry.metrics.clone() } else { Metrics::default() };
-        Self { telemetry: telemetry.clone(), served_metrics, ..self }
     }
 
     /// All route tables, for the OpenAPI document.

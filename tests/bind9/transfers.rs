@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use crate::support::bind::Bind;
 use ordain::actors::mdns::MdnsService;
 use ordain::clock::Clock;
-use ordain::config::{Config, MdnsConfig};
+use ordain::config::Settings;
 use ordain::dns::client::{Notify, NotifyPolicy, SocketExchange, notify};
 use ordain::dns::server::Server;
 use ordain::domain::dns::host_port::HostPort;
@@ -50,12 +50,10 @@ impl Ours {
         for algorithm in TsigAlgorithm::ALL {
             write_key(&store, algorithm.as_str(), algorithm).await;
         }
-        let config = MdnsConfig {
-            listen: vec![([127, 0, 0, 1], 0).into()],
-            query_enforce_tsig: true,
-            ..Config::default().mdns
-        };
-        let mdns = MdnsService::new(store.clone(), Clock::system(), config, None);
+        let mut settings = Settings::default();
+        settings.mdns.listen = vec![([127, 0, 0, 1], 0).into()];
+        settings.mdns.query_enforce_tsig = true;
+        let mdns = MdnsService::from_settings(&settings, store.clone(), Clock::system(), None, None);
         mdns.load().await.unwrap();
         let server = mdns.listen().await.unwrap();
         Self { store, server, zone }

@@ -36,12 +36,11 @@ use tokio::time::Instant;
 use crate::actors::central::api::Central;
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
-use crate::config::{MdnsConfig, MdnsOptions, Settings};
+use crate::config::{MdnsConfig, Settings};
 use crate::dns::authority::zone_table::Catalog;
 use crate::dns::authority::{Authority, Peer};
 use crate::dns::server::{BindError, Limits, Responder, Server};
-use crate::domain::ids::PoolId;
-use crate::domain::pool::visibility::{ALL_POOLS, Visibility};
+use crate::domain::pool::visibility::Visibility;
 use crate::domain::service::query_history::QueryHistory;
 use crate::store::{Store, StoreError};
 use crate::transport::{Cx, Fault, Handle, ServiceRef};
@@ -77,30 +76,21 @@ pub struct MdnsService {
 }
 
 impl MdnsService {
-    /// Creates a name server, which is empty until [`Self::load`]. NOTIFY messages for secondary zones are forwarded to
-    /// `worker`, if given. `clock` supplies the time for TSIG.
-    ///
-    /// `config` does not name the default pool, so unsigned requests see every pool. The name server of a
-    /// deployment follows `[mdns] pools` instead.
+    /// Creates a name server, which is empty until [`Self::load`]. `clock` supplies the time for TSIG. NOTIFY messages
+    /// for secondary zones are forwarded to `worker`, and dynamic updates to `central`, if these are given.
     #[must_use]
-    pub fn new(store: Store, clock: Clock, config: MdnsConfig, worker: Option<ServiceRef<Worker>>) -> Self {
-        let options =
-            MdnsOptions { pools: Some(vec![ALL_POOLS.to_owned()]), ..Settings::default().mdns_options };
-        Self::with_central(store, clock, config, &options, PoolId::DEFAULT, worker, None)
-    }
-
-    /// Like [`Self::new`], but `options` select the visible pools, and dynamic updates go to `central`, if given.
-    pub(crate) fn with_central(
+    pub fn from_settings(
+        settings: &Settings,
         store: Store,
         clock: Clock,
-        config: MdnsConfig,
-        options: &MdnsOptions,
-        default_pool: PoolId,
         worker: Option<ServiceRef<Worker>>,
         central: Option<ServiceRef<Central>>,
     ) -> Self {
+        let (config, options) = (settings.mdns.clone(), &settings.mdns_options);
+        // The `[api]` section of this process applies until the deployment has found a running API.
         let brakes = Arc::<UpdateBrakes>::default();
-        let visibility = Visibility::new(default_pool, options.pools.clone(), Vec::new());
+        brakes.set(settings.api.brakes());
+        let visibility = Visibility::new(settings.central.default_pool_id, options.pools.clone(), Vec::new());
         let catalog = Arc::new(Catalog::bounded(options.max_memory, visibility));
         let loader = Arc::new(Loader::new(store, Arc::clone(&catalog), config.answer_queries));
         let updates = central.map(|central| {

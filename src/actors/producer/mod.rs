@@ -34,7 +34,7 @@ use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
 #[doc(hidden)]
 pub use crate::compat::names::{AmqpOutlet, Emission, LogOutlet, Outlet};
-use crate::config::{AuditConfig, ProducerConfig, TaskName};
+use crate::config::{ProducerConfig, Settings, TaskName};
 use crate::health::Condition;
 use crate::telemetry::metrics::Samples;
 use crate::transport::{Cx, Fault, Handle, ServiceRef};
@@ -83,28 +83,15 @@ pub struct Running {
 
 impl ProducerService {
     /// Joins the producer group as `me` and runs the enabled tasks until `stop` is cancelled.
-    #[must_use]
-    pub fn start(
+    pub(crate) fn from_settings(
+        settings: &Settings,
         coordinator: Arc<dyn Coordinator>,
         me: Member,
         peers: &Peers,
-        config: &ProducerConfig,
         stop: &CancellationToken,
         runtime: &Runtime,
     ) -> Running {
-        Self::start_with(coordinator, me, peers, config, AuditConfig::default(), stop, runtime)
-    }
-
-    /// Like [`Self::start`], with the settings of the audit.
-    pub(crate) fn start_with(
-        coordinator: Arc<dyn Coordinator>,
-        me: Member,
-        peers: &Peers,
-        config: &ProducerConfig,
-        audit: AuditConfig,
-        stop: &CancellationToken,
-        runtime: &Runtime,
-    ) -> Running {
+        let config = &task_config(settings);
         let ownership = Ownership::default();
         let start = |name: &TaskName| -> Option<Reconciler> {
             let ownership = ownership.clone();
@@ -172,7 +159,8 @@ impl ProducerService {
         // These have no names in `enabled_tasks`: a list written before they existed would switch them off.
         if config.enabled_tasks.contains(&TaskName::Recovery) {
             let aliases = aliases::Aliases::new(ownership.clone(), peers.worker.clone());
-            let task = audit::Audit::new(ownership.clone(), peers.worker.clone(), peers.clock, audit);
+            let task =
+                audit::Audit::new(ownership.clone(), peers.worker.clone(), peers.clock, settings.audit);
             let tick = task.tick().max(config.recovery.interval);
             tasks.push(reconciler(task, tick, stop, runtime));
             let (ownership, worker) = (ownership.clone(), peers.worker.clone());
@@ -204,6 +192,16 @@ impl ProducerService {
             .gauge("ordain_producer_shards", "Shards that this producer holds, of 4096.")
             .set(self.ownership.shard_count());
     }
+}
+
+/// Returns the `[producer]` settings, with time for three heartbeats before an instance counts as DOWN.
+fn task_config(settings: &Settings) -> ProducerConfig {
+    let (mut config, heartbeat) = (settings.producer.clone(), settings.heartbeat_interval);
+    let (check, minimum) = (&mut config.service_status, heartbeat.saturating_mul(3));
+    if check.time_threshold < minimum {
+        (check.time_threshold, check.interval) = (minimum, check.interval.max(heartbeat / 2));
+    }
+    config
 }
 
 fn reconciler<R: Reconcile>(

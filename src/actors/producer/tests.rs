@@ -15,7 +15,6 @@ use crate::actors::central::api::outbox::{ForgetNotifications, Notification, Pri
 use crate::actors::central::api::services::SweepServiceStatuses;
 use crate::actors::central::api::zones::PurgeZones;
 use crate::actors::worker::api::{RecoverShards, Recovered};
-use crate::config::Config;
 use crate::domain::service::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::health::Condition;
@@ -102,8 +101,14 @@ impl Fixture {
         };
         let me = Member::new(MemberId::new(name).unwrap(), "here");
         let coordinator = Arc::clone(&self.coordinator);
-        let config = Config::default().producer;
-        ProducerService::start(coordinator, me, &peers, &config, stop, &Runtime::current())
+        ProducerService::from_settings(
+            &Settings::default(),
+            coordinator,
+            me,
+            &peers,
+            stop,
+            &Runtime::current(),
+        )
     }
 
     /// Waits until the recorded recovery requests satisfy `wanted`.
@@ -315,8 +320,15 @@ fn graceful_handover_sends_notifications_once() {
                 emission: Some(emission),
             };
             let me = Member::new(MemberId::new(name).unwrap(), "here");
-            let config = Config::default().producer;
-            ProducerService::start(Arc::clone(&coordinator), me, &peers, &config, stop, &Runtime::current())
+            let coordinator = Arc::clone(&coordinator);
+            ProducerService::from_settings(
+                &Settings::default(),
+                coordinator,
+                me,
+                &peers,
+                stop,
+                &Runtime::current(),
+            )
         };
         let all_sent = |count: i64| {
             let queue = Arc::clone(&queue);

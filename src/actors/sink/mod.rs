@@ -25,7 +25,7 @@ pub use self::plan::Planner;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::sink::{Applied, ApplyResources, Outcome};
 use crate::clock::Clock;
-use crate::config::SinkConfig;
+use crate::config::Settings;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::ZoneId;
 use crate::domain::sink::ResourceState;
@@ -54,12 +54,17 @@ pub struct SinkService {
 impl SinkService {
     /// Creates a sink that runs the handlers of `planner`.
     #[must_use]
-    pub fn new(planner: Planner, config: &SinkConfig, central: ServiceRef<Central>, clock: Clock) -> Self {
+    pub fn from_settings(
+        settings: &Settings,
+        planner: Planner,
+        central: ServiceRef<Central>,
+        clock: Clock,
+    ) -> Self {
         Self {
             planner,
             central,
             clock,
-            tombstone_ttl: config.tombstone_ttl,
+            tombstone_ttl: settings.sink.tombstone_ttl,
             dry_run: false,
             zone_names: Mutex::default(),
             handled: AtomicU64::new(0),

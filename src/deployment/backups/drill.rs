@@ -10,11 +10,12 @@ use futures::future::LocalBoxFuture;
 use super::{BackupError, Print, PrivateCopy};
 use crate::actors::mdns::MdnsService;
 use crate::clock::Clock;
-use crate::config::{Config, DatabaseUrl, MdnsConfig, PostgresUrl};
+use crate::config::{Config, DatabaseUrl, PostgresUrl, Settings};
 use crate::deployment::{StartError, open_store};
 use crate::dns::server::Server;
 use crate::dns::zone::RrSet;
 use crate::domain::ids::ZoneId;
+use crate::domain::pool::visibility::ALL_POOLS;
 use crate::domain::zone::count_text;
 use crate::store::repo::admin::statuses;
 use crate::store::repo::published::{self, PublishedSet};
@@ -66,8 +67,11 @@ pub fn drill<'a>(
         problems.iter().for_each(|problem| print(&format!("problem: {problem}")));
         let mut server = None;
         if let Some(at) = listen {
-            let mdns = MdnsConfig { listen: vec![at], ..Config::default().mdns };
-            let service = MdnsService::new(store, Clock::system(), mdns, None);
+            // A drill serves the zones of every pool, whatever the deployment's name servers are set to.
+            let mut settings = Settings::default();
+            settings.config.mdns.listen = vec![at];
+            settings.mdns_options.pools = Some(vec![ALL_POOLS.to_owned()]);
+            let service = MdnsService::from_settings(&settings, store, Clock::system(), None, None);
             service.load().await?;
             let listening = service.listen().await.map_err(StartError::from)?;
             listening

@@ -9,7 +9,6 @@ use super::Assembly;
 use crate::actors::api::api::Api;
 use crate::actors::mdns::UpdateBrakes;
 use crate::actors::reconcile::Reconcile;
-use crate::config::ApiConfig;
 use crate::domain::service::brakes::Brakes;
 use crate::store::repo::admin::statuses;
 use crate::store::{Store, StoreError};
@@ -17,10 +16,6 @@ use crate::transport::{Cx, Fault, Service as _};
 
 /// An API that is this many heartbeats behind the others no longer counts.
 const MAX_MISSED_HEARTBEATS: u32 = 3;
-
-pub(super) fn configured(api: &ApiConfig) -> Brakes {
-    Brakes::new(api.maintenance_mode, api.rate_limit, api.rate_burst)
-}
 
 #[derive(Debug)]
 pub(super) struct BrakePoller {
@@ -32,19 +27,16 @@ pub(super) struct BrakePoller {
 }
 
 impl Assembly {
-    /// The `[api]` section of this process applies until the poller finds an API.
     pub(super) fn brake_poller(
         &self,
         store: &Store,
         target: &Arc<UpdateBrakes>,
         has_api: bool,
     ) -> BrakePoller {
-        let brakes = configured(&self.config.api);
-        target.set(brakes);
         BrakePoller {
             store: store.clone(),
             target: Arc::clone(target),
-            own: has_api.then_some(brakes),
+            own: has_api.then(|| self.config.api.brakes()),
             silence: self.config.heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS),
         }
     }

@@ -35,12 +35,10 @@ impl Assembly {
         condition: &Condition,
         has_api: bool,
     ) -> Result<Listening, StartError> {
-        let service = Arc::new(MdnsService::with_central(
+        let service = Arc::new(MdnsService::from_settings(
+            &self.config,
             store.clone(),
             self.dependencies.clock,
-            self.config.mdns.clone(),
-            &self.config.mdns_options,
-            self.config.central.default_pool_id,
             Some(self.transport.service_ref()),
             Some(self.transport.service_ref()),
         ));

@@ -111,7 +111,7 @@ impl Assembly {
         let state = State::default();
         let (policy, digest) = super::policy::load_with_digest(&config)?;
         let policy = PolicyInForce::new(policy);
-        let setup = Setup { policy: digest, brakes: brakes::configured(&config.api), ..Setup::default() };
+        let setup = Setup { policy: digest, brakes: config.api.brakes(), ..Setup::default() };
         let executor = Place::current()?;
         let (ungated, (holds_all, is_closed)) = (Arc::clone(&transport), watch::channel(false));
         // Without a broker, a process that holds back has no central to call.

@@ -40,12 +40,11 @@ impl Assembly {
         };
         // Release the shards as soon as a drain begins, while the other services are still stopping.
         let stop = self.draining.child_token();
-        let running = ProducerService::start_with(
+        let running = ProducerService::from_settings(
+            &self.config,
             Arc::clone(&coordinator),
             me,
             &peers,
-            &self.producer_config(),
-            self.config.audit,
             &stop,
             self.runtime(),
         );
@@ -72,17 +71,5 @@ impl Assembly {
                 raising.run_until_cancelled(token_floor::raise_above_database(&*replica, &central)).await;
         });
         self.state.lock().lifecycle.task(Tier::Producer, "token floor", stop, raising);
-    }
-}
-
-impl Assembly {
-    /// The producer's settings, with time for three heartbeats before an instance counts as DOWN.
-    fn producer_config(&self) -> crate::config::ProducerConfig {
-        let (mut config, heartbeat) = (self.config.producer.clone(), self.config.heartbeat_interval);
-        let (check, minimum) = (&mut config.service_status, heartbeat.saturating_mul(3));
-        if check.time_threshold < minimum {
-            (check.time_threshold, check.interval) = (minimum, check.interval.max(heartbeat / 2));
-        }
-        config
     }
 }

@@ -49,9 +49,9 @@ impl Assembly {
     pub(in crate::deployment) async fn sink(&self, options: &SinkOptions) -> Result<(), StartError> {
         let (planner, config) = (options.planner(&self.config)?, &self.config.sink);
         self.central_reachable.cancelled().await;
-        let service = Arc::new(SinkService::new(
+        let service = Arc::new(SinkService::from_settings(
+            &self.config,
             planner,
-            config,
             self.transport.service_ref(),
             self.dependencies.clock,
         ));

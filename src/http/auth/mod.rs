@@ -97,10 +97,6 @@ impl Authentication {
     ///
     /// # Errors
     /// If the CA file cannot be loaded.
-    pub fn keystone(config: &AuthConfig, clock: Clock, runtime: Handle) -> Result<Self, TrustError> {
-        Self::keystone_with(config, &KeystoneOptions::default(), clock, runtime)
-    }
-
     pub(crate) fn keystone_with(
         config: &AuthConfig,
         options: &KeystoneOptions,

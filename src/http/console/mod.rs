@@ -17,7 +17,7 @@ use crate::config::{ConsoleConfig, Settings};
 use crate::remote::oidc::Provider;
 
 /// The console's settings and state.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Console {
     config: ConsoleConfig,
     /// Where mdns accepts dynamic updates, as far as this process's configuration says.

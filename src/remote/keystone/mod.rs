@@ -111,14 +111,6 @@ impl Keystone {
     /// Creates a client without contacting Keystone.
     ///
     /// # Errors
-    /// If the CA file cannot be loaded.
-    pub fn new(config: KeystoneConfig, clock: Clock) -> Result<Self, TrustError> {
-        Self::with_options(config, KeystoneOptions::default(), clock)
-    }
-
-    /// Like [`Self::new`], with further ways to log in.
-    ///
-    /// # Errors
     /// If the CA file or the client certificate cannot be loaded.
     pub fn with_options(
         config: KeystoneConfig,

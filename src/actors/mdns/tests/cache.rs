@@ -6,16 +6,9 @@ use super::*;
 
 impl Fixture {
     fn mdns_within(&self, max_memory: usize) -> MdnsService {
-        let options = MdnsOptions { max_memory, ..Settings::default().mdns_options };
-        MdnsService::with_central(
-            self.store.clone(),
-            self.clock,
-            Config::default().mdns,
-            &options,
-            PoolId::DEFAULT,
-            None,
-            None,
-        )
+        let mut settings = Settings::default();
+        settings.mdns_options.max_memory = max_memory;
+        self.mdns_with(&settings)
     }
 
     pub(super) async fn run(&self, sql: &'static str) {

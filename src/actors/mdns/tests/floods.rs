@@ -24,8 +24,7 @@ impl Fixture {
     /// A name server that has its directory, and no zone in memory.
     async fn listed_mdns(&self, keys: Value) -> MdnsService {
         let settings = Settings::from_tree(json!({ "mdns": keys })).unwrap();
-        let (store, config, options) = (self.store.clone(), settings.mdns.clone(), &settings.mdns_options);
-        let mdns = MdnsService::with_central(store, self.clock, config, options, PoolId::DEFAULT, None, None);
+        let mdns = self.mdns_with(&settings);
         mdns.begin().await.unwrap();
         mdns
     }

@@ -17,6 +17,7 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::{PoolId, RecordsetId, ZoneId};
+use crate::domain::pool::visibility::ALL_POOLS;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::delta::{JournalEntry, RrSet};
 use crate::domain::zone::generation::Generation;
@@ -47,8 +48,17 @@ impl Fixture {
     }
 
     fn mdns(&self, answer_queries: bool) -> MdnsService {
-        let config = MdnsConfig { answer_queries, ..Config::default().mdns };
-        MdnsService::new(self.store.clone(), self.clock, config, None)
+        self.mdns_of_all_pools(MdnsConfig { answer_queries, ..Config::default().mdns })
+    }
+
+    fn mdns_of_all_pools(&self, config: MdnsConfig) -> MdnsService {
+        let mut settings = Settings::from(Config { mdns: config, ..Config::default() });
+        settings.mdns_options.pools = Some(vec![ALL_POOLS.to_owned()]);
+        self.mdns_with(&settings)
+    }
+
+    fn mdns_with(&self, settings: &Settings) -> MdnsService {
+        MdnsService::from_settings(settings, self.store.clone(), self.clock, None, None)
     }
 
     async fn create(&self, origin: &str, names: usize) -> ZoneId {
@@ -424,7 +434,7 @@ async fn journal_and_full_reads_agree() {
 async fn listens_on_configured_addresses() {
     let fx = Fixture::new().await;
     let config = MdnsConfig { listen: vec![([127, 0, 0, 1], 0).into()], ..Config::default().mdns };
-    let mdns = MdnsService::new(fx.store.clone(), fx.clock, config, None);
+    let mdns = fx.mdns_of_all_pools(config);
     let server = mdns.listen().await.unwrap();
     assert_ne!(server.addresses()[0].port(), 0);
     assert!(server.drain(Instant::now() + Duration::from_secs(5)).await);

@@ -50,9 +50,10 @@ impl Fixture {
     /// Starts a name server that knows the zones but has loaded none.
     async fn mdns_for(&self, default: PoolId, list: Option<&[&str]>) -> MdnsService {
         let pools = list.map(|list| list.iter().map(ToString::to_string).collect());
-        let options = MdnsOptions { pools, ..Settings::default().mdns_options };
-        let (store, config) = (self.store.clone(), Config::default().mdns);
-        let mdns = MdnsService::with_central(store, self.clock, config, &options, default, None, None);
+        let mut settings = Settings::default();
+        settings.mdns_options.pools = pools;
+        settings.config.central.default_pool_id = default;
+        let mdns = self.mdns_with(&settings);
         mdns.begin().await.unwrap();
         mdns
     }

@@ -10,9 +10,7 @@ async fn mdns(fx: &Fixture, keys: Value) -> MdnsService {
     let mut tree = json!({});
     tree["mdns"] = keys;
     let settings = Settings::from_tree(tree).unwrap();
-    let (config, options) = (settings.mdns.clone(), &settings.mdns_options);
-    let mdns =
-        MdnsService::with_central(fx.store.clone(), fx.clock, config, options, PoolId::DEFAULT, None, None);
+    let mdns = fx.mdns_with(&settings);
     mdns.load().await.unwrap();
     mdns
 }

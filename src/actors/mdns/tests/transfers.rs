@@ -128,7 +128,7 @@ async fn ixfr_falls_back_to_the_whole_zone() {
     }
     fx.publish(id).await;
     let length = async |config: MdnsConfig| {
-        let mdns = MdnsService::new(fx.store.clone(), fx.clock, config, None);
+        let mdns = fx.mdns_of_all_pools(config);
         mdns.load().await.unwrap();
         ixfr_records(&mdns, "example.org.", first, TransportProtocol::Tcp).await.len()
     };
@@ -156,7 +156,7 @@ async fn ixfr_falls_back_to_the_whole_zone() {
         first
     };
     let length = async |config: MdnsConfig| {
-        let mdns = MdnsService::new(fx.store.clone(), fx.clock, config, None);
+        let mdns = fx.mdns_of_all_pools(config);
         mdns.load().await.unwrap();
         ixfr_records(&mdns, "example.org.", first, TransportProtocol::Tcp).await.len()
     };
@@ -288,7 +288,7 @@ async fn unsigned_queries_are_refused_when_tsig_is_enforced() {
     let fx = Fixture::new().await;
     fx.create("example.org.", 1).await;
     let config = MdnsConfig { query_enforce_tsig: true, ..Config::default().mdns };
-    let mdns = MdnsService::new(fx.store.clone(), fx.clock, config, None);
+    let mdns = fx.mdns_of_all_pools(config);
     mdns.load().await.unwrap();
     for qtype in [HickoryType::AXFR, HickoryType::SOA, HickoryType::A] {
         let refused = send_query(&mdns, "example.org.", qtype, TransportProtocol::Tcp).await;
