@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use ordain::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
+use ordain::config::designate::Needs;
 use ordain::config::load::Sources;
 use ordain::deployment::{Dependencies, Deployment, ServiceKind, Services};
 use ordain::domain::pool::Target;
@@ -70,9 +71,12 @@ async fn start(sources: &Sources) -> anyhow::Result<Deployment> {
     let mut dependencies = Dependencies::real();
     dependencies.backends =
         dependencies.backends.with("zone_list", |target| Ok(Arc::new(ZoneList::new(target)?)));
-    let mut deployment =
-        Deployment::launch_with(sources.load_settings()?, &Services::new(&ServiceKind::ALL), dependencies)
-            .await?;
+    let mut deployment = Deployment::launch_with(
+        sources.settings(Needs::EVERYTHING)?,
+        &Services::new(&ServiceKind::ALL),
+        dependencies,
+    )
+    .await?;
     deployment.ready().await?;
     Ok(deployment)
 }

@@ -18,6 +18,7 @@ use std::path::Path;
 use hickory_proto::rr::RecordType as QueryType;
 use ordain::actors::sink::{Change, Fields, Handler, Handlers, Malformed, Notification, Target};
 use ordain::config::HandlerConfig;
+use ordain::config::designate::Needs;
 use ordain::config::load::Sources;
 use ordain::deployment::{Dependencies, Deployment, Services, SinkOptions};
 use ordain::domain::dns::record_type::RecordType;
@@ -61,7 +62,7 @@ fn handlers() -> Handlers {
 
 /// Runs a sink that consumes from the configured broker.
 async fn serve(file: &Path) -> Result<(), Failure> {
-    let settings = Sources::of_process(Some(file)).load_settings()?;
+    let settings = Sources::of_process(Some(file)).settings(Needs::EVERYTHING)?;
     let services = Services::new(&[]).with_sink(SinkOptions::new(handlers()));
     let deployment = Deployment::launch_with(settings, &services, Dependencies::real()).await?;
     tokio::signal::ctrl_c().await?;

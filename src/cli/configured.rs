@@ -92,7 +92,8 @@ impl Configured {
         self.announce()?;
         let (mut settings, warnings) = match self.designate(self.base_file(), needs)? {
             Some(loaded) => (loaded.settings, loaded.warnings),
-            None => (self.sources().load_for(needs, with_database)?, Vec::new()),
+            None if with_database => (self.sources().settings(needs)?, Vec::new()),
+            None => (self.sources().settings(needs.ignoring_database())?, Vec::new()),
         };
         if !with_database {
             settings.database = Config::default().database;

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use anyhow::Context;
 use clap::Args;
 use ordain::actors::sink::Handlers;
+use ordain::config::designate::Needs;
 use ordain::config::listen_address;
 use ordain::config::load::Sources;
 use ordain::deployment::{Dependencies, Deployment, ServiceKind, Services, SinkOptions};
@@ -34,7 +35,7 @@ impl Dev {
         std::fs::create_dir_all(&self.data_dir)
             .with_context(|| format!("failed to create directory {}", self.data_dir.display()))?;
         let _lock = self.lock()?;
-        let mut config = Sources::dev(&self.data_dir).load_settings()?;
+        let mut config = Sources::dev(&self.data_dir).settings(Needs::EVERYTHING)?;
         if let Some(address) = self.api {
             config.api.listen = vec![address];
         }

@@ -5,6 +5,7 @@
 //! `#[doc(hidden)] pub use crate::compat::area::*;`. Released methods are `impl` blocks here and need no re-export.
 
 pub(crate) mod central;
+mod config;
 mod deployment;
 pub(crate) mod messages;
 pub(crate) mod names;

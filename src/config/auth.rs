@@ -210,13 +210,13 @@ impl Setting for Password {
 mod tests {
     use serde_json::json;
 
-    use super::super::Config;
+    use super::super::{Config, Settings};
 
     #[test]
     fn keystone_password_is_required_and_redacted() {
         let mistakes = |keystone: serde_json::Value| {
             let tree = json!({"auth": {"strategy": "keystone", "keystone": keystone}});
-            Config::from_tree(tree)
+            Settings::from_tree(tree)
                 .map(drop)
                 .map_err(|mistakes| mistakes.into_iter().map(|m| m.path).collect::<Vec<_>>())
         };
@@ -228,13 +228,13 @@ mod tests {
         );
         let tree = json!({"auth": {"keystone": {"password": "hunter2"}}});
         assert!(!Config::show(tree.clone()).contains("hunter2"));
-        assert!(!format!("{:?}", Config::from_tree(tree).unwrap()).contains("hunter2"));
+        assert!(!format!("{:?}", Settings::from_tree(tree).unwrap()).contains("hunter2"));
     }
 
     #[test]
     fn keystone_base_url_is_normalized() {
         for url in ["http://k:5000", "http://k:5000/", "http://k:5000/v3", "http://k:5000/v3/"] {
-            let config = Config::from_tree(json!({"auth": {"keystone": {"auth_url": url}}})).unwrap();
+            let config = Settings::from_tree(json!({"auth": {"keystone": {"auth_url": url}}})).unwrap();
             assert_eq!(config.auth.keystone.base(), "http://k:5000/v3");
         }
     }

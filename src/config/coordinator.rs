@@ -163,10 +163,10 @@ impl RaftConfig {
 mod tests {
     use serde_json::json;
 
-    use super::super::Config;
+    use super::super::{Config, Settings};
 
     fn mistakes(coordinator: &serde_json::Value) -> Vec<String> {
-        let mistakes = Config::from_tree(json!({ "coordinator": coordinator })).err().unwrap_or_default();
+        let mistakes = Settings::from_tree(json!({ "coordinator": coordinator })).err().unwrap_or_default();
         mistakes.into_iter().map(|mistake| mistake.path).collect()
     }
 
@@ -191,8 +191,8 @@ mod tests {
     fn secret_is_redacted() {
         let tree = json!({"coordinator": {"raft": {"secret": "0123456789abcdef"}}});
         assert!(!Config::show(tree.clone()).contains("0123"));
-        assert!(!format!("{:?}", Config::from_tree(tree).unwrap()).contains("0123"));
-        let short = Config::from_tree(json!({"coordinator": {"raft": {"secret": "t00short"}}}));
+        assert!(!format!("{:?}", Settings::from_tree(tree).unwrap()).contains("0123"));
+        let short = Settings::from_tree(json!({"coordinator": {"raft": {"secret": "t00short"}}}));
         assert!(!format!("{:?}", short.unwrap_err()).contains("t00short"));
     }
 }

@@ -79,39 +79,14 @@ impl Sources {
         Self { presets, ..Self::of_process(None) }
     }
 
-    /// Merges all layers and validates the result.
+    /// Merges all layers and validates the result. Keystone's credentials are required only if the process `needs`
+    /// them.
     ///
     /// # Errors
     /// See [`ConfigError`].
-    pub fn load(&self) -> Result<Config, ConfigError> {
-        self.load_settings().map(|settings| settings.config)
-    }
-
-    /// Like [`Self::load`], but also returns the keys that [`Config`] has no field for.
-    ///
-    /// # Errors
-    /// See [`ConfigError`].
-    pub fn load_settings(&self) -> Result<Settings, ConfigError> {
-        Settings::from_tree(self.tree()?).map_err(|mistakes| ConfigError::Mistakes { mistakes })
-    }
-
-    /// Like [`Self::load_settings`], for a process that opens no database: `[database]` is not read.
-    ///
-    /// # Errors
-    /// See [`ConfigError`].
-    pub fn load_without_database(&self) -> Result<Settings, ConfigError> {
-        self.load_for(Needs::of_services(&["api"]), false)
-    }
-
-    /// Like [`Self::load_settings`], but requires Keystone's credentials only if the process `needs` them, and reads
-    /// `[database]` only `with_database`.
-    ///
-    /// # Errors
-    /// See [`ConfigError`].
-    #[doc(hidden)]
-    pub fn load_for(&self, needs: Needs, with_database: bool) -> Result<Settings, ConfigError> {
+    pub fn settings(&self, needs: Needs) -> Result<Settings, ConfigError> {
         let mut tree = self.tree()?;
-        if let Some(sections) = tree.as_object_mut().filter(|_| !with_database) {
+        if let Some(sections) = tree.as_object_mut().filter(|_| needs.ignores_database) {
             sections.remove("database");
         }
         let (settings, findings) = read_tree(tree, Settings::read);
@@ -125,7 +100,7 @@ impl Sources {
     /// # Errors
     /// See [`ConfigError`]. An invalid configuration is not rendered.
     pub fn show(&self) -> Result<String, ConfigError> {
-        self.load()?;
+        self.settings(Needs::EVERYTHING)?;
         Ok(Config::show(self.tree()?))
     }
 
@@ -188,7 +163,7 @@ mod tests {
             "[a]\nb = [\"amqp://u:hunter2@h\" c\n",
         ] {
             let (sources, _temp) = sources(file, &[]);
-            let message = sources.load().unwrap_err().to_string();
+            let message = sources.settings(Needs::EVERYTHING).unwrap_err().to_string();
             assert!(message.contains("line 2"), "{message}");
             assert!(!message.contains("hunter2"), "{message}");
         }
@@ -215,7 +190,7 @@ mod tests {
                 ("PATH", "/bin"),
             ],
         );
-        let config = sources.load().unwrap();
+        let config = sources.settings(Needs::EVERYTHING).unwrap();
         assert_eq!(config.worker.batch_window, Duration::from_millis(250));
         assert_eq!(config.worker.threshold_percentage, 50);
         assert_eq!(config.central.quotas.zones, 7);
@@ -230,7 +205,7 @@ mod tests {
             "[api]\nlisten = 5\ncolour = 1\n",
             &[("ORDAIN__LOG__FORMAT", "xml"), ("ORDAIN__LGO__LEVEL", "x")],
         );
-        let error = sources.load().unwrap_err().to_string();
+        let error = sources.settings(Needs::EVERYTHING).unwrap_err().to_string();
         for part in ["4 error(s)", "api.listen", "api.colour", "log.format", "lgo"] {
             assert!(error.contains(part), "{error}");
         }
@@ -240,14 +215,14 @@ mod tests {
     #[test]
     fn malformed_and_missing_files_have_distinct_errors() {
         let (broken, _file) = sources("[api\n", &[]);
-        assert!(matches!(broken.load(), Err(ConfigError::Syntax { .. })));
+        assert!(matches!(broken.settings(Needs::EVERYTHING), Err(ConfigError::Syntax { .. })));
         let absent = Sources { file: Some(PathBuf::from("/nonexistent/ordain.toml")), ..Sources::default() };
-        assert!(matches!(absent.load(), Err(ConfigError::Unreadable { .. })));
+        assert!(matches!(absent.settings(Needs::EVERYTHING), Err(ConfigError::Unreadable { .. })));
     }
 
     #[test]
     fn empty_sources_set_only_host_name() {
-        let config = Sources::default().load().unwrap();
+        let config = Sources::default().settings(Needs::EVERYTHING).unwrap().config;
         assert!(!config.node.host.is_empty());
         assert_eq!(Config { node: Config::default().node, ..config }, Config::default());
     }
@@ -255,14 +230,14 @@ mod tests {
     #[test]
     fn dev_presets_use_loopback_and_can_be_overridden() {
         let mut sources = Sources { environment: HashMap::new(), ..Sources::dev(Path::new("data")) };
-        let config = sources.load().unwrap();
+        let config = sources.settings(Needs::EVERYTHING).unwrap();
         assert!(
             config.api.listen.iter().chain(&config.mdns.listen).all(|address| address.ip().is_loopback())
         );
         assert_eq!(config.database.url, DatabaseUrl::SqliteFile(PathBuf::from("data/ordain.db")));
         assert_eq!(config.central.quotas.zones, 1000);
         sources.environment.insert("ORDAIN__CENTRAL__QUOTAS__ZONES".into(), "10".into());
-        assert_eq!(sources.load().unwrap().central.quotas.zones, 10);
+        assert_eq!(sources.settings(Needs::EVERYTHING).unwrap().central.quotas.zones, 10);
     }
 
     #[test]

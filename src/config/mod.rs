@@ -1,7 +1,7 @@
 //! The validated configuration of a deployment.
 //!
-//! Invariants: a [`Config`] returned by [`Config::from_tree`] is complete and consistent, so consumers do not validate
-//! it again. Every key has a default, so an empty configuration is valid.
+//! Invariants: the result of [`Settings::from_tree`] is complete and consistent, so consumers do not validate it
+//! again. Every key has a default, so an empty configuration is valid.
 
 mod alias;
 mod amqp;
@@ -145,14 +145,6 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Parses and validates a tree of sections and keys.
-    ///
-    /// # Errors
-    /// Returns all validation errors.
-    pub fn from_tree(tree: Value) -> Result<Self, Vec<ValidationError>> {
-        Settings::from_tree(tree).map(|settings| settings.config)
-    }
-
     /// Renders a sample file with every key described and commented out at its default.
     #[must_use]
     pub fn sample() -> String {
@@ -181,9 +173,13 @@ mod tests {
 
     use super::*;
 
+    fn config_of(tree: Value) -> Result<Config, Vec<ValidationError>> {
+        Settings::from_tree(tree).map(|settings| settings.config)
+    }
+
     #[test]
     fn empty_config_equals_default() {
-        assert_eq!(Config::from_tree(json!({})), Ok(Config::default()));
+        assert_eq!(config_of(json!({})), Ok(Config::default()));
     }
 
     #[test]
@@ -198,7 +194,7 @@ mod tests {
             "log": {"level": "loud=very=much"},
             "apu": {},
         });
-        let mistakes = Config::from_tree(tree).unwrap_err();
+        let mistakes = config_of(tree).unwrap_err();
         let paths: Vec<&str> = mistakes.iter().map(|mistake| mistake.path.as_str()).collect();
         assert_eq!(
             paths,
@@ -237,14 +233,14 @@ mod tests {
     #[test]
     fn sample_is_valid_and_matches_defaults() {
         let table: toml::Table = Config::sample().parse().unwrap();
-        assert_eq!(Config::from_tree(serde_json::to_value(table).unwrap()), Ok(Config::default()));
+        assert_eq!(config_of(serde_json::to_value(table).unwrap()), Ok(Config::default()));
 
         // The placeholder for a redacted secret must not be accepted as a secret.
         let mut whole = uncommented();
-        let mistakes = Config::from_tree(whole.clone()).unwrap_err();
+        let mistakes = config_of(whole.clone()).unwrap_err();
         assert_eq!(mistakes.iter().map(|one| &one.path).collect::<Vec<_>>(), ["coordinator.raft.secret"]);
         whole["coordinator"]["raft"]["secret"] = "0123456789abcdef".into();
-        let config = Config::from_tree(whole).unwrap();
+        let config = config_of(whole).unwrap();
         let optional = Config {
             policy: PolicyConfig { file: None, remote_ca_file: None, ..config.policy.clone() },
             pools_file: None,
@@ -299,6 +295,6 @@ mod tests {
     fn show_round_trips() {
         let tree = json!({"central": {"quotas": {"zones": -1}}, "policy": {"file": "/p"}});
         let shown: toml::Table = Config::show(tree.clone()).parse().unwrap();
-        assert_eq!(Config::from_tree(serde_json::to_value(shown).unwrap()), Config::from_tree(tree));
+        assert_eq!(config_of(serde_json::to_value(shown).unwrap()), config_of(tree));
     }
 }

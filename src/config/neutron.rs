@@ -87,12 +87,13 @@ impl Setting for RegionUrl {
 mod tests {
     use serde_json::json;
 
-    use super::super::Config;
+    use super::super::Settings;
 
     #[test]
     fn endpoint_requires_region_and_url() {
         let endpoints = |list: serde_json::Value| {
-            Config::from_tree(json!({"neutron": {"endpoints": list}})).map(|config| config.neutron.endpoints)
+            Settings::from_tree(json!({"neutron": {"endpoints": list}}))
+                .map(|settings| settings.config.neutron.endpoints)
         };
         let read = endpoints(json!(["R1|http://n:9696", "R2|https://n/networking"])).unwrap();
         assert_eq!((read[0].region.as_str(), read[1].url.as_str()), ("R1", "https://n/networking"));

@@ -68,12 +68,12 @@ impl Setting for SecretKey {
 mod tests {
     use serde_json::json;
 
-    use super::super::Config;
+    use super::super::{Config, Settings};
 
     #[test]
     fn keys_are_validated_and_redacted() {
         let key = "c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2U=";
-        let config_with = |keys: serde_json::Value| Config::from_tree(json!({"secrets": {"keys": keys}}));
+        let config_with = |keys: serde_json::Value| Settings::from_tree(json!({"secrets": {"keys": keys}}));
         let config = config_with(json!([format!("new:{key}"), format!("old:{key}")])).unwrap();
         assert_eq!(config.secrets.keys[0].name, "new");
         assert!(!format!("{config:?}").contains("115, 101"));

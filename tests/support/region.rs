@@ -20,7 +20,7 @@ use std::time::Duration;
 use coordinator::cluster::net::Network;
 use coordinator::cluster::{Call, Link as _, Operated, Operation, Peer, Remote, Request, Response, Status};
 use coordinator::{Client, Coordinator as _, LockName, Terms};
-use ordain::config::Config;
+use ordain::config::designate::Needs;
 use ordain::config::load::Sources;
 use ordain::deployment::cluster::network;
 use serde_json::json;
@@ -134,7 +134,8 @@ impl Region {
 
         let operator = folder.path().join("operator.toml");
         std::fs::write(&operator, format!("database.url = \"{database}\"\n{cluster}")).unwrap();
-        let config: Config = Sources { file: Some(operator.clone()), ..Sources::default() }.load().unwrap();
+        let sources = Sources { file: Some(operator.clone()), ..Sources::default() };
+        let config = sources.settings(Needs::EVERYTHING).unwrap().config;
         let network = network(&config).await.unwrap();
         let peer = |address: &SocketAddr| Peer { name: address.to_string(), address: address.to_string() };
         let peers = listen.iter().map(peer).collect();

@@ -43,6 +43,8 @@ pub struct Needs {
     /// Keystone's service user must have a password.
     pub(super) login: bool,
     database: bool,
+    /// `[database]` is not even validated.
+    pub(super) ignores_database: bool,
     coordinator: Role,
 }
 
@@ -58,15 +60,23 @@ enum Role {
 
 impl Needs {
     /// For a command that uses at most the broker.
-    pub const NOTHING: Self = Self { api: false, login: false, database: false, coordinator: Role::Unused };
+    pub const NOTHING: Self = Self {
+        api: false,
+        login: false,
+        database: false,
+        ignores_database: false,
+        coordinator: Role::Unused,
+    };
     /// For a command that opens the database.
     pub const DATABASE: Self = Self { database: true, ..Self::NOTHING };
     /// For a command that manages the Raft cluster.
     pub const CLUSTER: Self = Self { coordinator: Role::Client, ..Self::NOTHING };
     /// For printing the configuration.
     pub const PRINT: Self = Self { api: true, coordinator: Role::Inspector, ..Self::DATABASE };
+    /// For a process that may use every part of the configuration.
+    pub const EVERYTHING: Self = Self { login: true, ..Self::PRINT };
     /// For checking the configuration.
-    pub const CHECK: Self = Self { login: true, ..Self::PRINT };
+    pub const CHECK: Self = Self::EVERYTHING;
 
     /// For a process that runs the services with these names.
     #[must_use]
@@ -75,8 +85,16 @@ impl Needs {
             api: names.contains(&"api"),
             login: names.contains(&"api"),
             database: names.contains(&"central") || names.contains(&"mdns"),
+            ignores_database: false,
             coordinator: if names.contains(&"producer") { Role::Node } else { Role::Unused },
         }
+    }
+
+    /// For a process that opens no database. [`Sources::settings`] then leaves `[database]` at its defaults, so an
+    /// error in that section does not stop the process.
+    #[must_use]
+    pub const fn ignoring_database(self) -> Self {
+        Self { ignores_database: true, ..self }
     }
 
     fn includes(self, key: &str) -> bool {

@@ -154,7 +154,7 @@ fn converted_file_is_equivalent() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, loaded.to_toml()).unwrap();
     let converted = Sources { file: Some(file.path().to_owned()), ..Sources::default() };
-    assert_eq!(converted.load_settings().unwrap(), loaded.settings);
+    assert_eq!(converted.settings(Needs::EVERYTHING).unwrap(), loaded.settings);
     assert!(!format!("{}{loaded:?}", loaded.show()).contains("cret #"));
 }
 
