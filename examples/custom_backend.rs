@@ -18,7 +18,7 @@ use async_trait::async_trait;
 use ordain::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
 use ordain::config::designate::Needs;
 use ordain::config::load::Sources;
-use ordain::deployment::{Dependencies, Deployment, ServiceKind, Services};
+use ordain::deployment::{Dependencies, Deployment, ServiceName, Services};
 use ordain::domain::pool::Target;
 use tokio::fs;
 
@@ -73,7 +73,7 @@ async fn start(sources: &Sources) -> anyhow::Result<Deployment> {
         dependencies.backends.with("zone_list", |target| Ok(Arc::new(ZoneList::new(target)?)));
     let mut deployment = Deployment::launch_with(
         sources.settings(Needs::EVERYTHING)?,
-        &Services::new(&ServiceKind::ALL),
+        &Services::of(ServiceName::WITHOUT_SINK),
         dependencies,
     )
     .await?;

@@ -63,7 +63,7 @@ fn handlers() -> Handlers {
 /// Runs a sink that consumes from the configured broker.
 async fn serve(file: &Path) -> Result<(), Failure> {
     let settings = Sources::of_process(Some(file)).settings(Needs::EVERYTHING)?;
-    let services = Services::new(&[]).with_sink(SinkOptions::new(handlers()));
+    let services = Services::of(&[]).with_sink(SinkOptions::new(handlers()));
     let deployment = Deployment::launch_with(settings, &services, Dependencies::real()).await?;
     tokio::signal::ctrl_c().await?;
     deployment.drain().await;

@@ -10,7 +10,7 @@ use ordain::actors::sink::Handlers;
 use ordain::config::designate::Needs;
 use ordain::config::listen_address;
 use ordain::config::load::Sources;
-use ordain::deployment::{Dependencies, Deployment, ServiceKind, Services, SinkOptions};
+use ordain::deployment::{Dependencies, Deployment, ServiceName, Services, SinkOptions};
 
 use super::serve::run_until_stopped;
 use super::stop::Signals;
@@ -47,7 +47,7 @@ impl Dev {
         super::database_name::log(&config.database.url);
         super::run_in_system(async move {
             let mut signals = Signals::new()?;
-            let mut services = Services::new(&ServiceKind::ALL);
+            let mut services = Services::of(ServiceName::WITHOUT_SINK);
             if !config.sink.handlers.is_empty() {
                 services = services.with_sink(SinkOptions::new(Handlers::standard()));
             }

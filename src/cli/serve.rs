@@ -5,9 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use ordain::actors::sink::Handlers;
 use ordain::config::{Settings, TransportKind};
-use ordain::deployment::{
-    Dependencies, Deployment, ServiceKind, ServiceName, Services, SinkOptions, check_files,
-};
+use ordain::deployment::{Dependencies, Deployment, ServiceName, Services, SinkOptions, check_files};
 
 use super::designate::LogOptions;
 use super::stop::{SignalAction, Signals};
@@ -48,11 +46,7 @@ impl Serve {
     pub(super) fn run(mut self) -> anyhow::Result<()> {
         self.from.ignore_init_file();
         let all = self.services.is_empty();
-        let names: Vec<ServiceName> = if all {
-            ServiceName::ALL.iter().copied().filter(|name| *name != ServiceName::Sink).collect()
-        } else {
-            self.services
-        };
+        let names: Vec<ServiceName> = if all { ServiceName::WITHOUT_SINK.to_vec() } else { self.services };
         let (mut settings, warnings) = self.from.of_services(&names)?;
         self.log.apply(&mut settings.config.log);
         let program = self.program.as_deref().unwrap_or("ordain");
@@ -73,9 +67,8 @@ impl Serve {
     }
 
     fn launch(settings: Settings, names: &[ServiceName], all: bool) -> anyhow::Result<()> {
-        let kinds: Vec<ServiceKind> = names.iter().filter_map(|name| name.as_str().parse().ok()).collect();
         check_files(&settings).map_err(super::InvalidConfigFile)?;
-        let mut services = Services::new(&kinds);
+        let mut services = Services::of(names);
         if names.contains(&ServiceName::Sink) || (all && !settings.sink.handlers.is_empty()) {
             let sink = SinkOptions::new(Handlers::standard());
             sink.planner(&settings).map_err(super::InvalidConfigFile)?;
@@ -110,8 +103,7 @@ enum Isolation {
 }
 
 fn isolation(transport: TransportKind, services: &[ServiceName]) -> Option<Isolation> {
-    let absent =
-        ServiceName::ALL.iter().filter(|name| **name != ServiceName::Sink && !services.contains(name));
+    let absent = ServiceName::WITHOUT_SINK.iter().filter(|name| !services.contains(name));
     let absent: Vec<_> = absent.map(|name| name.as_str()).collect();
     if transport == TransportKind::Amqp || absent.is_empty() {
         return None;

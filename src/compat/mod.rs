@@ -6,7 +6,7 @@
 
 pub(crate) mod central;
 mod config;
-mod deployment;
+pub(crate) mod deployment;
 pub(crate) mod messages;
 pub(crate) mod names;
 pub(crate) mod paths;

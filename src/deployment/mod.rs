@@ -54,7 +54,7 @@ pub use self::error::StartError;
 #[doc(hidden)]
 pub use self::pool_history::record_pool_file;
 pub use self::pools::{read as read_pools, read_with as read_pools_with};
-pub use self::service_list::{ServiceKind, ServiceName, Services, UnknownService};
+pub use self::service_list::{ServiceName, Services};
 use self::services::Assembly;
 pub(crate) use self::services::central::serve_central_locally;
 #[doc(hidden)]
@@ -65,6 +65,8 @@ use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
 #[doc(hidden)]
 pub use crate::compat::central::local_central;
+#[doc(hidden)]
+pub use crate::compat::deployment::{ServiceKind, UnknownService};
 #[doc(hidden)]
 pub use crate::compat::names::Edges;
 use crate::config::files::pool_file::PoolSpec;

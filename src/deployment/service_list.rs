@@ -1,8 +1,7 @@
 //! The list of services, and the selection that one process runs.
 
-use std::str::FromStr;
-
 use super::SinkOptions;
+use crate::actors::sink::Handlers;
 
 /// A service that a process can run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -27,6 +26,9 @@ impl ServiceName {
     pub const ALL: &[Self] =
         &[Self::Api, Self::Central, Self::Mdns, Self::Worker, Self::Producer, Self::Sink];
 
+    /// All services except the sink, which only a deployment with notification handlers needs.
+    pub const WITHOUT_SINK: &[Self] = &[Self::Api, Self::Central, Self::Mdns, Self::Worker, Self::Producer];
+
     /// True for the services that open the database. A process without any of them ignores `[database]`.
     #[must_use]
     pub const fn needs_database(self) -> bool {
@@ -47,53 +49,6 @@ impl ServiceName {
     }
 }
 
-/// A service that needs no options: every [`ServiceName`] but the sink, which [`Services::with_sink`] adds.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum ServiceKind {
-    /// [`ServiceName::Api`].
-    Api,
-    /// [`ServiceName::Central`].
-    Central,
-    /// [`ServiceName::Mdns`].
-    Mdns,
-    /// [`ServiceName::Worker`].
-    Worker,
-    /// [`ServiceName::Producer`].
-    Producer,
-}
-
-impl ServiceKind {
-    /// All services except the sink.
-    pub const ALL: [Self; 5] = [Self::Api, Self::Central, Self::Mdns, Self::Worker, Self::Producer];
-
-    pub(crate) const fn name(self) -> ServiceName {
-        match self {
-            Self::Api => ServiceName::Api,
-            Self::Central => ServiceName::Central,
-            Self::Mdns => ServiceName::Mdns,
-            Self::Worker => ServiceName::Worker,
-            Self::Producer => ServiceName::Producer,
-        }
-    }
-}
-
-impl FromStr for ServiceKind {
-    type Err = UnknownService;
-
-    fn from_str(name: &str) -> Result<Self, Self::Err> {
-        let found = Self::ALL.into_iter().find(|kind| kind.name().as_str() == name);
-        found.ok_or_else(|| UnknownService { name: name.to_owned() })
-    }
-}
-
-/// Error returned when a name is not that of a [`ServiceKind`].
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("unknown service {name}; known: api, central, mdns, worker, producer")]
-pub struct UnknownService {
-    /// The rejected name.
-    pub name: String,
-}
-
 /// The services of one process.
 #[derive(Debug, Clone)]
 pub struct Services {
@@ -103,13 +58,14 @@ pub struct Services {
 }
 
 impl Services {
-    /// These services, without the sink.
+    /// These services. A sink among them has the built-in handlers and consumes from the broker.
     #[must_use]
-    pub fn new(kinds: &[ServiceKind]) -> Self {
-        Self { names: kinds.iter().map(|kind| kind.name()).collect(), sink: None }
+    pub fn of(names: &[ServiceName]) -> Self {
+        let sink = names.contains(&ServiceName::Sink).then(|| SinkOptions::new(Handlers::standard()));
+        Self { names: names.to_vec(), sink }
     }
 
-    /// Adds the sink.
+    /// Adds the sink, or replaces its options.
     #[must_use]
     pub fn with_sink(mut self, options: SinkOptions) -> Self {
         if self.sink.replace(options).is_none() {

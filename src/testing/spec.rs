@@ -8,7 +8,7 @@ use super::{Failure, Wire};
 use crate::actors::sink::Handlers;
 use crate::config::load::ConfigError;
 use crate::config::{Config, Settings, TransportKind};
-use crate::deployment::ServiceKind;
+use crate::deployment::ServiceName;
 use crate::domain::auth::static_token::SecretToken;
 use crate::domain::time::Timestamp;
 
@@ -30,7 +30,7 @@ const PRESETS: &str = r#"
 #[derive(Debug, Clone)]
 pub struct Spec {
     pub(super) settings: Settings,
-    pub(super) services: Vec<ServiceKind>,
+    pub(super) services: Vec<ServiceName>,
     pub(super) sink: Option<Handlers>,
     pub(super) nameservers: usize,
     pub(super) ns_records: Vec<String>,
@@ -56,7 +56,7 @@ impl Spec {
         let settings = load(&[]).expect("the presets are valid");
         Self {
             settings,
-            services: ServiceKind::ALL.to_vec(),
+            services: ServiceName::WITHOUT_SINK.to_vec(),
             sink: None,
             nameservers: 0,
             ns_records: Vec::new(),
@@ -103,7 +103,7 @@ impl Spec {
     /// a fake ([`super::World::held_worker`]), so changes stay PENDING until the test calls [`super::World::report`].
     #[must_use]
     pub fn held() -> Self {
-        Self { held: true, ..Self::all_in_one().services(&[ServiceKind::Central, ServiceKind::Api]) }
+        Self { held: true, ..Self::all_in_one().only(&[ServiceName::Central, ServiceName::Api]) }
     }
 
     /// Sets the pool's NS host names, in priority order. The default is one per name server: `ns1.world.test.` and so
@@ -146,10 +146,10 @@ impl Spec {
         self
     }
 
-    /// Runs only these services.
+    /// Runs only these services. The sink is left out, because it needs handlers: [`super::World::with_sink`] adds it.
     #[must_use]
-    pub fn services(mut self, services: &[ServiceKind]) -> Self {
-        self.services = services.to_vec();
+    pub fn only(mut self, services: &[ServiceName]) -> Self {
+        self.services = services.iter().copied().filter(|name| *name != ServiceName::Sink).collect();
         self
     }
 

@@ -25,7 +25,7 @@ use crate::clock::{Clock, Hand};
 use crate::config::files::pool_file::{NameserverSpec, NsRecordSpec, PoolSpec, TargetSpec};
 use crate::config::{DatabaseUrl, HandlerConfig, TransportKind};
 use crate::deployment::{
-    Dependencies, Deployment, ServiceKind, Services, SinkOptions, StartError, open_store,
+    Dependencies, Deployment, ServiceName, Services, SinkOptions, StartError, open_store,
 };
 use crate::dns::authority::{Peer, TransportProtocol};
 use crate::dns::fake_server::{FakeNet, FakeServer};
@@ -194,7 +194,7 @@ impl World {
             store: Some(store.clone()),
             transport: None,
         };
-        let mut services = Services::new(&spec.services);
+        let mut services = Services::of(&spec.services);
         if let Some(handlers) = spec.sink.clone() {
             services = services.with_sink(SinkOptions { handlers, listen: false });
         }
@@ -219,7 +219,7 @@ impl World {
         let worker = if spec.held { Some(host.run(mount).await??) } else { None };
         let world = Self { spec, time, net, store, deployment, api, worker, host };
         let has_broker = world.spec.settings.transport.kind == TransportKind::Amqp;
-        if has_broker && world.spec.services.contains(&ServiceKind::Central) {
+        if has_broker && world.spec.services.contains(&ServiceName::Central) {
             world.until("the services to find each other", async || world.is_answering().await).await?;
         }
         Ok(world)

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use ordain::config::{BrokerUrl, Config, DatabaseUrl, PostgresUrl, TransportKind};
-use ordain::deployment::{Dependencies, Deployment, ServiceKind};
+use ordain::deployment::{Dependencies, Deployment, ServiceName, Services};
 use ordain::dns::client::{Arrived, ArrivedSet, TransferError, TransferLimits, Transfers};
 use ordain::dns::tsig::SignedBy;
 use ordain::domain::dns::host_port::HostPort;
@@ -23,6 +23,18 @@ use tokio::time::{Instant, timeout};
 
 use crate::support::client::{Client as _, Scope as _, Scoped};
 use crate::support::wait::LIMIT;
+
+/// Starts `services` and waits until they are ready.
+pub(crate) async fn start(
+    config: Config,
+    services: &[ServiceName],
+    dependencies: Dependencies,
+) -> Deployment {
+    let services = Services::of(services);
+    let mut deployment = Deployment::launch_with(config.into(), &services, dependencies).await.unwrap();
+    deployment.ready().await.unwrap();
+    deployment
+}
 
 fn config(folder: &Path, broker: &Rabbit) -> Config {
     let mut config = Config::default();
@@ -73,9 +85,9 @@ fn separate_api_survives_broker_restart() {
         let behind = config(folder.path(), &broker);
         let mut before = behind.clone();
         before.mdns.listen.clear();
-        let services = [ServiceKind::Central, ServiceKind::Mdns, ServiceKind::Worker, ServiceKind::Producer];
-        let behind = Deployment::start(behind, &services, Dependencies::real()).await.unwrap();
-        let before = Deployment::start(before, &[ServiceKind::Api], Dependencies::real()).await.unwrap();
+        let services = [ServiceName::Central, ServiceName::Mdns, ServiceName::Worker, ServiceName::Producer];
+        let behind = start(behind, &services, Dependencies::real()).await;
+        let before = start(before, &[ServiceName::Api], Dependencies::real()).await;
         let api = member(&before).await;
         zone(&api, "first.example.").await;
 
@@ -130,14 +142,13 @@ fn worker_without_database_publishes_and_transfers_through_two_centrals() {
     run_threaded(async {
         let mut config = config(folder.path(), Rabbit::shared());
         config.transport.amqp.exchange_prefix = unique_prefix();
-        let services = [ServiceKind::Api, ServiceKind::Central, ServiceKind::Mdns];
-        let first = Deployment::start(config.clone(), &services, Dependencies::real()).await.unwrap();
-        let second =
-            Deployment::start(config.clone(), &[ServiceKind::Central], Dependencies::real()).await.unwrap();
+        let services = [ServiceName::Api, ServiceName::Central, ServiceName::Mdns];
+        let first = start(config.clone(), &services, Dependencies::real()).await;
+        let second = start(config.clone(), &[ServiceName::Central], Dependencies::real()).await;
         config.database.url = DatabaseUrl::Postgres(PostgresUrl::new("postgresql:///?is=ignored".into()));
         let dependencies =
             Dependencies { transfers: std::sync::Arc::new(LargeMaster), ..Dependencies::real() };
-        let worker = Deployment::start(config, &[ServiceKind::Worker], dependencies).await.unwrap();
+        let worker = start(config, &[ServiceName::Worker], dependencies).await;
         assert!(worker.health().report().parts.iter().all(|(name, _)| *name != "database"));
         let api = member(&first).await;
         zone(&api, "primary.example.").await;
@@ -187,9 +198,9 @@ fn withdraw_and_readmit_affect_one_api_instance() {
             config.transport.amqp.exchange_prefix
         );
         std::fs::write(&file, text).unwrap();
-        let both = [ServiceKind::Central, ServiceKind::Api];
-        let first = Deployment::start(config.clone(), &both, Dependencies::real()).await.unwrap();
-        let second = Deployment::start(config, &[ServiceKind::Api], Dependencies::real()).await.unwrap();
+        let both = [ServiceName::Central, ServiceName::Api];
+        let first = start(config.clone(), &both, Dependencies::real()).await;
+        let second = start(config, &[ServiceName::Api], Dependencies::real()).await;
         let (one, two) = (member(&first).await, member(&second).await);
         let health = async || {
             let [one, two] = [&one, &two].map(|api| api.get("/healthcheck"));

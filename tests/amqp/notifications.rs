@@ -10,7 +10,7 @@ use lapin::options::{BasicGetOptions, QueueDeclareOptions, QueueDeleteOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties};
 use ordain::config::{BrokerUrl, Config, DatabaseUrl, NotificationDriver, PayloadFormat, Settings, TaskName};
-use ordain::deployment::{Dependencies, Deployment, ServiceKind, Services};
+use ordain::deployment::{Dependencies, Deployment, ServiceName, Services};
 use ordain::http::LocalApi;
 use ordain::store::repo::outbox;
 use ordain::store::{Store, StoreError};
@@ -39,7 +39,7 @@ fn config(folder: &Path, broker: &Rabbit) -> Config {
 
 async fn start(config: &Config) -> (Deployment, Scoped<LocalApi>) {
     let deployment =
-        Deployment::start(config.clone(), &ServiceKind::ALL, Dependencies::real()).await.unwrap();
+        crate::deployment::start(config.clone(), ServiceName::WITHOUT_SINK, Dependencies::real()).await;
     let api = member(&deployment).await;
     (deployment, api)
 }
@@ -350,7 +350,7 @@ fn shared_queue_is_created_only_as_the_configured_kind() {
             let store = Store::open("sqlite::memory:").await.unwrap();
             let dependencies = Dependencies { store: Some(store.clone()), ..Dependencies::real() };
             let mut deployment =
-                Deployment::launch_with(settings, &Services::new(&ServiceKind::ALL), dependencies)
+                Deployment::launch_with(settings, &Services::of(ServiceName::WITHOUT_SINK), dependencies)
                     .await
                     .unwrap();
             deployment.ready().await.unwrap();

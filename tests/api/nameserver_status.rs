@@ -5,7 +5,7 @@ use std::time::Duration;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::propagation::{GetPropagation, PropagationStatus};
 use ordain::actors::central::pools::recheck::recheck;
-use ordain::deployment::ServiceKind;
+use ordain::deployment::ServiceName;
 use ordain::domain::dns::serial::Serial;
 use ordain::domain::zone::status::Status;
 use ordain::store::repo::pools;
@@ -199,7 +199,7 @@ fn warnings_that_cannot_be_read_fail_the_request() {
 #[test]
 fn central_of_an_earlier_release_still_answers_for_the_status() {
     run(async {
-        let world = World::start(Spec::all_in_one().services(&[ServiceKind::Api])).await?;
+        let world = World::start(Spec::all_in_one().only(&[ServiceName::Api])).await?;
         let old = Fake::<Central>::on(|_: GetPropagation| {
             Ok(PropagationStatus {
                 status: Status::Active,

@@ -8,7 +8,7 @@ use ordain::actors::central::api::recordsets::GetRecordset;
 use ordain::actors::central::api::services::Heartbeat;
 use ordain::actors::central::api::zones::{FindZones, GetQuotas, GetZone, GetZoneNameservers};
 use ordain::config::Config;
-use ordain::deployment::ServiceKind;
+use ordain::deployment::ServiceName;
 use ordain::domain::page::Page;
 use ordain::domain::tenancy::quota::Quotas;
 use ordain::testing::{Spec, Wire, World};
@@ -46,7 +46,7 @@ pub(crate) struct FakedApi {
 
 impl FakedApi {
     pub(crate) async fn configured(wire: &Wire, change: impl FnOnce(&mut Config)) -> Self {
-        let spec = Spec::all_in_one().services(&[ServiceKind::Api]).over(wire).configured(change);
+        let spec = Spec::all_in_one().only(&[ServiceName::Api]).over(wire).configured(change);
         let world = World::start(spec).await.unwrap();
         let not_found = || Fault::not_found("zone_not_found", "Could not find Zone");
         let central = Fake::<Central>::on(move |_: GetZone| Err(not_found()))

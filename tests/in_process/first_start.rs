@@ -8,7 +8,7 @@ use ordain::actors::central::pools::apply::{Options, apply};
 use ordain::clock::Clock;
 use ordain::config::Settings;
 use ordain::config::files::pool_file;
-use ordain::deployment::{Dependencies, Deployment, ServiceKind, Services, open_store, singleton};
+use ordain::deployment::{Dependencies, Deployment, ServiceName, Services, open_store, singleton};
 use ordain::http::LocalApi;
 use ordain::testing::{Failure, Method, run};
 use serde_json::json;
@@ -37,10 +37,10 @@ async fn launch(pool: PoolFrom) -> Result<Starting, Failure> {
     let (mut settings, file) = (Settings::from_tree(tree).unwrap(), NamedTempFile::new()?);
     settings.api.listen.clear();
     // With a producer, the process takes cluster locks.
-    let mut services = vec![ServiceKind::Api, ServiceKind::Central, ServiceKind::Producer];
+    let mut services = vec![ServiceName::Api, ServiceName::Central, ServiceName::Producer];
     if pool == PoolFrom::NameServer {
         settings.mdns.listen = vec![([127, 0, 0, 1], 0).into()];
-        services.push(ServiceKind::Mdns);
+        services.push(ServiceName::Mdns);
     } else {
         std::fs::write(&file, POOL)?;
         settings.pools_file = Some(file.path().to_owned());
@@ -53,7 +53,7 @@ async fn launch(pool: PoolFrom) -> Result<Starting, Failure> {
     let solo = Arc::new(Solo::ephemeral());
     let lock = solo.acquire(&singleton::POOLS, Terms::at_once()).await?;
     let dependencies = Dependencies { coordinator: Some(solo), store: Some(store), ..Dependencies::real() };
-    let deployment = Deployment::launch_with(settings, &Services::new(&services), dependencies).await?;
+    let deployment = Deployment::launch_with(settings, &Services::of(&services), dependencies).await?;
     let api = LocalApi::start(deployment.api().unwrap()).await;
     Ok(Starting { deployment, api, lock, _file: file })
 }

@@ -7,7 +7,7 @@ use hickory_proto::op::{Message, Query, ResponseCode};
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::updates::ApplyUpdate;
-use ordain::deployment::ServiceKind;
+use ordain::deployment::ServiceName;
 use ordain::dns::authority::{Peer, TransportProtocol};
 use ordain::dns::tsig::{Key, SignedBy};
 use ordain::domain::dns::name::Name;
@@ -27,7 +27,7 @@ const ZONE: &str = "example.org.";
 const BATCH_WINDOW: Duration = Duration::from_millis(100);
 
 fn without_worker() -> Spec {
-    Spec::held().services(&[ServiceKind::Central, ServiceKind::Api, ServiceKind::Mdns])
+    Spec::held().only(&[ServiceName::Central, ServiceName::Api, ServiceName::Mdns])
 }
 
 /// A world with a zone and an update key.

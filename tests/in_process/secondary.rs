@@ -7,7 +7,7 @@ use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RecordType;
 use ordain::actors::worker::api::{RefreshZone, Worker};
 use ordain::config::NotificationDriver;
-use ordain::deployment::ServiceKind;
+use ordain::deployment::ServiceName;
 use ordain::domain::dns::name::Name;
 use ordain::domain::dns::serial::Serial;
 use ordain::domain::ids::ZoneId;
@@ -204,10 +204,10 @@ fn refresh_writes_only_changed_recordsets() {
 #[test]
 fn notify_is_kept_until_a_worker_accepts_it() {
     run(async {
-        let world = World::start(Spec::all_in_one().services(&[
-            ServiceKind::Api,
-            ServiceKind::Central,
-            ServiceKind::Mdns,
+        let world = World::start(Spec::all_in_one().only(&[
+            ServiceName::Api,
+            ServiceName::Central,
+            ServiceName::Mdns,
         ]))
         .await?;
         create(&world, &[MASTER]).await?;
@@ -448,8 +448,8 @@ fn transfer_enforces_max_records_but_not_quotas() {
 #[test]
 fn wakeup_or_producer_alone_triggers_refresh() {
     run(async {
-        let services = [ServiceKind::Api, ServiceKind::Central, ServiceKind::Worker, ServiceKind::Mdns];
-        let world = World::start(spec().services(&services)).await?;
+        let services = [ServiceName::Api, ServiceName::Central, ServiceName::Worker, ServiceName::Mdns];
+        let world = World::start(spec().only(&services)).await?;
         let master = world.master(MASTER)?;
         master.serve(ORIGIN, &zone(5, ""))?;
         let id = create(&world, &[MASTER]).await?;

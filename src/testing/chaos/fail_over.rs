@@ -9,7 +9,7 @@ use super::region::Region;
 use super::schedule_rng::ScheduleRng;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::deployment::DescribeDatabase;
-use crate::deployment::ServiceKind;
+use crate::deployment::ServiceName;
 use crate::testing::Failure;
 use crate::transport::{Cx, ServiceRef};
 
@@ -49,7 +49,7 @@ pub(super) async fn check_resumed(region: &Region) {
     let end = Instant::now() + RESUME_TIMEOUT;
     for (at, node) in region.nodes.iter().enumerate() {
         while region.holds_back(at)
-            || node.services.contains(&ServiceKind::Central) && !answers(region, at).await
+            || node.services.contains(&ServiceName::Central) && !answers(region, at).await
         {
             if Instant::now() >= end {
                 return region.trace.violation("H2", format_args!("{} still holds back", node.name));

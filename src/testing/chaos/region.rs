@@ -32,7 +32,7 @@ use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
 use crate::config::files::pool_file::CatalogSpec;
 use crate::config::{Config, DatabaseUrl, PostgresUrl, Settings, TaskName};
-use crate::deployment::{Dependencies, Deployment, ServiceKind, Services};
+use crate::deployment::{Dependencies, Deployment, ServiceName, Services};
 use crate::dns::fake_server::{FakeNet, FakeServer};
 use crate::dns::server::Responder;
 use crate::domain::dns::name::Name;
@@ -84,7 +84,7 @@ pub(super) struct Region {
 /// A host that runs one process at a time. Its fault settings survive restarts.
 pub(super) struct Node {
     pub(super) name: String,
-    pub(super) services: Vec<ServiceKind>,
+    pub(super) services: Vec<ServiceName>,
     pub(super) route: Route,
     /// Faults applied to outgoing messages.
     plan: Cell<ChaosPlan>,
@@ -217,7 +217,7 @@ impl Region {
         let region = Rc::clone(self);
         actix_rt::spawn(async move {
             let started = async {
-                let services = Services::new(&region.nodes[at].services);
+                let services = Services::of(&region.nodes[at].services);
                 let mut deployment =
                     Deployment::launch_among_peers(region.config.clone(), &services, dependencies).await?;
                 deployment.ready().await?;
@@ -304,7 +304,7 @@ impl Region {
         let Some(process) = node.running.borrow_mut().take() else { return };
         self.trace.note(format_args!("{} is dead", node.name));
         process.life.kill();
-        if node.services.contains(&ServiceKind::Worker) {
+        if node.services.contains(&ServiceName::Worker) {
             self.worker_died_at.set(Some(Instant::now()));
         }
         node.up.send_replace(false);
@@ -424,8 +424,8 @@ impl Region {
 
 /// Picks a topology: one process per service with some duplicated, or two all-in-one processes.
 fn nodes(rng: &mut ScheduleRng, primary: &Arc<DatabaseServer>) -> Vec<Node> {
-    use ServiceKind::{Api, Central, Mdns, Producer, Worker};
-    let services: Vec<(&str, Vec<ServiceKind>)> = if rng.percent(50) {
+    use ServiceName::{Api, Central, Mdns, Producer, Worker};
+    let services: Vec<(&str, Vec<ServiceName>)> = if rng.percent(50) {
         let one = |name, kind| (name, vec![kind]);
         vec![
             one("central1", Central),
@@ -438,9 +438,9 @@ fn nodes(rng: &mut ScheduleRng, primary: &Arc<DatabaseServer>) -> Vec<Node> {
             one("api1", Api),
         ]
     } else {
-        vec![("whole1", ServiceKind::ALL.to_vec()), ("whole2", ServiceKind::ALL.to_vec())]
+        vec![("whole1", ServiceName::WITHOUT_SINK.to_vec()), ("whole2", ServiceName::WITHOUT_SINK.to_vec())]
     };
-    let node = |(name, services): (&str, Vec<ServiceKind>)| Node {
+    let node = |(name, services): (&str, Vec<ServiceName>)| Node {
         name: name.to_owned(),
         services,
         route: Arc::new(Mutex::new(Arc::clone(primary))),

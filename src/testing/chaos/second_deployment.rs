@@ -14,7 +14,7 @@ use super::mutants::Repair;
 use super::region::Region;
 use super::trace::Trace;
 use crate::actors::worker::backends::{Backend, BackendError, Backends, Effect, ZoneSpec};
-use crate::deployment::{Dependencies, Deployment, ServiceKind, Services};
+use crate::deployment::{Dependencies, Deployment, ServiceName, Services};
 use crate::dns::client::{Ask, Exchange, ExchangeError};
 use crate::domain::dns::host_port::HostPort;
 use crate::store::backup_sqlite;
@@ -103,8 +103,12 @@ pub(super) fn start(region: &Rc<Region>) -> SecondDeployment {
     let region = Rc::clone(region);
     let task = actix_rt::spawn(async move {
         let _solo = solo;
-        match Deployment::launch_with(region.config.clone(), &Services::new(&ServiceKind::ALL), dependencies)
-            .await
+        match Deployment::launch_with(
+            region.config.clone(),
+            &Services::of(ServiceName::WITHOUT_SINK),
+            dependencies,
+        )
+        .await
         {
             Ok(_deployment) => std::future::pending().await,
             Err(error) => {

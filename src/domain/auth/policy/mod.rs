@@ -22,6 +22,7 @@ pub use target::{Attribute, Target};
 
 use super::identity::{Identity, TokenScope};
 use super::roles::STANDARD;
+#[doc(hidden)]
 pub use crate::compat::policy::Rule;
 use eval::EvalContext;
 use parse::Check;
