@@ -31,7 +31,7 @@ const _: () = assert!(ApplyChangeset::SCHEMA == 1, "stored replies of schema 1 m
 impl CentralService {
     /// Runs `work` like [`crate::store::Store::transact`], but returns the stored result if the request's idempotency
     /// key was already used for message `M`. The reply is stored as JSON.
-    pub(super) async fn once<'a, M, T, F>(&self, cx: &Cx, work: F) -> Result<T, Fault>
+    pub(crate) async fn once<'a, M, T, F>(&self, cx: &Cx, work: F) -> Result<T, Fault>
     where
         M: Message,
         T: Serialize + DeserializeOwned + Send + Sync + 'a,

@@ -177,7 +177,7 @@ impl CentralService {
     }
 
     /// Wakes a worker to publish `zone`, without waiting for it.
-    async fn nudge(&self, cx: &Cx, zone: ZoneId) {
+    pub(crate) async fn nudge(&self, cx: &Cx, zone: ZoneId) {
         self.wakeups.send(&self.worker, cx, zone).await;
     }
 }

@@ -2,7 +2,6 @@
 
 use super::steps::hosted_parent;
 use crate::actors::central::CentralService;
-use crate::actors::central::api::dnssec::{DueZone, FindDnssecDue, Probe};
 use crate::actors::central::api::signing::{DueCheck, FindDnssecChecks};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
@@ -19,21 +18,6 @@ use crate::store::repo::dnssec::{self, State};
 use crate::store::repo::{pools, versions, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
-
-impl Handle<FindDnssecDue> for CentralService {
-    async fn handle(
-        &self,
-        cx: &Cx,
-        FindDnssecDue { leases, limit }: FindDnssecDue,
-    ) -> Result<Vec<DueZone>, Fault> {
-        let due = |DueCheck { id, revision, parent, .. }| DueZone {
-            id,
-            revision,
-            probe: parent.map(|(name, resolvers)| Probe::Ds(name, resolvers)),
-        };
-        Ok(self.handle(cx, FindDnssecChecks { leases, limit }).await?.into_iter().map(due).collect())
-    }
-}
 
 impl Handle<FindDnssecChecks> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindDnssecChecks) -> Result<Vec<DueCheck>, Fault> {

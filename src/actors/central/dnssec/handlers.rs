@@ -1,7 +1,7 @@
 //! Handlers for the DNSSEC messages that a zone's owner sends.
 
 use super::{begin_version, check_pool, conflict, moment};
-use crate::actors::central::api::dnssec::{ChangeDnssec, Command, DnssecStatus, FindDnssecEvents, GetDnssec};
+use crate::actors::central::api::dnssec::FindDnssecEvents;
 use crate::actors::central::api::signing::{ChangeSigning, ConfirmKeyLoss, GetSigning, Request, Signing};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::repair::newer_copies;
@@ -26,12 +26,6 @@ impl Handle<GetSigning> for CentralService {
         let zone = &self.visible_zone(cx, id).await?;
         self.allow_zone(cx, Rule::GetZoneDnssec, zone)?;
         Ok(self.store.read(|tx| Box::pin(self.signing(tx, zone))).await.map_err(CentralError::Store)?)
-    }
-}
-
-impl Handle<GetDnssec> for CentralService {
-    async fn handle(&self, cx: &Cx, GetDnssec(id): GetDnssec) -> Result<DnssecStatus, Fault> {
-        Ok(self.handle(cx, GetSigning(id)).await?.status)
     }
 }
 
@@ -63,25 +57,6 @@ impl Handle<ConfirmKeyLoss> for CentralService {
         let signing = confirmed.await?;
         self.nudge(cx, m.zone_id).await;
         Ok(signing)
-    }
-}
-
-impl Handle<ChangeDnssec> for CentralService {
-    async fn handle(&self, cx: &Cx, m: ChangeDnssec) -> Result<DnssecStatus, Fault> {
-        let request = match m.command {
-            Command::Configure { enabled, denial, algorithm, scheme } => Request::Configure {
-                enabled,
-                choices: Choices { denial, algorithm, scheme, ..Choices::default() },
-            },
-            Command::RollOver(role) => Request::RollOver(role),
-            Command::Confirm => Request::Confirm,
-        };
-        let changed = self.once::<ChangeDnssec, _, _>(cx, |tx| {
-            Box::pin(async { Ok(self.change_signing(tx, cx, m.zone_id, &request).await?.status) })
-        });
-        let status = changed.await?;
-        self.nudge(cx, m.zone_id).await;
-        Ok(status)
     }
 }
 

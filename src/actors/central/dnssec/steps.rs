@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use super::{begin_version, moment};
-use crate::actors::central::api::dnssec::{AdvanceDnssec, Observation};
+use crate::actors::central::api::dnssec::Observation;
 use crate::actors::central::api::signing::{Checked, ReportDnssecChecks};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
@@ -35,17 +35,6 @@ use crate::transport::{Cx, Fault, Handle};
 const RENEWAL_RETRY: Duration = Duration::from_secs(60);
 /// The bounds of the time after which a name server that fails validation is asked again.
 const FAULT_RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
-
-impl Handle<AdvanceDnssec> for CentralService {
-    async fn handle(&self, cx: &Cx, m: AdvanceDnssec) -> Result<Vec<ZoneId>, Fault> {
-        let checked = |(id, revision, parent)| Checked { id, revision, served: None, parent };
-        self.handle(
-            cx,
-            ReportDnssecChecks { leases: m.leases, zones: m.zones.into_iter().map(checked).collect() },
-        )
-        .await
-    }
-}
 
 impl Handle<ReportDnssecChecks> for CentralService {
     async fn handle(&self, cx: &Cx, m: ReportDnssecChecks) -> Result<Vec<ZoneId>, Fault> {

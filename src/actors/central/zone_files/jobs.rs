@@ -43,12 +43,6 @@ const UPLOAD_TTL: Duration = Duration::from_secs(3600);
 /// Per central instance.
 pub(crate) const MAX_CONCURRENT_JOBS: usize = 4;
 
-impl Handle<CreateImport> for CentralService {
-    async fn handle(&self, cx: &Cx, m: CreateImport) -> Result<Task, Fault> {
-        self.accept_import::<CreateImport>(cx, m, None, None, None).await
-    }
-}
-
 impl Handle<CreateExport> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreateExport) -> Result<Task, Fault> {
         let zone = self.visible_zone(cx, m.zone_id).await?;
@@ -148,7 +142,7 @@ impl Handle<RunTasks> for CentralService {
 
 impl CentralService {
     /// Stores and starts an import. The file is in `request`, or else `last` completes its stored parts.
-    pub(super) async fn accept_import<M: Message>(
+    pub(crate) async fn accept_import<M: Message>(
         &self,
         cx: &Cx,
         request: CreateImport,
