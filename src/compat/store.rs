@@ -1,24 +1,29 @@
-//! The former names of store items. Each module is re-exported by the one that had the names.
+//! The former names of store items, and the paths of those in [`super::uncalled`]. Each module is re-exported by the one
+//! that had the names.
 
 pub(crate) mod recordsets {
+    pub use crate::compat::uncalled::{
+        set_generated, try_load_change_contexts, try_load_change_contexts as free_grounds,
+    };
     pub use crate::store::repo::recordsets::{
         ChangeContext as Ground, ChangesetContext as Spread, delete_deferred as take_away,
         load_change_context as ground, load_change_contexts as grounds, load_changeset_context as spread,
-        reassign_all as give_all, try_load_change_contexts as free_grounds,
+        reassign_all as give_all,
     };
 }
 
 pub(crate) mod zones {
+    pub use crate::compat::uncalled::{load_create_contexts, load_create_contexts as plots, published_after};
     pub use crate::store::repo::zones::{
-        CreateContext as Plot, CreateRequest as Wish, append_to_feed as tell_feed,
-        load_create_contexts as plots, mark_pending as doubt,
+        CreateContext as Plot, CreateRequest as Wish, append_to_feed as tell_feed, mark_pending as doubt,
     };
 }
 
 pub(crate) mod publishing {
-    pub use crate::store::repo::publishing::{
-        PublishContext as Sight, load_context as sight, try_load_contexts as free_sights,
+    pub use crate::compat::uncalled::{
+        load_context, load_context as sight, try_load_contexts, try_load_contexts as free_sights,
     };
+    pub use crate::store::repo::publishing::PublishContext as Sight;
 }
 
 pub(crate) mod pool_work {

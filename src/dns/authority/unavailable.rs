@@ -9,7 +9,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::RwLock;
 
-use crate::dns::tsig::Scope;
 use crate::dns::wire::QName;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{PoolId, ZoneId};
@@ -58,14 +57,8 @@ impl Missing {
         self.any.store(!names.by_id.is_empty(), Ordering::Release);
     }
 
-    /// True if an unavailable zone in `scope` encloses `name` and has more than `labels` labels.
-    #[must_use]
-    pub fn is_between(&self, labels: usize, name: &QName, scope: Option<Scope>) -> bool {
-        self.any_between(labels, name, |zone, pool| scope.is_none_or(|scope| scope.covers(zone, pool)))
-    }
-
-    /// Like [`Self::is_between`], for the zones that `counts` accepts.
-    pub(super) fn any_between(
+    /// True if an unavailable zone that `counts` accepts encloses `name` and has more than `labels` labels.
+    pub(crate) fn any_between(
         &self,
         labels: usize,
         name: &QName,
@@ -110,7 +103,7 @@ mod tests {
         };
         let (one, other) = (ZoneId::random(), ZoneId::random());
         let name = Name::parse("Kid.example.org.").unwrap();
-        let is_between = |labels, text: &str| missing.is_between(labels, &qname(text), None);
+        let is_between = |labels, text: &str| missing.any_between(labels, &qname(text), |_, _| true);
         assert!(!is_between(2, "kid.example.org."));
         let pool = PoolId::DEFAULT;
         missing.set(one, pool, &name, true);
@@ -124,7 +117,7 @@ mod tests {
         ] {
             assert_eq!(is_between(labels, text), is_there, "{text}");
         }
-        let of_pool = || missing.is_between(2, &qname("kid.example.org."), Some(Scope::Pool(pool)));
+        let of_pool = || missing.any_between(2, &qname("kid.example.org."), |_, its_pool| its_pool == pool);
         assert!(of_pool());
         missing.set(one, pool, &name, false);
         assert!(is_between(2, "kid.example.org.") && !of_pool());

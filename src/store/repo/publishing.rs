@@ -50,24 +50,6 @@ pub(crate) struct Loaded {
     pub(crate) new_ttls: HashSet<ZoneId>,
 }
 
-/// Locks a zone and loads its publish context. Returns `None` if the zone does not exist.
-pub async fn load_context(
-    tx: &mut dyn Tx,
-    zone: ZoneId,
-    now: Timestamp,
-) -> Result<Option<PublishContext>, StoreError> {
-    Ok(load(tx, &[zone], false, now).await?.zones.pop().map(|(context, ..)| context))
-}
-
-/// Like [`load_context`] for several zones. Skips zones that are missing or locked by another transaction.
-pub async fn try_load_contexts(
-    tx: &mut dyn Tx,
-    zones: &[ZoneId],
-    now: Timestamp,
-) -> Result<Vec<PublishContext>, StoreError> {
-    Ok(load(tx, zones, true, now).await?.zones.into_iter().map(|(context, ..)| context).collect())
-}
-
 /// Locks zones and loads their publish contexts.
 pub(crate) async fn load(
     tx: &mut dyn Tx,

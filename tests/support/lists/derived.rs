@@ -79,7 +79,12 @@ async fn every_kind_of_write_keeps_them_right() {
     write!(tx, recordsets::update(tx, &mut sets[0], at(2)));
     for soa in ["ns1.example. a.example. 2 2 3 4 5", "ns2.example. a.example. 3 2 3 4 5"] {
         let generation = one.progress.generation;
-        write!(tx, recordsets::set_generated(tx, &one, RecordType::Soa, vec![soa.into()], generation, at(3)));
+        let old = store.read(|tx| Box::pin(recordsets::by_name_type(tx, one.id, &one.name, RecordType::Soa)));
+        let (old, records) = (old.await.unwrap(), vec![soa.into()]);
+        write!(
+            tx,
+            recordsets::set_generated_over(tx, &one, old, RecordType::Soa, records, generation, at(3))
+        );
     }
     for (now, status) in (4..).zip([Status::Active, Status::Active, Status::Pending, Status::Active]) {
         one.progress.status = status;

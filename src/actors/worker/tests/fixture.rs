@@ -218,7 +218,8 @@ impl Fixture {
                     let text =
                         crate::domain::dns::soa::text(mname, &stored.email, stored.serial, stored.timers);
                     let first = Generation::FIRST;
-                    recordsets::set_generated(tx, stored, RecordType::Soa, vec![text], first, now).await?;
+                    recordsets::set_generated_over(tx, stored, None, RecordType::Soa, vec![text], first, now)
+                        .await?;
                     versions::record(tx, stored.id, stored.serial, first, now).await
                 })
             })

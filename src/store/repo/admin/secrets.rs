@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 
 use super::secret_keys::{self, Disagreement};
 use super::stored_secrets::{self, Filter, Kind, Stored, is_secret};
+#[doc(hidden)]
+pub use crate::compat::uncalled::seal_all;
 use crate::domain::ids::TargetId;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
@@ -105,13 +107,6 @@ pub async fn seal_readable(tx: &mut dyn Tx) -> Result<SealReport, StoreError> {
     }
     report.unreadable.sort();
     Ok(report)
-}
-
-/// Like [`seal_readable`], and returns the number of secrets that it encrypted. Fails if a secret cannot be decrypted.
-pub async fn seal_all(tx: &mut dyn Tx) -> Result<u64, StoreError> {
-    let SealReport { sealed, unreadable, refusal } = seal_readable(tx).await?;
-    let unreadable = unreadable.first().map(|secret| format!("no key in [secrets] keys opens the {secret}"));
-    refusal.or(unreadable).map_or(Ok(sealed), |reason| Err(StoreError::corrupt("secret", &reason)))
 }
 
 /// The outcome of [`forget_key`].

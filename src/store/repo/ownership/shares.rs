@@ -4,6 +4,8 @@
 
 use uuid::Uuid;
 
+#[doc(hidden)]
+pub use crate::compat::uncalled::targets_of;
 use crate::domain::ids::{ProjectId, ShareId, ZoneId};
 use crate::domain::page::{Page, PageRequest, PlainSortKey, Scope};
 use crate::domain::tenancy::share::Share;
@@ -38,13 +40,6 @@ pub async fn insert(
                VALUES ($1, $2, $3, $4, $5)";
     tx.run(sql, args![id, zone, owner, target, now]).await?;
     Ok(())
-}
-
-/// Lists the projects that a zone is shared with, oldest share first.
-pub async fn targets_of(tx: &mut dyn Tx, zone: ZoneId) -> Result<Vec<ProjectId>, StoreError> {
-    let sql = "SELECT target_project_id FROM shares WHERE zone_id = $1 ORDER BY created_at, id";
-    let rows = tx.rows(sql, args![zone]).await?;
-    rows.into_iter().map(|mut row| row.text("target_project_id").map(ProjectId::new)).collect()
 }
 
 pub async fn is_shared_with(tx: &mut dyn Tx, zone: ZoneId, project: &ProjectId) -> Result<bool, StoreError> {

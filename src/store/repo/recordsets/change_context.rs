@@ -68,25 +68,9 @@ pub async fn load_change_contexts(
     changes: &[(ZoneId, Subject<'_>)],
     rules: QuotaRules,
 ) -> Result<Vec<Option<ChangeContext>>, StoreError> {
-    load_contexts(tx, &with_subjects(changes), true, rules).await.map(only_contexts)
-}
-
-/// Like [`load_change_contexts`], for changes to any zones. Does not wait for locks: a zone locked by
-/// another transaction also yields `None`.
-pub async fn try_load_change_contexts(
-    tx: &mut dyn Tx,
-    changes: &[(ZoneId, Subject<'_>)],
-    rules: QuotaRules,
-) -> Result<Vec<Option<ChangeContext>>, StoreError> {
-    load_contexts(tx, &with_subjects(changes), false, rules).await.map(only_contexts)
-}
-
-fn only_contexts(loaded: Vec<Option<(ChangeContext, bool)>>) -> Vec<Option<ChangeContext>> {
-    loaded.into_iter().map(|found| found.map(|(context, _)| context)).collect()
-}
-
-fn with_subjects<'a>(changes: &[(ZoneId, Subject<'a>)]) -> Vec<(ZoneId, Option<Subject<'a>>)> {
-    changes.iter().map(|(zone, subject)| (*zone, Some(*subject))).collect()
+    let changes: Vec<_> = changes.iter().map(|(zone, subject)| (*zone, Some(*subject))).collect();
+    let loaded = load_contexts(tx, &changes, true, rules).await?;
+    Ok(loaded.into_iter().map(|found| found.map(|(context, _)| context)).collect())
 }
 
 /// Locks zones and loads the context of each change, and whether its zone has a DNAME recordset. Without a subject, a

@@ -2,7 +2,7 @@
 //!
 //! Invariants: they are managed, use the zone's TTL, and keep the same row for the lifetime of the zone.
 
-use super::{add, by_name_type, update, update_records};
+use super::{add, update, update_records};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
@@ -37,21 +37,8 @@ pub fn generated(
     Recordset { records, generation, action: Action::Create, status: Status::Pending, ..set }
 }
 
-/// Sets the apex SOA or NS recordset to `records` in the given generation, replacing any user-written one. Returns
-/// `None` if it is unchanged.
-pub async fn set_generated(
-    tx: &mut dyn Tx,
-    zone: &Zone,
-    kind: RecordType,
-    records: Vec<String>,
-    generation: Generation,
-    now: Timestamp,
-) -> Result<Option<Generated>, StoreError> {
-    let old = by_name_type(tx, zone.id, &zone.name, kind).await?;
-    set_generated_over(tx, zone, old, kind, records, generation, now).await
-}
-
-/// Like [`set_generated`], for a caller that has locked the zone and already read the existing recordset.
+/// Sets the apex SOA or NS recordset to `records` in the given generation, replacing any user-written one. The caller
+/// has locked the zone and read the existing recordset, `old`. Returns `None` if the recordset is unchanged.
 pub async fn set_generated_over(
     tx: &mut dyn Tx,
     zone: &Zone,

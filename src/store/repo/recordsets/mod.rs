@@ -19,15 +19,13 @@ mod row;
 pub(crate) mod sink;
 
 pub(crate) use self::change_context::load_contexts;
-pub use self::change_context::{
-    ChangeContext, Subject, load_change_context, load_change_contexts, try_load_change_contexts,
-};
+pub use self::change_context::{ChangeContext, Subject, load_change_context, load_change_contexts};
 pub use self::changeset_context::{ChangesetContext, load_changeset_context};
 pub(crate) use self::changeset_context::{load_at_names, load_context_and_dname, names_by_id};
 pub(crate) use self::find::Listing;
 pub use self::find::{Within, find, find_in_zone};
 pub(super) use self::generated::replace_generated;
-pub use self::generated::{Generated, generated, set_generated, set_generated_over};
+pub use self::generated::{Generated, generated, set_generated_over};
 pub use self::located::{Located, locate};
 pub(crate) use self::past::managed_ds_at;
 pub use self::past::{PastPage, PastSet, page_at};

@@ -44,17 +44,8 @@ pub struct CreateContext {
     pub last: Option<Serial>,
 }
 
-/// Loads the create context for each name. With `take_locks`, the result stays valid until the transaction ends, and
-/// the call can fail with a lock timeout.
-pub async fn load_create_contexts(
-    tx: &mut dyn Tx,
-    request: CreateRequest<'_>,
-    take_locks: bool,
-) -> Result<Vec<CreateContext>, StoreError> {
-    Ok(load_create_contexts_and_identity(tx, request, take_locks).await?.0)
-}
-
-/// Like [`load_create_contexts`], with the database's identity, which tells whether it was just restored.
+/// Loads the create context for each name, and the database's identity, which tells whether it was just restored. With
+/// `take_locks`, the result stays valid until the transaction ends, and the call can fail with a lock timeout.
 pub(crate) async fn load_create_contexts_and_identity(
     tx: &mut dyn Tx,
     request: CreateRequest<'_>,

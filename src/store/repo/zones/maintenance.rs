@@ -123,17 +123,8 @@ pub struct Published {
 /// Returns the feed entries after the cursor (`position`, `zone`), in order. Start at `i64::MIN`. Zones can share a
 /// position, and each zone appears once, at its latest change. An entry can become visible after later ones, so readers
 /// should overlap their reads.
-pub async fn published_after(
-    tx: &mut dyn Tx,
-    position: i64,
-    zone: ZoneId,
-    limit: u32,
-) -> Result<Vec<Published>, StoreError> {
-    Ok(feed_page(tx, position, zone, limit).await?.0)
-}
-
-/// Like [`published_after`], with each entry's published generation. That of a secondary zone can change under the same
-/// serial.
+///
+/// Also returns each entry's published generation. That of a secondary zone can change under the same serial.
 pub(crate) async fn feed_page(
     tx: &mut dyn Tx,
     position: i64,

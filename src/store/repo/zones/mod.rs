@@ -22,15 +22,15 @@ pub(crate) mod usage;
 
 pub(crate) use self::audit::{audit_page, last_published, propagate_again, recent_audit_page};
 pub(crate) use self::create_context::load_create_contexts_and_identity;
-pub use self::create_context::{CreateContext, CreateRequest, load_create_contexts};
+pub use self::create_context::{CreateContext, CreateRequest};
 pub(crate) use self::feed::feed_end;
 pub use self::find::find;
 pub use self::hidden::{discard, hide, reveal};
 pub use self::locks::{hold_for_create, hold_for_delete, hold_key_names, hold_pools};
 pub(crate) use self::locks::{hold_secret_keys, hold_tokens, limit_lock_waits};
 pub use self::maintenance::{
-    Lagging, Published, append_to_feed, empty, in_pool, in_shards, lagging, mark_pending, published_after,
-    purge, purgeable, schedule,
+    Lagging, Published, append_to_feed, empty, in_pool, in_shards, lagging, mark_pending, purge, purgeable,
+    schedule,
 };
 pub(crate) use self::maintenance::{feed_page, schedule_free};
 pub(crate) use self::tree::ancestors_of_all;
