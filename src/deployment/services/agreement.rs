@@ -18,7 +18,7 @@ use crate::deployment::peers::Peers;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::domain::service::database::{DatabaseUser, Mismatch, Timeline};
 use crate::domain::service::finding::Finding;
-use crate::domain::service::setup::DEPLOYMENT;
+use crate::domain::service::setup::{self, DEPLOYMENT};
 use crate::domain::service::standing::{Answers, Held, Standing};
 use crate::domain::service::{alarm, beacon};
 use crate::health::Condition;
@@ -104,6 +104,7 @@ impl Assembly {
         let (own, deadline) =
             (own_user(&self.config), Instant::now() + if has_mdns { SHORT_WAIT } else { LONG_WAIT });
         loop {
+            // Silence delays the start only until the deadline. A process that has found a mismatch waits without one.
             let answers = match watch.standing.held {
                 Held::Nothing => tokio::time::timeout_at(deadline, watch.ask(&own)).await,
                 _ => Ok(watch.ask(&own).await),
@@ -112,8 +113,7 @@ impl Assembly {
             watch.standing = watch.standing.before_start(&answers);
             watch.is_proven = answers.proves_own_database();
             self.show(&watch.standing);
-            let is_clear = answers.agreement || answers.failure.is_none() || !peers.is_connected();
-            if watch.standing.held == Held::Nothing && is_clear {
+            if watch.standing.may_start(&answers, peers.is_connected()) {
                 break;
             }
             tokio::time::sleep(RETRY_DELAY).await;
@@ -221,6 +221,8 @@ impl Assembly {
         if let Some(finding) = finding {
             self.health.condition(DEPLOYMENT).wants(finding.to_string());
         } else if self.health.is_missing(DEPLOYMENT) {
+            // Marking the condition as healthy logs the recovery. It is then removed, because the health report lists
+            // it only while there is a mismatch.
             let condition = self.health.condition(DEPLOYMENT);
             condition.fine();
             condition.over();
@@ -228,12 +230,9 @@ impl Assembly {
     }
 }
 
-/// Logs the findings that are new, and the end of the last one.
+/// Logs each finding that was not there `before`, and that the last one has gone.
 fn log_changes(before: &[Finding], now: &[Finding]) {
-    // The offset of a clock varies by a second.
-    let subject =
-        |one: &Finding| one.problem.replace(|c: char| one.check == "clock" && c.is_ascii_digit(), "");
-    for one in now.iter().filter(|one| before.iter().all(|known| subject(known) != subject(one))) {
+    for one in now.iter().filter(|one| !before.iter().any(|known| setup::is_same_problem(known, one))) {
         tracing::warn!(
             check = one.check,
             problem = one.problem,

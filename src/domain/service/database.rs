@@ -2,7 +2,6 @@
 //!
 //! An id tells deployments apart. A copy has the same id, but lacks the latest heartbeat of the original.
 
-use std::fmt;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -37,18 +36,20 @@ pub(crate) struct DatabaseUser {
     pub(crate) state: DatabaseState,
 }
 
-impl fmt::Display for DatabaseUser {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl DatabaseUser {
+    /// Returns a clause that says which database the process uses. `subject` names the process, as in "this process".
+    fn describe(&self, subject: &str) -> String {
+        // A central of an earlier release reports neither its host nor its database.
         if self.host.is_empty() {
-            return f.write_str("of an earlier release uses another");
+            return format!("{subject} of an earlier release uses another");
         }
-        write!(f, "on {} uses {}", self.host, self.location)?;
         let id = self.state.id.as_deref().unwrap_or("none");
-        match self.state.zones {
-            Some(1) => write!(f, " (id {id}, 1 zone)"),
-            Some(zones) => write!(f, " (id {id}, {zones} zones)"),
-            None => write!(f, " (id {id})"),
-        }
+        let zones = match self.state.zones {
+            Some(1) => String::from(", 1 zone"),
+            Some(zones) => format!(", {zones} zones"),
+            None => String::new(),
+        };
+        format!("{subject} on {} uses {} (id {id}{zones})", self.host, self.location)
     }
 }
 
@@ -182,7 +183,11 @@ impl Mismatch {
         };
         Finding::new(
             "database identity",
-            format!("{kind}: this process {own}, but the running central {central}"),
+            format!(
+                "{kind}: {}, but {}",
+                own.describe("this process"),
+                central.describe("the running central")
+            ),
             fix,
         )
     }
@@ -227,6 +232,19 @@ mod tests {
             let found = Mismatch::between(&own, &central, heartbeat.map(Timestamp::from_micros));
             assert_eq!(found.is_some(), differs, "{id:?} {is_standby} {heartbeat:?}");
         }
+    }
+
+    #[test]
+    fn finding_names_both_databases() {
+        let own = user(Some("a"), 1, 0);
+        let problem =
+            |central: &DatabaseUser| Mismatch::between(&own, central, None).unwrap().finding().problem;
+        let start =
+            "another database: this process on host1 uses sqlite:x (id a, 1 zone), but the running central";
+        let central = user(Some("b"), 2, 0);
+        assert_eq!(problem(&central), format!("{start} on host2 uses sqlite:x (id b, 2 zones)"));
+        let earlier = DatabaseUser { host: String::new(), ..central };
+        assert_eq!(problem(&earlier), format!("{start} of an earlier release uses another"));
     }
 
     #[test]

@@ -85,6 +85,16 @@ pub(crate) fn clock_finding(host: &str, offset: i64) -> Finding {
     )
 }
 
+/// Whether two findings report the same problem. The measured offset of a clock varies by a second between heartbeats,
+/// so the numbers in the text of a [`clock_finding`] are not compared.
+pub(crate) fn is_same_problem(one: &Finding, other: &Finding) -> bool {
+    let comparable = |finding: &Finding| match finding.check.as_str() {
+        "clock" => finding.problem.replace(|c: char| c.is_ascii_digit(), ""),
+        _ => finding.problem.clone(),
+    };
+    comparable(one) == comparable(other)
+}
+
 pub(crate) fn pool_finding(host: &str, pool: &str) -> Finding {
     Finding::new(
         "pool file",
@@ -184,6 +194,14 @@ mod tests {
     fn problems(statuses: &[ServiceStatus]) -> Vec<String> {
         let pools = BTreeMap::from([(String::from("default"), String::from("new"))]);
         findings(statuses, Timestamp::from_micros(5), &pools).into_iter().map(|one| one.problem).collect()
+    }
+
+    #[test]
+    fn clock_finding_stays_the_same_while_its_offset_varies() {
+        assert!(is_same_problem(&clock_finding("a", 30), &clock_finding("a", 31)));
+        assert!(!is_same_problem(&clock_finding("a", 30), &clock_finding("a", -30)));
+        assert!(!is_same_problem(&clock_finding("a", 30), &clock_finding("b", 30)));
+        assert!(!is_same_problem(&pool_finding("a", "pool1"), &pool_finding("a", "pool2")));
     }
 
     #[test]

@@ -53,7 +53,7 @@ impl Standing {
         Self { has_central, ..Self::default() }
     }
 
-    /// The standing of a process that has not started its services. It may once [`Self::held`] is nothing.
+    /// The standing of a process that has not started its services. [`Self::may_start`] decides when it does.
     pub(crate) fn before_start(self, answers: &Answers) -> Self {
         let bars = |one: &&Mismatch| {
             one.is_on_promoted() != Some(true) && (self.has_central || !one.central_looks_stray())
@@ -63,6 +63,16 @@ impl Standing {
             None if self.held == Held::Nothing || self.may_resume(answers) => self.resumed(answers.agreement),
             None => self,
         }
+    }
+
+    /// Whether a process that waits to start its services may do so, after the comparison that gave `answers`.
+    ///
+    /// A process that holds back may not. Nor may one whose comparison failed, because the central that was silent may
+    /// use another database, unless another central has agreed. Without the broker a further comparison would fail too,
+    /// so the process starts and compares later.
+    pub(crate) fn may_start(&self, answers: &Answers, is_broker_connected: bool) -> bool {
+        let is_conclusive = answers.agreement || answers.failure.is_none();
+        self.held == Held::Nothing && (is_conclusive || !is_broker_connected)
     }
 
     /// The standing of a process whose services have started.
@@ -193,6 +203,28 @@ mod tests {
                 (standing.held, standing.mismatch.is_some()),
                 (held, is_reported),
                 "{has_central} {events}"
+            );
+        }
+    }
+
+    #[test]
+    fn failed_comparison_is_repeated_only_while_the_broker_is_connected() {
+        for (held, agreement, has_failed, is_broker_connected, may_start) in [
+            (Held::Nothing, false, false, true, true),
+            (Held::Nothing, true, false, true, true),
+            (Held::Nothing, true, true, true, true),
+            (Held::Nothing, false, true, true, false),
+            (Held::Nothing, false, true, false, true),
+            (Held::All, false, false, true, false),
+            (Held::All, false, true, false, false),
+        ] {
+            let failure = has_failed.then(|| String::from("timeout"));
+            let answers = Answers { agreement, failure, ..Answers::default() };
+            let standing = Standing { held, ..Standing::new(true) };
+            assert_eq!(
+                standing.may_start(&answers, is_broker_connected),
+                may_start,
+                "{held:?} {answers:?} {is_broker_connected}"
             );
         }
     }
