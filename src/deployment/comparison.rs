@@ -89,7 +89,7 @@ impl Comparison {
         let Some(mismatch) = self.mismatch(own, &again).await? else { return Ok(None) };
         let theirs = match same.call(&Cx::system(CALL_TIMEOUT), GetTimeline).await {
             Err(fault) if fault.code == FaultCode::UnknownSchema => None,
-            answer => answer.map_err(|fault| fault.to_string())?,
+            answer => answer.map_err(|fault| fault.to_string())?.into_inner(),
         };
         Ok(Some(mismatch.with_timelines(self.timeline().await?, theirs)))
     }

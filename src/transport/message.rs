@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - These traits are independent of actors and brokers.
-//! - Wire names are never reused. Any format change of a message or its reply increments [`Message::SCHEMA`].
+//! - Wire names are never reused. Any format change of a message or its reply increments [`Message::SCHEMA`], except
+//!   for a new field in a reply that is wrapped in `Open`.
 //! - A reply uses the schema version of its request.
 
 use std::future::Future;

@@ -3,9 +3,9 @@
 use std::sync::Weak;
 
 use super::MdnsService;
-use super::api::queries::GetQueryCounts;
-use crate::domain::service::query_history::{Counts, SAMPLE_INTERVAL, Sample};
-use crate::transport::{Cx, Fault, Handle};
+use super::api::queries::{GetQueryCounts, QueryCounts};
+use crate::domain::service::query_history::{SAMPLE_INTERVAL, Sample};
+use crate::transport::{Cx, Fault, Handle, Open};
 
 impl MdnsService {
     /// Takes samples for as long as the service exists.
@@ -23,10 +23,10 @@ impl MdnsService {
 }
 
 impl Handle<GetQueryCounts> for MdnsService {
-    async fn handle(&self, cx: &Cx, _: GetQueryCounts) -> Result<Vec<Counts>, Fault> {
+    async fn handle(&self, cx: &Cx, _: GetQueryCounts) -> Result<Open<QueryCounts>, Fault> {
         if !cx.caller.system {
             return Err(Fault::forbidden("forbidden", "Only services may send this message"));
         }
-        Ok(self.history.lock().steps(&self.sample()))
+        Ok(Open(QueryCounts { steps: self.history.lock().steps(&self.sample()) }))
     }
 }

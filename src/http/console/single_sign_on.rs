@@ -159,7 +159,7 @@ async fn sign_in(
     let token = match api.central.call(&cx, named).await.map_err(ApiError::from) {
         // A central of release 0.3.0 records no name.
         Err(error) if error.is(UPGRADE_INCOMPLETE) => api.central.call(&cx, message).await?,
-        issued => issued?,
+        issued => issued?.into_inner(),
     };
     let (name, roles) = (user.name.as_str(), token.roles.join(","));
     tracing::info!(user = user.id, name, project = *project, roles, token_id = %token.id, "user signed in");

@@ -84,7 +84,7 @@ pub(super) async fn update(ctx: Ctx, ZoneName(name): ZoneName, body: Streamed) -
 }
 
 pub(super) async fn delete(ctx: Ctx, ZoneName(name): ZoneName) -> Answer {
-    let zone = ctx.central(ChoosePowerdnsZone { name, is_deletion: true }).await?;
+    let zone = ctx.central(ChoosePowerdnsZone { name, is_deletion: true }).await?.into_inner();
     ctx.central(DeleteZone { id: zone.id }).await?;
     Ok(HttpResponse::NoContent().finish())
 }
@@ -102,7 +102,7 @@ async fn find(ctx: &Ctx, name: Name) -> Result<ZoneSummary, ApiError> {
 async fn find_for_change(ctx: &Ctx, name: Name) -> Result<ZoneSummary, ApiError> {
     match ctx.central(ChoosePowerdnsZone { name: name.clone(), is_deletion: false }).await {
         Err(error) if error.is(UPGRADE_INCOMPLETE) => find(ctx, name).await,
-        chosen => chosen,
+        chosen => Ok(chosen?.into_inner()),
     }
 }
 

@@ -118,7 +118,7 @@ async fn set_ptr(ctx: &Ctx, message: SetPtr, started: Instant) -> Result<Ptr, Ap
     };
     let Some(service_project) = ctx.api.auth.service_project().await? else { return Err(conflict) };
     let ptr = SetPtr { age: elapsed_ms(started), ..message };
-    ctx.central(ReplaceNeutronPtr { ptr, service_project }).await
+    Ok(ctx.central(ReplaceNeutronPtr { ptr, service_project }).await?.into_inner())
 }
 
 fn elapsed_ms(then: Instant) -> u64 {

@@ -56,7 +56,7 @@ struct StepView {
 async fn counts_of(ctx: &Ctx, status: &ServiceStatus) -> Option<Vec<Counts>> {
     let mdns = ctx.api.mdns.as_ref().filter(|_| status.capabilities.contains_key(COUNTS_QUERIES))?;
     let cx = Cx::system(MDNS_TIMEOUT.min(ctx.api.settings.call_timeout));
-    mdns.at(status.instance).call(&cx, GetQueryCounts).await.ok()
+    Some(mdns.at(status.instance).call(&cx, GetQueryCounts).await.ok()?.into_inner().steps)
 }
 
 async fn queries(ctx: Ctx) -> Answer {

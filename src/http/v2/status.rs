@@ -174,7 +174,7 @@ async fn findings(ctx: Ctx) -> Answer {
     }
     let view = |Finding { check, problem, fix }| FindingView { check, problem, fix };
     let findings = found.into_iter().map(view).collect();
-    let last = ctx.central_if_known(GetLastBackup).await?;
+    let last = ctx.central_if_known(GetLastBackup).await?.into_inner();
     let last_backup = last.map(|last| BackupView { at: ApiTime(last.at), place: last.place });
     Ok(json(&mut HttpResponse::Ok(), &FindingsView { findings, last_backup }))
 }

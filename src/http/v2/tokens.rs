@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::collection::{Collection, filter, page_request};
 use super::grant::{self, MAX_ENTRIES};
 use super::{Answer, method_not_allowed};
-use crate::actors::central::api::creators::{CreateTokenBy, FindTokenCreators};
+use crate::actors::central::api::creators::{CreateTokenBy, FindTokenCreators, NewToken};
 use crate::actors::central::api::tokens::{CreateToken, DeleteToken, FindTokens, GetToken};
 use crate::config::Network;
 use crate::domain::auth::api_token::{ApiToken, TokenFilter, TokenRule};
@@ -138,10 +138,13 @@ async fn create(ctx: Ctx, object: Object) -> Answer {
     let secret = SecretToken::for_api(rand::random());
     let hash = TokenHash::of(secret.reveal());
     let token = CreateToken { hash, name, roles, expires_at, networks, rules };
-    let (token, creator_name) = match ctx.central(CreateTokenBy { token: token.clone(), user_name }).await {
+    let message = CreateTokenBy { token: token.clone(), user_name };
+    let NewToken { token, creator_name } = match ctx.central(message).await {
         // A central of release 0.3.0 records no name.
-        Err(error) if error.is(UPGRADE_INCOMPLETE) => (ctx.central(token).await?, None),
-        created => created?,
+        Err(error) if error.is(UPGRADE_INCOMPLETE) => {
+            NewToken { token: ctx.central(token).await?, creator_name: None }
+        }
+        created => created?.into_inner(),
     };
     let view = View {
         token: Some(secret.reveal()),
@@ -231,7 +234,8 @@ async fn show(ctx: Ctx, path: TokenPath) -> Answer {
 
 async fn creator_names(ctx: &Ctx, tokens: &[ApiToken]) -> Result<HashMap<StaticTokenId, String>, ApiError> {
     let ids = tokens.iter().map(|token| token.id).collect();
-    Ok(ctx.central_if_known(FindTokenCreators { ids }).await?.into_iter().collect())
+    let creators = ctx.central_if_known(FindTokenCreators { ids }).await?.into_inner();
+    Ok(creators.into_iter().map(|creator| (creator.token_id, creator.name)).collect())
 }
 
 async fn delete(ctx: Ctx, path: TokenPath) -> Answer {

@@ -77,7 +77,7 @@ impl From<Warning> for WarningView {
 
 async fn list(ctx: Ctx, path: ZonePath) -> Answer {
     let after = ctx.query.get("marker").map(read_marker).transpose()?;
-    let page = ctx.search(CheckZone { zone_id: path.zone_id, after }).await?;
+    let page = ctx.search(CheckZone { zone_id: path.zone_id, after }).await?.into_inner();
     let view = PageView {
         warnings: page.warnings.into_iter().map(WarningView::from).collect(),
         marker: page.next.map(|(name, kind)| format!("{kind}:{name}")),
@@ -129,4 +129,5 @@ async fn ask(ctx: &Ctx, zone_id: ZoneId, changes: Vec<Changed>) -> Vec<Warning> 
     reply
         .inspect_err(|fault| tracing::debug!(%fault, "failed to check a write for mistakes"))
         .unwrap_or_default()
+        .into_inner()
 }

@@ -17,6 +17,8 @@ const TEXT: &str = "a.";
 const BYTES: &[u8] = &[1; 16];
 /// Deeper than any real message, so exceeding it means the type is recursive.
 const DEPTH: usize = 40;
+/// The name of `transport::Open`. Its content is JSON text on the wire, but can be traced as a sequence of one item.
+const OPEN: &str = "Open";
 
 /// The named types seen so far.
 #[derive(Default)]
@@ -168,6 +170,12 @@ impl<'de> Deserializer<'de> for Explorer<'_> {
         name: &'static str,
         visitor: V,
     ) -> Result<V::Value, Error> {
+        if name == OPEN {
+            let mut shapes = Vec::new();
+            let value = visitor.visit_seq(self.parts(1, &mut shapes)?)?;
+            self.shape.push_str(&format!("open<{}>", shapes.join(", ")));
+            return Ok(value);
+        }
         self.shape.push_str(name);
         let mut inner = String::new();
         let value = visitor.visit_newtype_struct(self.part(&mut inner))?;

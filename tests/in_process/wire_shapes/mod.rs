@@ -2,6 +2,9 @@
 //!
 //! The encoding is positional, so a layout change needs a new `schema = N` in the `rpcs!` table and an `older` form for
 //! the previous schema. Then regenerate the file with `ORDAIN_BLESS=1 cargo test --test in_process wire_shapes`.
+//!
+//! A reply that the file shows as `open<…>` is JSON. It can gain a field with `#[serde(default)]` in the same schema,
+//! but the names of its fields and variants must stay.
 
 mod explore;
 mod trace;
@@ -44,7 +47,8 @@ fn wire_layouts_match_golden_file() {
         changes.is_empty(),
         "\nwire shapes have changed (- blessed, + now):\n{}\n\n\
          A message whose line changed its #digest but not its version needs a new `schema` in its table, and an `older`\n\
-         form. If that is done, or the message was never released: ORDAIN_BLESS=1 cargo test --test in_process wire_shapes\n",
+         form. If that is done, if an open<…> reply only gained a field with a default, or if the message was never\n\
+         released: ORDAIN_BLESS=1 cargo test --test in_process wire_shapes\n",
         changes.join("\n"),
     );
 }
@@ -113,6 +117,13 @@ fn nested_enum_variants_are_traced() {
             "type Outer 0=Empty | 1=Listed(seq<option<Inner>>) | 2=Both { left: Inner, right: (u8, Inner) }",
         ],
     );
+}
+
+#[test]
+fn fields_of_open_replies_are_traced() {
+    let text = traced().text();
+    assert!(text.contains("GetLastBackup -> open<option<LastBackup>> #"), "{text}");
+    assert!(text.contains("type LastBackup { at: Timestamp, place: str"), "{text}");
 }
 
 #[test]

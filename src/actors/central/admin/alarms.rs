@@ -19,7 +19,7 @@ use crate::domain::time::Timestamp;
 use crate::store::repo::admin::{alarms, backups, statuses};
 use crate::store::repo::identity;
 use crate::store::{Store, StoreError, Tx};
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Open};
 
 /// A server that lacks one zone is a matter for the audit. It fails only if it serves none of this many.
 const SAMPLE_SIZE: usize = 3;
@@ -39,9 +39,9 @@ pub(super) async fn findings(tx: &mut dyn Tx, now: Timestamp) -> Result<Vec<Find
 }
 
 impl Handle<FindServerProbes> for CentralService {
-    async fn handle(&self, cx: &Cx, _: FindServerProbes) -> Result<Vec<ServerProbe>, Fault> {
+    async fn handle(&self, cx: &Cx, _: FindServerProbes) -> Result<Open<Vec<ServerProbe>>, Fault> {
         expect_worker(cx)?;
-        Ok(self.store.read(|tx| Box::pin(probes(tx))).await.map_err(CentralError::Store)?)
+        Ok(Open(self.store.read(|tx| Box::pin(probes(tx))).await.map_err(CentralError::Store)?))
     }
 }
 
@@ -89,9 +89,9 @@ async fn store_result(
 }
 
 impl Handle<GetLastBackup> for CentralService {
-    async fn handle(&self, cx: &Cx, _: GetLastBackup) -> Result<Option<LastBackup>, Fault> {
+    async fn handle(&self, cx: &Cx, _: GetLastBackup) -> Result<Open<Option<LastBackup>>, Fault> {
         self.allow(cx, Rule::FindServiceStatuses, &Target::default())?;
-        Ok(self.store.read(|tx| Box::pin(backups::last(tx))).await.map_err(CentralError::Store)?)
+        Ok(Open(self.store.read(|tx| Box::pin(backups::last(tx))).await.map_err(CentralError::Store)?))
     }
 }
 

@@ -17,7 +17,7 @@ use crate::domain::time::Timestamp;
 use crate::store::repo::admin::{deployment, statuses};
 use crate::store::repo::{identity, key_holds};
 use crate::store::{StoreError, Tx};
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Open};
 
 /// How long [`DescribeDatabase`] waits for the database before it answers with the id alone.
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
@@ -70,10 +70,10 @@ impl Handle<DescribeDatabase> for CentralService {
 }
 
 impl Handle<GetTimeline> for CentralService {
-    async fn handle(&self, cx: &Cx, _: GetTimeline) -> Result<Option<Timeline>, Fault> {
+    async fn handle(&self, cx: &Cx, _: GetTimeline) -> Result<Open<Option<Timeline>>, Fault> {
         expect_worker(cx)?;
         let found = self.store.read(|tx| Box::pin(identity::get(tx))).await.map_err(CentralError::Store)?;
-        Ok(found.timeline(self.membership.as_ref().and_then(|known| known.first_timeline.as_ref())))
+        Ok(Open(found.timeline(self.membership.as_ref().and_then(|known| known.first_timeline.as_ref()))))
     }
 }
 

@@ -15,7 +15,7 @@ use crate::domain::ids::ProjectId;
 use crate::domain::tenancy::quota::{Quotas, Usage};
 use crate::store::repo::admin::quotas;
 use crate::store::repo::zones::usage;
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Open};
 
 impl Handle<GetProjectQuotas> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetProjectQuotas) -> Result<Quotas, Fault> {
@@ -40,13 +40,13 @@ impl Handle<GetQuotaUsage> for CentralService {
 }
 
 impl Handle<GetZoneQuotas> for CentralService {
-    async fn handle(&self, cx: &Cx, m: GetZoneQuotas) -> Result<Option<Quotas>, Fault> {
+    async fn handle(&self, cx: &Cx, m: GetZoneQuotas) -> Result<Open<Option<Quotas>>, Fault> {
         let mut project = None;
         if let Some(id) = m.zone_id {
-            let Some(owner) = self.visible_zone(cx, id).await?.project_id else { return Ok(None) };
+            let Some(owner) = self.visible_zone(cx, id).await?.project_id else { return Ok(Open(None)) };
             project = Some(owner);
         }
-        self.handle(cx, GetQuotas { project }).await.map(Some)
+        self.handle(cx, GetQuotas { project }).await.map(Some).map(Open)
     }
 }
 

@@ -7,7 +7,9 @@
 
 use std::time::Duration;
 
-use crate::actors::central::api::creators::{CreateTokenBy, FindTokenCreators, IssueSignInTokenTo};
+use crate::actors::central::api::creators::{
+    CreateTokenBy, FindTokenCreators, IssueSignInTokenTo, NewToken, TokenCreator,
+};
 use crate::actors::central::api::tokens::{
     AuthenticateToken, CreateToken, DeleteToken, FindTokens, GetToken, IssueSignInToken, RevokeSignInToken,
 };
@@ -27,7 +29,7 @@ use crate::domain::time::Timestamp;
 use crate::store::Tx;
 use crate::store::repo::admin::api_tokens;
 use crate::store::repo::zones;
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Open};
 
 /// A token's last use is written at most this often, so that reads do not become writes.
 const USE_RESOLUTION: Duration = Duration::from_secs(300);
@@ -36,12 +38,12 @@ const USE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Handle<CreateToken> for CentralService {
     async fn handle(&self, cx: &Cx, token: CreateToken) -> Result<ApiToken, Fault> {
-        Ok(self.handle(cx, CreateTokenBy { token, user_name: None }).await?.0)
+        Ok(self.handle(cx, CreateTokenBy { token, user_name: None }).await?.into_inner().token)
     }
 }
 
 impl Handle<CreateTokenBy> for CentralService {
-    async fn handle(&self, cx: &Cx, m: CreateTokenBy) -> Result<(ApiToken, Option<String>), Fault> {
+    async fn handle(&self, cx: &Cx, m: CreateTokenBy) -> Result<Open<NewToken>, Fault> {
         let CreateTokenBy { token: m, user_name } = m;
         self.allow(cx, Rule::CreateToken, &Target::owned_by(cx.caller.project.as_ref()))?;
         let (held, now) = (cx.caller.role_names(), self.clock.now());
@@ -85,7 +87,7 @@ impl Handle<CreateTokenBy> for CentralService {
             })
         });
         let created = created.await?;
-        Ok((created, creator.name))
+        Ok(Open(NewToken { token: created, creator_name: creator.name }))
     }
 }
 
@@ -130,13 +132,14 @@ impl Handle<FindTokens> for CentralService {
 }
 
 impl Handle<FindTokenCreators> for CentralService {
-    async fn handle(&self, cx: &Cx, m: FindTokenCreators) -> Result<Vec<(StaticTokenId, String)>, Fault> {
+    async fn handle(&self, cx: &Cx, m: FindTokenCreators) -> Result<Open<Vec<TokenCreator>>, Fault> {
         if !self.may(cx, Rule::FindTokens)? && !self.may(cx, Rule::GetToken)? {
-            return Ok(Vec::new());
+            return Ok(Open(Vec::new()));
         }
         let scope = &scope(cx);
         let found = self.store.read(|tx| Box::pin(api_tokens::creator_names(tx, scope, &m.ids)));
-        Ok(found.await.map_err(CentralError::Store)?)
+        let names = found.await.map_err(CentralError::Store)?;
+        Ok(Open(names.into_iter().map(|(token_id, name)| TokenCreator { token_id, name }).collect()))
     }
 }
 
@@ -200,12 +203,12 @@ impl Handle<AuthenticateToken> for CentralService {
 
 impl Handle<IssueSignInToken> for CentralService {
     async fn handle(&self, cx: &Cx, token: IssueSignInToken) -> Result<ApiToken, Fault> {
-        self.handle(cx, IssueSignInTokenTo { token, user_name: None }).await
+        self.handle(cx, IssueSignInTokenTo { token, user_name: None }).await.map(Open::into_inner)
     }
 }
 
 impl Handle<IssueSignInTokenTo> for CentralService {
-    async fn handle(&self, cx: &Cx, m: IssueSignInTokenTo) -> Result<ApiToken, Fault> {
+    async fn handle(&self, cx: &Cx, m: IssueSignInTokenTo) -> Result<Open<ApiToken>, Fault> {
         expect_service(cx)?;
         let (user_name, m) = (m.user_name.as_deref().and_then(readable_name), m.token);
         let token = ApiToken {
@@ -229,6 +232,7 @@ impl Handle<IssueSignInTokenTo> for CentralService {
             })
         })
         .await
+        .map(Open)
     }
 }
 

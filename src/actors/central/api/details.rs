@@ -11,15 +11,16 @@ use crate::domain::tenancy::inherited::Inherited;
 use crate::domain::tenancy::quota::{Quotas, Usage};
 use crate::domain::zone::generation::Generation;
 use crate::rpcs;
+use crate::transport::Open;
 
 rpcs! { @visibility pub(crate), Central;
     "find_previous_serials" FindPreviousSerials => Vec<(Generation, Serial)>,  repeatable;
     "find_signing_states"   FindSigningStates   => Vec<(ZoneId, SigningState)>, repeatable;
     "get_nameserver_names"  GetNameserverNames  => Vec<(HostPort, Name)>,      repeatable;
     "get_quota_usage"       GetQuotaUsage       => (Quotas, Usage),            repeatable;
-    "get_zone_quotas"       GetZoneQuotas       => Option<Quotas>,             repeatable;
-    "find_offered_access"   FindOfferedAccess   => Vec<(TransferRequestId, Inherited)>, repeatable;
-    "find_accepted_access"  FindAcceptedAccess  => Vec<(TransferAcceptId, Inherited)>, repeatable;
+    "get_zone_quotas"       GetZoneQuotas       => Open<Option<Quotas>>,       repeatable;
+    "find_offered_access"   FindOfferedAccess   => Open<Vec<(TransferRequestId, Inherited)>>, repeatable;
+    "find_accepted_access"  FindAcceptedAccess  => Open<Vec<(TransferAcceptId, Inherited)>>, repeatable;
 }
 
 /// Returns the last serial without each of these changes, where a rollback can reach it.

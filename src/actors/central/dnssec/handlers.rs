@@ -19,7 +19,7 @@ use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
 use crate::store::repo::dnssec::{self, State, sources};
 use crate::store::repo::{key_holds, pools};
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Open};
 
 impl Handle<GetSigning> for CentralService {
     async fn handle(&self, cx: &Cx, GetSigning(id): GetSigning) -> Result<Signing, Fault> {
@@ -51,12 +51,12 @@ impl Handle<ChangeSigning> for CentralService {
 }
 
 impl Handle<ConfirmKeyLoss> for CentralService {
-    async fn handle(&self, cx: &Cx, m: ConfirmKeyLoss) -> Result<Signing, Fault> {
+    async fn handle(&self, cx: &Cx, m: ConfirmKeyLoss) -> Result<Open<Signing>, Fault> {
         let confirmed =
             self.once::<ConfirmKeyLoss, _, _>(cx, |tx| Box::pin(self.confirm_key_loss(tx, cx, m.zone_id)));
         let signing = confirmed.await?;
         self.nudge(cx, m.zone_id).await;
-        Ok(signing)
+        Ok(Open(signing))
     }
 }
 

@@ -16,7 +16,7 @@ use crate::domain::tenancy::inherited::{Inherited, MAX_SHARES};
 use crate::domain::tenancy::ownership_transfer::{TransferAccept, TransferRequest};
 use crate::store::repo::ownership::inherited;
 use crate::store::{StoreError, Tx};
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Open};
 
 /// Records what a new request offers. The zone must be locked.
 pub(super) async fn record_offer(tx: &mut dyn Tx, request: &TransferRequest) -> Result<(), CentralError> {
@@ -71,7 +71,7 @@ impl Handle<FindOfferedAccess> for CentralService {
         &self,
         cx: &Cx,
         m: FindOfferedAccess,
-    ) -> Result<Vec<(TransferRequestId, Inherited)>, Fault> {
+    ) -> Result<Open<Vec<(TransferRequestId, Inherited)>>, Fault> {
         let found = self.store.read(|tx| Box::pin(offers(tx, &m.ids))).await;
         let mut shown = Vec::new();
         for (request, mut offered) in found.map_err(CentralError::Store)? {
@@ -85,7 +85,7 @@ impl Handle<FindOfferedAccess> for CentralService {
             }
             shown.push((request.id, offered));
         }
-        Ok(shown)
+        Ok(Open(shown))
     }
 }
 
@@ -94,9 +94,9 @@ impl Handle<FindAcceptedAccess> for CentralService {
         &self,
         cx: &Cx,
         m: FindAcceptedAccess,
-    ) -> Result<Vec<(TransferAcceptId, Inherited)>, Fault> {
+    ) -> Result<Open<Vec<(TransferAcceptId, Inherited)>>, Fault> {
         let scope = &scope(cx);
         let found = self.store.read(|tx| Box::pin(inherited::accepted(tx, scope, &m.ids)));
-        Ok(found.await.map_err(CentralError::Store)?)
+        Ok(Open(found.await.map_err(CentralError::Store)?))
     }
 }

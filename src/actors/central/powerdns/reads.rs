@@ -22,7 +22,7 @@ use crate::domain::zone::{Zone, alias};
 use crate::store::repo::recordsets::{self, Place};
 use crate::store::repo::{Effort, ListError, dnssec, zones};
 use crate::store::{StoreError, Tx};
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Open};
 
 const MAX_ZONES: usize = 20_000;
 const MAX_RECORDSETS: u64 = 100_000;
@@ -77,7 +77,7 @@ impl Handle<GetPowerdnsZone> for CentralService {
 }
 
 impl Handle<ChoosePowerdnsZone> for CentralService {
-    async fn handle(&self, cx: &Cx, m: ChoosePowerdnsZone) -> Result<ZoneSummary, Fault> {
+    async fn handle(&self, cx: &Cx, m: ChoosePowerdnsZone) -> Result<Open<ZoneSummary>, Fault> {
         let name = &m.name;
         let chosen = self.store.read(|tx| {
             Box::pin(async {
@@ -96,7 +96,7 @@ impl Handle<ChoosePowerdnsZone> for CentralService {
                 Ok::<_, CentralError>(summaries(tx, &[zone]).await?.pop())
             })
         });
-        chosen.await?.ok_or_else(refusals::zone_not_found)
+        chosen.await?.map(Open).ok_or_else(refusals::zone_not_found)
     }
 }
 

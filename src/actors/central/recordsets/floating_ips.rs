@@ -36,7 +36,7 @@ use crate::store::Tx;
 use crate::store::repo::recordsets::managed::{self, ManagedPtr};
 use crate::store::repo::recordsets::{self, ChangeContext, Subject};
 use crate::store::repo::zones;
-use crate::transport::{Cx, Fault, Handle, Message as _};
+use crate::transport::{Cx, Fault, Handle, Message as _, Open};
 
 /// Maximum number of stale records removed per lookup.
 const MAX_REMOVALS: usize = 100;
@@ -111,8 +111,8 @@ impl Handle<SetPtr> for CentralService {
 }
 
 impl Handle<ReplaceNeutronPtr> for CentralService {
-    async fn handle(&self, cx: &Cx, m: ReplaceNeutronPtr) -> Result<Ptr, Fault> {
-        self.set_ptr(cx, ReplaceNeutronPtr::NAME, &m.ptr, Some(&m.service_project)).await
+    async fn handle(&self, cx: &Cx, m: ReplaceNeutronPtr) -> Result<Open<Ptr>, Fault> {
+        self.set_ptr(cx, ReplaceNeutronPtr::NAME, &m.ptr, Some(&m.service_project)).await.map(Open)
     }
 }
 

@@ -19,7 +19,7 @@ use crate::domain::zone::{Zone, ZoneKind, edit};
 use crate::store::repo::pools;
 use crate::store::repo::recordsets::{self, Place, checked};
 use crate::store::{StoreError, Tx};
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Open};
 
 /// Recordsets per page of a zone's warnings.
 const PAGE_SIZE: u16 = 1000;
@@ -33,35 +33,33 @@ const MAX_ROUND_LOOKUPS: usize = 10_000;
 const MAX_LOOKUPS: usize = 50_000;
 
 impl Handle<CheckZone> for CentralService {
-    async fn handle(&self, cx: &Cx, m: CheckZone) -> Result<CheckedPage, Fault> {
+    async fn handle(&self, cx: &Cx, m: CheckZone) -> Result<Open<CheckedPage>, Fault> {
         let zone = &self.visible_zone(cx, m.zone_id).await?;
         self.allow(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))?;
         if zone.kind != ZoneKind::Primary {
-            return Ok(CheckedPage::default());
+            return Ok(Open(CheckedPage::default()));
         }
         let after = m.after.as_ref().map(|(name, kind)| Place::of(name, *kind));
         let after = after.as_ref();
         self.searches
             .list(&self.store, cx, |tx, _| Box::pin(async move { Ok(page(tx, zone, after).await?) }))
             .await
+            .map(Open)
     }
 }
 
 impl Handle<CheckChanges> for CentralService {
-    async fn handle(&self, cx: &Cx, m: CheckChanges) -> Result<Vec<Warning>, Fault> {
+    async fn handle(&self, cx: &Cx, m: CheckChanges) -> Result<Open<Vec<Warning>>, Fault> {
         let zone = self.visible_zone(cx, m.zone_id).await?;
         let changes: Vec<Set> = m.changes.iter().take(MAX_CHANGES).map(Changed::parse).collect();
         // The other warnings would show recordsets to a caller who may only write.
         if !self.is_allowed(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))? {
             let site = Site::new(zone.name, Some(zone.ttl));
-            return Ok(changes
-                .iter()
-                .flat_map(|set| check::by_itself(&site, set))
-                .take(MAX_WARNINGS)
-                .collect());
+            let warnings = changes.iter().flat_map(|set| check::by_itself(&site, set));
+            return Ok(Open(warnings.take(MAX_WARNINGS).collect()));
         }
         let found = self.store.read(|tx| Box::pin(of_changes(tx, &zone, &changes))).await;
-        Ok(found.map_err(CentralError::Store)?)
+        Ok(Open(found.map_err(CentralError::Store)?))
     }
 }
 

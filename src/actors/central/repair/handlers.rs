@@ -30,7 +30,7 @@ use crate::store::repo::dnssec::{self, State};
 use crate::store::repo::nameserver_states;
 use crate::store::repo::{catalogs, fences, former_sources, pools, published, serial_checks, zones};
 use crate::store::{StoreError, Tx};
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Open};
 
 /// The time that servers get for a version of a catalog before it is renewed, and the time added for each member.
 const CATALOG_GRACE: Duration = Duration::from_secs(5);
@@ -55,7 +55,7 @@ impl Handle<FindAuditZones> for CentralService {
 }
 
 impl Handle<FindRecentZones> for CentralService {
-    async fn handle(&self, cx: &Cx, _: FindRecentZones) -> Result<AuditPage, Fault> {
+    async fn handle(&self, cx: &Cx, _: FindRecentZones) -> Result<Open<AuditPage>, Fault> {
         expect_worker(cx)?;
         let page = self.store.read(|tx| {
             Box::pin(async {
@@ -63,7 +63,7 @@ impl Handle<FindRecentZones> for CentralService {
                 page_of(tx, read, self.clock.now()).await
             })
         });
-        Ok(page.await.map_err(CentralError::Store)?)
+        Ok(Open(page.await.map_err(CentralError::Store)?))
     }
 }
 

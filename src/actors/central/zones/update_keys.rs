@@ -30,12 +30,12 @@ use crate::domain::zone::update::key::{Grant, UpdateKey};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
 use crate::store::repo::zones::{self, update_keys};
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Open};
 
 const MAX_KEYS_PER_ZONE: u64 = 100;
 
 impl Handle<CreateUpdateKeyBy> for CentralService {
-    async fn handle(&self, cx: &Cx, m: CreateUpdateKeyBy) -> Result<NewUpdateKey, Fault> {
+    async fn handle(&self, cx: &Cx, m: CreateUpdateKeyBy) -> Result<Open<NewUpdateKey>, Fault> {
         let CreateUpdateKeyBy { zone_id, name, grant, same_as, user_name } = m;
         let creator = self.creator(cx, user_name.as_deref()).await?;
         let (key, secret) = if let Some(same_as) = same_as {
@@ -45,7 +45,7 @@ impl Handle<CreateUpdateKeyBy> for CentralService {
                 self.create_update_key(cx, CreateUpdateKey { zone_id, name, grant }, &creator).await?;
             (key, Some(secret))
         };
-        Ok(NewUpdateKey { key, secret, creator })
+        Ok(Open(NewUpdateKey { key, secret, creator }))
     }
 }
 
@@ -190,23 +190,28 @@ impl Handle<FindUpdateKeys> for CentralService {
 }
 
 impl Handle<FindUpdateKeyCreators> for CentralService {
-    async fn handle(&self, cx: &Cx, m: FindUpdateKeyCreators) -> Result<Vec<(UpdateKeyId, Creator)>, Fault> {
+    async fn handle(
+        &self,
+        cx: &Cx,
+        m: FindUpdateKeyCreators,
+    ) -> Result<Open<Vec<(UpdateKeyId, Creator)>>, Fault> {
         let zone = self.visible_zone(cx, m.zone_id).await?;
         if !self.is_allowed_zone(cx, Rule::FindUpdateKeys, &zone)? {
             self.allow_zone(cx, Rule::GetUpdateKey, &zone)?;
         }
         let found = self.store.read(|tx| Box::pin(update_keys::creators(tx, zone.id, &m.ids)));
-        Ok(found.await.map_err(CentralError::Store)?)
+        Ok(Open(found.await.map_err(CentralError::Store)?))
     }
 }
 
 impl Handle<FindAllUpdateKeys> for CentralService {
-    async fn handle(&self, cx: &Cx, m: FindAllUpdateKeys) -> Result<Page<ListedUpdateKey>, Fault> {
+    async fn handle(&self, cx: &Cx, m: FindAllUpdateKeys) -> Result<Open<Page<ListedUpdateKey>>, Fault> {
         self.allow(cx, Rule::FindUpdateKeys, &Target::owned_by(cx.caller.project.as_ref()))?;
         let scope = &scope(cx);
         let found = self.store.read(|tx| Box::pin(update_keys::find_all(tx, scope, &m.page))).await;
         let listed = |(key, zone_name, creator)| ListedUpdateKey { key, zone_name, creator };
-        Ok(Page { items: found.map_err(CentralError::Store)?.into_iter().map(listed).collect(), total: None })
+        let items = found.map_err(CentralError::Store)?.into_iter().map(listed).collect();
+        Ok(Open(Page { items, total: None }))
     }
 }
 

@@ -64,7 +64,7 @@ impl Handle<AuditZones> for WorkerService {
 impl Handle<AuditRecentZones> for WorkerService {
     async fn handle(&self, cx: &Cx, _: AuditRecentZones) -> Result<(), Fault> {
         let (cx, signed) = (&cx.as_system(), &HashMap::new());
-        let AuditPage { zones, pools, .. } = self.core.central.call(cx, FindRecentZones).await?;
+        let AuditPage { zones, pools, .. } = self.core.central.call(cx, FindRecentZones).await?.into_inner();
         let pools = self.bind_pools(pools);
         join_all(pools.iter().map(|bound| self.audit_pool(cx, &[], bound, &zones, signed)))
             .await

@@ -16,6 +16,7 @@ use crate::actors::worker::propagate::context::PropagationContext;
 use crate::dns::client::PollAnswer;
 use crate::domain::service::alarm::Failure;
 use crate::sync::spawn::SpawnBoxed as _;
+use crate::transport::Open;
 
 const HEARTBEATS_PER_PROBE: u32 = 2;
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
@@ -39,7 +40,7 @@ async fn run(ctx: Arc<PropagationContext>, interval: Duration) {
     loop {
         tokio::time::sleep(interval).await;
         match ctx.central.call(FindServerProbes).await {
-            Ok(found) => {
+            Ok(Open(found)) => {
                 let probes: Vec<_> =
                     found.into_iter().map(|one| probe(Arc::clone(&ctx), one, interval)).collect();
                 stream::iter(probes).buffer_unordered(MAX_CONCURRENT_SERVERS).collect::<Vec<()>>().await;

@@ -36,7 +36,7 @@ pub(super) async fn by_name(ctx: &Ctx, name: &Name) -> Result<Option<Zone>, ApiE
 /// The quotas of a zone, or of one that the caller would create. None apply if central is too old to report them.
 pub(super) async fn quotas(ctx: &Ctx, zone: Option<&Zone>) -> Result<Quotas, ApiError> {
     let reply = ctx.central_with_new_deadline(GetZoneQuotas { zone_id: zone.map(|zone| zone.id) }).await;
-    Ok(default_if_unknown(reply)?.unwrap_or(QuotaRules::UNLIMITED.defaults))
+    Ok(default_if_unknown(reply)?.into_inner().unwrap_or(QuotaRules::UNLIMITED.defaults))
 }
 
 pub(super) async fn current(ctx: &Ctx, zone: Zone) -> Result<Current, ApiError> {

@@ -106,7 +106,7 @@ async fn confirm(ctx: Ctx, path: ZonePath) -> Answer {
 }
 
 async fn confirm_key_loss(ctx: Ctx, ZonePath { zone_id }: ZonePath) -> Answer {
-    let status = ctx.central(ConfirmKeyLoss { zone_id }).await?;
+    let status = ctx.central(ConfirmKeyLoss { zone_id }).await?.into_inner();
     Ok(json(&mut HttpResponse::Ok(), &View::of(zone_id, &status)))
 }
 

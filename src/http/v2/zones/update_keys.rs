@@ -99,7 +99,7 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
     let message = CreateUpdateKeyBy { zone_id: path.zone_id, name, grant, same_as, user_name };
     let NewUpdateKey { key, secret, creator } = match ctx.central(message.clone()).await {
         Err(error) if error.is(UPGRADE_INCOMPLETE) => create_without_creator(&ctx, message).await?,
-        created => created?,
+        created => created?.into_inner(),
     };
     let view =
         View { secret: secret.as_ref().map(TsigSecret::reveal), ..View::of(&key, Some(&creator), &ctx.base) };
@@ -154,7 +154,7 @@ async fn find(ctx: Ctx, path: ZonePath) -> Answer {
 async fn find_all(ctx: Ctx) -> Answer {
     let page = page_request(&ctx, &SORT_KEYS, NamedSortKey::CreatedAt, &[])?;
     let limit = page.limit;
-    let found = ctx.central(FindAllUpdateKeys { page }).await?;
+    let found = ctx.central(FindAllUpdateKeys { page }).await?.into_inner();
     let list = Collection { collection: "update_keys", path: &"/v2/update_keys", counted: false };
     Ok(list.page(
         &ctx,
@@ -174,7 +174,7 @@ async fn creators(
     keys: &[UpdateKey],
 ) -> Result<HashMap<UpdateKeyId, Creator>, ApiError> {
     let ids = keys.iter().map(|key| key.id).collect();
-    Ok(ctx.central_if_known(FindUpdateKeyCreators { zone_id, ids }).await?.into_iter().collect())
+    Ok(ctx.central_if_known(FindUpdateKeyCreators { zone_id, ids }).await?.into_inner().into_iter().collect())
 }
 
 async fn show(ctx: Ctx, path: UpdateKeyPath) -> Answer {

@@ -12,14 +12,15 @@ use crate::domain::ids::{StaticTokenId, UpdateKeyId, ZoneId};
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
 use crate::domain::zone::update::key::{Grant, UpdateKey};
 use crate::rpcs;
+use crate::transport::Open;
 
 rpcs! { @visibility pub(crate), Central;
-    "create_token_by"          CreateTokenBy         => (ApiToken, Option<String>),   once;
-    "issue_sign_in_token_to"   IssueSignInTokenTo    => ApiToken,                     once;
-    "find_token_creators"      FindTokenCreators     => Vec<(StaticTokenId, String)>, repeatable;
-    "create_update_key_by"     CreateUpdateKeyBy     => NewUpdateKey,                 once, key = zone_id;
-    "find_update_key_creators" FindUpdateKeyCreators => Vec<(UpdateKeyId, Creator)>,  repeatable;
-    "find_all_update_keys"     FindAllUpdateKeys     => Page<ListedUpdateKey>,        repeatable;
+    "create_token_by"          CreateTokenBy         => Open<NewToken>,               once;
+    "issue_sign_in_token_to"   IssueSignInTokenTo    => Open<ApiToken>,               once;
+    "find_token_creators"      FindTokenCreators     => Open<Vec<TokenCreator>>,      repeatable;
+    "create_update_key_by"     CreateUpdateKeyBy     => Open<NewUpdateKey>,           once, key = zone_id;
+    "find_update_key_creators" FindUpdateKeyCreators => Open<Vec<(UpdateKeyId, Creator)>>, repeatable;
+    "find_all_update_keys"     FindAllUpdateKeys     => Open<Page<ListedUpdateKey>>,  repeatable;
 }
 
 /// Creates a token, and returns it with the name of its creator.
@@ -28,6 +29,13 @@ pub(crate) struct CreateTokenBy {
     pub token: CreateToken,
     /// The caller's name in Keystone. Central looks up the name of a user who has signed in.
     pub user_name: Option<String>,
+}
+
+/// The reply to [`CreateTokenBy`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NewToken {
+    pub token: ApiToken,
+    pub creator_name: Option<String>,
 }
 
 /// Creates a sign-in token that records its user's name. Only services may send it.
@@ -42,6 +50,13 @@ pub(crate) struct IssueSignInTokenTo {
 pub(crate) struct FindTokenCreators {
     /// The tokens of one page of a list.
     pub ids: Vec<StaticTokenId>,
+}
+
+/// An item of the reply to [`FindTokenCreators`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct TokenCreator {
+    pub token_id: StaticTokenId,
+    pub name: String,
 }
 
 /// Creates an update key.

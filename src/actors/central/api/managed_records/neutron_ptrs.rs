@@ -7,9 +7,10 @@ use super::floating_ips::SetPtr;
 use crate::domain::ids::ProjectId;
 use crate::domain::zone::floating_ip::Ptr;
 use crate::rpcs;
+use crate::transport::Open;
 
 rpcs! { @visibility pub(crate), Central;
-    "replace_neutron_ptr" ReplaceNeutronPtr => Ptr, once;
+    "replace_neutron_ptr" ReplaceNeutronPtr => Open<Ptr>, once;
 }
 
 /// Like [`SetPtr`], and may also replace a record that the service project has in a zone of its own.

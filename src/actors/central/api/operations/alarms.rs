@@ -7,11 +7,12 @@ use crate::domain::dns::name::Name;
 use crate::domain::pool::Nameserver;
 use crate::domain::service::alarm::{Failure, LastBackup};
 use crate::rpcs;
+use crate::transport::Open;
 
 rpcs! { @visibility pub(crate), Central;
-    "find_server_probes" FindServerProbes => Vec<ServerProbe>, repeatable;
+    "find_server_probes" FindServerProbes => Open<Vec<ServerProbe>>, repeatable;
     "report_server"      ReportServer     => (), repeatable;
-    "get_last_backup"    GetLastBackup    => Option<LastBackup>, repeatable;
+    "get_last_backup"    GetLastBackup    => Open<Option<LastBackup>>, repeatable;
 }
 
 /// Returns the name servers of all pools, with zones to query them for. Only services may send it.

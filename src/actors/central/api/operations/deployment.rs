@@ -6,10 +6,11 @@ use super::Central;
 use crate::domain::service::database::{DatabaseUser, Timeline};
 use crate::domain::service::finding::Finding;
 use crate::rpcs;
+use crate::transport::Open;
 
 rpcs! { @visibility pub(crate), Central;
     "describe_database" DescribeDatabase => DatabaseUser, repeatable;
-    "get_timeline"      GetTimeline      => Option<Timeline>, repeatable;
+    "get_timeline"      GetTimeline      => Open<Option<Timeline>>, repeatable;
     "get_findings"      GetFindings      => Vec<Finding>, repeatable;
 }
 

@@ -15,11 +15,12 @@ use crate::domain::zone::ZoneKind;
 use crate::domain::zone::powerdns::patch::RrsetChange;
 use crate::domain::zone::powerdns::{EchoedChanges, EchoedFields};
 use crate::rpcs;
+use crate::transport::Open;
 
 rpcs! { @visibility pub(crate), Central;
     "find_powerdns_zones"  FindPowerdnsZones  => Vec<ZoneSummary>, repeatable;
     "get_powerdns_zone"    GetPowerdnsZone    => ZoneContent,      repeatable;
-    "choose_powerdns_zone" ChoosePowerdnsZone => ZoneSummary,      repeatable;
+    "choose_powerdns_zone" ChoosePowerdnsZone => Open<ZoneSummary>, repeatable;
     "create_powerdns_zone" CreatePowerdnsZone => (),               once;
     "set_echoed_fields"    SetEchoedFields    => (),               once, key = zone_id;
     "patch_rrsets"         PatchRrsets        => (),               once, key = zone_id;

@@ -18,11 +18,12 @@ use crate::domain::pool::Nameserver;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::zone::task::Task;
 use crate::rpcs;
+use crate::transport::Open;
 
 rpcs! { @visibility pub(crate), Central;
     "get_signing"          GetSigning         => Signing,       repeatable;
     "change_signing"       ChangeSigning      => Signing,       once, key = zone_id;
-    "confirm_key_loss"     ConfirmKeyLoss     => Signing,       once, key = zone_id;
+    "confirm_key_loss"     ConfirmKeyLoss     => Open<Signing>, once, key = zone_id;
     "start_signed_import"  StartSignedImport  => Task,          once;
     "find_dnssec_checks"   FindDnssecChecks   => Vec<DueCheck>, repeatable;
     "report_dnssec_checks" ReportDnssecChecks => Vec<ZoneId>,   repeatable;

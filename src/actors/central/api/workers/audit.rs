@@ -13,10 +13,11 @@ use crate::domain::pool::threshold::Answer;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
 use crate::rpcs;
+use crate::transport::Open;
 
 rpcs! { @visibility pub(crate), Central;
     "audit_find_zones"   FindAuditZones   => AuditPage,   repeatable;
-    "audit_find_recent"  FindRecentZones  => AuditPage,   repeatable;
+    "audit_find_recent"  FindRecentZones  => Open<AuditPage>, repeatable;
     "audit_repair_zones" RepairZones      => Vec<ZoneId>, repeatable;
     "audit_find_unknown" FindUnknownZones => Vec<Name>,   repeatable;
     "report_newer_copies" ReportNewerCopies => (),        repeatable;

@@ -9,11 +9,12 @@ use crate::domain::ids::ZoneId;
 use crate::domain::zone::check::Warning;
 use crate::domain::zone::check::changes::Changed;
 use crate::rpcs;
+use crate::transport::Open;
 
 rpcs! { @visibility pub(crate), Central;
     "get_zone_warnings" GetZoneWarnings => Vec<String>,  repeatable;
-    "check_zone"        CheckZone       => CheckedPage,  repeatable;
-    "check_changes"     CheckChanges    => Vec<Warning>, repeatable;
+    "check_zone"        CheckZone       => Open<CheckedPage>, repeatable;
+    "check_changes"     CheckChanges    => Open<Vec<Warning>>, repeatable;
 }
 
 /// Returns a sentence for each of the first 100 recordsets that a DNAME conflict keeps from being served,
