@@ -187,7 +187,7 @@ fn warnings_that_cannot_be_read_fail_the_request() {
         let (owner, _) = callers(&world);
         let zone = create(&world, &owner, "example.org.").await?;
         settled(&world, &zone).await?;
-        // Of this route's messages, only the one for warnings reads recordsets.
+        // With one name server, only the warnings of this route read recordsets.
         let hide = "ALTER TABLE recordsets RENAME TO hidden";
         world.store().transact(|tx| tx.execute(hide.into(), Vec::new())).await?;
         let reply = owner.in_zone(&zone).get("/nameservers/status").await;

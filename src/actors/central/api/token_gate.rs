@@ -14,6 +14,7 @@ use super::powerdns::{ChoosePowerdnsZone, FindPowerdnsZones, GetPowerdnsZone, Pa
 use super::propagation::GetPropagation;
 use super::recordsets::{CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset};
 use super::warnings::{CheckChanges, CheckZone, GetZoneWarnings};
+use super::zone_status::GetZoneStatus;
 use super::zones::{FindZones, GetZone, GetZoneNameservers};
 use crate::domain::auth::identity::CallerFlags;
 use crate::domain::auth::restrictions::BEYOND_RULES;
@@ -35,6 +36,7 @@ const WITHIN_RULES: &[&str] = &[
     CheckChanges::NAME,
     GetZoneQuotas::NAME,
     GetPropagation::NAME,
+    GetZoneStatus::NAME,
     FindZoneChanges::NAME,
     FindDnssecEvents::NAME,
     FindRecordsets::NAME,

@@ -137,7 +137,7 @@ async fn describe(tx: &mut dyn Tx, zone: &Zone, may_add: bool) -> Result<ZoneNs,
 }
 
 /// Pairs the pool's servers with its NS names by their addresses. A single server needs no address to match.
-async fn server_names(tx: &mut dyn Tx, pool: PoolId) -> Result<Vec<(HostPort, Name)>, StoreError> {
+pub(super) async fn server_names(tx: &mut dyn Tx, pool: PoolId) -> Result<Vec<(HostPort, Name)>, StoreError> {
     let Some(pool) = pools::get(tx, pool).await? else { return Ok(Vec::new()) };
     if let ([server], [ns]) = (pool.nameservers.as_slice(), pool.ns_records.as_slice()) {
         return Ok(vec![(server.at.clone(), ns.hostname.clone())]);

@@ -1,12 +1,15 @@
-//! Handlers for [`crate::actors::central::api::propagation`].
+//! Handlers for [`crate::actors::central::api::propagation`] and for [`GetZoneStatus`].
 //!
 //! Invariants: a zone in ERROR always has a reason. Only callers who may read pools see the underlying errors: those of
 //! targets name internal addresses, and those of masters would let a tenant probe the workers' network.
 
+use super::apex_ns::server_names;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::propagation::{
     GetPropagation, PropagationStatus, ReportProblems, ServerStatus,
 };
+use crate::actors::central::api::warnings::GetZoneWarnings;
+use crate::actors::central::api::zone_status::{GetZoneStatus, ZoneStatus};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::repair::serials;
@@ -22,7 +25,7 @@ use crate::store::repo::nameserver_states::{self, NameserverState};
 use crate::store::repo::refreshes::{self, Refresh};
 use crate::store::repo::{dnssec, key_holds, pools, recordsets, serial_checks, zone_problems};
 use crate::store::{StoreError, Tx};
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Open};
 
 impl Handle<ReportProblems> for CentralService {
     async fn handle(&self, cx: &Cx, m: ReportProblems) -> Result<(), Fault> {
@@ -36,8 +39,8 @@ impl Handle<ReportProblems> for CentralService {
     }
 }
 
-/// Returns true if a worker must be woken. A server that is down thus does not keep the others from a zone that waits
-/// for its servers' answers.
+/// Stores a worker's report, and returns true if a worker must be woken. The answers in the report also count for a
+/// zone that is waiting for its servers' serials, so that one server that is down does not delay the zone on the others.
 async fn store_problems(tx: &mut dyn Tx, m: &ReportProblems, now: Timestamp) -> Result<bool, StoreError> {
     let locked = serial_checks::lock(tx, m.zone_id).await?;
     let Some((mut zone, check)) = locked
@@ -57,15 +60,32 @@ async fn store_problems(tx: &mut dyn Tx, m: &ReportProblems, now: Timestamp) -> 
     Ok(serials::examine(tx, &mut zone, check, &m.answers, now).await?.wakes)
 }
 
+impl Handle<GetZoneStatus> for CentralService {
+    async fn handle(&self, cx: &Cx, m: GetZoneStatus) -> Result<Open<ZoneStatus>, Fault> {
+        let zone = self.visible_zone(cx, m.zone_id).await?;
+        let propagation = self.propagation_status(cx, &zone).await?;
+        let warnings = self.handle(cx, GetZoneWarnings { zone_id: zone.id, dname: None }).await?;
+        let names = self.store.read(|tx| Box::pin(server_names(tx, zone.pool_id))).await;
+        Ok(Open(ZoneStatus { propagation, warnings, server_names: names.map_err(CentralError::Store)? }))
+    }
+}
+
 impl Handle<GetPropagation> for CentralService {
     async fn handle(&self, cx: &Cx, GetPropagation(id): GetPropagation) -> Result<PropagationStatus, Fault> {
-        let zone = &self.visible_zone(cx, id).await?;
+        let zone = self.visible_zone(cx, id).await?;
+        self.propagation_status(cx, &zone).await
+    }
+}
+
+impl CentralService {
+    /// Checks that the caller may read the zone, and returns what workers last saw of it on its name servers.
+    async fn propagation_status(&self, cx: &Cx, zone: &Zone) -> Result<PropagationStatus, Fault> {
         self.allow_zone(cx, Rule::GetZone, zone)?;
         let with_details = self.is_allowed(cx, Rule::GetPool, &Target::default())?;
         let found = self.store.read(|tx| {
             Box::pin(async move {
                 let (pool, states) =
-                    (pools::get(tx, zone.pool_id).await?, nameserver_states::of_zone(tx, id).await?);
+                    (pools::get(tx, zone.pool_id).await?, nameserver_states::of_zone(tx, zone.id).await?);
                 Ok::<_, CentralError>(Observations {
                     states,
                     with_details,
