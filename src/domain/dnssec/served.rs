@@ -92,7 +92,10 @@ pub(crate) struct Obstacle {
 }
 
 impl Obstacle {
-    /// The worst of the findings. A fault that is `known` stands while its server says nothing definite.
+    /// Chooses the finding to report: the first fault, or else the first finding of any kind.
+    ///
+    /// `known` is the obstacle of the previous check. If it is a fault and there is no new one, it is kept for as long
+    /// as its server has any finding. A server that is silent or behind has not shown that its fault is corrected.
     pub(crate) fn of(zone: &Name, findings: &[(HostPort, Finding)], known: Option<Self>) -> Option<Self> {
         let new = |(server, finding): &(HostPort, Finding)| Self {
             zone: zone.clone(),

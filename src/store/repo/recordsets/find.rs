@@ -115,7 +115,9 @@ impl Listing<'_> {
             narrower: Indexes::narrower_of_zones(&indexes, filter),
             parts: indexes.iter().map(|zone| zone.part(page.sort_key)).collect(),
         };
-        // The ranges imply their zones, and not the project.
+        // A query that reads an index range leaves out the `visible` conditions, because a range normally implies them.
+        // These ranges select by zone, and a shared zone also has the recordsets of other projects. So the condition on
+        // the project goes into `filter`, which every query applies.
         list.filter.append(&list.visible);
         let mut among = Query::new(" AND r.zone_id IN ");
         among.bind_set(ids.iter().copied().map(Value::from).collect());
