@@ -4,10 +4,13 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use hyper::Method;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
 use super::output::{Column, printable, table, text};
-use super::{Changing, Client, absolute, names, path};
+use super::reply::Reply;
+use super::{Changing, Client, absolute, names};
 
 const TIMER_COLUMNS: [Column; 4] =
     [("TIMER", "timer"), ("SECONDS", "seconds"), ("MIN", "min"), ("MAX", "max")];
@@ -47,6 +50,28 @@ pub(in crate::cli) struct NsRequest {
     options: Changing,
 }
 
+#[derive(Debug, Deserialize)]
+struct Soa {
+    minimum: u32,
+    negative_ttl: u32,
+}
+
+#[derive(Debug, Deserialize)]
+struct Ns {
+    records: Vec<String>,
+    pool: Vec<String>,
+    /// `--add` and `--remove` write this list back, so a missing one would remove the zone's other outside servers.
+    extra: Vec<String>,
+    glue: Vec<Glue>,
+    warnings: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Glue {
+    name: String,
+    addresses: Vec<String>,
+}
+
 impl SoaRequest {
     pub(super) fn run(self) -> anyhow::Result<()> {
         let Self { zone, refresh, retry, expire, minimum, options } = self;
@@ -54,15 +79,15 @@ impl SoaRequest {
         let given = timers.iter().filter_map(|&(name, seconds)| Some((name.to_owned(), json!(seconds?))));
         let body: Map<String, Value> = given.collect();
         options.api.run(async |client| {
-            let zone = path("/zones", &client.zone(&zone).await?);
+            let zone = client.zone(&zone).await?.path();
             let change = (!body.is_empty()).then_some((Method::PATCH, Value::Object(body)));
-            let soa = request(client, &zone, "soa", change, options.wait).await?;
+            let soa = request::<Soa>(client, &zone, "soa", change, options.wait).await?;
             let rows = timers.map(|(name, _)| {
-                let limit = |end: &str| text(&soa, &format!("limits/{name}/{end}"));
-                json!({"timer": name, "seconds": text(&soa, name), "min": limit("min"), "max": limit("max")})
+                let limit = |end: &str| text(&soa.json, &format!("limits/{name}/{end}"));
+                json!({"timer": name, "seconds": text(&soa.json, name), "min": limit("min"), "max": limit("max")})
             });
-            let ttl = text(&soa, "negative_ttl");
-            if ttl != text(&soa, "minimum") {
+            let ttl = soa.negative_ttl;
+            if ttl != soa.minimum {
                 crate::cli::warn(format_args!("negative answers are cached for {ttl} s, the zone's TTL"));
             }
             client.print(&soa, || table(&TIMER_COLUMNS, &rows))
@@ -74,26 +99,26 @@ impl NsRequest {
     pub(super) fn run(self) -> anyhow::Result<()> {
         let Self { zone, add, remove, options } = self;
         options.api.run(async |client| {
-            let zone = path("/zones", &client.zone(&zone).await?);
+            let zone = client.zone(&zone).await?.path();
             let mut change = None;
             if !(add.is_empty() && remove.is_empty()) {
-                let extra = strings(&client.get(&format!("{zone}/ns")).await?, "extra");
+                let extra = client.get::<Ns>(&format!("{zone}/ns")).await?.extra.clone();
                 change = Some((Method::PUT, json!({"extra": edited(extra, &add, &remove)?})));
             }
-            let ns = request(client, &zone, "ns", change, options.wait).await?;
+            let ns = request::<Ns>(client, &zone, "ns", change, options.wait).await?;
             client.print(&ns, || describe(&ns))
         })
     }
 }
 
 /// Reads a resource of a zone, or sends it a change.
-async fn request(
+async fn request<T: DeserializeOwned>(
     client: &Client,
     zone: &str,
     resource: &str,
     change: Option<(Method, Value)>,
     wait: bool,
-) -> anyhow::Result<Value> {
+) -> anyhow::Result<Reply<T>> {
     let (method, body) = change.map_or((Method::GET, None), |(method, body)| (method, Some(body)));
     let answer = client.call(method, &format!("{zone}/{resource}"), body).await?;
     if wait {
@@ -119,26 +144,18 @@ fn edited(mut extra: Vec<String>, add: &[String], remove: &[String]) -> anyhow::
     Ok(extra)
 }
 
-fn items<'a>(resource: &'a Value, field: &str) -> &'a [Value] {
-    resource.get(field).and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default()
-}
-
-fn strings(resource: &Value, field: &str) -> Vec<String> {
-    items(resource, field).iter().filter_map(Value::as_str).map(str::to_owned).collect()
-}
-
 /// One line for each NS record, followed by the warnings.
-fn describe(ns: &Value) -> String {
-    let row = |name: String| {
-        let lists = |field: &&str| strings(ns, field).iter().any(|host| host.eq_ignore_ascii_case(&name));
-        let glue = items(ns, "glue").iter().find(|glue| text(glue, "name").eq_ignore_ascii_case(&name));
-        let from = ["pool", "extra"].into_iter().find(lists);
-        json!({"name": name, "from": from, "glue": glue.map(|glue| text(glue, "addresses"))})
+fn describe(ns: &Ns) -> String {
+    let row = |name: &String| {
+        let is_in = |hosts: &[String]| hosts.iter().any(|host| host.eq_ignore_ascii_case(name));
+        let glue = ns.glue.iter().find(|glue| glue.name.eq_ignore_ascii_case(name));
+        let from = is_in(&ns.pool).then_some("pool").or(is_in(&ns.extra).then_some("extra"));
+        json!({"name": name, "from": from, "glue": glue.map(|glue| &glue.addresses)})
     };
-    let rows: Vec<Value> = strings(ns, "records").into_iter().map(row).collect();
+    let rows: Vec<Value> = ns.records.iter().map(row).collect();
     let mut out = table(&NS_COLUMNS, &rows);
-    for warning in strings(ns, "warnings") {
-        let _ = writeln!(out, "warning: {}", printable(&warning));
+    for warning in &ns.warnings {
+        let _ = writeln!(out, "warning: {}", printable(warning));
     }
     out
 }

@@ -20,10 +20,12 @@ use serde_json::{Map, Value, json};
 
 use super::local::{LocalZone, Reading, Remarks, file_name, without_parts};
 use super::output::{items, printable, table, text};
+use super::plan::Plan;
 use super::refusal::Refusal;
-use super::{Changing, Client, files, names};
+use super::resources::Applied;
+use super::{Changing, Client, files, names, path};
 
-/// 1 and 2 mean failure and wrong usage.
+/// The exit code of `--exit-code` if a zone differed. The codes 1 and 2 already mean failure and wrong usage.
 const EXIT_DIFFERENCES: u8 = 3;
 const UNCHANGED: &str = "UNCHANGED";
 const ERROR: &str = "ERROR";
@@ -69,7 +71,8 @@ struct Request {
 impl Apply {
     pub(in crate::cli) fn run(self) -> anyhow::Result<ExitCode> {
         let Self { request, exit_code, options: Changing { wait, api } } = self;
-        let (query, mut results) = (request.query()?, Vec::new());
+        let query = request.query()?;
+        let (mut results, mut statuses) = (Vec::new(), Vec::new());
         api.run(async |client| {
             let mut run = Run { client, request: &request, query, wait, seen: HashMap::new(), warnings: Vec::new() };
             for file in &without_parts(&request.files, &request.reading) {
@@ -77,6 +80,7 @@ impl Apply {
                 let outcome = run.apply(file, &mut plan).await;
                 let (status, message) =
                     outcome.unwrap_or_else(|error| (ERROR, crate::cli::format_error_chain(&error)));
+                statuses.push(status);
                 let (file, zone) = (file.to_string_lossy(), plan.get("zone_name"));
                 results.push(
                     json!({"file": file, "zone": zone, "status": status, "message": message, "plan": plan, "warnings": std::mem::take(&mut run.warnings)}),
@@ -85,7 +89,7 @@ impl Apply {
             let columns = [("FILE", "file"), ("ZONE", "zone"), ("STATUS", "status"), ("MESSAGE", "message")];
             client.print(&results, || table(&columns, &results))
         })?;
-        let count = |status| results.iter().filter(|result| text(result, "status") == status).count();
+        let count = |status| statuses.iter().filter(|one| **one == status).count();
         ensure!(count(ERROR) == 0, "{} of {} files failed", count(ERROR), results.len());
         let has_differences = count(UNCHANGED) < results.len();
         Ok(if exit_code && has_differences { EXIT_DIFFERENCES.into() } else { ExitCode::SUCCESS })
@@ -123,13 +127,14 @@ struct Run<'a> {
     wait: bool,
     /// The file of each zone so far, by the zone's name.
     seen: HashMap<String, PathBuf>,
-    /// Those of the current file.
+    /// The warnings about the file that is being applied.
     warnings: Vec<String>,
 }
 
 impl Run<'_> {
-    /// Returns the status and the message of a file. Stores the plan as soon as it is known.
-    async fn apply(&mut self, file: &Path, plan: &mut Value) -> anyhow::Result<(&'static str, String)> {
+    /// Returns the status and the message of a file. Stores the plan in `plan_json` as soon as it is known, so that
+    /// `--json` shows it also if a later step fails.
+    async fn apply(&mut self, file: &Path, plan_json: &mut Value) -> anyhow::Result<(&'static str, String)> {
         let Request { dry_run, force, .. } = *self.request;
         let local = LocalZone::read(file, self.zone_name().await?, &self.request.reading)?;
         let mut rules = Rules::default();
@@ -139,15 +144,19 @@ impl Run<'_> {
         if let Some(name) = local.name.as_ref().filter(|_| self.request.zone.is_none()) {
             write!(url, "&name={}", encoded(name.as_str()))?;
         }
-        *plan = self.client.upload_zone_file(&url, local.content()).await.map_err(explain_missing_route)?;
-        let plan = &*plan;
-        let (name, id) = (text(plan, "zone_name"), text(plan, "zone_id"));
+        let plan = self
+            .client
+            .upload_zone_file::<Plan>(&url, local.content())
+            .await
+            .map_err(explain_missing_route)?;
+        plan_json.clone_from(&plan.json);
+        let name = plan.zone_name.as_deref().unwrap_or_default();
         if let Some(other) = self.seen.get(&name.to_ascii_lowercase()).filter(|_| !name.is_empty()) {
             bail!("{} is for the same zone", other.display());
         }
         self.seen.insert(name.to_ascii_lowercase(), file.to_owned());
-        let remarks = local.remarks_in(plan, rules.clone());
-        self.show(&describe(file, plan, &remarks))?;
+        let remarks = local.remarks_in(plan.findings(), rules.clone());
+        self.show(&plan.describe(file, &remarks))?;
         self.warnings = remarks.warnings;
         if let Some((first, more)) = remarks.errors.split_first() {
             bail!(
@@ -156,32 +165,30 @@ impl Run<'_> {
             );
         }
         self.ensure_no_warnings("nothing was changed")?;
-        if id.is_empty() {
+        let Some(id) = &plan.zone_id else {
             if dry_run {
-                return Ok(("PLANNED", format!("a new zone: {}", summary(plan))));
+                return Ok(("PLANNED", format!("a new zone: {}", plan.summary.describe())));
             }
-            let task = files::import(self.client, &local, Some(&name), &Map::new()).await?;
-            self.show_further(&local, local.remarks_in(&task, rules).warnings);
-            ensure!(text(&task, "status") == "COMPLETE", "{}", local.localized(&text(&task, "message")));
+            let task = files::import(self.client, &local, Some(name), &Map::new()).await?;
+            self.show_further(&local, local.remarks_in(task.findings(), rules).warnings);
+            ensure!(task.is_complete(), "{}", local.localized(task.message()));
             self.ensure_no_warnings("the zone was created")?;
             if self.wait {
                 files::until_imported(self.client, &task).await?;
             }
             return Ok((
                 "CREATED",
-                if self.client.json { text(&task, "message") } else { files::imported(&task) },
+                if self.client.json { task.message().to_owned() } else { files::imported(&task) },
             ));
-        }
-        let zone = format!("/zones/{}", encoded(&id));
-        let body = plan.get("changeset").and_then(Value::as_object).cloned();
-        let is_unchanged = body.is_none();
-        let mut done = Value::Null;
-        if let Some(mut body) = body {
+        };
+        let zone = path("/zones", id);
+        let mut written = Vec::new();
+        if let Some(mut body) = plan.changeset.clone() {
             ensure!(
-                force || text(plan, "mass_deletion") != "true",
+                force || !plan.mass_deletion,
                 "the plan deletes {} recordsets, a large part of the zone; check that the file is complete, then use \
                  --ignore, --no-delete or --force",
-                text(plan, "summary/delete")
+                plan.summary.delete
             );
             // Only the server knows some warnings, so a dry run must find them before anything is changed.
             let checks_first = self.request.reading.fails(1) && !dry_run;
@@ -189,10 +196,11 @@ impl Run<'_> {
                 body.insert("dry_run".into(), dry_run.into());
                 let sent = self
                     .client
-                    .call(Method::POST, &format!("{zone}/changesets"), Some(body.clone().into()))
+                    .call::<Applied>(Method::POST, &format!("{zone}/changesets"), Some(body.clone().into()))
                     .await;
-                done = sent.map_err(|error| locate(error, plan, &local))?;
-                let warnings = items(&done, "warnings").iter().map(|warning| text(warning, "message"));
+                let done = sent.map_err(|error| locate(error, &plan, &local))?;
+                written.clone_from(&done.changes);
+                let warnings = done.warnings.iter().map(|warning| warning.message.clone());
                 let warnings = warnings.filter(|text| self.request.reading.shows(text)).collect();
                 self.show_further(&local, warnings);
                 self.ensure_no_warnings(if dry_run {
@@ -202,23 +210,24 @@ impl Run<'_> {
                 })?;
             }
         }
-        // A repeated run must not succeed while the change of the first has not arrived.
+        // The command also waits if nothing differed, because the change of an earlier run may not have reached the name
+        // servers yet.
         if self.wait {
-            self.client.until_served(&zone, Some(&done)).await?;
+            self.client.until_served(&zone, Some(written.as_slice())).await?;
         }
-        let status = match (is_unchanged, dry_run) {
+        let status = match (plan.changeset.is_none(), dry_run) {
             (true, _) => UNCHANGED,
             (false, true) => "PLANNED",
             (false, false) => "APPLIED",
         };
-        Ok((status, summary(plan)))
+        Ok((status, plan.summary.describe()))
     }
 
     /// The name of the zone that `--zone` gives.
     async fn zone_name(&self) -> anyhow::Result<Option<Name>> {
         let Some(zone) = &self.request.zone else { return Ok(None) };
         Ok(Some(Name::parse(&match zone.parse::<ZoneId>() {
-            Ok(_) => text(&self.client.zone(zone).await?, "name"),
+            Ok(_) => self.client.zone(zone).await?.name.clone(),
             Err(_) => names::zone(zone)?,
         })?))
     }
@@ -263,20 +272,19 @@ fn explain_missing_route(error: anyhow::Error) -> anyhow::Error {
 }
 
 /// Restates the errors of a change set's items with their recordsets and lines.
-fn locate(error: anyhow::Error, plan: &Value, local: &LocalZone<'_>) -> anyhow::Error {
+fn locate(error: anyhow::Error, plan: &Plan, local: &LocalZone<'_>) -> anyhow::Error {
     let Some(refusal) = error.downcast_ref::<Refusal>().filter(|refusal| !refusal.details().is_empty())
     else {
         return error;
     };
     let located = |detail: &Value| {
-        let index = |at| usize::try_from(items(detail, "path").get(at).and_then(Value::as_u64)?).ok();
+        let index = |at: usize| usize::try_from(items(detail, "path").get(at).and_then(Value::as_u64)?).ok();
         let message = text(detail, "message");
-        let Some(difference) = index(1).and_then(|at| items(plan, "differences").get(at)) else {
+        let Some(difference) = index(1).and_then(|at| plan.differences.get(at)) else {
             return message;
         };
-        let line = items(difference, "lines").get(index(3).unwrap_or(0));
-        let subject =
-            format!("{} {} {}", text(difference, "op"), text(difference, "name"), text(difference, "type"));
+        let line = difference.lines.get(index(3).unwrap_or(0));
+        let subject = format!("{} {} {}", difference.op, difference.name, difference.kind);
         let place = line.map(|line| format!("line {line}: ")).unwrap_or_default();
         local.localized(&format!("{place}cannot {subject}: {message}"))
     };
@@ -287,44 +295,4 @@ fn locate(error: anyhow::Error, plan: &Value, local: &LocalZone<'_>) -> anyhow::
         parts.push("use --ignore for the recordsets that this token may not change".into());
     }
     anyhow!("nothing was changed: {}", parts.join("; "))
-}
-
-/// The numbers of recordsets.
-fn summary(plan: &Value) -> String {
-    let counts = [
-        ("delete", "deleted"),
-        ("replace", "replaced"),
-        ("create", "created"),
-        ("unchanged", "unchanged"),
-        ("left_alone", "left alone"),
-    ];
-    let counts = counts.into_iter().map(|(member, word)| (text(plan, &format!("summary/{member}")), word));
-    let counts = counts.filter(|(count, _)| count != "0").map(|(count, word)| format!("{count} {word}"));
-    counts.collect::<Vec<_>>().join(", ")
-}
-
-/// A plan as lines of a diff, followed by its findings. Empty if there is nothing to say.
-fn describe(file: &Path, plan: &Value, remarks: &Remarks) -> Vec<String> {
-    let mut lines = Vec::new();
-    for difference in items(plan, "differences") {
-        let (name, kind) = (text(difference, "name"), text(difference, "type"));
-        let side = |side: &str| -> Vec<String> {
-            let ttl = text(difference, &format!("{side}/ttl"));
-            let records = items(difference, &format!("{side}/records")).iter().filter_map(Value::as_str);
-            records.map(|data| format!("{name} {ttl} {kind} {data}")).collect()
-        };
-        let (old, new) = (side("old"), side("new"));
-        if old.is_empty() && new.is_empty() {
-            lines.push(format!("- {name} {kind}, which has no records"));
-        }
-        lines.extend(old.iter().filter(|record| !new.contains(record)).map(|record| format!("- {record}")));
-        lines.extend(
-            new.iter().map(|record| format!("{} {record}", if old.contains(record) { ' ' } else { '+' })),
-        );
-    }
-    lines.extend(remarks.lines());
-    if !lines.is_empty() {
-        lines.insert(0, format!("{}: {}", file.display(), text(plan, "zone_name")).trim_end().to_owned());
-    }
-    lines
 }

@@ -12,11 +12,14 @@ use ordain::config::designate::Needs;
 use ordain::domain::dns::name::Name;
 use ordain::domain::dns::zonefile::import::Rules;
 use ordain::remote::http::encoded;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::local::{LocalZone, Reading, Remarks, file_name, without_parts};
-use super::output::{items, printable, text};
-use super::{Client, Connection, names, path};
+use super::output::printable;
+use super::reply::nullable;
+use super::resources::{Warning, Zone};
+use super::{Client, Connection, names};
 use crate::cli::{Configured, format_error_chain, print_stdout};
 
 #[derive(Debug, Args)]
@@ -39,6 +42,15 @@ pub(in crate::cli) struct Check {
     from: Configured,
     #[command(flatten)]
     api: Connection,
+}
+
+/// One page of a hosted zone's warnings.
+#[derive(Debug, Deserialize)]
+struct WarningsPage {
+    warnings: Vec<Warning>,
+    /// Requests the next page. Null on the last one.
+    #[serde(deserialize_with = "nullable")]
+    marker: Option<String>,
 }
 
 /// Prints each result as it comes, or all of them as JSON.
@@ -166,28 +178,25 @@ async fn hosted(client: &Client, wanted: &[PathBuf], printer: &mut Printer<'_>) 
     let mut zones = Vec::new();
     if wanted.is_empty() {
         zones = client
-            .list("/zones", &[("sort_key", Some("name")), ("type", Some("PRIMARY"))], ("zones", "id"))
+            .list::<Zone>("/zones", &[("sort_key", Some("name")), ("type", Some("PRIMARY"))], ("zones", "id"))
             .await?;
     }
     for name in wanted {
         let zone = client.zone(&name.to_string_lossy()).await?;
-        ensure!(text(&zone, "type") == "PRIMARY", "{} is not a primary zone", text(&zone, "name"));
+        ensure!(zone.kind == "PRIMARY", "{} is not a primary zone", zone.name);
         zones.push(zone);
     }
     for zone in &zones {
-        let (first, mut remarks) = (format!("{}/warnings", path("/zones", zone)), Remarks::default());
+        let (first, mut remarks) = (format!("{}/warnings", zone.path()), Remarks::default());
         let mut next = Some(first.clone());
         while let Some(url) = next {
-            let page = client.get(&url).await?;
-            let messages = items(&page, "warnings").iter().map(|warning| text(warning, "message"));
+            let page = client.get::<WarningsPage>(&url).await?;
+            let messages = page.warnings.iter().map(|warning| warning.message.clone());
             remarks.warnings.extend(messages.filter(|message| printer.reading.shows(message)));
-            next = page
-                .get("marker")
-                .and_then(Value::as_str)
-                .map(|marker| format!("{first}?marker={}", encoded(marker)));
+            next = page.marker.as_deref().map(|marker| format!("{first}?marker={}", encoded(marker)));
         }
-        let name = text(zone, "name");
-        printer.add(&name, &remarks, &format!("{name} was checked; "))?;
+        let name = &zone.name;
+        printer.add(name, &remarks, &format!("{name} was checked; "))?;
     }
     Ok(())
 }

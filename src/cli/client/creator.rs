@@ -7,44 +7,65 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, ensure};
-use hyper::Method;
-use serde_json::Value;
+use serde::Deserialize;
 
 use super::Client;
 use super::output::{printable, text};
 use super::refusal::Refusal;
+use super::reply::Reply;
 
 /// The errors for a credential that is gone already.
 const GONE: [&str; 3] = ["token_not_found", "update_key_not_found", "zone_not_found"];
 
-/// The id of the user behind a credential, also if that user's token made it.
-fn user_of(item: &Value) -> String {
-    Some(text(item, "token_created_by"))
-        .filter(|id| !id.is_empty())
-        .unwrap_or_else(|| text(item, "created_by"))
+/// A token or an update key. `T` has the fields that only that kind of credential has.
+///
+/// Release 0.3.0 sends no creator's name, and no creator at all for an update key. A credential without a creator is
+/// selected for no user, so a missing field never leads to a revocation.
+#[derive(Debug, Clone, Deserialize)]
+pub(super) struct Credential<T> {
+    pub(super) id: String,
+    pub(super) name: String,
+    pub(super) project_id: String,
+    created_by: Option<String>,
+    created_by_name: Option<String>,
+    /// The creator of the token that made an update key.
+    token_created_by: Option<String>,
+    #[serde(flatten)]
+    pub(super) details: T,
 }
 
-fn is_made_by(item: &Value, id: &str) -> bool {
-    text(item, "created_by") == id || user_of(item) == id
+impl<T> Credential<T> {
+    /// The id of the user behind the credential, also if that user's token made it. Empty if it is not known.
+    fn user(&self) -> &str {
+        let behind_token = self.token_created_by.as_deref().filter(|id| !id.is_empty());
+        behind_token.or(self.created_by.as_deref()).unwrap_or_default()
+    }
+
+    fn is_made_by(&self, id: &str) -> bool {
+        self.created_by.as_deref().unwrap_or_default() == id || self.user() == id
+    }
 }
 
-/// The ids of the users who made one of the items under this name, which is not their id.
-fn users_named(items: &[Value], name: &str) -> BTreeSet<String> {
-    let wanted = name.to_lowercase();
-    let named = items.iter().filter(|item| text(item, "created_by_name").to_lowercase() == wanted);
-    named.map(user_of).filter(|id| id != name).collect()
+/// The ids of the users who have this name and made one of the items. A user whose id is also `name` is left out.
+fn users_named<T>(items: &[Reply<Credential<T>>], name: &str) -> BTreeSet<String> {
+    let wanted = Some(name.to_lowercase());
+    let named = items.iter().filter(|item| item.created_by_name.as_deref().map(str::to_lowercase) == wanted);
+    named.map(|item| item.user().to_owned()).filter(|id| id != name).collect()
 }
 
 /// The items of every user who has this id or name.
-pub(super) fn of_any_user(mut items: Vec<Value>, user: &str) -> Vec<Value> {
+pub(super) fn of_any_user<T>(mut items: Vec<Reply<Credential<T>>>, user: &str) -> Vec<Reply<Credential<T>>> {
     let named = users_named(&items, user);
-    items.retain(|item| is_made_by(item, user) || named.contains(&user_of(item)));
+    items.retain(|item| item.is_made_by(user) || named.contains(item.user()));
     items
 }
 
 /// The items of the user with this id, or else of the only user with this name.
-pub(super) fn of_one_user(items: &[Value], user: &str) -> anyhow::Result<Vec<Value>> {
-    let made_by = |id: &str| Vec::from_iter(items.iter().filter(|item| is_made_by(item, id)).cloned());
+pub(super) fn of_one_user<T: Clone>(
+    items: &[Reply<Credential<T>>],
+    user: &str,
+) -> anyhow::Result<Vec<Reply<Credential<T>>>> {
+    let made_by = |id: &str| Vec::from_iter(items.iter().filter(|item| item.is_made_by(id)).cloned());
     let (by_id, named) = (made_by(user), users_named(items, user));
     let ids = Vec::from_iter(named.iter().map(|id| printable(id))).join(", ");
     if by_id.is_empty() {
@@ -55,14 +76,14 @@ pub(super) fn of_one_user(items: &[Value], user: &str) -> anyhow::Result<Vec<Val
         );
         return Ok(named.first().map(|id| made_by(id)).unwrap_or_default());
     }
-    let by_token = by_id.iter().filter(|item| user_of(item) != user);
-    let projects: BTreeSet<_> = by_token.map(|item| text(item, "project_id")).collect();
+    let by_token = by_id.iter().filter(|item| item.user() != user);
+    let projects: BTreeSet<_> = by_token.map(|item| item.project_id.as_str()).collect();
     ensure!(
         projects.len() < 2,
         "{user} has made keys in {} projects, and may be another token in each; give a zone",
         projects.len()
     );
-    let users: BTreeSet<_> = by_id.iter().map(|item| printable(&user_of(item))).collect();
+    let users: BTreeSet<_> = by_id.iter().map(|item| printable(item.user())).collect();
     ensure!(
         users.len() < 2,
         "{} users have had a token named {user}, so nothing was revoked; give one's id: {}",
@@ -78,16 +99,16 @@ pub(super) fn of_one_user(items: &[Value], user: &str) -> anyhow::Result<Vec<Val
 }
 
 /// Deletes the items in order, and prints those that are gone, also if it then fails.
-pub(super) async fn revoke(
+pub(super) async fn revoke<T: Clone>(
     client: &Client,
-    items: &[Value],
-    path: impl Fn(&Value) -> String,
-    plain: impl FnOnce(&[Value]) -> String,
+    items: &[Reply<Credential<T>>],
+    path: impl Fn(&Credential<T>) -> String,
+    plain: impl FnOnce(&[Reply<Credential<T>>]) -> String,
 ) -> anyhow::Result<()> {
     let is_gone = |refusal: &Refusal| GONE.contains(&text(&refusal.body, "type").as_str());
     let (mut done, mut outcome) = (Vec::new(), Ok(()));
     for item in items {
-        match client.call(Method::DELETE, &path(item), None).await {
+        match client.delete(&path(item)).await {
             Err(error) if !error.downcast_ref().is_some_and(is_gone) => {
                 outcome = Err(error);
                 break;
@@ -104,9 +125,16 @@ pub(super) async fn revoke(
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
+
+    /// Adds the required fields that the selection does not depend on.
+    fn credential(mut item: Value) -> Reply<Credential<()>> {
+        item["name"] = json!("key");
+        item.as_object_mut().unwrap().entry("project_id").or_insert_with(|| json!("p0"));
+        serde_json::from_value(item).unwrap()
+    }
 
     #[test]
     fn one_user_is_chosen_by_id_before_name() {
@@ -122,8 +150,10 @@ mod tests {
             json!({"id": "i", "created_by": "token:reused", "token_created_by": "u5", "project_id": "p1"}),
             json!({"id": "j", "created_by": "token:reused", "token_created_by": "u6", "project_id": "p1"}),
             json!({"id": "k", "created_by": "u7", "created_by_name": "Özlem"}),
-        ];
-        let ids = |found: Vec<Value>| String::from_iter(found.iter().map(|item| text(item, "id")));
+        ]
+        .map(credential);
+        let ids =
+            |found: Vec<Reply<Credential<()>>>| String::from_iter(found.iter().map(|item| item.id.as_str()));
         let one = |user| of_one_user(&items, user).map(ids).map_err(|error| error.to_string());
         for (user, expected) in [("ada", "abc"), ("u1", "abc"), ("u2", "de"), ("a*", ""), ("özlem", "k")] {
             assert_eq!(one(user).unwrap(), expected, "{user}");

@@ -7,48 +7,77 @@ use std::io::{self, IsTerminal as _, Write as _};
 use anyhow::{Context as _, bail, ensure};
 use hyper::Method;
 use ordain::domain::ids::ZoneId;
-use serde_json::Value;
+use serde::Deserialize;
 
-use super::output::{Column, printable, table, text};
+use super::output::{Column, printable, table};
+use super::reply::{Reply, UnexpectedReply};
+use super::resources::Zone;
 use super::{Client, because, names, path};
 
 const DELETED_ZONES: &str = "/deleted_zones";
-/// SOA and NS, which every zone has.
+/// The number of recordsets in an empty zone: its SOA and its NS.
 const APEX_RECORDSETS: u64 = 2;
 const COLUMNS: [Column; 5] =
     [("NAME", "name"), ("TYPE", "type"), ("SERIAL", "serial"), ("DELETED", "deleted_at"), ("ID", "id")];
 
+#[derive(Debug, Deserialize)]
+struct DeletedZone {
+    id: String,
+    name: String,
+    /// In a format whose order as text is the order in time.
+    deleted_at: String,
+}
+
+/// A page of a zone's recordsets, of which only the total is read.
+#[derive(Debug, Deserialize)]
+struct CountedPage {
+    metadata: Metadata,
+}
+
+#[derive(Debug, Deserialize)]
+struct Metadata {
+    total_count: u64,
+}
+
+#[derive(Debug, Deserialize)]
+struct Delegation {
+    ds_was_offered: bool,
+}
+
 pub(super) async fn list(client: &Client, name: Option<&str>) -> anyhow::Result<()> {
-    let zones = client.list(DELETED_ZONES, &[("name", name)], ("zones", "id")).await?;
+    let zones = client.list::<DeletedZone>(DELETED_ZONES, &[("name", name)], ("zones", "id")).await?;
     client.print(&zones, || table(&COLUMNS, &zones))
 }
 
 pub(super) async fn delete(client: &Client, zone: &str, yes: bool, wait: bool) -> anyhow::Result<()> {
     let zone = client.zone(zone).await?;
-    let path = path("/zones", &zone);
+    let path = zone.path();
     if !yes && io::stdin().is_terminal() && io::stderr().is_terminal() {
         confirm(client, &zone).await?;
     }
-    let zone = client.call(Method::DELETE, &path, None).await?;
-    if wait && let Some(left) = client.poll(&path).await? {
-        let (status, reason) = (text(&left, "status"), because(&left, "status_reason"));
-        bail!("accepted, but the zone is {status} and a name server may still have it{reason}");
+    let zone = client.call::<Zone>(Method::DELETE, &path, None).await?;
+    if wait && let Some(left) = client.poll::<Zone>(&path).await? {
+        let reason = because(left.status_reason.as_deref());
+        bail!("accepted, but the zone is {} and a name server may still have it{reason}", left.status);
     }
     let state = if wait { "is deleted" } else { "is being deleted" };
-    client.print(&zone, || format!("{} {state}\n", printable(&text(&zone, "name"))))
+    client.print(&zone, || format!("{} {state}\n", printable(&zone.name)))
 }
 
-/// Asks before the deletion of a zone that has records or whose DS record was offered.
-async fn confirm(client: &Client, zone: &Value) -> anyhow::Result<()> {
-    let (path, name) = (path("/zones", zone), printable(&text(zone, "name")));
-    // Policy may allow the deletion and not these requests.
-    let read = async |below: &str| {
-        let warn =
-            |error: &anyhow::Error| crate::cli::warn(format_args!("failed to inspect the zone: {error}"));
-        client.get(&format!("{path}/{below}")).await.inspect_err(warn).unwrap_or_default()
-    };
-    let sets = read("recordsets?limit=1").await.pointer("/metadata/total_count").and_then(Value::as_u64);
-    if text(&read("dnssec").await, "ds_was_offered") == "true" {
+/// Asks before the deletion of a zone that has records or whose DS record was offered. It also asks if a reply does not
+/// say whether that is so.
+async fn confirm(client: &Client, zone: &Zone) -> anyhow::Result<()> {
+    let (path, name) = (zone.path(), printable(&zone.name));
+    let page = client.get::<CountedPage>(&format!("{path}/recordsets?limit=1")).await;
+    let delegation = client.get::<Delegation>(&format!("{path}/dnssec")).await;
+    // A refused request gives only a warning, because policy may allow the deletion but not these requests.
+    let mut is_unknown = false;
+    for error in [page.as_ref().err(), delegation.as_ref().err()].into_iter().flatten() {
+        crate::cli::warn(format_args!("failed to inspect the zone: {error}"));
+        is_unknown |= error.is::<UnexpectedReply>();
+    }
+    let sets = page.ok().map(|page| page.metadata.total_count);
+    if delegation.is_ok_and(|delegation| delegation.ds_was_offered) {
         crate::cli::warn(format_args!(
             "{name} is signed, and its parent may have its DS record. Until that is removed, any other zone of this \
              name fails validation. `ordain zone undelete` brings back the keys only until the zone is purged."
@@ -57,7 +86,7 @@ async fn confirm(client: &Client, zone: &Value) -> anyhow::Result<()> {
         crate::cli::warn(format_args!(
             "{name} has {sets} recordsets. `ordain zone undelete` brings them back only until the zone is purged."
         ));
-    } else {
+    } else if !is_unknown {
         return Ok(());
     }
     write!(io::stderr(), "Delete the zone? [y/N] ").context("failed to write to the terminal")?;
@@ -68,7 +97,7 @@ async fn confirm(client: &Client, zone: &Value) -> anyhow::Result<()> {
 }
 
 /// Undeletes a zone and returns it.
-pub(super) async fn undelete(client: &Client, zone: &str, wait: bool) -> anyhow::Result<Value> {
+pub(super) async fn undelete(client: &Client, zone: &str, wait: bool) -> anyhow::Result<Reply<Zone>> {
     let path = match zone.parse::<ZoneId>() {
         Ok(id) => format!("/zones/{id}"),
         Err(_) => path("/zones", &last_deleted(client, &names::zone(zone)?).await?),
@@ -77,17 +106,18 @@ pub(super) async fn undelete(client: &Client, zone: &str, wait: bool) -> anyhow:
     if wait { client.until_active(&path).await } else { Ok(zone) }
 }
 
-/// The zone of this name that is being deleted, or else the one that was deleted last.
-async fn last_deleted(client: &Client, name: &str) -> anyhow::Result<Value> {
-    let named = async |list| {
-        let mut found = client.list(list, &[("name", Some(name))], ("zones", "id")).await?;
-        found.retain(|zone| text(zone, "name").eq_ignore_ascii_case(name));
-        anyhow::Ok(found)
-    };
-    // In this order, a deletion that completes between the two requests is not missed.
-    if let Some(zone) = named("/zones").await?.into_iter().find(|zone| text(zone, "action") == "DELETE") {
-        return Ok(zone);
+/// The id of the zone of this name that is being deleted, or else of the one that was deleted last.
+async fn last_deleted(client: &Client, name: &str) -> anyhow::Result<String> {
+    let filters = [("name", Some(name))];
+    // The live zones are read first. If a deletion completes between the two requests, the second one finds the zone.
+    let live = client.list::<Zone>("/zones", &filters, ("zones", "id")).await?;
+    if let Some(zone) =
+        live.iter().find(|zone| zone.name.eq_ignore_ascii_case(name) && zone.action == "DELETE")
+    {
+        return Ok(zone.id.clone());
     }
-    let last = named(DELETED_ZONES).await?.into_iter().max_by_key(|zone| text(zone, "deleted_at"));
-    last.with_context(|| format!("there is no deleted zone {name}"))
+    let deleted = client.list::<DeletedZone>(DELETED_ZONES, &filters, ("zones", "id")).await?;
+    let named = deleted.iter().filter(|zone| zone.name.eq_ignore_ascii_case(name));
+    let last = named.max_by_key(|zone| zone.deleted_at.clone());
+    last.map(|zone| zone.id.clone()).with_context(|| format!("there is no deleted zone {name}"))
 }

@@ -6,11 +6,13 @@ use clap::Subcommand;
 use clap::builder::PossibleValuesParser;
 use hyper::Method;
 use ordain::domain::dnssec::{Algorithm, Denial, Role, Scheme};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::keys::ForeignKeys;
 use super::output::{Column, fields, printable, table, text};
-use super::{Changing, Connection, path};
+use super::reply::Reply;
+use super::{Changing, Connection};
 
 const KEY_COLUMNS: [Column; 5] = [
     ("KEY TAG", "key_tag"),
@@ -79,6 +81,24 @@ pub(in crate::cli) enum DnssecRequest {
     },
 }
 
+#[derive(Debug, Deserialize)]
+struct Status {
+    keys: Vec<Reply<Key>>,
+    /// The DS records that the parent zone must have.
+    ds: Vec<String>,
+    /// Missing before release 0.3.0.
+    #[serde(default)]
+    extra_dnskeys: Vec<String>,
+    /// Missing before release 0.3.0.
+    #[serde(default)]
+    warnings: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Key {
+    dnskey: String,
+}
+
 impl DnssecRequest {
     pub(super) fn run(self) -> anyhow::Result<()> {
         let (zone, Changing { wait, api }, method, action, mut body) = match self {
@@ -114,8 +134,8 @@ impl DnssecRequest {
             .filter_map(Value::as_object_mut)
             .for_each(|body| body.retain(|_, value| !value.is_null()));
         api.run(async |client| {
-            let zone = path("/zones", &client.zone(&zone).await?);
-            let mut status = client.call(method, &format!("{zone}/dnssec{action}"), body).await?;
+            let zone = client.zone(&zone).await?.path();
+            let mut status = client.call::<Status>(method, &format!("{zone}/dnssec{action}"), body).await?;
             if wait {
                 client.until_active(&zone).await?;
                 status = client.get(&format!("{zone}/dnssec")).await?;
@@ -125,8 +145,7 @@ impl DnssecRequest {
     }
 }
 
-fn describe(status: &Value) -> String {
-    let list = |name: &str| status.get(name).and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
+fn describe(status: &Reply<Status>) -> String {
     let mut summary = serde_json::Map::new();
     for (name, field) in [
         ("state", "state"),
@@ -138,23 +157,23 @@ fn describe(status: &Value) -> String {
         ("error", "error"),
         ("undelegated_children", "undelegated_children"),
     ] {
-        let value = text(status, field);
+        let value = text(&status.json, field);
         summary.extend((!value.is_empty()).then(|| (name.to_owned(), Value::String(value))));
     }
     let mut out = fields(&summary.into());
-    for warning in list("warnings").iter().filter_map(Value::as_str) {
+    for warning in &status.warnings {
         let _never_fails = writeln!(out, "\nwarning: {}", printable(warning));
     }
-    if !list("keys").is_empty() {
-        let _never_fails = write!(out, "\n{}", table(&KEY_COLUMNS, list("keys")));
+    if !status.keys.is_empty() {
+        let _never_fails = write!(out, "\n{}", table(&KEY_COLUMNS, &status.keys));
     }
-    for key in list("keys").iter().filter_map(|key| key.get("dnskey")?.as_str()) {
-        let _never_fails = writeln!(out, "\nDNSKEY {}", printable(key));
+    for key in &status.keys {
+        let _never_fails = writeln!(out, "\nDNSKEY {}", printable(&key.dnskey));
     }
-    for key in list("extra_dnskeys").iter().filter_map(Value::as_str) {
+    for key in &status.extra_dnskeys {
         let _never_fails = writeln!(out, "\nDNSKEY {} ; of another signer", printable(key));
     }
-    for ds in list("ds").iter().filter_map(Value::as_str) {
+    for ds in &status.ds {
         let _never_fails = writeln!(out, "\n{}", printable(ds));
     }
     out

@@ -13,20 +13,22 @@ use ordain::domain::dns::zonefile::read_stored;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::output::{items, printable, text};
+use super::output::printable;
 use super::refusal::Refusal;
-use super::{Client, names, path};
+use super::reply::Reply;
+use super::resources::{Applied, Recordset, Zone};
+use super::{Client, names};
 
 const MAX_RETRY_DELAY_MS: u64 = 100;
 
 /// One recordset, which may not exist.
 pub(super) struct Target<'a> {
-    pub(super) zone: &'a Value,
+    pub(super) zone: &'a Zone,
     pub(super) name: String,
     pub(super) kind: String,
 }
 
-/// The records are as they were typed.
+/// A change to one recordset. Its records are as the user typed them, so their names may still be relative.
 pub(super) enum Edit {
     /// Replaces everything.
     Set {
@@ -45,12 +47,16 @@ pub(super) enum Edit {
 
 impl Target<'_> {
     /// Returns the change set's result, and the recordset as it was before.
-    pub(super) async fn edit(&self, client: &Client, edit: &Edit) -> anyhow::Result<(Value, Option<Value>)> {
+    pub(super) async fn edit(
+        &self,
+        client: &Client,
+        edit: &Edit,
+    ) -> anyhow::Result<(Reply<Applied>, Option<Reply<Recordset>>)> {
         let deadline = Instant::now() + client.timeout;
         loop {
             let (item, old) = match (self.read(client).await, edit) {
-                (Ok(old), _) => (self.item(edit, old.as_ref())?, old),
-                // Policy may allow the write and not the list.
+                (Ok(old), _) => (self.item(edit, old.as_deref())?, old),
+                // Policy may let the token write recordsets but not list them. `set` does not need the present values.
                 (Err(error), Edit::Set { records, ttl, description }) if is_forbidden(&error) => {
                     (self.named("upsert", &self.completed(records)?, *ttl, description.as_deref()), None)
                 }
@@ -69,23 +75,23 @@ impl Target<'_> {
     }
 
     /// Sends a change set of one item.
-    async fn send(&self, client: &Client, item: Value) -> anyhow::Result<Value> {
-        let url = format!("{}/changesets", path("/zones", self.zone));
+    async fn send(&self, client: &Client, item: Value) -> anyhow::Result<Reply<Applied>> {
+        let url = format!("{}/changesets", self.zone.path());
         client.call(Method::POST, &url, Some(Value::from_iter([("changes", vec![item])]))).await
     }
 
-    async fn read(&self, client: &Client) -> anyhow::Result<Option<Value>> {
-        // The change set explains what is wrong with a name or type.
+    async fn read(&self, client: &Client) -> anyhow::Result<Option<Reply<Recordset>>> {
+        // No recordset has an invalid name or type. The server explains what is wrong when it refuses the change set.
         let (Ok(name), Ok(kind)) = (Name::parse(&self.name), self.kind.parse::<RecordType>()) else {
             return Ok(None);
         };
         let (pattern, kind) = (name.as_str().replace('*', "\\*"), kind.to_string());
         let (list, filters) = (
-            format!("{}/recordsets", path("/zones", self.zone)),
+            format!("{}/recordsets", self.zone.path()),
             [("name", Some(pattern.as_str())), ("type", Some(kind.as_str()))],
         );
-        let found = client.list(&list, &filters, ("recordsets", "id")).await?;
-        Ok(found.into_iter().find(|set| text(set, "name").eq_ignore_ascii_case(name.as_str())))
+        let found = client.list::<Recordset>(&list, &filters, ("recordsets", "id")).await?;
+        Ok(found.into_iter().find(|set| set.name.eq_ignore_ascii_case(name.as_str())))
     }
 
     fn named(&self, op: &str, records: &[String], ttl: Option<u32>, description: Option<&str>) -> Value {
@@ -94,7 +100,7 @@ impl Target<'_> {
         })
     }
 
-    fn item(&self, edit: &Edit, old: Option<&Value>) -> anyhow::Result<Value> {
+    fn item(&self, edit: &Edit, old: Option<&Recordset>) -> anyhow::Result<Value> {
         let subject = printable(&format!("{} {}", self.name, self.kind));
         let Some(old) = old else {
             return match edit {
@@ -109,17 +115,14 @@ impl Target<'_> {
                 Edit::Remove { .. } => anyhow::bail!("there is no recordset {subject}"),
             };
         };
-        let held: Vec<String> =
-            items(old, "records").iter().filter_map(Value::as_str).map(str::to_owned).collect();
-        let (id, version) = (old.get("id"), old.get("version"));
-        let (old_ttl, old_description) = (json!(old.get("ttl")), json!(old.get("description")));
+        let held = old.records.clone();
         let (records, ttl, description) = match edit {
             Edit::Set { records, ttl, description } => {
-                (self.completed_unless_held(records, &held)?, json!(ttl), json!(description))
+                (self.completed_unless_held(records, &held)?, *ttl, description)
             }
             Edit::Add { records, ttl } => {
                 let added = self.completed_unless_held(records, &held)?;
-                (self.union(held, &added), ttl.map_or(old_ttl, Value::from), old_description)
+                (self.union(held, &added), ttl.or(old.ttl), &old.description)
             }
             Edit::Remove { records } => {
                 let records = &self.completed_unless_held(records, &held)?;
@@ -133,13 +136,14 @@ impl Target<'_> {
                 }
                 let rest: Vec<String> = held.into_iter().filter(|one| !self.contains(records, one)).collect();
                 if rest.is_empty() {
-                    return Ok(json!({"op": "delete", "id": id, "if_match": version}));
+                    return Ok(json!({"op": "delete", "id": old.id, "if_match": old.version}));
                 }
-                (rest, old_ttl, old_description)
+                (rest, old.ttl, &old.description)
             }
         };
         Ok(json!({
-            "op": "replace", "id": id, "if_match": version, "records": records, "ttl": ttl, "description": description,
+            "op": "replace", "id": old.id, "if_match": old.version,
+            "records": records, "ttl": ttl, "description": description,
         }))
     }
 
@@ -147,11 +151,12 @@ impl Target<'_> {
         self.completed_unless_held(typed, &[])
     }
 
-    /// An imported record may have a form that the API takes only because the recordset has it.
+    /// Completes the typed records, except those that the recordset already has in exactly that form. An import can store
+    /// a form that the API refuses for a new record, so such a record must be sent back unchanged.
     fn completed_unless_held(&self, typed: &[String], held: &[String]) -> anyhow::Result<Vec<String>> {
         let complete = |data: &String| match held.contains(data) {
             true => Ok(data.clone()),
-            false => names::record(&self.kind, data, &text(self.zone, "name")),
+            false => names::record(&self.kind, data, &self.zone.name),
         };
         typed.iter().map(complete).collect()
     }

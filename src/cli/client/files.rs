@@ -10,18 +10,65 @@ use anyhow::{Context as _, ensure};
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
 use ordain::domain::dns::name::Name;
-use ordain::domain::dns::zonefile::decode;
 use ordain::domain::dns::zonefile::import::Rules;
+use ordain::domain::dns::zonefile::{Finding, decode};
 use ordain::remote::http::encoded;
+use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::local::{LocalZone, Reading, Remarks, without_parts};
 use super::output::{printable, table, text};
 use super::refusal::Refusal;
+use super::reply::{Reply, nullable};
+use super::resources::{ServerFindings, Zone};
 use super::{Client, path};
 
 const IMPORTS: &str = "/zones/tasks/imports";
 const EXPORTS: &str = "/zones/tasks/exports";
+
+/// An import or an export that has been started.
+#[derive(Debug, Deserialize)]
+struct Started {
+    id: String,
+}
+
+/// An import or an export that has ended.
+#[derive(Debug, Deserialize)]
+pub(super) struct Task {
+    status: String,
+    #[serde(deserialize_with = "nullable")]
+    message: Option<String>,
+    /// Null if an import has failed.
+    #[serde(deserialize_with = "nullable")]
+    zone_id: Option<String>,
+    // Only an import has findings, and Designate reports none.
+    #[serde(default)]
+    errors: Vec<Finding>,
+    #[serde(default)]
+    total_errors: usize,
+    #[serde(default)]
+    warnings: Vec<Finding>,
+    #[serde(default)]
+    total_warnings: usize,
+}
+
+impl Task {
+    pub(super) fn is_complete(&self) -> bool {
+        self.status == "COMPLETE"
+    }
+
+    pub(super) fn message(&self) -> &str {
+        self.message.as_deref().unwrap_or_default()
+    }
+
+    /// The errors, and then the warnings.
+    pub(super) fn findings(&self) -> [ServerFindings<'_>; 2] {
+        [
+            ServerFindings { listed: &self.errors, total: self.total_errors },
+            ServerFindings { listed: &self.warnings, total: self.total_warnings },
+        ]
+    }
+}
 
 pub(super) async fn import_all(
     client: &Client,
@@ -34,34 +81,41 @@ pub(super) async fn import_all(
     let mut rules = Rules::default();
     rules.is_signed = !dnssec.is_empty();
     let (files, mut results) = (without_parts(files, reading), Vec::new());
+    let mut failed = 0;
     for file in &files {
         let mut refused = Remarks::default();
         let import = async {
             let local = LocalZone::read(file, name.cloned(), reading)?.with_soa();
             local.admit(rules.clone(), &mut refused.warnings)?;
             let task = import(client, &local, local.name.as_ref().map(Name::as_str), dnssec).await?;
-            let remarks = local.remarks_in(&task, rules.clone());
+            let remarks = local.remarks_in(task.findings(), rules.clone());
             if !client.json {
                 local.print(&remarks);
             }
             let waited = if wait { until_imported(client, &task).await } else { Ok(()) };
             if let Err(error) = waited {
-                return Ok((String::from("ERROR"), crate::cli::format_error_chain(&error), remarks, task));
-            } else if reading.fails(remarks.warnings.len()) && text(&task, "status") == "COMPLETE" {
+                return Ok((
+                    String::from("ERROR"),
+                    crate::cli::format_error_chain(&error),
+                    remarks,
+                    task.json,
+                ));
+            } else if reading.fails(remarks.warnings.len()) && task.is_complete() {
                 let message =
                     String::from("the zone was created, but has warnings that only the server could find");
-                return Ok((String::from("ERROR"), message, remarks, task));
+                return Ok((String::from("ERROR"), message, remarks, task.json));
             }
-            let message = match text(&task, "status").as_str() {
+            let message = match task.status.as_str() {
                 "COMPLETE" if !client.json => imported(&task),
-                _ => local.localized(&text(&task, "message")),
+                _ => local.localized(task.message()),
             };
-            anyhow::Ok((text(&task, "status"), message, remarks, task))
+            anyhow::Ok((task.status.clone(), message, remarks, task.json))
         };
         let outcome = import.await;
         let (status, message, Remarks { errors, warnings }, task) = outcome.unwrap_or_else(|error| {
             (String::from("ERROR"), crate::cli::format_error_chain(&error), refused, Value::Null)
         });
+        failed += usize::from(status != "COMPLETE");
         results.push(json!({
             "file": file.to_string_lossy(), "status": status, "message": message, "errors": errors, "warnings": warnings,
             "task": task,
@@ -70,14 +124,13 @@ pub(super) async fn import_all(
     client.print(&results, || {
         table(&[("FILE", "file"), ("STATUS", "status"), ("MESSAGE", "message")], &results)
     })?;
-    let failed = results.iter().filter(|result| text(result, "status") != "COMPLETE").count();
     ensure!(failed == 0, "{failed} of {} imports failed", files.len());
     Ok(())
 }
 
 /// The message of a complete import without its first warning, which is printed with the others.
-pub(super) fn imported(task: &Value) -> String {
-    text(task, "message").rsplit("; ").next().unwrap_or_default().to_owned()
+pub(super) fn imported(task: &Task) -> String {
+    task.message().rsplit("; ").next().unwrap_or_default().to_owned()
 }
 
 /// Returns the finished task. `name` is absolute.
@@ -86,31 +139,33 @@ pub(super) async fn import(
     local: &LocalZone<'_>,
     name: Option<&str>,
     dnssec: &Map<String, Value>,
-) -> anyhow::Result<Value> {
+) -> anyhow::Result<Reply<Task>> {
     let query = name.map(|name| format!("?name={}", encoded(name))).unwrap_or_default();
     let url = format!("{IMPORTS}{query}");
-    let task = if dnssec.is_empty() {
+    let task: Reply<Started> = if dnssec.is_empty() {
         client.upload_zone_file(&url, local.content()).await?
     } else {
         let text = decode(local.content()).map_err(|finding| anyhow::anyhow!(finding.message))?;
         client.call(Method::POST, &url, Some(json!({"zonefile": text, "dnssec": dnssec}))).await?
     };
-    client.poll(&path(IMPORTS, &task)).await?.context("the import was cancelled")
+    client.poll(&path(IMPORTS, &task.id)).await?.context("the import was cancelled")
 }
 
 /// Waits until the zone of a finished import is served, if it has made one.
-pub(super) async fn until_imported(client: &Client, task: &Value) -> anyhow::Result<()> {
-    match text(task, "status") == "COMPLETE" {
-        true => client
-            .until_served(&format!("/zones/{}", encoded(&text(task, "zone_id"))), None)
-            .await
-            .context("the zone was created, but is not served in full"),
-        false => Ok(()),
+pub(super) async fn until_imported(client: &Client, task: &Task) -> anyhow::Result<()> {
+    if !task.is_complete() {
+        return Ok(());
     }
+    let id = task.zone_id.as_deref().context("the import is complete, but its zone_id is null")?;
+    client
+        .until_served(&path("/zones", id), None)
+        .await
+        .context("the zone was created, but is not served in full")
 }
 
 pub(super) async fn export(client: &Client, zone: &str) -> anyhow::Result<()> {
-    let file = download(client, &client.zone(zone).await?).await?;
+    let zone = client.zone(zone).await?;
+    let file = download(client, &zone).await?;
     match std::io::stdout().write_all(&file) {
         Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(()),
         written => written.context("failed to write to standard output"),
@@ -119,21 +174,23 @@ pub(super) async fn export(client: &Client, zone: &str) -> anyhow::Result<()> {
 
 /// Writes each primary zone to a file of its own. Goes on after a failure.
 pub(super) async fn export_all(client: &Client, folder: &Path) -> anyhow::Result<()> {
-    // The oldest first, so that a zone keeps its file when another of its name is created.
-    let zones = client.list("/zones", &[], ("zones", "id")).await?;
+    // The list begins with the oldest zone. Of several zones with one name, the oldest therefore gets the plain file name,
+    // and keeps it from one export to the next.
+    let zones = client.list::<Zone>("/zones", &[], ("zones", "id")).await?;
     std::fs::create_dir_all(folder).with_context(|| format!("failed to create {}", folder.display()))?;
     let (mut results, mut taken) = (Vec::new(), HashSet::new());
+    let mut failed = 0;
     for zone in &zones {
-        let name = text(zone, "name");
+        let name = &zone.name;
         let mut file = None;
-        let (status, message) = if text(zone, "type") != "PRIMARY" {
+        let (status, message) = if zone.kind != "PRIMARY" {
             ("SKIPPED", String::from("not a primary zone"))
-        } else if text(zone, "action") == "DELETE" {
+        } else if zone.action == "DELETE" {
             ("SKIPPED", String::from("being deleted"))
         } else {
             let mut stem = name.to_ascii_lowercase();
             if !taken.insert(safe_name(&stem)) {
-                stem += &format!("{}.", text(zone, "id"));
+                stem += &format!("{}.", zone.id);
             }
             let target = folder.join(format!("{}zone", safe_name(&stem)));
             file = Some(target.to_string_lossy().into_owned());
@@ -142,17 +199,17 @@ pub(super) async fn export_all(client: &Client, folder: &Path) -> anyhow::Result
                 Err(error) => ("ERROR", crate::cli::format_error_chain(&error)),
             }
         };
+        failed += usize::from(status == "ERROR");
         results.push(json!({"zone": name, "file": file, "status": status, "message": message}));
     }
     results.sort_by_key(|result| text(result, "zone"));
     let columns = [("ZONE", "zone"), ("FILE", "file"), ("STATUS", "status"), ("MESSAGE", "message")];
     client.print(&results, || table(&columns, &results))?;
-    let failed = results.iter().filter(|result| text(result, "status") == "ERROR").count();
     ensure!(failed == 0, "{failed} of {} exports failed", zones.len());
     Ok(())
 }
 
-/// The name of an RFC 2317 zone has a slash.
+/// Replaces the characters of a zone's name that are unsafe in a file name, such as the slash of an RFC 2317 zone.
 fn safe_name(name: &str) -> String {
     name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.' && c != '-', "_")
 }
@@ -182,20 +239,17 @@ fn explain_forbidden(error: anyhow::Error) -> anyhow::Error {
     }
 }
 
-async fn download(client: &Client, zone: &Value) -> anyhow::Result<Bytes> {
-    let start = format!("{}/tasks/export", path("/zones", zone));
-    let path = path(EXPORTS, &client.call(Method::POST, &start, None).await.map_err(explain_forbidden)?);
+async fn download(client: &Client, zone: &Zone) -> anyhow::Result<Bytes> {
+    let start = format!("{}/tasks/export", zone.path());
+    let started = client.call::<Started>(Method::POST, &start, None).await.map_err(explain_forbidden)?;
+    let path = path(EXPORTS, &started.id);
     let file = async {
-        let task = client.poll(&path).await?.context("the export was cancelled")?;
-        ensure!(
-            text(&task, "status") == "COMPLETE",
-            "the export failed: {}",
-            printable(&text(&task, "message"))
-        );
+        let task = client.poll::<Task>(&path).await?.context("the export was cancelled")?;
+        ensure!(task.is_complete(), "the export failed: {}", printable(task.message()));
         client.download_zone_file(&format!("{path}/export")).await
     };
     let file = file.await;
-    if let Err(error) = client.call(Method::DELETE, &path, None).await {
+    if let Err(error) = client.delete(&path).await {
         crate::cli::warn(format_args!("failed to delete the export task: {error}"));
     }
     file

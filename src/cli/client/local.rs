@@ -14,13 +14,13 @@ use clap::builder::PossibleValuesParser;
 use ordain::domain::dns::name::Name;
 use ordain::domain::dns::zonefile::import::{Apex, Import, Rules, Size, WARNING_CODES};
 use ordain::domain::dns::zonefile::{Finding, Findings, Joined, Report, decode};
-use serde_json::Value;
 
 use super::absolute;
-use super::output::{items, printable, text};
+use super::output::printable;
+use super::resources::ServerFindings;
 use crate::cli::read_text;
 
-/// Stands for the warnings that have no code.
+/// The value of `--allow` that stands for the warnings that have no code.
 const UNCODED: &str = "file";
 const ADDED_SOA: &str =
     "the file has no SOA record, so the zone gets the default timers and the contact hostmaster";
@@ -77,7 +77,7 @@ impl Reading {
 
 pub(super) struct LocalZone<'a> {
     pub(super) path: &'a Path,
-    /// The name that was given, or that only the file's name tells.
+    /// The zone's name, if an option gives it or if it is taken from the file's name.
     pub(super) name: Option<Name>,
     bytes: Vec<u8>,
     /// `Err` if the file is not text.
@@ -225,15 +225,9 @@ impl<'a> LocalZone<'a> {
     }
 
     /// The findings of an import or a plan. The server lists only the first ones, so the others come from a check here.
-    pub(super) fn remarks_in(&self, reply: &Value, rules: Rules) -> Remarks {
-        let finding =
-            |one: &Value| Finding { line: text(one, "line").parse().ok(), message: text(one, "message") };
-        let [errors, warnings] =
-            ["errors", "warnings"].map(|list| Vec::from_iter(items(reply, list).iter().map(finding)));
-        let is_cut =
-            |total: &str, listed: usize| text(reply, total).parse().is_ok_and(|total: usize| total > listed);
-        let mut remarks = self.remarks(&errors, &warnings);
-        if is_cut("total_errors", errors.len()) || is_cut("total_warnings", warnings.len()) {
+    pub(super) fn remarks_in(&self, [errors, warnings]: [ServerFindings<'_>; 2], rules: Rules) -> Remarks {
+        let mut remarks = self.remarks(errors.listed, warnings.listed);
+        if errors.total > errors.listed.len() || warnings.total > warnings.listed.len() {
             let (_, own) = self.check(rules, |_| true);
             for (listed, more) in [(&mut remarks.errors, own.errors), (&mut remarks.warnings, own.warnings)] {
                 let known: HashSet<String> = listed.iter().cloned().collect();

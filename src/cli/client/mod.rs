@@ -17,9 +17,12 @@ mod keys;
 mod local;
 pub(super) mod names;
 mod output;
+mod plan;
 pub(super) mod quota;
 pub(super) mod record;
 mod refusal;
+mod reply;
+mod resources;
 pub(super) mod token;
 mod transfer_key;
 mod update_key;
@@ -36,11 +39,14 @@ use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::{Method, StatusCode};
 use ordain::domain::ids::ZoneId;
 use ordain::remote::http::{Answer, Ask, HttpClient, Token, encoded};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use self::output::{Column, printable, table, text};
 use self::refusal::Refusal;
+use self::reply::{Reply, UnexpectedReply, Unread};
+use self::resources::{Applied, NameserverStatus, Page, Progress, Zone};
 
 const MAX_RESPONSE_BYTES: usize = 1 << 30;
 const FIRST_POLL_DELAY: Duration = Duration::from_millis(10);
@@ -92,7 +98,7 @@ fn read_token(path: &Path) -> anyhow::Result<String> {
 }
 
 impl Connection {
-    /// Acts on all projects, or else on the token's.
+    /// Makes the requests act on all projects if `all_projects` is set, and otherwise on the token's project.
     fn covering(self, all_projects: bool) -> Self {
         let all = (HeaderName::from_static("x-auth-all-projects"), HeaderValue::from_static("true"));
         Self { project_header: all_projects.then_some(all), ..self }
@@ -124,7 +130,7 @@ impl Connection {
     }
 }
 
-/// Paths are relative to `/v2`.
+/// Sends requests to the API. The paths that its methods take are relative to `/v2`.
 struct Client {
     http: HttpClient,
     base: String,
@@ -148,16 +154,41 @@ impl Client {
         answer.with_context(|| format!("no answer from {}", self.base))
     }
 
-    async fn call(&self, method: Method, path: &str, body: Option<Value>) -> anyhow::Result<Value> {
-        parse(self.send(method, path, None, body.map(|body| body.to_string().into())).await?)
+    async fn call<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<Value>,
+    ) -> anyhow::Result<Reply<T>> {
+        let answer = self.send(method.clone(), path, None, body.map(|body| body.to_string().into())).await?;
+        Ok(Reply::read(&method, path, parse(answer)?)?)
     }
 
-    async fn get(&self, path: &str) -> anyhow::Result<Value> {
+    async fn get<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Reply<T>> {
         self.call(Method::GET, path, None).await
     }
 
-    async fn upload_zone_file(&self, path: &str, file: Vec<u8>) -> anyhow::Result<Value> {
-        parse(self.send(Method::POST, path, Some((CONTENT_TYPE, ZONE_FILE)), Some(file.into())).await?)
+    /// Like [`Self::get`], but returns `None` if the resource does not exist.
+    async fn get_if_found<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Option<Reply<T>>> {
+        let is_not_found = |refusal: &Refusal| refusal.status == StatusCode::NOT_FOUND;
+        match self.get(path).await {
+            Err(error) if error.downcast_ref().is_some_and(is_not_found) => Ok(None),
+            found => found.map(Some),
+        }
+    }
+
+    async fn delete(&self, path: &str) -> anyhow::Result<()> {
+        self.call::<Unread>(Method::DELETE, path, None).await.map(drop)
+    }
+
+    async fn upload_zone_file<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        file: Vec<u8>,
+    ) -> anyhow::Result<Reply<T>> {
+        let answer =
+            self.send(Method::POST, path, Some((CONTENT_TYPE, ZONE_FILE)), Some(file.into())).await?;
+        Ok(Reply::read(&Method::POST, path, parse(answer)?)?)
     }
 
     async fn download_zone_file(&self, path: &str) -> anyhow::Result<Bytes> {
@@ -165,64 +196,60 @@ impl Client {
     }
 
     /// Reads all pages of a list. `key` names its items, and `marker` the field that pages continue after.
-    async fn list(
+    async fn list<T: DeserializeOwned>(
         &self,
         path: &str,
         filters: &[(&str, Option<&str>)],
-        (key, marker): (&str, &str),
-    ) -> anyhow::Result<Vec<Value>> {
+        (key, marker): (&'static str, &'static str),
+    ) -> anyhow::Result<Vec<Reply<T>>> {
         let filters =
             filters.iter().filter_map(|(name, value)| Some(format!("&{name}={}", encoded((*value)?))));
         let first = format!("{path}?limit=max{}", filters.collect::<String>());
+        let missing = |field| UnexpectedReply::missing(&Method::GET, path, field);
         let (mut items, mut next) = (Vec::new(), first.clone());
         loop {
-            let page = self.get(&next).await?;
-            let found = page
-                .get(key)
-                .and_then(Value::as_array)
-                .with_context(|| format!("the answer has no {key}"))?;
-            items.extend_from_slice(found);
-            match found.last().filter(|_| page.pointer("/links/next").is_some()) {
-                Some(last) => next = format!("{first}&marker={}", encoded(&text(last, marker))),
-                None => return Ok(items),
+            let page = self.get::<Page>(&next).await?;
+            let found = page.json.get(key).and_then(Value::as_array).ok_or_else(|| missing(key))?;
+            for item in found {
+                items.push(Reply::read(&Method::GET, path, item.clone())?);
             }
+            let Some(last) = found.last().filter(|_| page.links.next.is_some()) else { return Ok(items) };
+            let after = text(last, marker);
+            if after.is_empty() {
+                return Err(missing(marker).into());
+            }
+            next = format!("{first}&marker={}", encoded(&after));
         }
     }
 
     /// Finds a zone by its id, its name or, for a reverse zone, its network.
-    async fn zone(&self, name: &str) -> anyhow::Result<Value> {
+    async fn zone(&self, name: &str) -> anyhow::Result<Reply<Zone>> {
         if let Ok(id) = name.parse::<ZoneId>() {
             return self.get(&format!("/zones/{id}")).await;
         }
         let name = names::zone(name)?;
-        let mut found = self.list("/zones", &[("name", Some(&name))], ("zones", "id")).await?;
-        found.retain(|zone| text(zone, "name").eq_ignore_ascii_case(&name));
+        let mut found = self.list::<Zone>("/zones", &[("name", Some(&name))], ("zones", "id")).await?;
+        found.retain(|zone| zone.name.eq_ignore_ascii_case(&name));
         ensure!(found.len() < 2, "{} zones are named {name}; use an id from `ordain zone list`", found.len());
         found.pop().with_context(|| format!("there is no zone {name}"))
     }
 
-    /// Polls a resource while its status is PENDING. Returns `None` if it is gone.
-    async fn poll(&self, path: &str) -> anyhow::Result<Option<Value>> {
+    /// Polls a zone or a task while its status is PENDING. Returns `None` if it is gone.
+    async fn poll<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Option<Reply<T>>> {
         let (deadline, mut delay) = (Instant::now() + self.timeout, FIRST_POLL_DELAY);
         loop {
-            let answer = self.send(Method::GET, path, None, None).await?;
-            if answer.status == StatusCode::NOT_FOUND {
-                return Ok(None);
-            }
-            let resource = parse(answer)?;
-            if text(&resource, "status") != "PENDING" {
-                return Ok(Some(resource));
+            let Some(resource) = self.get_if_found::<Progress>(path).await? else { return Ok(None) };
+            if resource.status != "PENDING" {
+                return Ok(Some(Reply::read(&Method::GET, path, resource.json)?));
             }
             if Instant::now() >= deadline {
-                // Only zones have a pool, and a zone shows its own reason only in ERROR.
-                let status = match resource.get("pool_id") {
-                    Some(_) => self.get(&format!("{path}/nameservers/status")).await.unwrap_or_default(),
-                    None => Value::Null,
-                };
+                // A zone has a `status_reason` only in ERROR, so the reason of a PENDING one takes another request.
+                let status =
+                    if resource.pool_id.is_some() { self.nameserver_status(path).await } else { None };
                 bail!(
                     "accepted, but still PENDING after {} s{}",
                     self.timeout.as_secs(),
-                    because(&status, "reason")
+                    because(status.as_ref().and_then(|status| status.reason.as_deref()))
                 );
             }
             sleep(delay).await;
@@ -230,26 +257,32 @@ impl Client {
         }
     }
 
-    /// Waits until a zone is ACTIVE, and returns it.
-    async fn until_active(&self, zone: &str) -> anyhow::Result<Value> {
-        let zone = self.poll(zone).await?.context("the zone was deleted in the meantime")?;
-        let status = text(&zone, "status");
+    /// Reads the state of the zone at this path on its name servers. A failure gives `None` and does not fail the command,
+    /// because the token may lack the right to read that state.
+    async fn nameserver_status(&self, zone: &str) -> Option<Reply<NameserverStatus>> {
+        self.get(&format!("{zone}/nameservers/status")).await.ok()
+    }
+
+    /// Waits until the zone at this path is ACTIVE, and returns it.
+    async fn until_active(&self, zone: &str) -> anyhow::Result<Reply<Zone>> {
+        let zone = self.poll::<Zone>(zone).await?.context("the zone was deleted in the meantime")?;
         ensure!(
-            status == "ACTIVE",
-            "accepted, but the zone is {status} and has not reached the name servers{}",
-            because(&zone, "status_reason")
+            zone.status == "ACTIVE",
+            "accepted, but the zone is {} and has not reached the name servers{}",
+            zone.status,
+            because(zone.status_reason.as_deref())
         );
         Ok(zone)
     }
 
     /// Posts a change set or a rollback to `action` of a zone, and prints what changed.
-    async fn change(&self, zone: &Value, action: &str, body: Value, wait: bool) -> anyhow::Result<()> {
-        let done = self.call(Method::POST, &format!("{}/{action}", path("/zones", zone)), Some(body)).await?;
+    async fn change(&self, zone: &Zone, action: &str, body: Value, wait: bool) -> anyhow::Result<()> {
+        let done = self.call(Method::POST, &format!("{}/{action}", zone.path()), Some(body)).await?;
         self.print_changes(zone, &done, wait).await
     }
 
     /// Prints the result of a change set, after the name servers have it if `wait` is set.
-    async fn print_changes(&self, zone: &Value, done: &Value, wait: bool) -> anyhow::Result<()> {
+    async fn print_changes(&self, zone: &Zone, done: &Reply<Applied>, wait: bool) -> anyhow::Result<()> {
         const COLUMNS: [Column; 5] = [
             ("RESULT", "result"),
             ("NAME", "recordset/name"),
@@ -257,13 +290,13 @@ impl Client {
             ("TTL", "recordset/ttl"),
             ("RECORDS", "recordset/records"),
         ];
-        for warning in output::items(done, "warnings") {
-            crate::cli::warn(printable(&text(warning, "message")));
+        for warning in &done.warnings {
+            crate::cli::warn(printable(&warning.message));
         }
         if wait {
-            self.until_served(&path("/zones", zone), Some(done)).await?;
+            self.until_served(&zone.path(), Some(done.changes.as_slice())).await?;
         }
-        self.print(done, || table(&COLUMNS, output::items(done, "changes")))
+        self.print(done, || table(&COLUMNS, output::items(&done.json, "changes")))
     }
 
     fn print(&self, json: &impl serde::Serialize, plain: impl FnOnce() -> String) -> anyhow::Result<()> {
@@ -272,14 +305,16 @@ impl Client {
 }
 
 /// The path of a resource in its collection.
-fn path(collection: &str, resource: &Value) -> String {
-    format!("{collection}/{}", encoded(&text(resource, "id")))
+fn path(collection: &str, id: &str) -> String {
+    format!("{collection}/{}", encoded(id))
 }
 
-/// The reason in a field, as the end of a message. Empty if there is none.
-fn because(resource: &Value, field: &str) -> String {
-    let reason = text(resource, field);
-    if reason.is_empty() { reason } else { format!(": {}", printable(&reason)) }
+/// A reason as the end of a message, with a colon before it. Empty if there is none.
+fn because(reason: Option<&str>) -> String {
+    reason
+        .filter(|reason| !reason.is_empty())
+        .map(|reason| format!(": {}", printable(reason)))
+        .unwrap_or_default()
 }
 
 /// Prints a line on standard error.

@@ -1,6 +1,11 @@
 //! Formats the API's JSON as tables.
 //!
+//! A field that is missing prints as an empty one. Commands therefore never decide by these functions, but by the typed
+//! fields of a [`super::reply::Reply`].
+//!
 //! Invariant: control characters, which other users may have stored, never reach the terminal.
+
+use std::borrow::Borrow;
 
 use serde_json::Value;
 
@@ -33,9 +38,9 @@ pub(super) fn printable(text: &str) -> String {
 }
 
 /// One line for each item, below the headings.
-pub(super) fn table(columns: &[Column], items: &[Value]) -> String {
+pub(super) fn table<T: Borrow<Value>>(columns: &[Column], items: &[T]) -> String {
     let headings = columns.iter().map(|(heading, _)| (*heading).to_owned()).collect();
-    let row = |item| columns.iter().map(|(_, path)| text(item, path)).collect();
+    let row = |item: &T| columns.iter().map(|(_, path)| text(item.borrow(), path)).collect();
     aligned(std::iter::once(headings).chain(items.iter().map(row)))
 }
 

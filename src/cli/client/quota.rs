@@ -5,9 +5,11 @@ use clap::{Args, Subcommand};
 use hyper::Method;
 use ordain::domain::tenancy::quota::Resource;
 use ordain::remote::http::encoded;
+use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use super::output::{table, text};
+use super::output::table;
+use super::resources::Session;
 use super::{Client, Connection};
 
 const UNLIMITED: i64 = -1;
@@ -56,6 +58,43 @@ pub(in crate::cli) struct Limits {
     api_export_size: Option<i64>,
 }
 
+/// One value for each quota.
+#[derive(Debug, Deserialize)]
+struct Quotas<T> {
+    zones: T,
+    zone_recordsets: T,
+    zone_records: T,
+    recordset_records: T,
+    api_export_size: T,
+}
+
+impl<T> Quotas<T> {
+    const fn of(&self, resource: Resource) -> &T {
+        match resource {
+            Resource::Zones => &self.zones,
+            Resource::ZoneRecordsets => &self.zone_recordsets,
+            Resource::ZoneRecords => &self.zone_records,
+            Resource::RecordsetRecords => &self.recordset_records,
+            Resource::ApiExportSize => &self.api_export_size,
+        }
+    }
+}
+
+#[derive(Debug, Deserialize)]
+struct Usage {
+    /// Negative if there is no limit.
+    limit: i64,
+    /// Null if the server does not count it.
+    used: Option<u64>,
+    /// The zone that uses the most of a quota for each zone.
+    zone: Option<LargestZone>,
+}
+
+#[derive(Debug, Deserialize)]
+struct LargestZone {
+    name: String,
+}
+
 fn limit(text: &str) -> Result<i64, String> {
     let number = if text == "unlimited" { Some(UNLIMITED) } else { text.parse::<i32>().ok().map(i64::from) };
     number
@@ -72,16 +111,17 @@ impl QuotaCommand {
             Self::Set { limits, project: Project { project, api } } => api.run(async |client| {
                 let (project, wanted) = (selector(client, project).await?, limits.members());
                 let body = Some(wanted.clone().into());
-                let quotas = client.call(Method::PATCH, &format!("/quotas/{project}"), body).await?;
+                let quotas = client.call::<Quotas<i64>>(Method::PATCH, &format!("/quotas/{project}"), body).await?;
+ let is_stored = |resource: Resource| wanted.get(resource.as_str()).is_none_or(|limit| limit.as_i64() == Some(*quotas.of(resource)));
                 ensure!(
-                    wanted.iter().all(|(name, limit)| quotas.get(name) == Some(limit)),
+                    Resource::ALL.into_iter().all(is_stored),
                     "the server keeps no quotas for single projects; change [central.quotas] in its configuration"
                 );
                 print(client, &project).await
             }),
             Self::Reset(Project { project, api }) => api.run(async |client| {
                 let project = selector(client, project).await?;
-                client.call(Method::DELETE, &format!("/quotas/{project}"), None).await?;
+                client.delete(&format!("/quotas/{project}")).await?;
                 print(client, &project).await
             }),
         }
@@ -104,20 +144,21 @@ impl Limits {
     }
 }
 
-/// The end of a URL for a project. Another project needs `all_projects`, which policy refuses to most callers.
+/// The end of the URL of a project's quotas: its id, and `all_projects` if it is not the caller's own project. The flag is
+/// left out otherwise, because policy refuses it to most callers.
 async fn selector(client: &Client, project: Option<String>) -> anyhow::Result<String> {
-    let own = text(&client.get("/session").await?, "project_id");
+    let own = client.get::<Session>("/session").await?.project_id.clone().unwrap_or_default();
     let project = project.unwrap_or_else(|| own.clone());
     ensure!(!project.is_empty(), "name a project with --project");
     Ok(format!("{}{}", encoded(&project), if project == own { "" } else { "?all_projects=true" }))
 }
 
 async fn print(client: &Client, project: &str) -> anyhow::Result<()> {
-    let usage = client.get(&format!("/quota_usage/{project}")).await?;
+    let usage = client.get::<Quotas<Usage>>(&format!("/quota_usage/{project}")).await?;
     let rows = Resource::ALL.map(|resource| {
-        let field = |name: &str| text(&usage, &format!("{}/{name}", resource.as_str()));
-        let limit = if field("limit").starts_with('-') { String::from("unlimited") } else { field("limit") };
-        json!({"quota": resource.as_str(), "limit": limit, "used": field("used"), "zone": field("zone/name")})
+        let Usage { limit, used, zone } = usage.of(resource);
+        let limit = if *limit < 0 { String::from("unlimited") } else { limit.to_string() };
+        json!({"quota": resource.as_str(), "limit": limit, "used": used, "zone": zone.as_ref().map(|zone| &zone.name)})
     });
     let columns = [("QUOTA", "quota"), ("LIMIT", "limit"), ("USED", "used"), ("LARGEST ZONE", "zone")];
     client.print(&usage, || table(&columns, &rows))

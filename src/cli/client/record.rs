@@ -6,9 +6,10 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use super::edit::{Edit, Target};
-use super::output::{Column, printable, table, text};
+use super::output::{Column, printable, table};
 use super::refusal::Refusal;
-use super::{Changing, Connection, names, path};
+use super::resources::{self, Zone};
+use super::{Changing, Connection, names};
 
 const COLUMNS: [Column; 5] =
     [("NAME", "name"), ("TYPE", "type"), ("TTL", "ttl"), ("STATUS", "status"), ("RECORDS", "records")];
@@ -97,16 +98,14 @@ impl RecordCommand {
             Self::List { zone, name, kind, api } => api.run(async |client| {
                 let zone = client.zone(&zone).await?;
                 let kind = kind.map(|kind| kind.to_uppercase());
-                let name = name
-                    .map(|name| names::owner(&name, kind.as_deref(), &text(&zone, "name")))
-                    .transpose()?;
+                let name = name.map(|name| names::owner(&name, kind.as_deref(), &zone.name)).transpose()?;
                 let filters =
                     [("name", name.as_deref()), ("type", kind.as_deref()), ("sort_key", Some("name"))];
-                let list = format!("{}/recordsets", path("/zones", &zone));
-                let sets = client.list(&list, &filters, ("recordsets", "id")).await?;
+                let list = format!("{}/recordsets", zone.path());
+                let sets = client.list::<resources::Recordset>(&list, &filters, ("recordsets", "id")).await?;
                 client.print(&sets, || table(&COLUMNS, &sets))?;
-                // On standard error, because scripts read the table.
-                for note in sets.iter().filter(|_| !client.json).filter_map(alias_note) {
+                // The note goes to standard error, because scripts parse the table on standard output.
+                for note in sets.iter().filter(|_| !client.json).filter_map(|set| alias_note(set)) {
                     drop(writeln!(io::stderr(), "{}", printable(&note)));
                 }
                 Ok(())
@@ -134,12 +133,13 @@ impl RecordCommand {
 }
 
 impl Recordset {
-    fn target<'a>(&self, zone: &'a Value) -> anyhow::Result<Target<'a>> {
+    fn target<'a>(&self, zone: &'a Zone) -> anyhow::Result<Target<'a>> {
         let kind = self.kind.to_uppercase();
-        Ok(Target { zone, name: names::owner(&self.name, Some(&kind), &text(zone, "name"))?, kind })
+        Ok(Target { zone, name: names::owner(&self.name, Some(&kind), &zone.name)?, kind })
     }
 
-    /// Upserts the recordset with the fields of `content`, and deletes what ALIAS excludes or is excluded by.
+    /// Upserts the recordset with the fields of `content`. An ALIAS cannot share its name with A, AAAA or CNAME, so the
+    /// same change set deletes those recordsets for a new ALIAS, or the ALIAS for one of those types.
     fn replace(
         &self,
         records: &[String],
@@ -150,11 +150,12 @@ impl Recordset {
             let zone = client.zone(&self.zone).await?;
             let target = self.target(&zone)?;
             let (records, Target { name, kind, .. }) = (target.completed(records)?, target);
-            let list = format!("{}/recordsets", path("/zones", &zone));
-            let mut present =
-                client.list(&list, &[("name", Some(name.as_str()))], ("recordsets", "id")).await?;
-            present.retain(|set| text(set, "name").eq_ignore_ascii_case(&name));
-            let has = |kind: &str| present.iter().any(|set| text(set, "type") == kind);
+            let list = format!("{}/recordsets", zone.path());
+            let mut present = client
+                .list::<resources::Recordset>(&list, &[("name", Some(name.as_str()))], ("recordsets", "id"))
+                .await?;
+            present.retain(|set| set.name.eq_ignore_ascii_case(&name));
+            let has = |kind: &str| present.iter().any(|set| set.kind == kind);
             let excluded: &[&str] = match kind.as_str() {
                 "ALIAS" if !has("ALIAS") => &["A", "AAAA", "CNAME"],
                 "A" | "AAAA" | "CNAME" => &["ALIAS"],
@@ -177,16 +178,16 @@ impl Recordset {
             let zone = client.zone(&self.zone).await?;
             let (mut done, old) = self.target(&zone)?.edit(client, edit).await?;
             let is_set = matches!(edit, Edit::Set { .. });
-            // On standard error, because scripts read the table.
+            // The note goes to standard error, because scripts parse the table on standard output.
             if let Some(old) = &old
                 && is_set
                 && !client.json
-                && text(&done, "changes/0/result") == "updated"
+                && done.changes.first().is_some_and(|change| change.result == "updated")
             {
                 drop(writeln!(io::stderr(), "replaced: {}", printable(&describe(old))));
             }
-            if let Some(change) = done.pointer_mut("/changes/0").and_then(Value::as_object_mut) {
-                change.insert("old".into(), old.into());
+            if let Some(change) = done.json.pointer_mut("/changes/0").and_then(Value::as_object_mut) {
+                change.insert("old".into(), old.map(|old| old.json).into());
                 if is_set {
                     change.insert("op".into(), "upsert".into());
                 }
@@ -197,18 +198,18 @@ impl Recordset {
 }
 
 /// A line about an ALIAS that does not have its target's addresses.
-pub(super) fn alias_note(set: &Value) -> Option<String> {
-    let (name, error) = (text(set, "name"), text(set, "alias/error"));
-    match text(set, "alias/state").as_str() {
-        "" | "resolved" => None,
-        state if error.is_empty() => Some(format!("{name} ALIAS is {state}")),
-        state => Some(format!("{name} ALIAS is {state}: {error}")),
-    }
+pub(super) fn alias_note(set: &resources::Recordset) -> Option<String> {
+    let alias = set.alias.as_ref().filter(|alias| alias.state != "resolved")?;
+    Some(match alias.error.as_deref().unwrap_or_default() {
+        "" => format!("{} ALIAS is {}", set.name, alias.state),
+        error => format!("{} ALIAS is {}: {error}", set.name, alias.state),
+    })
 }
 
 /// A recordset's records, with its TTL and description if it has them.
-fn describe(set: &Value) -> String {
-    let extras = [("TTL", text(set, "ttl")), ("description:", text(set, "description"))];
+fn describe(set: &resources::Recordset) -> String {
+    let ttl = set.ttl.map(|ttl| ttl.to_string()).unwrap_or_default();
+    let extras = [("TTL", ttl.as_str()), ("description:", set.description.as_deref().unwrap_or_default())];
     let extras = extras.into_iter().filter(|(_, value)| !value.is_empty());
-    extras.fold(text(set, "records"), |all, (label, value)| format!("{all} ({label} {value})"))
+    extras.fold(set.records.join(", "), |all, (label, value)| format!("{all} ({label} {value})"))
 }

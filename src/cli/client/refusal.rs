@@ -1,4 +1,7 @@
 //! An error response of the API.
+//!
+//! The body has no type, because a proxy may send anything. If a field is missing, the request has still failed and only
+//! the explanation is shorter.
 
 use std::fmt;
 
@@ -41,7 +44,7 @@ fn message(error: &Value) -> String {
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The commands send change sets, which their users need not know.
+        // Users do not see that a command sends a change set, so this error type would only confuse them.
         let kind = Some(text(&self.body, "type")).filter(|kind| kind != "invalid_changeset");
         let mut parts = vec![self.status.to_string(), kind.unwrap_or_default(), message(&self.body)];
         parts.extend(self.details().iter().map(message));

@@ -1,5 +1,7 @@
 //! `ordain token` over the API.
 
+use std::collections::HashSet;
+
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
@@ -8,9 +10,13 @@ use hyper::header::{HeaderName, HeaderValue};
 use ordain::domain::dns::name::Name;
 use ordain::domain::ids::StaticTokenId;
 use ordain::domain::zone::update::key::Grant;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::output::{Column, fields, printable, table, text};
+use super::creator::Credential;
+use super::output::{Column, fields, printable, table};
+use super::reply::{Reply, nullable};
+use super::resources::{Session, Zone};
 use super::{Client, Connection, creator, path};
 
 const COLUMNS: [Column; 9] = [
@@ -62,6 +68,35 @@ pub(in crate::cli) struct Selection {
     all_projects: bool,
 }
 
+type Token = Reply<Credential<TokenDetails>>;
+
+#[derive(Debug, Clone, Deserialize)]
+struct TokenDetails {
+    /// Null if the token covers all zones of its project.
+    #[serde(deserialize_with = "nullable")]
+    rules: Option<Vec<Rule>>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+struct Rule {
+    zone_id: String,
+    /// Null allows all names.
+    #[serde(deserialize_with = "nullable")]
+    names: Option<Vec<String>>,
+    /// Null allows all types.
+    #[serde(deserialize_with = "nullable")]
+    types: Option<Vec<String>>,
+}
+
+#[derive(Deserialize)]
+struct NewToken {
+    #[serde(rename = "token")]
+    secret: String,
+    /// Missing if there are none.
+    #[serde(default)]
+    warnings: Vec<String>,
+}
+
 impl Connection {
     /// Whether an option asks for what only the API provides.
     pub(in crate::cli) const fn wants_json(&self) -> bool {
@@ -85,9 +120,9 @@ impl Connection {
             let (mut rules, mut apexes) = (Vec::new(), Vec::new());
             for zone in &zones {
                 let zone = client.zone(zone).await?;
-                let apex = Name::parse(&text(&zone, "name"))?;
+                let apex = Name::parse(&zone.name)?;
                 let own = names.as_deref().map(|all| patterns_in(all, &apex)).transpose()?;
-                rules.push(json!({"zone_id": text(&zone, "id"), "names": own, "types": types}));
+                rules.push(json!({"zone_id": zone.id, "names": own, "types": types}));
                 apexes.push(apex);
             }
             for pattern in names.iter().flatten() {
@@ -98,11 +133,11 @@ impl Connection {
             }
             body.insert("rules".into(), json!((!zones.is_empty()).then_some(rules)));
             body.insert("networks".into(), json!(networks));
-            let token = client.call(Method::POST, "/tokens", Some(body.into())).await?;
-            for warning in token.get("warnings").and_then(Value::as_array).into_iter().flatten() {
-                crate::cli::warn(printable(warning.as_str().unwrap_or_default()));
+            let token = client.call::<NewToken>(Method::POST, "/tokens", Some(body.into())).await?;
+            for warning in &token.warnings {
+                crate::cli::warn(printable(warning));
             }
-            client.print(&token, || format!("{}\n", printable(&text(&token, "token"))))
+            client.print(&token, || format!("{}\n", printable(&token.secret)))
         })
     }
 
@@ -116,9 +151,10 @@ impl Connection {
     pub(in crate::cli) fn show_token(self, name: &str, selection: &Selection) -> anyhow::Result<()> {
         self.covering(selection.all_projects).run(async |client| {
             let token = selection.find(client, name).await?;
-            let mut shown = token.clone();
-            for rule in shown.get_mut("rules").and_then(Value::as_array_mut).into_iter().flatten() {
-                *rule = describe(client, rule).await?.into();
+            let mut shown = token.json.clone();
+            let shown_rules = shown.get_mut("rules").and_then(Value::as_array_mut).into_iter().flatten();
+            for (shown_rule, rule) in shown_rules.zip(token.details.rules.iter().flatten()) {
+                *shown_rule = describe(client, rule).await?.into();
             }
             client.print(&token, || fields(&shown))
         })
@@ -139,17 +175,17 @@ impl Connection {
             ensure!(!tokens.is_empty(), "there is no token that this user made");
             if tokens.len() > 1 {
                 // The caller's own token goes last, because every request after its revocation is refused.
-                let own = text(&client.get("/session").await?, "token_id");
-                tokens.sort_by_key(|token| text(token, "id") == own);
+                let session = client.get::<Session>("/session").await?;
+                tokens.sort_by_key(|token| session.token_id.as_ref() == Some(&token.id));
             }
-            let plain = |done: &[Value]| if name.is_some() { String::new() } else { token_table(done) };
-            creator::revoke(client, &tokens, |token| path("/tokens", token), plain).await
+            let plain = |done: &[Token]| if name.is_some() { String::new() } else { token_table(done) };
+            creator::revoke(client, &tokens, |token| path("/tokens", &token.id), plain).await
         })
     }
 }
 
 impl Selection {
-    async fn list(&self, client: &Client) -> anyhow::Result<Vec<Value>> {
+    async fn list(&self, client: &Client) -> anyhow::Result<Vec<Token>> {
         let tokens = self.of_all_users(client).await?;
         Ok(match &self.created_by {
             Some(user) => creator::of_any_user(tokens, user),
@@ -157,15 +193,15 @@ impl Selection {
         })
     }
 
-    async fn of_all_users(&self, client: &Client) -> anyhow::Result<Vec<Value>> {
+    async fn of_all_users(&self, client: &Client) -> anyhow::Result<Vec<Token>> {
         client.list("/tokens", &[("kind", self.sign_ins.then_some("sign_in"))], ("tokens", "id")).await
     }
 
     /// Finds a token by its name or id.
-    async fn find(&self, client: &Client, name: &str) -> anyhow::Result<Value> {
+    async fn find(&self, client: &Client, name: &str) -> anyhow::Result<Token> {
         let id = name.parse::<StaticTokenId>().ok().map(|id| id.to_string());
         let mut found = self.list(client).await?;
-        found.retain(|token| text(token, "name") == name || id == Some(text(token, "id")));
+        found.retain(|token| token.name == name || id.as_ref() == Some(&token.id));
         ensure!(
             found.len() < 2,
             "{} tokens are named {name}; use an id from `ordain token list`",
@@ -182,40 +218,31 @@ fn patterns_in<'a>(all: &'a [String], apex: &Name) -> anyhow::Result<Vec<&'a Str
     Ok(own)
 }
 
-fn token_table(tokens: &[Value]) -> String {
+fn token_table(tokens: &[Token]) -> String {
     table(&COLUMNS, &Vec::from_iter(tokens.iter().map(with_zone_count)))
 }
 
 /// Adds the field `zones`: the number of zones that the token's rules name, or `all`.
-fn with_zone_count(token: &Value) -> Value {
-    let count = |rules: &Vec<Value>| {
-        rules
-            .iter()
-            .map(|rule| text(rule, "zone_id"))
-            .collect::<std::collections::HashSet<_>>()
-            .len()
-            .to_string()
+fn with_zone_count(token: &Token) -> Value {
+    let zones = match &token.details.rules {
+        Some(rules) => rules.iter().map(|rule| &rule.zone_id).collect::<HashSet<_>>().len().to_string(),
+        None => String::from("all"),
     };
-    let zones = token.get("rules").and_then(Value::as_array).map_or_else(|| String::from("all"), count);
-    let mut row = token.as_object().cloned().unwrap_or_default();
+    let mut row = token.json.as_object().cloned().unwrap_or_default();
     row.insert("zones".into(), zones.into());
     row.into()
 }
 
 /// A rule in words, with its zone's name.
-async fn describe(client: &Client, rule: &Value) -> anyhow::Result<String> {
-    let id = text(rule, "zone_id");
-    let answer = client.send(Method::GET, &path("/zones", &json!({"id": id})), None, None).await?;
-    let zone = match answer.status {
-        hyper::StatusCode::NOT_FOUND => format!("{id}, which is gone"),
-        _ => text(&super::parse(answer)?, "name"),
+async fn describe(client: &Client, rule: &Rule) -> anyhow::Result<String> {
+    let zone = match client.get_if_found::<Zone>(&path("/zones", &rule.zone_id)).await? {
+        Some(zone) => zone.name.clone(),
+        None => format!("{}, which is gone", rule.zone_id),
     };
-    let part = |field| match rule.get(field) {
-        Some(Value::Array(_)) => text(rule, field),
-        _ => format!("all {field}"),
-    };
-    Ok(match part("types") {
-        types if types.is_empty() => format!("{zone} (read only)"),
-        types => format!("{zone} ({types} at {})", part("names")),
+    let names = rule.names.as_ref().map_or_else(|| String::from("all names"), |names| names.join(", "));
+    Ok(match &rule.types {
+        Some(types) if types.is_empty() => format!("{zone} (read only)"),
+        Some(types) => format!("{zone} ({} at {names})", types.join(", ")),
+        None => format!("{zone} (all types at {names})"),
     })
 }

@@ -6,10 +6,11 @@ use base64::engine::general_purpose::STANDARD;
 use clap::Subcommand;
 use hyper::Method;
 use ordain::domain::dns::name::Name;
-use serde_json::{Value, json};
+use serde::Deserialize;
+use serde_json::json;
 
-use super::output::text;
-use super::update_key::key_file;
+use super::reply::nullable;
+use super::update_key::KeyWithSecret;
 use super::{Connection, absolute, path};
 
 #[derive(Debug, Subcommand)]
@@ -34,11 +35,20 @@ pub(in crate::cli) enum TransferKeyRequest {
     },
 }
 
+#[derive(Debug, Deserialize)]
+struct TsigKey {
+    id: String,
+    name: String,
+    /// The id of the zone, for a key with the scope ZONE.
+    #[serde(deserialize_with = "nullable")]
+    resource_id: Option<String>,
+}
+
 impl TransferKeyRequest {
     pub(super) fn run(self) -> anyhow::Result<()> {
         match self {
             Self::Create { zone, name, api } => api.run(async |client| {
-                // The API takes any name, and mdns ignores a key whose name is invalid.
+                // The client checks the name, because the API accepts any, and mdns would then ignore the key.
                 let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
                 ensure!(
                     is_plain && Name::parse(&absolute(&name)).is_ok_and(|name| !name.is_root()),
@@ -46,7 +56,7 @@ impl TransferKeyRequest {
                 );
                 let zone = client.zone(&zone).await?;
                 ensure!(
-                    text(&zone, "type") == "PRIMARY",
+                    zone.kind == "PRIMARY",
                     "only a primary zone can get a transfer key: a secondary zone would use it towards its masters"
                 );
                 let body = json!({
@@ -54,21 +64,21 @@ impl TransferKeyRequest {
                     "algorithm": "hmac-sha256",
                     "secret": STANDARD.encode(rand::random::<[u8; 32]>()),
                     "scope": "ZONE",
-                    "resource_id": text(&zone, "id"),
+                    "resource_id": zone.id,
                 });
-                let key = client.call(Method::POST, "/tsigkeys", Some(body)).await?;
-                client.print(&key, || key_file(&key))
+                let key = client.call::<KeyWithSecret>(Method::POST, "/tsigkeys", Some(body)).await?;
+                client.print(&key, || key.file())
             }),
             Self::Delete { zone, name, api } => api.run(async |client| {
-                let id = text(&client.zone(&zone).await?, "id");
-                let is_meant = |key: &&Value| {
-                    text(key, "resource_id") == id
-                        && absolute(&text(key, "name")).eq_ignore_ascii_case(&absolute(&name))
+                let id = Some(client.zone(&zone).await?.id.clone());
+                let is_meant = |key: &TsigKey| {
+                    key.resource_id == id
+                        && absolute(&key.name).eq_ignore_ascii_case(&absolute(&name))
                 };
-                let keys = client.list("/tsigkeys", &[("scope", Some("ZONE"))], ("tsigkeys", "id")).await?;
-                let key = keys.iter().find(is_meant);
+                let keys = client.list::<TsigKey>("/tsigkeys", &[("scope", Some("ZONE"))], ("tsigkeys", "id")).await?;
+                let key = keys.iter().find(|key| is_meant(key));
                 let key = key.with_context(|| format!("the zone {zone} has no transfer key {name}"))?;
-                client.call(Method::DELETE, &path("/tsigkeys", key), None).await.map(drop)
+                client.delete(&path("/tsigkeys", &key.id)).await
             }),
         }
     }

@@ -7,9 +7,12 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use hyper::Method;
 use ordain::domain::ids::UpdateKeyId;
-use serde_json::{Value, json};
+use serde::Deserialize;
+use serde_json::json;
 
-use super::output::{Column, fields, printable, table, text};
+use super::creator::Credential;
+use super::output::{Column, fields, printable, table};
+use super::reply::{Reply, Unread};
 use super::{Client, Connection, absolute, creator, path};
 
 const COLUMNS: [Column; 8] = [
@@ -22,7 +25,7 @@ const COLUMNS: [Column; 8] = [
     ("CREATOR'S NAME", "created_by_name"),
     ("TOKEN CREATED BY", "token_created_by"),
 ];
-/// Come first in a list of several zones' keys.
+/// The columns that come first in a list of several zones' keys.
 const ZONE_COLUMNS: [Column; 2] = [("ZONE", "zone_name"), ("PROJECT", "project_id")];
 
 /// Which keys a command covers.
@@ -84,17 +87,49 @@ pub(in crate::cli) enum UpdateKeyRequest {
     },
 }
 
+type UpdateKey = Reply<Credential<KeyDetails>>;
+
+#[derive(Debug, Clone, Deserialize)]
+struct KeyDetails {
+    zone_id: String,
+    /// Only the list of all zones' keys has it.
+    zone_name: Option<String>,
+}
+
+/// A TSIG key that has just been created with a secret of its own.
+#[derive(Deserialize)]
+pub(super) struct KeyWithSecret {
+    name: String,
+    algorithm: String,
+    secret: String,
+}
+
+impl KeyWithSecret {
+    /// The key as a file in BIND's format.
+    pub(super) fn file(&self) -> String {
+        let (name, algorithm, secret) =
+            (printable(&self.name), printable(&self.algorithm), printable(&self.secret));
+        format!("key \"{name}\" {{\n\talgorithm {algorithm};\n\tsecret \"{secret}\";\n}};\n")
+    }
+}
+
 impl UpdateKeyRequest {
     pub(super) fn run(self) -> anyhow::Result<()> {
         match self {
             Self::Create { zone, name, names, types, same_as, bind, api } => api.run(async |client| {
                 let types = types.map(|all| Vec::from_iter(all.iter().map(|kind| kind.to_uppercase())));
                 let mut body = json!({"name": name, "names": names, "types": types});
-                if let (Some(other), Some(body)) = (same_as, body.as_object_mut()) {
-                    body.insert("same_as".into(), text(&find(client, &other, &name).await?.1, "id").into());
+                if let (Some(other), Some(body)) = (&same_as, body.as_object_mut()) {
+                    body.insert("same_as".into(), find(client, other, &name).await?.1.id.as_str().into());
                 }
-                let key = client.call(Method::POST, &collection(client, &zone).await?, Some(body)).await?;
-                client.print(&key, || if bind { key_file(&key) } else { fields(&key) })
+                let collection = collection(client, &zone).await?;
+                if same_as.is_some() {
+                    // The API does not return a secret that was copied from another key.
+                    let key = client.call::<Unread>(Method::POST, &collection, Some(body)).await?;
+                    return client.print(&key, || fields(&key.json));
+                }
+                let key = client.call::<KeyWithSecret>(Method::POST, &collection, Some(body)).await?;
+                client.print(&key, || if bind { key.file() } else { fields(&key.json) })
             }),
             Self::List { zone, selection, api } => api.covering(selection.all_projects).run(async |client| {
                 let mut keys = keys_of(client, zone.as_deref()).await?;
@@ -111,7 +146,7 @@ impl UpdateKeyRequest {
                     let (zone, key) =
                         zone.as_ref().zip(key.as_ref()).context("give a zone and a key, or --created-by")?;
                     let (collection, key) = find(client, zone, key).await?;
-                    client.call(Method::DELETE, &path(&collection, &key), None).await.map(drop)
+                    client.delete(&path(&collection, &key.id)).await
                 })
             }
         }
@@ -123,17 +158,18 @@ async fn delete_made_by(client: &Client, zone: Option<&str>, user: &str) -> anyh
     let all = keys_of(client, zone).await?;
     let keys = creator::of_one_user(&all, user)?;
     ensure!(!keys.is_empty(), "there is no update key that this user made");
-    let location = |key: &Value| {
-        path(&format!("{}/update_keys", path("/zones", &json!({"id": text(key, "zone_id")}))), key)
+    let location = |key: &Credential<KeyDetails>| {
+        path(&format!("{}/update_keys", path("/zones", &key.details.zone_id)), &key.id)
     };
     creator::revoke(client, &keys, location, |done| key_table(zone, done)).await?;
     // A key that was made with --same-as has the project and the name of its source.
-    let family = |key: &Value| (text(key, "project_id"), absolute(&text(key, "name")).to_ascii_lowercase());
+    let family = |key: &UpdateKey| (key.project_id.clone(), absolute(&key.name).to_ascii_lowercase());
     let families: HashSet<_> = keys.iter().map(family).collect();
-    let deleted: HashSet<_> = keys.iter().map(|key| text(key, "id")).collect();
-    for key in all.iter().filter(|key| families.contains(&family(key)) && !deleted.contains(&text(key, "id")))
+    let deleted: HashSet<_> = keys.iter().map(|key| key.id.as_str()).collect();
+    for key in all.iter().filter(|key| families.contains(&family(key)) && !deleted.contains(key.id.as_str()))
     {
-        let [name, zone] = ["name", "zone_name"].map(|field| printable(&text(key, field)));
+        let name = printable(&key.name);
+        let zone = printable(key.details.zone_name.as_deref().unwrap_or_default());
         crate::cli::warn(format_args!(
             "the key {name} of {zone} stays, and may have the secret of a deleted one"
         ));
@@ -142,39 +178,34 @@ async fn delete_made_by(client: &Client, zone: Option<&str>, user: &str) -> anyh
 }
 
 /// The keys of one zone, or of all.
-async fn keys_of(client: &Client, zone: Option<&str>) -> anyhow::Result<Vec<Value>> {
+async fn keys_of(client: &Client, zone: Option<&str>) -> anyhow::Result<Vec<UpdateKey>> {
     match zone {
         Some(zone) => list(client, &collection(client, zone).await?).await,
         None => list(client, "/update_keys").await,
     }
 }
 
-fn key_table(zone: Option<&str>, keys: &[Value]) -> String {
+fn key_table(zone: Option<&str>, keys: &[UpdateKey]) -> String {
     let zone_columns = ZONE_COLUMNS.into_iter().filter(|_| zone.is_none());
     table(&Vec::from_iter(zone_columns.chain(COLUMNS)), keys)
 }
 
 /// The path of a zone's keys.
 async fn collection(client: &Client, zone: &str) -> anyhow::Result<String> {
-    Ok(format!("{}/update_keys", path("/zones", &client.zone(zone).await?)))
+    Ok(format!("{}/update_keys", client.zone(zone).await?.path()))
 }
 
-async fn list(client: &Client, collection: &str) -> anyhow::Result<Vec<Value>> {
+async fn list(client: &Client, collection: &str) -> anyhow::Result<Vec<UpdateKey>> {
     client.list(collection, &[("sort_key", Some("name"))], ("update_keys", "id")).await
 }
 
-/// Finds a key by its name or id, and returns it after the path of its collection.
-async fn find(client: &Client, zone: &str, name: &str) -> anyhow::Result<(String, Value)> {
+/// Finds a key by its name or id. Returns the path of the zone's keys, and the key.
+async fn find(client: &Client, zone: &str, name: &str) -> anyhow::Result<(String, UpdateKey)> {
     let collection = collection(client, zone).await?;
     let id = name.parse::<UpdateKeyId>().ok().map(|id| id.to_string());
-    let is_meant = |key: &Value| {
-        absolute(&text(key, "name")).eq_ignore_ascii_case(&absolute(name)) || id == Some(text(key, "id"))
+    let is_meant = |key: &UpdateKey| {
+        absolute(&key.name).eq_ignore_ascii_case(&absolute(name)) || id.as_ref() == Some(&key.id)
     };
     let key = list(client, &collection).await?.into_iter().find(is_meant);
     Ok((collection, key.with_context(|| format!("the zone {zone} has no update key {name}"))?))
-}
-
-pub(super) fn key_file(key: &Value) -> String {
-    let [name, algorithm, secret] = ["name", "algorithm", "secret"].map(|field| printable(&text(key, field)));
-    format!("key \"{name}\" {{\n\talgorithm {algorithm};\n\tsecret \"{secret}\";\n}};\n")
 }

@@ -7,16 +7,19 @@ use clap::builder::PossibleValuesParser;
 use clap::{ArgGroup, Subcommand};
 use hyper::Method;
 use ordain::domain::dnssec::Denial;
+use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::apex::{NsRequest, SoaRequest};
 use super::dnssec::DnssecRequest;
 use super::keys::ForeignKeys;
 use super::local::Reading;
-use super::output::{Column, fields, printable, table, text};
+use super::output::{Column, fields, printable, table};
+use super::reply::{Reply, nullable};
+use super::resources::{Records, Zone};
 use super::transfer_key::TransferKeyRequest;
 use super::update_key::UpdateKeyRequest;
-use super::{Changing, Client, Connection, deletion, files, names, path};
+use super::{Changing, Client, Connection, deletion, files, names};
 
 const COLUMNS: [Column; 5] =
     [("NAME", "name"), ("TYPE", "type"), ("SERIAL", "serial"), ("STATUS", "status"), ("ID", "id")];
@@ -169,6 +172,24 @@ pub(in crate::cli) enum ZoneRequest {
     TransferKey(TransferKeyRequest),
 }
 
+/// An entry of a zone's history.
+#[derive(Debug, Deserialize)]
+struct Change {
+    /// Missing if a rollback cannot reach the state before this change.
+    previous_serial: Option<u32>,
+    /// Present only for a step of DNSSEC.
+    dnssec: Option<String>,
+    recordsets: Vec<Reply<ChangedRecordset>>,
+}
+
+#[derive(Debug, Deserialize)]
+struct ChangedRecordset {
+    #[serde(deserialize_with = "nullable")]
+    old: Option<Records>,
+    #[serde(deserialize_with = "nullable")]
+    new: Option<Records>,
+}
+
 impl ZoneRequest {
     pub(in crate::cli) fn run(self) -> anyhow::Result<()> {
         match self {
@@ -178,13 +199,13 @@ impl ZoneRequest {
                     return deletion::list(client, name.as_deref()).await;
                 }
                 let filters = [("name", name.as_deref()), ("sort_key", Some("name"))];
-                let zones = client.list("/zones", &filters, ("zones", "id")).await?;
+                let zones = client.list::<Zone>("/zones", &filters, ("zones", "id")).await?;
                 client.print(&zones, || table(&COLUMNS, &zones))
             }),
             Self::Show { zone, api } => api.run(async |client| {
-                // A zone that was found in the list lacks `status_reason`.
-                let zone = client.get(&path("/zones", &client.zone(&zone).await?)).await?;
-                client.print(&zone, || fields(&zone))
+                // The zone is read again, because a search by name uses the list, whose items lack `status_reason`.
+                let zone = client.get::<Zone>(&client.zone(&zone).await?.path()).await?;
+                client.print(&zone, || fields(&zone.json))
             }),
             Self::Create { name, email, ttl, description, masters, options } => {
                 let name = names::new_zone(&name)?;
@@ -200,10 +221,10 @@ impl ZoneRequest {
                 };
                 body.as_object_mut().into_iter().for_each(|body| body.retain(|_, value| !value.is_null()));
                 options.api.run(async |client| {
-                    let mut zone = client.call(Method::POST, "/zones", Some(body)).await?;
+                    let mut zone = client.call::<Zone>(Method::POST, "/zones", Some(body)).await?;
                     print_warnings(client, &zone).await;
                     if options.wait {
-                        zone = client.until_active(&path("/zones", &zone)).await?;
+                        zone = client.until_active(&zone.path()).await?;
                     }
                     client.print(&zone, || table(&COLUMNS, std::slice::from_ref(&zone)))
                 })
@@ -218,12 +239,12 @@ impl ZoneRequest {
                 ];
                 let body: Map<_, _> =
                     given.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
-                let path = path("/zones", &client.zone(&zone).await?);
-                let mut zone = client.call(Method::PATCH, &path, Some(body.into())).await?;
+                let path = client.zone(&zone).await?.path();
+                let mut zone = client.call::<Zone>(Method::PATCH, &path, Some(body.into())).await?;
                 if options.wait {
                     zone = client.until_active(&path).await?;
                 }
-                client.print(&zone, || fields(&zone))
+                client.print(&zone, || fields(&zone.json))
             }),
             Self::Delete { zone, yes, options } => {
                 options.api.run(async |client| deletion::delete(client, &zone, yes, options.wait).await)
@@ -255,50 +276,49 @@ impl ZoneRequest {
                 None => files::export(client, &zone.unwrap_or_default()).await,
             }),
             Self::History { zone, since, api } => api.run(async |client| {
-                let list = format!("{}/changes", path("/zones", &client.zone(&zone).await?));
-                let changes =
-                    client.list(&list, &[("since", since.as_deref())], ("changes", "generation")).await?;
+                let list = format!("{}/changes", client.zone(&zone).await?.path());
+                let changes = client
+                    .list::<Change>(&list, &[("since", since.as_deref())], ("changes", "generation"))
+                    .await?;
                 client.print(&changes, || table(&HISTORY_COLUMNS, &history_rows(&changes)))
             }),
             Self::Rollback { zone, serial, dry_run, options } => options.api.run(async |client| {
                 let body = json!({"serial": serial, "dry_run": dry_run});
-                client.change(&client.zone(&zone).await?, "tasks/rollback", body, options.wait).await
+                let zone = client.zone(&zone).await?;
+                client.change(&zone, "tasks/rollback", body, options.wait).await
             }),
         }
     }
 }
 
 /// One row for the serial before the first change, and one for each recordset of each change.
-fn history_rows(changes: &[Value]) -> Vec<Value> {
-    let state = |set: &Value, which: &str| match (
-        text(set, &format!("{which}/records")),
-        text(set, &format!("{which}/ttl")),
-    ) {
-        (records, ttl) if ttl.is_empty() => records,
-        (records, ttl) => format!("{records} (TTL {ttl})"),
+fn history_rows(changes: &[Reply<Change>]) -> Vec<Value> {
+    let state = |side: Option<&Records>| match side {
+        Some(Records { records, ttl: Some(ttl) }) => format!("{} (TTL {ttl})", records.join(", ")),
+        Some(Records { records, ttl: None }) => records.join(", "),
+        None => String::new(),
     };
-    let start = changes.first().and_then(|change| change.get("previous_serial"));
+    let start = changes.first().and_then(|change| change.previous_serial);
     let start = start.map(|serial| json!({"change": {"serial": serial}, "new": "(before these changes)"}));
     let mut rows = Vec::from_iter(start);
     for change in changes {
-        let mut author = change.clone();
-        let sets = author.as_object_mut().and_then(|change| change.remove("recordsets"));
-        if let Some(step) = change.get("dnssec") {
+        // Every row gets a copy of the change's fields, which must not include all of its recordsets.
+        let mut author = change.json.as_object().cloned().unwrap_or_default();
+        author.remove("recordsets");
+        if let Some(step) = &change.dnssec {
             rows.push(json!({"change": author, "set": {"type": "DNSSEC"}, "new": step}));
         }
-        for set in sets.iter().filter_map(Value::as_array).flatten() {
-            rows.push(
-                json!({"change": author, "set": set, "old": state(set, "old"), "new": state(set, "new")}),
-            );
+        for set in &change.recordsets {
+            let (old, new) = (state(set.old.as_ref()), state(set.new.as_ref()));
+            rows.push(json!({"change": author, "set": set, "old": old, "new": new}));
         }
     }
     rows
 }
 
-/// Prints what the owner of a zone should correct. The token may lack the right to read that.
-async fn print_warnings(client: &Client, zone: &Value) {
-    let status =
-        client.get(&format!("{}/nameservers/status", path("/zones", zone))).await.unwrap_or_default();
-    let warnings = status.get("warnings").and_then(Value::as_array).into_iter().flatten();
-    warnings.filter_map(Value::as_str).for_each(|text| crate::cli::warn(printable(text)));
+/// Prints what the owner of a zone should correct.
+async fn print_warnings(client: &Client, zone: &Zone) {
+    if let Some(status) = client.nameserver_status(&zone.path()).await {
+        status.warnings.iter().for_each(|text| crate::cli::warn(printable(text)));
+    }
 }

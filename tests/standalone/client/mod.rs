@@ -5,6 +5,7 @@ mod apply;
 mod check;
 mod everyday;
 mod refusals;
+mod replies;
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};

@@ -1,0 +1,112 @@
+//! The plan that the API computes for a zone file, and its description for `ordain zone apply`.
+//!
+//! Invariant: every field is required. The plan decides whether a zone is created, changed or left alone, and whether
+//! the change needs `--force`, so no default would be safe.
+
+use std::path::Path;
+
+use ordain::domain::dns::zonefile::Finding;
+use serde::Deserialize;
+use serde_json::{Map, Value};
+
+use super::local::Remarks;
+use super::reply::nullable;
+use super::resources::{Records, ServerFindings};
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Plan {
+    /// Null if the caller has no such zone.
+    #[serde(deserialize_with = "nullable")]
+    pub(super) zone_id: Option<String>,
+    /// Null if nothing names the zone, which is one of the plan's errors.
+    #[serde(deserialize_with = "nullable")]
+    pub(super) zone_name: Option<String>,
+    pub(super) summary: Summary,
+    pub(super) mass_deletion: bool,
+    /// In the order of the change set's items.
+    pub(super) differences: Vec<Difference>,
+    /// Null if nothing differs, if there are errors, or if there is no zone. It is sent back as it is.
+    #[serde(deserialize_with = "nullable")]
+    pub(super) changeset: Option<Map<String, Value>>,
+    errors: Vec<Finding>,
+    total_errors: usize,
+    warnings: Vec<Finding>,
+    total_warnings: usize,
+}
+
+/// Numbers of recordsets.
+#[derive(Debug, Deserialize)]
+pub(super) struct Summary {
+    pub(super) delete: u64,
+    replace: u64,
+    create: u64,
+    unchanged: u64,
+    left_alone: u64,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Difference {
+    pub(super) op: String,
+    pub(super) name: String,
+    #[serde(rename = "type")]
+    pub(super) kind: String,
+    /// The file's line for each new record.
+    pub(super) lines: Vec<u32>,
+    #[serde(deserialize_with = "nullable")]
+    old: Option<Records>,
+    #[serde(deserialize_with = "nullable")]
+    new: Option<Records>,
+}
+
+impl Plan {
+    /// The errors, and then the warnings.
+    pub(super) fn findings(&self) -> [ServerFindings<'_>; 2] {
+        [
+            ServerFindings { listed: &self.errors, total: self.total_errors },
+            ServerFindings { listed: &self.warnings, total: self.total_warnings },
+        ]
+    }
+
+    /// The plan as lines of a diff, followed by its findings. Empty if there is nothing to say.
+    pub(super) fn describe(&self, file: &Path, remarks: &Remarks) -> Vec<String> {
+        let mut lines = Vec::new();
+        for Difference { name, kind, old, new, .. } in &self.differences {
+            let record_lines = |side: &Records| -> Vec<String> {
+                let ttl = side.ttl.map(|ttl| ttl.to_string()).unwrap_or_default();
+                side.records.iter().map(|data| format!("{name} {ttl} {kind} {data}")).collect()
+            };
+            let old = old.as_ref().map(record_lines).unwrap_or_default();
+            let new = new.as_ref().map(record_lines).unwrap_or_default();
+            if old.is_empty() && new.is_empty() {
+                lines.push(format!("- {name} {kind}, which has no records"));
+            }
+            lines.extend(
+                old.iter().filter(|record| !new.contains(record)).map(|record| format!("- {record}")),
+            );
+            lines.extend(
+                new.iter().map(|record| format!("{} {record}", if old.contains(record) { ' ' } else { '+' })),
+            );
+        }
+        lines.extend(remarks.lines());
+        if !lines.is_empty() {
+            let zone = self.zone_name.as_deref().unwrap_or_default();
+            lines.insert(0, format!("{}: {zone}", file.display()).trim_end().to_owned());
+        }
+        lines
+    }
+}
+
+impl Summary {
+    /// The numbers that are not 0, as in "2 deleted, 1 created".
+    pub(super) fn describe(&self) -> String {
+        let counts = [
+            (self.delete, "deleted"),
+            (self.replace, "replaced"),
+            (self.create, "created"),
+            (self.unchanged, "unchanged"),
+            (self.left_alone, "left alone"),
+        ];
+        let counts = counts.into_iter().filter(|(count, _)| *count > 0);
+        counts.map(|(count, word)| format!("{count} {word}")).collect::<Vec<_>>().join(", ")
+    }
+}
