@@ -210,8 +210,8 @@ impl Run<'_> {
                 })?;
             }
         }
-        // The command also waits if nothing differed, because the change of an earlier run may not have reached the name
-        // servers yet.
+        // The command also waits if nothing differed, because the change of an earlier run may not have reached the
+        // name servers yet.
         if self.wait {
             self.client.until_served(&zone, Some(written.as_slice())).await?;
         }

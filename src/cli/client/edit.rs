@@ -151,8 +151,8 @@ impl Target<'_> {
         self.completed_unless_held(typed, &[])
     }
 
-    /// Completes the typed records, except those that the recordset already has in exactly that form. An import can store
-    /// a form that the API refuses for a new record, so such a record must be sent back unchanged.
+    /// Completes the typed records, except those that the recordset already has in exactly that form. An import can
+    /// store a form that the API refuses for a new record, so such a record must be sent back unchanged.
     fn completed_unless_held(&self, typed: &[String], held: &[String]) -> anyhow::Result<Vec<String>> {
         let complete = |data: &String| match held.contains(data) {
             true => Ok(data.clone()),

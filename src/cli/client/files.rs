@@ -174,8 +174,8 @@ pub(super) async fn export(client: &Client, zone: &str) -> anyhow::Result<()> {
 
 /// Writes each primary zone to a file of its own. Goes on after a failure.
 pub(super) async fn export_all(client: &Client, folder: &Path) -> anyhow::Result<()> {
-    // The list begins with the oldest zone. Of several zones with one name, the oldest therefore gets the plain file name,
-    // and keeps it from one export to the next.
+    // The list begins with the oldest zone. Of several zones with one name, the oldest therefore gets the plain file
+    // name, and keeps it from one export to the next.
     let zones = client.list::<Zone>("/zones", &[], ("zones", "id")).await?;
     std::fs::create_dir_all(folder).with_context(|| format!("failed to create {}", folder.display()))?;
     let (mut results, mut taken) = (Vec::new(), HashSet::new());

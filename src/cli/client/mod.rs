@@ -257,8 +257,8 @@ impl Client {
         }
     }
 
-    /// Reads the state of the zone at this path on its name servers. A failure gives `None` and does not fail the command,
-    /// because the token may lack the right to read that state.
+    /// Reads the state of the zone at this path on its name servers. A failure gives `None` and does not fail the
+    /// command, because the token may lack the right to read that state.
     async fn nameserver_status(&self, zone: &str) -> Option<Reply<NameserverStatus>> {
         self.get(&format!("{zone}/nameservers/status")).await.ok()
     }

@@ -144,8 +144,8 @@ impl Limits {
     }
 }
 
-/// The end of the URL of a project's quotas: its id, and `all_projects` if it is not the caller's own project. The flag is
-/// left out otherwise, because policy refuses it to most callers.
+/// The end of the URL of a project's quotas: its id, and `all_projects` if it is not the caller's own project. The flag
+/// is left out otherwise, because policy refuses it to most callers.
 async fn selector(client: &Client, project: Option<String>) -> anyhow::Result<String> {
     let own = client.get::<Session>("/session").await?.project_id.clone().unwrap_or_default();
     let project = project.unwrap_or_else(|| own.clone());

@@ -1,7 +1,7 @@
 //! An error response of the API.
 //!
-//! The body has no type, because a proxy may send anything. If a field is missing, the request has still failed and only
-//! the explanation is shorter.
+//! The body has no type, because a proxy may send anything. If a field is missing, the request has still failed and
+//! only the explanation is shorter.
 
 use std::fmt;
 

@@ -1,4 +1,5 @@
-//! The fields that several commands read from the API's replies. A type that one command reads is in that command's file.
+//! The fields that several commands read from the API's replies. A type that one command reads is in that command's
+//! file.
 //!
 //! A type has only the fields that the client decides by or sends back. Such a field is required if every server with
 //! that route sends it: each release of Ordain, and Designate. Otherwise it is an `Option` or has a default, and its

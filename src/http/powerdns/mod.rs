@@ -92,8 +92,8 @@ fn server_view() -> Value {
     })
 }
 
-/// Answers a request for a part of the PowerDNS API that Ordain lacks. The status is 404 and not 501, because DNSControl
-/// lists a zone's `cryptokeys` and aborts on any error except 404.
+/// Answers a request for a part of the PowerDNS API that Ordain lacks. The status is 404 and not 501, because
+/// DNSControl lists a zone's `cryptokeys` and aborts on any error except 404.
 async fn not_implemented(request: HttpRequest) -> Answer {
     let message = format!(
         "Ordain does not implement {} of the PowerDNS API; it serves the zones and recordsets below {SERVER}",

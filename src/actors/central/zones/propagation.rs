@@ -40,7 +40,8 @@ impl Handle<ReportProblems> for CentralService {
 }
 
 /// Stores a worker's report, and returns true if a worker must be woken. The answers in the report also count for a
-/// zone that is waiting for its servers' serials, so that one server that is down does not delay the zone on the others.
+/// zone that is waiting for its servers' serials, so that one server that is down does not delay the zone on the
+/// others.
 async fn store_problems(tx: &mut dyn Tx, m: &ReportProblems, now: Timestamp) -> Result<bool, StoreError> {
     let locked = serial_checks::lock(tx, m.zone_id).await?;
     let Some((mut zone, check)) = locked

@@ -120,8 +120,8 @@ async fn show(ctx: Ctx, path: ZonePath) -> Answer {
     Ok(json(&mut HttpResponse::Ok(), &view))
 }
 
-/// Collects the status from a central of a release up to 0.3.0, which does not know [`GetZoneStatus`]. The API can reach
-/// such a central during a rolling upgrade.
+/// Collects the status from a central of a release up to 0.3.0, which does not know [`GetZoneStatus`]. The API can
+/// reach such a central during a rolling upgrade.
 async fn status_from_older_central(ctx: &Ctx, zone_id: ZoneId) -> Result<ZoneStatus, ApiError> {
     Ok(ZoneStatus {
         propagation: ctx.central(GetPropagation(zone_id)).await?,
