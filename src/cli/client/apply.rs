@@ -232,7 +232,8 @@ impl Run<'_> {
         })?))
     }
 
-    /// Prints the warnings that the plan did not have, because they depend on the pool or on records outside the file.
+    /// Prints those warnings of an import or a change set that have not been printed yet. The plan lacks the warnings
+    /// that depend on the pool or on records outside the file.
     fn show_further(&mut self, local: &LocalZone<'_>, mut warnings: Vec<String>) {
         let without_line = self.warnings.iter().filter_map(|text| Some(text.split_once(": ")?.1));
         let shown: HashSet<&str> = self.warnings.iter().map(String::as_str).chain(without_line).collect();

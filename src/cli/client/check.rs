@@ -155,7 +155,7 @@ fn zone_files(folder: &Path, reading: &Reading) -> anyhow::Result<Vec<PathBuf>> 
             } else if path.is_file() && !is_hidden(&path) {
                 let local = LocalZone::read(&path, None, reading);
                 included.extend(local.iter().flat_map(LocalZone::included).cloned());
-                // A file that cannot be read, or whose $INCLUDE fails, must show in the result.
+                // A file that cannot be read, or whose $INCLUDE fails, is kept so that the check reports its error.
                 if local.as_ref().map_or(true, LocalZone::has_soa)
                     || path.extension().is_some_and(|end| end == "zone")
                 {

@@ -1,7 +1,8 @@
 //! Selects tokens and update keys by their creator, and revokes them.
 //!
 //! Invariants:
-//! - A name only leads to a user's id, and the id selects. Names are not unique, and users may choose them.
+//! - A user's name is first resolved to an id, and credentials are selected by that id, because names are not unique
+//!   and users may choose them.
 //! - One command revokes the credentials of one user, and prints each.
 
 use std::collections::BTreeSet;

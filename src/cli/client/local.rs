@@ -224,7 +224,8 @@ impl<'a> LocalZone<'a> {
         Ok(())
     }
 
-    /// The findings of an import or a plan. The server lists only the first ones, so the others come from a check here.
+    /// The findings of an import or a plan. The server lists only the first ones, so if there are more, the client
+    /// checks the file itself to find the others.
     pub(super) fn remarks_in(&self, [errors, warnings]: [ServerFindings<'_>; 2], rules: Rules) -> Remarks {
         let mut remarks = self.remarks(errors.listed, warnings.listed);
         if errors.total > errors.listed.len() || warnings.total > warnings.listed.len() {
@@ -275,7 +276,7 @@ impl<'a> LocalZone<'a> {
 /// would become a zone that hides its parent's names.
 pub(super) fn without_parts(files: &[PathBuf], reading: &Reading) -> Vec<PathBuf> {
     let (mut included, mut lack_soa, mut has_failure) = (HashSet::new(), HashSet::new(), false);
-    // A pipe can be read only once.
+    // Only regular files are examined here. A pipe can be read only once, and the command itself must read it.
     for file in files.iter().filter(|file| files.len() > 1 && file.is_file()) {
         let local = LocalZone::read(file, None, reading);
         included.extend(local.iter().flat_map(LocalZone::included).cloned());
@@ -284,7 +285,8 @@ pub(super) fn without_parts(files: &[PathBuf], reading: &Reading) -> Vec<PathBuf
             lack_soa.insert(file);
         }
     }
-    // A file that cannot be read in full may include any of them, and fails the command.
+    // If a file cannot be read in full, its includes are unknown, so every file without an SOA record may be a part.
+    // Skipping those hides nothing, because the unreadable file fails the command.
     let is_part = |file: &&PathBuf| {
         lack_soa.contains(file)
             && (has_failure || file.canonicalize().is_ok_and(|path| included.contains(&path)))

@@ -25,7 +25,8 @@ use crate::http::routes::Routes;
 
 const HEADER: &str = "X-Ordain-Warning";
 const MAX_HEADERS: usize = 5;
-/// Of all those headers. By default, nginx refuses a response whose headers have more than 4 KiB.
+/// The total size of the warning headers in one response. By default, nginx refuses a response whose headers have more
+/// than 4 KiB.
 const MAX_HEADER_BYTES: usize = 2048;
 /// How long the response to a write waits for its warnings.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
@@ -98,8 +99,8 @@ pub(super) async fn of_applied(ctx: &Ctx, applied: &Applied) -> Vec<WarningView>
     ask(ctx, applied.zone.id, changes).await.into_iter().map(WarningView::from).collect()
 }
 
-/// Adds the warnings for a single call as headers, which Designate's clients ignore. Its tests compare the body of a
-/// write with that of a later GET.
+/// Adds the warnings for a single call as headers, which Designate's clients ignore. They cannot go into the body,
+/// because Designate's tests compare the body of a write with that of a later GET.
 pub(super) async fn add_headers(
     ctx: &Ctx,
     response: &mut HttpResponseBuilder,

@@ -21,10 +21,11 @@ use crate::store::repo::identity;
 use crate::store::{Store, StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
-/// A server that lacks one zone is a matter for the audit. It fails only if it serves none of this many.
+/// The number of zones that a probe queries a name server for. The server counts as failing only if it serves none of
+/// them, because the audit repairs a server that lacks single zones.
 const SAMPLE_SIZE: usize = 3;
 
-/// Returns the raised alarms as findings. That of a server which has left its pool is not among them.
+/// Returns the raised alarms as findings. The alarm of a server that has left its pool is left out.
 pub(super) async fn findings(tx: &mut dyn Tx, now: Timestamp) -> Result<Vec<Finding>, StoreError> {
     let (raised, mut found) = (alarms::raised(tx, now).await?, Vec::new());
     if raised.is_empty() {
