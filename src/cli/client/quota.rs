@@ -111,8 +111,12 @@ impl QuotaCommand {
             Self::Set { limits, project: Project { project, api } } => api.run(async |client| {
                 let (project, wanted) = (selector(client, project).await?, limits.members());
                 let body = Some(wanted.clone().into());
-                let quotas = client.call::<Quotas<i64>>(Method::PATCH, &format!("/quotas/{project}"), body).await?;
- let is_stored = |resource: Resource| wanted.get(resource.as_str()).is_none_or(|limit| limit.as_i64() == Some(*quotas.of(resource)));
+                let path = format!("/quotas/{project}");
+                let quotas = client.call::<Quotas<i64>>(Method::PATCH, &path, body).await?;
+                let is_stored = |resource: Resource| {
+                    let stored = Some(*quotas.of(resource));
+                    wanted.get(resource.as_str()).is_none_or(|limit| limit.as_i64() == stored)
+                };
                 ensure!(
                     Resource::ALL.into_iter().all(is_stored),
                     "the server keeps no quotas for single projects; change [central.quotas] in its configuration"

@@ -75,7 +75,8 @@ impl TransferKeyRequest {
                     key.resource_id == id
                         && absolute(&key.name).eq_ignore_ascii_case(&absolute(&name))
                 };
-                let keys = client.list::<TsigKey>("/tsigkeys", &[("scope", Some("ZONE"))], ("tsigkeys", "id")).await?;
+                let filters = [("scope", Some("ZONE"))];
+                let keys = client.list::<TsigKey>("/tsigkeys", &filters, ("tsigkeys", "id")).await?;
                 let key = keys.iter().find(|key| is_meant(key));
                 let key = key.with_context(|| format!("the zone {zone} has no transfer key {name}"))?;
                 client.delete(&path("/tsigkeys", &key.id)).await
