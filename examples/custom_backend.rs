@@ -116,7 +116,7 @@ fn pool_file_can_name_the_custom_driver() -> anyhow::Result<()> {
         let url = format!("http://{}/v2/zones", deployment.api_address().ok_or(io::Error::other("no API"))?);
         let body = Some(r#"{"name": "example.org.", "email": "admin@example.org"}"#.into());
         let limit = std::time::Duration::from_secs(60);
-        let request = ordain::remote::http::Ask { method: "POST".parse()?, url, body, headers: Vec::new() };
+        let request = ordain::remote::http::HttpRequest { method: "POST".parse()?, url, body, headers: Vec::new() };
         ordain::remote::http::HttpClient::new(None, limit)?.send(request).await?;
         // The server is notified once the driver has succeeded.
         tokio::time::timeout(limit, server.recv(&mut [0; 512])).await??;

@@ -16,6 +16,12 @@ pub use crate::domain::pool::scheduler::ScheduleRequest as Wish;
 pub use crate::domain::rng::RngHandle as Chance;
 pub use crate::remote::policy::PolicyEnforcer as Referee;
 
+// Several former names were used for more than one type, so these are grouped by the module that had them.
+
+pub(crate) mod http {
+    pub use crate::remote::http::{HttpRequest as Ask, HttpResponse as Answer};
+}
+
 #[cfg(feature = "testing")]
 impl crate::dns::fake_server::FakeServer {
     #[doc(hidden)]

@@ -21,6 +21,8 @@ use hyper_util::rt::{TokioExecutor, TokioTimer};
 
 use super::proxy::{Connector, Proxies, is_https};
 use super::tls::ClientTls;
+#[doc(hidden)]
+pub use crate::compat::names::http::{Answer, Ask};
 
 const MAX_RESPONSE_BYTES: usize = 4 * 1024 * 1024;
 const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -57,7 +59,7 @@ impl Token {
 
 /// An HTTP request.
 #[derive(Debug, Default)]
-pub struct Ask {
+pub struct HttpRequest {
     pub method: Method,
     /// The absolute URL.
     pub url: String,
@@ -69,7 +71,7 @@ pub struct Ask {
 
 /// An HTTP response.
 #[derive(Debug)]
-pub struct Answer {
+pub struct HttpResponse {
     pub status: StatusCode,
     pub headers: HeaderMap,
     pub body: Bytes,
@@ -151,8 +153,8 @@ impl HttpClient {
     ///
     /// # Errors
     /// If no complete response arrives within the timeout.
-    pub async fn send(&self, ask: Ask) -> Result<Answer, HttpError> {
-        let Ask { method, url, mut headers, body } = ask;
+    pub async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let HttpRequest { method, url, mut headers, body } = request;
         let url: Uri = url.parse().map_err(|_| HttpError::Address)?;
         // For HTTPS, the password goes only into the CONNECT request, which the server does not see.
         if let Some(password) =
@@ -176,7 +178,7 @@ impl HttpClient {
             let (head, body) = self.client.request(request).await.map_err(|e| failed(&e))?.into_parts();
             let body =
                 Limited::new(body, self.response_limit).collect().await.map_err(|e| failed(&*e))?.to_bytes();
-            Ok(Answer { status: head.status, headers: head.headers, body })
+            Ok(HttpResponse { status: head.status, headers: head.headers, body })
         };
         let limit = self.timeout;
         tokio::time::timeout(limit, exchange).await.unwrap_or(Err(HttpError::Timeout { limit }))

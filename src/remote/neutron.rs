@@ -13,7 +13,7 @@ use serde::Deserialize;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
-use super::http::{Answer, Ask, HttpClient, HttpError, Token, TrustError, encoded};
+use super::http::{HttpClient, HttpError, HttpRequest, HttpResponse, Token, TrustError, encoded};
 use crate::config::NeutronConfig;
 use crate::domain::auth::credentials::Catalogue;
 use crate::domain::ids::{FloatingIpId, ProjectId};
@@ -219,7 +219,7 @@ impl Neutron {
         caller: &Asker,
         only: Option<FloatingIpId>,
         marker: Option<&str>,
-    ) -> Result<Answer, NeutronError> {
+    ) -> Result<HttpResponse, NeutronError> {
         let mut url = format!(
             "{}/v2.0/floatingips?project_id={}&fields=id&fields=floating_ip_address&fields=project_id\
              &sort_key=id&sort_dir=asc&limit={PAGE_SIZE}",
@@ -237,7 +237,7 @@ impl Neutron {
         let mut tries = 0;
         loop {
             let headers = caller.token.iter().map(Token::header).collect();
-            let result = http.send(Ask { url: url.clone(), headers, ..Ask::default() }).await;
+            let result = http.send(HttpRequest { url: url.clone(), headers, ..HttpRequest::default() }).await;
             let is_transient = match &result {
                 Ok(response) => matches!(response.status.as_u16(), 502..=504),
                 Err(HttpError::Failed { .. }) => true,

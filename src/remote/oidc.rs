@@ -13,7 +13,7 @@ use hyper::{Method, StatusCode};
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
-use super::http::{Answer, Ask, HttpClient, TrustError};
+use super::http::{HttpClient, HttpRequest, HttpResponse, TrustError};
 use super::proxy::Proxies;
 use super::tls::ClientTls;
 use crate::clock::Clock;
@@ -92,7 +92,8 @@ impl Provider {
     pub(crate) async fn discover(&self) -> Result<Metadata, OidcError> {
         let issuer = &self.config.issuer;
         let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
-        let Answer { status, body, .. } = self.send(Ask { url: url.clone(), ..Ask::default() }).await?;
+        let HttpResponse { status, body, .. } =
+            self.send(HttpRequest { url: url.clone(), ..HttpRequest::default() }).await?;
         let metadata = serde_json::from_slice::<Metadata>(&body).ok().filter(|_| status.is_success());
         let Some(metadata) = metadata else {
             return misconfigured(format!(
@@ -178,7 +179,8 @@ impl Provider {
             fields.extend([("client_id", client), ("client_secret", secret)]);
         }
         let (url, body) = (metadata.token_endpoint.clone(), Some(form(&fields).into()));
-        let Answer { status, body, .. } = self.send(Ask { method: Method::POST, url, headers, body }).await?;
+        let HttpResponse { status, body, .. } =
+            self.send(HttpRequest { method: Method::POST, url, headers, body }).await?;
         if let Ok(ErrorResponse { error, error_description }) = serde_json::from_slice(&body) {
             let description = error_description.as_str().map_or_else(String::new, |text| {
                 format!(" ({:?})", without_secrets(text, &[&credentials, secret, code, verifier]))
@@ -199,8 +201,8 @@ impl Provider {
 
     async fn userinfo(&self, url: &str, access_token: &str) -> Result<Claims, OidcError> {
         let headers = Vec::from_iter(authorization("Bearer", access_token));
-        let Answer { status, body, .. } =
-            self.send(Ask { url: url.to_owned(), headers, ..Ask::default() }).await?;
+        let HttpResponse { status, body, .. } =
+            self.send(HttpRequest { url: url.to_owned(), headers, ..HttpRequest::default() }).await?;
         // A provider can be set to sign its response.
         match serde_json::from_slice(&body).ok().or_else(|| Claims::from_jwt(&body)) {
             Some(claims) if status.is_success() => Ok(claims),
@@ -210,15 +212,15 @@ impl Provider {
         }
     }
 
-    async fn send(&self, ask: Ask) -> Result<Answer, OidcError> {
-        let url = ask.url.clone();
-        let reason = match self.http.send(ask).await {
-            Ok(Answer { status, .. })
+    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, OidcError> {
+        let url = request.url.clone();
+        let reason = match self.http.send(request).await {
+            Ok(HttpResponse { status, .. })
                 if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS =>
             {
                 format!("status {status}")
             }
-            Ok(answer) => return Ok(answer),
+            Ok(response) => return Ok(response),
             Err(error) => error.to_string(),
         };
         Err(OidcError::Unavailable { url, reason })

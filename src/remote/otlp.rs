@@ -13,7 +13,7 @@ use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::trace::SpanExporter as _;
 use tokio_util::sync::CancellationToken;
 
-use super::http::{Ask, HttpClient};
+use super::http::{HttpClient, HttpRequest};
 use crate::config::TracesConfig;
 use crate::health::Condition;
 use crate::telemetry::traces::SpanQueue;
@@ -98,14 +98,15 @@ impl opentelemetry_http::HttpClient for Collector {
             head.headers.iter().map(|(name, value)| (name.clone(), value.clone())).collect();
         headers
             .push((hyper::header::ACCEPT, hyper::header::HeaderValue::from_static("application/x-protobuf")));
-        let ask = Ask { method: head.method, url: head.uri.to_string(), headers, body: Some(body) };
-        let answer =
-            self.client.send(ask).await.inspect_err(|error| self.condition.wants(error.to_string()))?;
-        if answer.status.is_success() {
+        let request =
+            HttpRequest { method: head.method, url: head.uri.to_string(), headers, body: Some(body) };
+        let response =
+            self.client.send(request).await.inspect_err(|error| self.condition.wants(error.to_string()))?;
+        if response.status.is_success() {
             self.condition.fine();
         } else {
-            self.condition.wants(format!("the collector answered {}", answer.status));
+            self.condition.wants(format!("the collector answered {}", response.status));
         }
-        Ok(hyper::Response::builder().status(answer.status).body(answer.body)?)
+        Ok(hyper::Response::builder().status(response.status).body(response.body)?)
     }
 }

@@ -18,7 +18,7 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use super::http::{Ask, HttpClient, HttpError, TrustError, encoded};
+use super::http::{HttpClient, HttpError, HttpRequest, TrustError, encoded};
 #[doc(hidden)]
 pub use crate::compat::names::Referee;
 use crate::config::{PolicyConfig, QuestionForm};
@@ -194,17 +194,17 @@ impl RemoteChecks {
         }
         let (kind, body) = encode_check(&question, self.form);
         let headers = vec![(CONTENT_TYPE, HeaderValue::from_static(kind))];
-        let ask = Ask { method: Method::POST, url: url.clone(), headers, body: Some(body) };
+        let request = HttpRequest { method: Method::POST, url: url.clone(), headers, body: Some(body) };
         let client = self.client.get_or_init(|| HttpClient::new(None, self.timeout).ok());
-        let answer = match client.as_ref().ok_or(NoAnswer::Open)?.send(ask).await {
-            Ok(answer) if answer.status.is_success() => answer.body,
-            Ok(answer) => return Err(NoAnswer::Failing { url, status: answer.status.as_u16() }),
+        let response = match client.as_ref().ok_or(NoAnswer::Open)?.send(request).await {
+            Ok(response) if response.status.is_success() => response.body,
+            Ok(response) => return Err(NoAnswer::Failing { url, status: response.status.as_u16() }),
             Err(cause) => {
                 *self.backoff.lock() = Some((origin(&url).to_owned(), Instant::now() + FAILURE_BACKOFF));
                 return Err(NoAnswer::Silent { url, cause });
             }
         };
-        let word = answer.trim_ascii().strip_prefix(b"\"").unwrap_or(answer.trim_ascii());
+        let word = response.trim_ascii().strip_prefix(b"\"").unwrap_or(response.trim_ascii());
         let allowed = match word.strip_suffix(b"\"").unwrap_or(word) {
             b"True" => Some(true),
             word => word.eq_ignore_ascii_case(b"False").then_some(false),

@@ -38,7 +38,7 @@ use clap::Args;
 use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::{Method, StatusCode};
 use ordain::domain::ids::ZoneId;
-use ordain::remote::http::{Answer, Ask, HttpClient, Token, encoded};
+use ordain::remote::http::{HttpClient, HttpRequest, HttpResponse, Token, encoded};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
@@ -147,11 +147,12 @@ impl Client {
         path: &str,
         header: Option<(HeaderName, HeaderValue)>,
         body: Option<Bytes>,
-    ) -> anyhow::Result<Answer> {
+    ) -> anyhow::Result<HttpResponse> {
         let headers =
             self.token.iter().map(Token::header).chain(self.project_header.clone()).chain(header).collect();
-        let answer = self.http.send(Ask { method, url: format!("{}{path}", self.base), headers, body }).await;
-        answer.with_context(|| format!("no answer from {}", self.base))
+        let response =
+            self.http.send(HttpRequest { method, url: format!("{}{path}", self.base), headers, body }).await;
+        response.with_context(|| format!("no answer from {}", self.base))
     }
 
     async fn call<T: DeserializeOwned>(
@@ -160,8 +161,9 @@ impl Client {
         path: &str,
         body: Option<Value>,
     ) -> anyhow::Result<Reply<T>> {
-        let answer = self.send(method.clone(), path, None, body.map(|body| body.to_string().into())).await?;
-        Ok(Reply::read(&method, path, parse(answer)?)?)
+        let response =
+            self.send(method.clone(), path, None, body.map(|body| body.to_string().into())).await?;
+        Ok(Reply::read(&method, path, parse(response)?)?)
     }
 
     async fn get<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Reply<T>> {
@@ -186,9 +188,9 @@ impl Client {
         path: &str,
         file: Vec<u8>,
     ) -> anyhow::Result<Reply<T>> {
-        let answer =
+        let response =
             self.send(Method::POST, path, Some((CONTENT_TYPE, ZONE_FILE)), Some(file.into())).await?;
-        Ok(Reply::read(&Method::POST, path, parse(answer)?)?)
+        Ok(Reply::read(&Method::POST, path, parse(response)?)?)
     }
 
     async fn download_zone_file(&self, path: &str) -> anyhow::Result<Bytes> {
@@ -327,16 +329,16 @@ fn absolute(name: &str) -> String {
 }
 
 /// Returns the body of a successful response, or the API's reasons as an error.
-fn accepted(answer: Answer) -> anyhow::Result<Bytes> {
-    if answer.status.is_success() {
-        return Ok(answer.body);
+fn accepted(response: HttpResponse) -> anyhow::Result<Bytes> {
+    if response.status.is_success() {
+        return Ok(response.body);
     }
-    Err(Refusal { status: answer.status, body: serde_json::from_slice(&answer.body).unwrap_or_default() }
+    Err(Refusal { status: response.status, body: serde_json::from_slice(&response.body).unwrap_or_default() }
         .into())
 }
 
-fn parse(answer: Answer) -> anyhow::Result<Value> {
-    let body = accepted(answer)?;
+fn parse(response: HttpResponse) -> anyhow::Result<Value> {
+    let body = accepted(response)?;
     if body.is_empty() {
         Ok(Value::Null)
     } else {

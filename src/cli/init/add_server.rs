@@ -15,7 +15,7 @@ use ordain::dns::client::{PollAnswer, SocketExchange, poll_serial};
 use ordain::domain::dns::host_port::HostPort;
 use ordain::domain::zone::status::Status;
 use ordain::domain::zone::{Zone, ZoneKind};
-use ordain::remote::http::{Ask, HttpClient, Token};
+use ordain::remote::http::{HttpClient, HttpRequest, Token};
 use ordain::store::repo::{pool_work, pools, zones};
 use ordain::store::{Store, StoreError, Tx};
 use tokio::time::{Instant, sleep};
@@ -118,19 +118,19 @@ async fn probe(server: &NameServer, code: &JoinCode) -> anyhow::Result<()> {
     let certificate = tempfile::NamedTempFile::new()?;
     std::fs::write(&certificate, &code.certificate)?;
     let token = Token::new(&code.token).context("the join code has an invalid token")?;
-    let request = Ask {
+    let request = HttpRequest {
         url: format!("https://{api}/v2/zones?limit=1"),
         headers: vec![token.header()],
-        ..Ask::default()
+        ..HttpRequest::default()
     };
-    let answer = HttpClient::new(Some(certificate.path()), PROBE_TIMEOUT)?.send(request).await;
-    let answer = answer.with_context(|| {
+    let response = HttpClient::new(Some(certificate.path()), PROBE_TIMEOUT)?.send(request).await;
+    let response = response.with_context(|| {
         format!("cannot reach the API of {host} at {api}; start it, and open that TCP port")
     })?;
     ensure!(
-        answer.status.is_success(),
+        response.status.is_success(),
         "the API of {host} answers the join code's token with {}",
-        answer.status
+        response.status
     );
     let dns = host_port(code.dns);
     match poll_serial(&SocketExchange::default(), &dns, &server.name, false, PROBE_TIMEOUT).await {

@@ -20,7 +20,7 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 pub(crate) use self::user::UserLogin;
-use super::http::{Answer, Ask, HttpClient, HttpError, Token, TrustError, encoded};
+use super::http::{HttpClient, HttpError, HttpRequest, HttpResponse, Token, TrustError, encoded};
 use super::tls::ClientTls;
 use crate::clock::Clock;
 use crate::config::{KeystoneConfig, KeystoneOptions};
@@ -151,7 +151,7 @@ impl Keystone {
     /// Validates the token of a caller who wants to create a credential. `None` if it is no longer valid.
     pub(crate) async fn holder(&self, token: &Token) -> Result<Option<TokenHolder>, KeystoneError> {
         let (_, subject) = token.header();
-        let read = |Answer { body, .. }| TokenHolder {
+        let read = |HttpResponse { body, .. }| TokenHolder {
             name: token::user_name(&body),
             may_delegate: token::may_delegate(&body),
         };
@@ -163,7 +163,7 @@ impl Keystone {
         &self,
         mut subject: HeaderValue,
         allow_expired: bool,
-    ) -> Result<Option<Answer>, KeystoneError> {
+    ) -> Result<Option<HttpResponse>, KeystoneError> {
         subject.set_sensitive(true);
         let query = if allow_expired { "?allow_expired=1" } else { "" };
         let path = format!("/auth/tokens{query}");
@@ -200,7 +200,10 @@ impl Keystone {
     /// If Keystone is unreachable.
     pub async fn may_have_project(&self, token: &Token, project: &ProjectId) -> Result<bool, KeystoneError> {
         let url = format!("{}/projects/{}", self.base, encoded(project.as_str()));
-        let response = self.http.send(Ask { url, headers: vec![token.header()], ..Ask::default() }).await?;
+        let response = self
+            .http
+            .send(HttpRequest { url, headers: vec![token.header()], ..HttpRequest::default() })
+            .await?;
         Ok(response.status != StatusCode::NOT_FOUND)
     }
 
@@ -216,14 +219,15 @@ impl Keystone {
         &self,
         path: &str,
         headers: &[(HeaderName, HeaderValue)],
-    ) -> Result<Answer, KeystoneError> {
+    ) -> Result<HttpResponse, KeystoneError> {
         let mut refused = None;
         loop {
             let (auth_token, _) = self.session(refused.as_ref()).await?;
             let mut all = headers.to_vec();
             all.push((AUTH_TOKEN, auth_token.clone()));
             let url = format!("{}{path}", self.base);
-            let response = self.http.send(Ask { url, headers: all, ..Ask::default() }).await?;
+            let response =
+                self.http.send(HttpRequest { url, headers: all, ..HttpRequest::default() }).await?;
             match (response.status, &refused) {
                 (StatusCode::UNAUTHORIZED, None) => refused = Some(auth_token),
                 (status @ (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN), _) => {
@@ -268,7 +272,8 @@ impl Keystone {
         let body = login_request(&self.config, &self.options);
         let url = format!("{}/auth/tokens", self.base);
         let body = Some(body.to_string().into());
-        let response = self.http.send(Ask { method: Method::POST, url, headers: Vec::new(), body }).await?;
+        let response =
+            self.http.send(HttpRequest { method: Method::POST, url, headers: Vec::new(), body }).await?;
         match response.status {
             StatusCode::CREATED => {
                 let unreadable = || KeystoneError::Unreadable { asked: OPERATION };

@@ -4,7 +4,7 @@ use hyper::{Method, StatusCode};
 use serde_json::json;
 
 use super::{Keystone, KeystoneError, SUBJECT_TOKEN};
-use crate::remote::http::{Ask, Token};
+use crate::remote::http::{HttpRequest, Token};
 
 /// A user's credentials and project, all by name. Not `Debug`, so that it cannot be logged.
 pub(crate) struct UserLogin<'a> {
@@ -25,7 +25,8 @@ impl Keystone {
             "scope": { "project": { "name": login.project, "domain": { "name": login.project_domain } } },
         }});
         let (url, body) = (format!("{}/auth/tokens?nocatalog", self.base), Some(body.to_string().into()));
-        let response = self.http.send(Ask { method: Method::POST, url, headers: Vec::new(), body }).await?;
+        let response =
+            self.http.send(HttpRequest { method: Method::POST, url, headers: Vec::new(), body }).await?;
         match response.status {
             StatusCode::CREATED => {
                 let token = response.headers.get(SUBJECT_TOKEN).and_then(|token| token.to_str().ok());
@@ -42,7 +43,7 @@ impl Keystone {
     pub(crate) async fn revoke(&self, token: &Token) -> Result<(), KeystoneError> {
         let (url, headers) =
             (format!("{}/auth/tokens", self.base), vec![token.header(), (SUBJECT_TOKEN, token.header().1)]);
-        match self.http.send(Ask { method: Method::DELETE, url, headers, body: None }).await?.status {
+        match self.http.send(HttpRequest { method: Method::DELETE, url, headers, body: None }).await?.status {
             StatusCode::NO_CONTENT | StatusCode::UNAUTHORIZED | StatusCode::NOT_FOUND => Ok(()),
             status => Err(KeystoneError::Unexpected { status: status.as_u16(), asked: "token revocation" }),
         }

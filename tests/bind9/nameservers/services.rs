@@ -10,7 +10,7 @@ use hickory_proto::rr::RecordType;
 use ordain::actors::worker::backends::{Backend, ZoneSpec};
 use ordain::domain::dns::name::Name;
 use ordain::domain::ids::ZoneId;
-use ordain::remote::http::{Ask, HttpClient};
+use ordain::remote::http::{HttpClient, HttpRequest};
 use ordain::testing::driver_suite::{self, Fixture, Masters};
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -74,9 +74,11 @@ impl Fake {
         let body = body.map(|body| body.to_string().into());
         let client = HttpClient::new(Some(&self.folder.path().join("ca.pem")), LIMIT).unwrap();
         let url = format!("https://localhost:{}/test/{path}", self.at.port());
-        let answer =
-            client.send(Ask { method: method.parse().unwrap(), url, body, ..Ask::default() }).await.unwrap();
-        serde_json::from_slice(&answer.body).unwrap()
+        let response = client
+            .send(HttpRequest { method: method.parse().unwrap(), url, body, ..HttpRequest::default() })
+            .await
+            .unwrap();
+        serde_json::from_slice(&response.body).unwrap()
     }
 }
 

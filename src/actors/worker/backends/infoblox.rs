@@ -128,7 +128,7 @@ impl Infoblox {
         }
         let credential = self.basic_auth.clone().map(|value| (AUTHORIZATION, value));
         let response = self.client.send(method, &url, credential, body).await?;
-        let cookies = response.answer.headers.get_all(SET_COOKIE).iter();
+        let cookies = response.http.headers.get_all(SET_COOKIE).iter();
         let mut cookies = cookies.filter_map(|value| value.to_str().ok()?.split(';').next());
         *self.cookie.lock() =
             cookies.find(|cookie| cookie.starts_with("ibapauth=")).and_then(|text| secret_header(text).ok());

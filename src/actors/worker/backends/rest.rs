@@ -18,7 +18,7 @@ use tokio::sync::OnceCell;
 use super::BackendError;
 use super::options::Options;
 use super::rate_limit::RateLimit;
-use crate::remote::http::{Answer, Ask, HttpClient};
+use crate::remote::http::{HttpClient, HttpRequest, HttpResponse};
 use crate::remote::proxy::Proxies;
 use crate::remote::tls::ClientTls;
 
@@ -45,7 +45,7 @@ pub(super) struct RestClient {
 pub(super) struct Response {
     /// The method and URL, for errors.
     request: String,
-    pub(super) answer: Answer,
+    pub(super) http: HttpResponse,
 }
 
 impl RestClient {
@@ -98,14 +98,15 @@ impl RestClient {
         loop {
             self.rate_limit.wait().await;
             let headers = Vec::from_iter(sign()?);
-            let ask = Ask { method: method.clone(), url: url.to_owned(), headers, body: body.clone() };
-            let answer = http
-                .send(ask)
+            let http_request =
+                HttpRequest { method: method.clone(), url: url.to_owned(), headers, body: body.clone() };
+            let response = http
+                .send(http_request)
                 .await
                 .map_err(|error| BackendError::unreachable(format!("{request}: {error}")))?;
-            self.rate_limit.observe(answer.status, &answer.headers);
-            if answer.status != StatusCode::TOO_MANY_REQUESTS || attempt == MAX_ATTEMPTS {
-                return Ok(Response { request, answer });
+            self.rate_limit.observe(response.status, &response.headers);
+            if response.status != StatusCode::TOO_MANY_REQUESTS || attempt == MAX_ATTEMPTS {
+                return Ok(Response { request, http: response });
             }
             attempt += 1;
         }
@@ -114,16 +115,16 @@ impl RestClient {
 
 impl Response {
     pub(super) fn is(&self, status: StatusCode) -> bool {
-        self.answer.status == status
+        self.http.status == status
     }
 
     /// Fails unless the status is 2xx.
     pub(super) fn success(&self) -> Result<&Self, BackendError> {
-        let status = self.answer.status;
+        let status = self.http.status;
         if status.is_success() {
             return Ok(self);
         }
-        let body: Value = serde_json::from_slice(&self.answer.body).unwrap_or_default();
+        let body: Value = serde_json::from_slice(&self.http.body).unwrap_or_default();
         let message =
             ["error", "message", "detail", "text", "title"].iter().find_map(|key| body.get(key)?.as_str());
         let message: String = message.unwrap_or_default().chars().take(MAX_MESSAGE_CHARS).collect();
@@ -136,7 +137,7 @@ impl Response {
 
     /// Parses the body of a 2xx response.
     pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, BackendError> {
-        serde_json::from_slice(&self.success()?.answer.body).map_err(|error| {
+        serde_json::from_slice(&self.success()?.http.body).map_err(|error| {
             // The parser's own message can quote the body, which may contain a key.
             let place = format!("line {}, column {}", error.line(), error.column());
             BackendError::unreachable(format!("{} returned unexpected JSON at {place}", self.request))
