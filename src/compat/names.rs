@@ -22,6 +22,10 @@ pub(crate) mod http {
     pub use crate::remote::http::{HttpRequest as Ask, HttpResponse as Answer};
 }
 
+pub(crate) mod dns_client {
+    pub use crate::dns::client::DnsRequest as Ask;
+}
+
 #[cfg(feature = "testing")]
 impl crate::dns::fake_server::FakeServer {
     #[doc(hidden)]

@@ -17,7 +17,7 @@ use hickory_proto::serialize::binary::BinEncodable as _;
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
-use super::client::{Ask, Exchange, ExchangeError};
+use super::client::{DnsRequest, Exchange, ExchangeError};
 #[doc(hidden)]
 pub use crate::compat::names::Manner;
 use crate::domain::dns::host_port::HostPort;
@@ -85,13 +85,13 @@ impl FakeNet {
 
 #[async_trait]
 impl Exchange for FakeNet {
-    async fn exchange(&self, server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
+    async fn exchange(&self, server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError> {
         let found = self.servers.lock().get(server).cloned();
-        match found.and_then(|server| server.answer(&ask.message)) {
+        match found.and_then(|server| server.answer(&request.message)) {
             Some(answer) => Ok(answer),
             None => {
-                sleep(ask.timeout).await;
-                Err(ExchangeError::TimedOut { limit: ask.timeout })
+                sleep(request.timeout).await;
+                Err(ExchangeError::TimedOut { limit: request.timeout })
             }
         }
     }

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 
 use super::Failure;
 use crate::dns::client::{
-    Arrived, Ask, Assembly, Exchange, ExchangeError, TransferError, TransferLimits, Transfers,
+    Arrived, Assembly, DnsRequest, Exchange, ExchangeError, TransferError, TransferLimits, Transfers,
 };
 use crate::dns::fake_server::ServerBehaviour;
 use crate::dns::tsig::SignedBy;
@@ -104,8 +104,9 @@ impl Masters {
 
 #[async_trait]
 impl Exchange for Masters {
-    async fn exchange(&self, server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
-        let qname = ask.message.queries.first().and_then(|query| Name::parse(&query.name().to_ascii()).ok());
+    async fn exchange(&self, server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError> {
+        let qname =
+            request.message.queries.first().and_then(|query| Name::parse(&query.name().to_ascii()).ok());
         let result = match (self.find(server), qname) {
             (Some(master), Some(zone)) => {
                 master.0.lock().queries += 1;
@@ -113,8 +114,8 @@ impl Exchange for Masters {
             }
             _ => Err(None),
         };
-        let mut answer = Message::response(ask.message.metadata.id, OpCode::Query);
-        answer.queries.clone_from(&ask.message.queries);
+        let mut answer = Message::response(request.message.metadata.id, OpCode::Query);
+        answer.queries.clone_from(&request.message.queries);
         match result {
             Ok(file) => {
                 answer.metadata.authoritative = true;
@@ -122,8 +123,8 @@ impl Exchange for Masters {
             }
             Err(Some(code)) => answer.metadata.response_code = code,
             Err(None) => {
-                sleep(ask.timeout).await;
-                return Err(ExchangeError::TimedOut { limit: ask.timeout });
+                sleep(request.timeout).await;
+                return Err(ExchangeError::TimedOut { limit: request.timeout });
             }
         }
         Ok(answer)

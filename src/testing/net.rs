@@ -13,7 +13,9 @@ use hickory_proto::rr::{DNSClass, Name as WireName, Record, RecordType};
 use super::masters::Masters;
 use super::resolver::FakeResolver;
 use crate::dns::authority::{Peer, TransportProtocol};
-use crate::dns::client::{Arrived, Ask, Exchange, ExchangeError, TransferError, TransferLimits, Transfers};
+use crate::dns::client::{
+    Arrived, DnsRequest, Exchange, ExchangeError, TransferError, TransferLimits, Transfers,
+};
 use crate::dns::fake_server::{FakeNet, TransferSource};
 use crate::dns::server::Responder;
 use crate::dns::tsig::SignedBy;
@@ -84,22 +86,22 @@ impl TransferSource for MdnsHandle {
 
 #[async_trait]
 impl Exchange for WorldNet {
-    async fn exchange(&self, server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
+    async fn exchange(&self, server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError> {
         if FakeResolver::is_at(server) {
-            return self.resolver.exchange(&self.own, ask).await;
+            return self.resolver.exchange(&self.own, request).await;
         }
         if self.masters.is_at(server) {
-            return self.masters.exchange(server, ask).await;
+            return self.masters.exchange(server, request).await;
         }
         if server.host != MDNS_HOST {
-            return self.fakes.exchange(server, ask).await;
+            return self.fakes.exchange(server, request).await;
         }
-        let carrier = if ask.tcp { TransportProtocol::Tcp } else { TransportProtocol::Udp };
-        match self.own.ask(&ask.message, carrier).await.into_iter().next() {
+        let carrier = if request.tcp { TransportProtocol::Tcp } else { TransportProtocol::Udp };
+        match self.own.ask(&request.message, carrier).await.into_iter().next() {
             Some(answer) => Ok(answer),
             None => {
-                tokio::time::sleep(ask.timeout).await;
-                Err(ExchangeError::TimedOut { limit: ask.timeout })
+                tokio::time::sleep(request.timeout).await;
+                Err(ExchangeError::TimedOut { limit: request.timeout })
             }
         }
     }

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use super::Failure;
 use super::net::MdnsHandle;
 use crate::dns::authority::TransportProtocol;
-use crate::dns::client::{Ask, ExchangeError};
+use crate::dns::client::{DnsRequest, ExchangeError};
 use crate::dns::fake_server::ServerBehaviour;
 use crate::domain::dns::host_port::HostPort;
 
@@ -66,23 +66,27 @@ impl FakeResolver {
         server.port == RESOLVER.port() && server.host.parse() == Ok(RESOLVER.ip())
     }
 
-    pub(super) async fn exchange(&self, own: &MdnsHandle, ask: &Ask) -> Result<Message, ExchangeError> {
+    pub(super) async fn exchange(
+        &self,
+        own: &MdnsHandle,
+        request: &DnsRequest,
+    ) -> Result<Message, ExchangeError> {
         let (behaviour, queries) = {
             let mut state = self.0.lock();
             state.queries += 1;
             (state.behaviour, state.queries)
         };
-        let mut response = ask.message.clone();
+        let mut response = request.message.clone();
         response.metadata.message_type = MessageType::Response;
         response.metadata.recursion_available = true;
         match behaviour {
             ServerBehaviour::Silent => {
-                tokio::time::sleep(ask.timeout).await;
-                return Err(ExchangeError::TimedOut { limit: ask.timeout });
+                tokio::time::sleep(request.timeout).await;
+                return Err(ExchangeError::TimedOut { limit: request.timeout });
             }
             ServerBehaviour::Refusing => response.metadata.response_code = ResponseCode::Refused,
             ServerBehaviour::Failing => response.metadata.response_code = ResponseCode::ServFail,
-            ServerBehaviour::Normal => self.resolve(own, &ask.message, &mut response).await,
+            ServerBehaviour::Normal => self.resolve(own, &request.message, &mut response).await,
         }
         // Real resolvers vary the order too.
         if queries % 4 < 2 {

@@ -9,7 +9,7 @@ use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::{Name as HickoryName, RData as HickoryData, Record, RecordType as HickoryType};
 use ordain::dns::authority::zone_table::Catalog;
 use ordain::dns::authority::{Authority, Peer};
-use ordain::dns::client::{Ask, Exchange as _, Notify, NotifyPolicy, SocketExchange, notify};
+use ordain::dns::client::{DnsRequest, Exchange as _, Notify, NotifyPolicy, SocketExchange, notify};
 use ordain::dns::server::{InMemory, Limits, Responder, Server};
 use ordain::dns::zone::{RrSet, ZoneData, ZoneEdit, ZoneVersion};
 use ordain::domain::dns::host_port::HostPort;
@@ -137,8 +137,8 @@ async fn ask(server: SocketAddr, qname: &str, qtype: HickoryType, tcp: bool) -> 
     let mut edns = Edns::new();
     edns.set_max_payload(1232);
     message.set_edns(edns);
-    let ask = Ask { message, tcp, signed_by: None, timeout: Duration::from_secs(5) };
-    SocketExchange::default().exchange(&at(server), &ask).await.unwrap()
+    let request = DnsRequest { message, tcp, signed_by: None, timeout: Duration::from_secs(5) };
+    SocketExchange::default().exchange(&at(server), &request).await.unwrap()
 }
 
 /// The parts on which correct servers must agree: RCODE, AA, the answer section, and referrals or negative answers.

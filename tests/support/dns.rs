@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hickory_proto::op::{Message, Query, ResponseCode};
 use hickory_proto::rr::{Name, RecordType};
-use ordain::dns::client::{Ask, Exchange as _, SocketExchange};
+use ordain::dns::client::{DnsRequest, Exchange as _, SocketExchange};
 use ordain::domain::dns::host_port::HostPort;
 
 /// How long to wait for one answer.
@@ -15,7 +15,7 @@ pub(crate) async fn ask(server: &HostPort, name: &str, kind: RecordType, tcp: bo
     let mut message = Message::query();
     message.add_query(Query::query(Name::from_ascii(name).unwrap(), kind));
     let asked = SocketExchange::default()
-        .exchange(server, &Ask { message, tcp, signed_by: None, timeout: LIMIT })
+        .exchange(server, &DnsRequest { message, tcp, signed_by: None, timeout: LIMIT })
         .await;
     asked.unwrap_or_else(|error| panic!("{name} {kind} at {server}: {error}"))
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use hickory_proto::op::{Message, Query, ResponseCode};
 use hickory_proto::rr::{Name, RData, RecordType};
-use ordain::dns::client::{Ask, Exchange as _, SocketExchange};
+use ordain::dns::client::{DnsRequest, Exchange as _, SocketExchange};
 use ordain::domain::dns::host_port::HostPort;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -26,10 +26,14 @@ fn question(zone: &str, kind: RecordType) -> anyhow::Result<Message> {
 
 /// The serial of a zone; `None` if the server does not have it.
 pub(crate) async fn serial(server: SocketAddr, zone: &str) -> anyhow::Result<Option<u32>> {
-    let ask =
-        Ask { message: question(zone, RecordType::SOA)?, tcp: false, signed_by: None, timeout: TIMEOUT };
+    let request = DnsRequest {
+        message: question(zone, RecordType::SOA)?,
+        tcp: false,
+        signed_by: None,
+        timeout: TIMEOUT,
+    };
     let at = HostPort::new(server.ip().to_string(), server.port());
-    let answer = SocketExchange::default().exchange(&at, &ask).await?;
+    let answer = SocketExchange::default().exchange(&at, &request).await?;
     match answer.metadata.response_code {
         ResponseCode::NoError => {}
         ResponseCode::Refused | ResponseCode::NotAuth | ResponseCode::NXDomain => return Ok(None),

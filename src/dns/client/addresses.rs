@@ -12,7 +12,7 @@ use futures::future::join;
 use hickory_proto::op::{Edns, Message, Query, ResponseCode};
 use hickory_proto::rr::{self, RData, RecordType};
 
-use super::exchange::{Ask, Exchange, ExchangeError};
+use super::exchange::{DnsRequest, Exchange, ExchangeError};
 use super::wire_name;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -61,8 +61,8 @@ impl AddressClient {
         let (first, mut error) = (self.first.load(Ordering::Relaxed), String::from("no resolver answered"));
         for at in (first..first + count).map(|at| at % count) {
             let Some(resolver) = resolvers.get(at) else { continue };
-            let ask = Ask { message: request(&owner, kind), tcp: false, signed_by: None, timeout };
-            match exchange.exchange(resolver, &ask).await.map(|response| read(&response, &owner, kind)) {
+            let request = DnsRequest { message: request(&owner, kind), tcp: false, signed_by: None, timeout };
+            match exchange.exchange(resolver, &request).await.map(|response| read(&response, &owner, kind)) {
                 Ok(Ok(answer)) => {
                     self.first.store(at, Ordering::Relaxed);
                     return Some(Ok(answer));

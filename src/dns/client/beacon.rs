@@ -6,7 +6,7 @@ use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::rdata::opt::{EdnsCode, EdnsOption};
 use hickory_proto::rr::{DNSClass, RData, RecordType};
 
-use super::exchange::{Ask, Exchange};
+use super::exchange::{DnsRequest, Exchange};
 use super::wire_name;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -30,7 +30,7 @@ pub(crate) async fn sight(
             (Message::query(), Query::query(wire_name(name).ok()?, RecordType::TXT));
         query.set_query_class(class);
         message.add_query(query).set_edns(Edns::new());
-        exchange.exchange(server, &Ask { message, tcp: false, signed_by: None, timeout }).await.ok()
+        exchange.exchange(server, &DnsRequest { message, tcp: false, signed_by: None, timeout }).await.ok()
     };
     let beacon = ask(name, DNSClass::IN).await?.answers.iter().find_map(|record| match &record.data {
         RData::TXT(text) => Beacon::from_text(&text.to_string()),

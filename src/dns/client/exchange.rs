@@ -50,7 +50,7 @@ impl ExchangeError {
 
 /// A request and how to send it.
 #[derive(Debug, Clone)]
-pub struct Ask {
+pub struct DnsRequest {
     /// The message; its id should be random.
     pub message: Message,
     /// Use TCP only. Otherwise UDP is tried first, and TCP if the response is truncated.
@@ -65,7 +65,7 @@ pub struct Ask {
 #[async_trait]
 pub trait Exchange: Send + Sync + fmt::Debug {
     /// Sends a request to `server` and waits for a valid response.
-    async fn exchange(&self, server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError>;
+    async fn exchange(&self, server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError>;
 }
 
 /// Wraps an exchange to sign every request with one key.
@@ -77,17 +77,17 @@ pub struct Signed<'e> {
 
 #[async_trait]
 impl Exchange for Signed<'_> {
-    async fn exchange(&self, server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
-        let ask = Ask { signed_by: Some(self.by.clone()), ..ask.clone() };
-        self.through.exchange(server, &ask).await
+    async fn exchange(&self, server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError> {
+        let request = DnsRequest { signed_by: Some(self.by.clone()), ..request.clone() };
+        self.through.exchange(server, &request).await
     }
 }
 
 /// Encodes a request. A signed request also yields the verifier for its response.
-pub(crate) fn written(ask: &Ask) -> Result<(Vec<u8>, Option<Answers>), ExchangeError> {
+pub(crate) fn written(request: &DnsRequest) -> Result<(Vec<u8>, Option<Answers>), ExchangeError> {
     let mut octets =
-        ask.message.to_vec().map_err(|error| ExchangeError::Encode { reason: error.to_string() })?;
-    let answers = ask.signed_by.as_ref().map(|by| by.sign(&mut octets, 0));
+        request.message.to_vec().map_err(|error| ExchangeError::Encode { reason: error.to_string() })?;
+    let answers = request.signed_by.as_ref().map(|by| by.sign(&mut octets, 0));
     Ok((octets, answers))
 }
 

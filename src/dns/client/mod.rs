@@ -20,7 +20,7 @@ pub(crate) use self::addresses::AddressClient;
 pub(crate) use self::beacon::sight;
 #[cfg(feature = "testing")]
 pub(crate) use self::exchange::written;
-pub use self::exchange::{Ask, Exchange, ExchangeError, Signed};
+pub use self::exchange::{DnsRequest, Exchange, ExchangeError, Signed};
 pub use self::notify::{Notify, NotifyError, NotifyPolicy, notify};
 pub(crate) use self::parent::parent_ds;
 pub use self::poll::{PollAnswer, poll_serial};
@@ -33,6 +33,8 @@ pub(crate) use self::transfer::{ALPN_DOT, Incoming, RecordHead};
 pub use self::transfer::{
     Arrived, ArrivedSet, Assembly, Delta, Fetch, Fetched, TlsClient, TransferError, TransferLimits, Transfers,
 };
+#[doc(hidden)]
+pub use crate::compat::names::dns_client::Ask;
 use crate::domain::dns::name::Name;
 
 /// Converts a name to hickory's type.

@@ -10,7 +10,7 @@ use hickory_proto::rr::{Record, RecordType};
 use thiserror::Error;
 use tokio::time::{Instant, sleep_until};
 
-use super::exchange::{Ask, Exchange, ExchangeError};
+use super::exchange::{DnsRequest, Exchange, ExchangeError};
 use super::wire_name;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -67,7 +67,9 @@ pub async fn notify(
         let due = Instant::now() + timeout;
         let outcome = match question(what) {
             Ok(message) => {
-                exchange.exchange(server, &Ask { message, tcp: policy.tcp, signed_by: None, timeout }).await
+                exchange
+                    .exchange(server, &DnsRequest { message, tcp: policy.tcp, signed_by: None, timeout })
+                    .await
             }
             Err(source) => return Err(NotifyError::NoAnswer { source, attempts: 0 }),
         };

@@ -9,7 +9,7 @@ use hickory_proto::op::{Edns, Message, Query, ResponseCode};
 use hickory_proto::rr::{self, RData, RecordType};
 use hickory_proto::serialize::binary::BinEncodable as _;
 
-use super::exchange::{Ask, Exchange};
+use super::exchange::{DnsRequest, Exchange};
 use super::wire_name;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -63,8 +63,8 @@ impl Client<'_> {
         message.add_query(Query::query(name.clone(), kind));
         message.set_edns(Edns::new());
         message.metadata.recursion_desired = recursive;
-        let ask = Ask { message, tcp: false, signed_by: None, timeout: TIMEOUT };
-        let answer = self.exchange.exchange(server, &ask).await.ok()?;
+        let request = DnsRequest { message, tcp: false, signed_by: None, timeout: TIMEOUT };
+        let answer = self.exchange.exchange(server, &request).await.ok()?;
         let is_trusted =
             if recursive { answer.metadata.recursion_available } else { answer.metadata.authoritative };
         (is_trusted
@@ -125,8 +125,8 @@ mod tests {
 
     #[async_trait]
     impl Exchange for Net {
-        async fn exchange(&self, server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
-            let (mut answer, query) = (ask.message.clone(), &ask.message.queries[0]);
+        async fn exchange(&self, server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError> {
+            let (mut answer, query) = (request.message.clone(), &request.message.queries[0]);
             let host = |name| RData::NS(NS(rr::Name::from_ascii(name).unwrap()));
             let ds = |tag: &u16| DS::new(*tag, Algorithm::ECDSAP256SHA256, DigestType::SHA256, vec![7; 32]);
             let data = match (server.host.as_str(), query.name().to_ascii().as_str(), query.query_type()) {
@@ -139,7 +139,7 @@ mod tests {
                         .iter()
                         .position(|own| *own == at)
                         .and_then(|at| self.0[at]);
-                    let tags = tags.ok_or(ExchangeError::TimedOut { limit: ask.timeout })?;
+                    let tags = tags.ok_or(ExchangeError::TimedOut { limit: request.timeout })?;
                     tags.iter().map(|tag| RData::DNSSEC(DNSSECRData::DS(ds(tag)))).collect()
                 }
             };

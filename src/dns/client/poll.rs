@@ -8,7 +8,7 @@ use std::time::Duration;
 use hickory_proto::op::{Edns, Message, Query, ResponseCode};
 use hickory_proto::rr::{RData, RecordType};
 
-use super::exchange::{Ask, Exchange, ExchangeError};
+use super::exchange::{DnsRequest, Exchange, ExchangeError};
 use super::wire_name;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -55,7 +55,8 @@ pub async fn poll_serial(
     let mut message = Message::query();
     message.add_query(Query::query(name.clone(), RecordType::SOA));
     message.set_edns(Edns::new());
-    let answer = match exchange.exchange(server, &Ask { message, tcp, signed_by: None, timeout }).await {
+    let answer = match exchange.exchange(server, &DnsRequest { message, tcp, signed_by: None, timeout }).await
+    {
         Ok(answer) => answer,
         Err(error) => return PollAnswer::NoAnswer(error),
     };

@@ -10,7 +10,7 @@ use hickory_proto::op::{Edns, Message, Query, ResponseCode};
 use hickory_proto::rr::{self, DNSClass, RData, Record, RecordType};
 use hickory_proto::serialize::binary::{BinDecoder, BinEncodable as _, Restrict};
 
-use super::exchange::{Ask, Exchange};
+use super::exchange::{DnsRequest, Exchange};
 use super::wire_name;
 use crate::dns::tsig::SignedBy;
 use crate::domain::dns::host_port::HostPort;
@@ -42,8 +42,8 @@ pub(crate) async fn check_served(
 ) -> Result<(), Finding> {
     let ask = async |name: &Name, kind: RecordType| {
         let name = wire_name(name).map_err(|_| Finding::NotServed)?;
-        let ask = Ask { message: query(&name, kind), tcp, signed_by: signed_by.clone(), timeout };
-        Answer::of(name, kind, &exchange.exchange(server, &ask).await.map_err(|_| Finding::Silent)?)
+        let request = DnsRequest { message: query(&name, kind), tcp, signed_by: signed_by.clone(), timeout };
+        Answer::of(name, kind, &exchange.exchange(server, &request).await.map_err(|_| Finding::Silent)?)
     };
     // The SOA record comes first, so that the other answers are of at least its version.
     let soa = ask(&expected.zone, RecordType::SOA).await?;
@@ -82,8 +82,8 @@ pub(crate) async fn served_keys(
     timeout: Duration,
 ) -> Option<ServedKeys> {
     let name = wire_name(zone).ok()?;
-    let ask = Ask { message: query(&name, RecordType::DNSKEY), tcp, signed_by, timeout };
-    let keys = Answer::of(name, RecordType::DNSKEY, &exchange.exchange(server, &ask).await.ok()?).ok()?;
+    let request = DnsRequest { message: query(&name, RecordType::DNSKEY), tcp, signed_by, timeout };
+    let keys = Answer::of(name, RecordType::DNSKEY, &exchange.exchange(server, &request).await.ok()?).ok()?;
     let expiry = keys.signatures.iter().map(|signature| signature.input().sig_expiration.get()).min();
     let expires_at = expiry.map(|seconds| Timestamp::from_micros(i64::from(seconds) * 1_000_000));
     let signers = keys.data().into_iter().filter(|key| keys.has_signature_of(key)).collect();

@@ -27,7 +27,7 @@ use tokio::net::{TcpStream, UdpSocket};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use super::exchange::{Ask, Exchange, ExchangeError, mismatch, written};
+use super::exchange::{DnsRequest, Exchange, ExchangeError, mismatch, written};
 use super::transfer::{Arrived, Fetch, Fetched, TransferError, TransferLimits, Transfers, fetch};
 use crate::dns::tsig::{AnswerError, Answers, SignedBy};
 use crate::domain::dns::host_port::HostPort;
@@ -68,14 +68,14 @@ impl Default for SocketExchange {
 
 #[async_trait]
 impl Exchange for SocketExchange {
-    async fn exchange(&self, server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
-        if ask.message.metadata.recursion_desired {
+    async fn exchange(&self, server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError> {
+        if request.message.metadata.recursion_desired {
             let _permit = self.resolver_sockets.try_acquire().map_err(|_| no_socket("all are in use"))?;
-            let outcome = timeout(ask.timeout, send(server, ask)).await;
-            return outcome.unwrap_or(Err(ExchangeError::TimedOut { limit: ask.timeout }));
+            let outcome = timeout(request.timeout, send(server, request)).await;
+            return outcome.unwrap_or(Err(ExchangeError::TimedOut { limit: request.timeout }));
         }
         let (limit, state): (Duration, _) =
-            (ask.timeout, self.server_state(server, ask.message.metadata.op_code));
+            (request.timeout, self.server_state(server, request.message.metadata.op_code));
         let mut has_begun = false;
         let asked = async {
             let _permit_if_silent = match state.is_silent.load(Ordering::Relaxed) {
@@ -84,7 +84,7 @@ impl Exchange for SocketExchange {
             };
             let _permit = self.sockets.acquire().await;
             has_begun = true;
-            send(server, ask).await
+            send(server, request).await
         };
         let outcome = timeout(limit, asked).await;
         let outcome = outcome.unwrap_or(Err(ExchangeError::TimedOut { limit }));
@@ -138,25 +138,25 @@ fn no_socket(reason: &str) -> io::Error {
     io::Error::new(io::ErrorKind::ResourceBusy, format!("no socket is available: {reason}"))
 }
 
-async fn send(server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
-    let (question, answers) = written(ask)?;
+async fn send(server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError> {
+    let (question, answers) = written(request)?;
     let found = tokio::net::lookup_host((server.host.as_str(), server.port)).await?;
     let addresses: Vec<SocketAddr> = found.collect();
-    let outcome = ask_any(&addresses, ask, &question, answers.as_ref()).await;
+    let outcome = ask_any(&addresses, request, &question, answers.as_ref()).await;
     outcome.unwrap_or_else(|| Err(ExchangeError::NoAddress { host: server.host.clone() }))
 }
 
 /// Tries each address in turn, since a server may listen on only some. `None` if there is no address.
 async fn ask_any(
     addresses: &[SocketAddr],
-    ask: &Ask,
+    request: &DnsRequest,
     question: &[u8],
     answers: Option<&Answers>,
 ) -> Option<Result<Message, ExchangeError>> {
-    let limit = ask.timeout / u32::try_from(addresses.len()).unwrap_or(u32::MAX).max(1);
+    let limit = request.timeout / u32::try_from(addresses.len()).unwrap_or(u32::MAX).max(1);
     let mut outcome = None;
     for address in addresses {
-        let asked = timeout(limit, ask_at(*address, ask, question, answers)).await;
+        let asked = timeout(limit, ask_at(*address, request, question, answers)).await;
         let answer = asked.unwrap_or(Err(ExchangeError::TimedOut { limit }));
         let is_answer = answer.is_ok();
         outcome = Some(answer);
@@ -169,17 +169,17 @@ async fn ask_any(
 
 async fn ask_at(
     address: SocketAddr,
-    ask: &Ask,
+    request: &DnsRequest,
     question: &[u8],
     answers: Option<&Answers>,
 ) -> Result<Message, ExchangeError> {
-    if !ask.tcp {
-        let answer = over_udp(address, &ask.message, question, answers).await?;
+    if !request.tcp {
+        let answer = over_udp(address, &request.message, question, answers).await?;
         if !answer.metadata.truncation {
             return Ok(answer);
         }
     }
-    over_tcp(address, &ask.message, question, answers.cloned()).await
+    over_tcp(address, &request.message, question, answers.cloned()).await
 }
 
 async fn over_udp(

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 use super::responder::Responder;
 use crate::dns::authority::{Peer, TransportProtocol};
-use crate::dns::client::{Ask, Exchange, ExchangeError, written};
+use crate::dns::client::{DnsRequest, Exchange, ExchangeError, written};
 use crate::dns::fake_server::TransferSource;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -39,8 +39,12 @@ impl Unplugged {
         Self { responder, from }
     }
 
-    async fn messages(&self, ask: &Ask, carrier: TransportProtocol) -> Result<Vec<Message>, ExchangeError> {
-        let (octets, mut verified_by) = written(ask)?;
+    async fn messages(
+        &self,
+        request: &DnsRequest,
+        carrier: TransportProtocol,
+    ) -> Result<Vec<Message>, ExchangeError> {
+        let (octets, mut verified_by) = written(request)?;
         let peer = Peer { address: self.from, carrier };
         let answers = self.responder.exchange(&octets, &peer).await;
         let read = |answer: &Vec<u8>| {
@@ -52,28 +56,28 @@ impl Unplugged {
         answers.iter().map(read).collect()
     }
 
-    async fn answer(&self, ask: &Ask) -> Result<Option<Message>, ExchangeError> {
-        if !ask.tcp {
-            let answer = self.messages(ask, TransportProtocol::Udp).await?.into_iter().next();
+    async fn answer(&self, request: &DnsRequest) -> Result<Option<Message>, ExchangeError> {
+        if !request.tcp {
+            let answer = self.messages(request, TransportProtocol::Udp).await?.into_iter().next();
             if !answer.as_ref().is_some_and(|answer| answer.metadata.truncation) {
                 return Ok(answer);
             }
         }
-        Ok(self.messages(ask, TransportProtocol::Tcp).await?.into_iter().next())
+        Ok(self.messages(request, TransportProtocol::Tcp).await?.into_iter().next())
     }
 }
 
 #[async_trait]
 impl Exchange for Unplugged {
-    async fn exchange(&self, _server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
+    async fn exchange(&self, _server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError> {
         let answer = async {
-            match self.answer(ask).await.transpose() {
+            match self.answer(request).await.transpose() {
                 Some(answer) => answer,
                 None => std::future::pending().await,
             }
         };
-        let late = ExchangeError::TimedOut { limit: ask.timeout };
-        timeout(ask.timeout, answer).await.unwrap_or(Err(late))
+        let late = ExchangeError::TimedOut { limit: request.timeout };
+        timeout(request.timeout, answer).await.unwrap_or(Err(late))
     }
 }
 
@@ -83,8 +87,8 @@ impl TransferSource for Unplugged {
         let mut message = Message::query();
         let name = HickoryName::from_ascii(zone.as_str()).ok()?;
         message.add_query(Query::query(name, RecordType::AXFR));
-        let ask = Ask { message, tcp: true, signed_by: None, timeout: Duration::MAX };
-        let messages = self.messages(&ask, TransportProtocol::Tcp).await.ok()?;
+        let request = DnsRequest { message, tcp: true, signed_by: None, timeout: Duration::MAX };
+        let messages = self.messages(&request, TransportProtocol::Tcp).await.ok()?;
         let failed = messages.iter().any(|m| m.metadata.response_code != ResponseCode::NoError);
         let mut records: Vec<Record> = messages.into_iter().flat_map(|m| m.answers).collect();
         let closing = records.pop()?;

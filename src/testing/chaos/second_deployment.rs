@@ -15,7 +15,7 @@ use super::region::Region;
 use super::trace::Trace;
 use crate::actors::worker::backends::{Backend, BackendError, Backends, Effect, ZoneSpec};
 use crate::deployment::{Dependencies, Deployment, ServiceName, Services};
-use crate::dns::client::{Ask, Exchange, ExchangeError};
+use crate::dns::client::{DnsRequest, Exchange, ExchangeError};
 use crate::domain::dns::host_port::HostPort;
 use crate::store::backup_sqlite;
 use crate::testing::Failure;
@@ -39,17 +39,17 @@ impl Link {
 
 #[async_trait]
 impl Exchange for Link {
-    async fn exchange(&self, server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
-        let is_notify = ask.message.metadata.op_code == OpCode::Notify;
+    async fn exchange(&self, server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError> {
+        let is_notify = request.message.metadata.op_code == OpCode::Notify;
         if is_notify {
             self.trace.violation("C1", format_args!("the second deployment notifies {server}"));
         }
         if is_notify
-            || self.is_blind && ask.message.queries.iter().any(|one| one.query_type() == RecordType::TXT)
+            || self.is_blind && request.message.queries.iter().any(|one| one.query_type() == RecordType::TXT)
         {
-            return Err(ExchangeError::TimedOut { limit: ask.timeout });
+            return Err(ExchangeError::TimedOut { limit: request.timeout });
         }
-        self.net.exchange(server, ask).await
+        self.net.exchange(server, request).await
     }
 }
 

@@ -18,7 +18,7 @@ use super::mutants::Mutant;
 use super::trace::Trace;
 use crate::actors::worker::backends::guard::Guard;
 use crate::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
-use crate::dns::client::{Ask, Exchange, ExchangeError};
+use crate::dns::client::{DnsRequest, Exchange, ExchangeError};
 use crate::dns::fake_server::{FakeServer, TransferSource};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -125,8 +125,8 @@ pub(super) struct ProcessExchange {
 
 #[async_trait]
 impl Exchange for ProcessExchange {
-    async fn exchange(&self, server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
-        self.life.while_alive(self.net.exchange(server, ask)).await
+    async fn exchange(&self, server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError> {
+        self.life.while_alive(self.net.exchange(server, request)).await
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hickory_proto::op::{Message, Query, ResponseCode};
 use hickory_proto::rr::{Name, RecordType};
-use ordain::dns::client::{Ask, Exchange as _, SocketExchange};
+use ordain::dns::client::{DnsRequest, Exchange as _, SocketExchange};
 use ordain::domain::dns::host_port::HostPort;
 use serde_json::{Value, json};
 
@@ -33,9 +33,9 @@ async fn resolve(resolver: &Unbound, name: &str) -> bool {
     let mut message = Message::query();
     message.metadata.recursion_desired = true;
     message.add_query(Query::query(Name::from_ascii(name).unwrap(), RecordType::A));
-    let ask = Ask { message, tcp: false, signed_by: None, timeout: Duration::from_secs(60) };
+    let request = DnsRequest { message, tcp: false, signed_by: None, timeout: Duration::from_secs(60) };
     let at = HostPort::new("127.0.0.1", resolver.port());
-    let response = SocketExchange::default().exchange(&at, &ask).await.unwrap();
+    let response = SocketExchange::default().exchange(&at, &request).await.unwrap();
     let last = response.answers.last().map(|record| record.data.to_string());
     assert_eq!(
         (response.metadata.response_code, last.as_deref()),

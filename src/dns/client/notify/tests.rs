@@ -16,17 +16,17 @@ struct Peer {
 
 #[async_trait::async_trait]
 impl Exchange for Peer {
-    async fn exchange(&self, _server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
+    async fn exchange(&self, _server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError> {
         let count = {
             let mut received = self.received.lock();
-            received.push((Instant::now(), ask.message.clone()));
+            received.push((Instant::now(), request.message.clone()));
             received.len()
         };
         if count <= self.silent {
-            tokio::time::sleep(ask.timeout).await;
-            return Err(ExchangeError::TimedOut { limit: ask.timeout });
+            tokio::time::sleep(request.timeout).await;
+            return Err(ExchangeError::TimedOut { limit: request.timeout });
         }
-        Ok(Message::error_msg(ask.message.metadata.id, OpCode::Notify, self.code))
+        Ok(Message::error_msg(request.message.metadata.id, OpCode::Notify, self.code))
     }
 }
 

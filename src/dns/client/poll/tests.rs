@@ -18,10 +18,10 @@ impl<F> std::fmt::Debug for Scripted<F> {
 
 #[async_trait::async_trait]
 impl<F: Fn(&mut Message) + Send + Sync> Exchange for Scripted<F> {
-    async fn exchange(&self, _server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
-        self.1.lock().push(ask.message.clone());
-        let mut answer = Message::response(ask.message.metadata.id, OpCode::Query);
-        answer.queries.clone_from(&ask.message.queries);
+    async fn exchange(&self, _server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError> {
+        self.1.lock().push(request.message.clone());
+        let mut answer = Message::response(request.message.metadata.id, OpCode::Query);
+        answer.queries.clone_from(&request.message.queries);
         answer.metadata.authoritative = true;
         (self.0)(&mut answer);
         Ok(answer)

@@ -18,10 +18,10 @@ enum Udp {
     Silent,
 }
 
-fn ask(millis: u64) -> Ask {
+fn ask(millis: u64) -> DnsRequest {
     let mut message = Message::query();
     message.add_query(Query::query(Name::from_ascii("example.org.").unwrap(), RecordType::SOA));
-    Ask { message, tcp: false, signed_by: None, timeout: Duration::from_millis(millis) }
+    DnsRequest { message, tcp: false, signed_by: None, timeout: Duration::from_millis(millis) }
 }
 
 fn answer(question: &Message, change: impl FnOnce(&mut Message)) -> Vec<u8> {
@@ -114,14 +114,14 @@ async fn truncation_falls_back_to_tcp() {
 #[tokio::test]
 async fn tcp_only_request() {
     let at = server(Udp::Silent, authoritative).await;
-    let ask = Ask { tcp: true, ..ask(10_000) };
+    let ask = DnsRequest { tcp: true, ..ask(10_000) };
     assert!(SocketExchange::default().exchange(&at, &ask).await.unwrap().metadata.authoritative);
 }
 
 #[tokio::test]
 async fn bad_answers_over_tcp_are_typed() {
     let exchange = SocketExchange::default();
-    let tcp = || Ask { tcp: true, ..ask(10_000) };
+    let tcp = || DnsRequest { tcp: true, ..ask(10_000) };
     let garbage = server(Udp::Silent, |_| framed(&[1, 2, 3])).await;
     assert!(matches!(exchange.exchange(&garbage, &tcp()).await, Err(ExchangeError::BadAnswer { .. })));
     let other_id = server(Udp::Silent, |q| framed(&answer(q, |answer| answer.metadata.id ^= 1))).await;

@@ -12,8 +12,8 @@ use crate::clock::Clock;
 use crate::dns::authority::Peer;
 use crate::dns::authority::tests::support::{TCP, authority, lines, name, question, zone};
 use crate::dns::client::{
-    Ask, Exchange as _, ExchangeError, PollAnswer, Signed, SocketExchange, TransferError, TransferLimits,
-    Transfers as _, poll_serial,
+    DnsRequest, Exchange as _, ExchangeError, PollAnswer, Signed, SocketExchange, TransferError,
+    TransferLimits, Transfers as _, poll_serial,
 };
 use crate::dns::fake_server::TransferSource as _;
 use crate::dns::tsig::{AnswerError, Key, Keyring, Scope, SignedBy, error};
@@ -460,7 +460,7 @@ async fn a_server_without_sockets_answers_the_same() {
     let lines_: Vec<String> = (0..60).map(|n| format!("big 60 A 192.0.2.{n}")).collect();
     let responder = responder([zone("example.org.", &lines_.join("\n"))], InMemory);
     let client = Unplugged::new(responder, TCP.address);
-    let ask = |qname, tcp| Ask {
+    let ask = |qname, tcp| DnsRequest {
         message: question(qname, "A"),
         tcp,
         signed_by: None,
