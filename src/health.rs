@@ -31,7 +31,8 @@ struct Shared {
 
 #[derive(Debug, Default)]
 struct Part {
-    wants: Option<String>,
+    /// Why the dependency is unhealthy, or `None` while it is healthy.
+    failure: Option<String>,
     complaint: Complaint,
 }
 
@@ -48,7 +49,7 @@ impl Report {
     /// Returns true if all conditions are healthy and the process is not withdrawn.
     #[must_use]
     pub fn is_ready(&self) -> bool {
-        !self.withdrawn && self.parts.iter().all(|(_, wants)| wants.is_none())
+        !self.withdrawn && self.parts.iter().all(|(_, failure)| failure.is_none())
     }
 }
 
@@ -62,7 +63,7 @@ impl Health {
     /// Returns the named condition. A new one is unhealthy, with the reason "starting".
     #[must_use]
     pub fn condition(&self, name: &'static str) -> Condition {
-        let initial = Part { wants: Some(String::from("starting")), complaint: Complaint::default() };
+        let initial = Part { failure: Some(String::from("starting")), complaint: Complaint::default() };
         self.0.parts.lock().entry(name).or_insert(initial);
         Condition { health: self.clone(), name }
     }
@@ -86,7 +87,7 @@ impl Health {
     /// Returns true if the named condition is registered and unhealthy.
     #[must_use]
     pub fn is_missing(&self, name: &str) -> bool {
-        self.0.parts.lock().get(name).is_some_and(|part| part.wants.is_some())
+        self.0.parts.lock().get(name).is_some_and(|part| part.failure.is_some())
     }
 
     /// Returns the conditions that have failed for at least `time`, with their reasons.
@@ -97,7 +98,7 @@ impl Health {
         parts
             .iter()
             .filter(|(_, part)| lasts(part))
-            .filter_map(|(name, part)| Some((*name, part.wants.clone()?)))
+            .filter_map(|(name, part)| Some((*name, part.failure.clone()?)))
             .collect()
     }
 
@@ -105,7 +106,7 @@ impl Health {
     #[must_use]
     pub fn report(&self) -> Report {
         let parts = self.0.parts.lock();
-        let parts = parts.iter().map(|(name, part)| (*name, part.wants.clone())).collect();
+        let parts = parts.iter().map(|(name, part)| (*name, part.failure.clone())).collect();
         Report { parts, withdrawn: self.is_withdrawn() }
     }
 }
@@ -125,9 +126,9 @@ impl Condition {
     }
 
     /// Marks the dependency as healthy.
-    pub fn fine(&self) {
+    pub fn set_healthy(&self) {
         self.update(|part| {
-            part.wants = None;
+            part.failure = None;
             if let Some(lasted) = part.complaint.settled() {
                 tracing::info!(part = self.name, after = ?lasted, "dependency recovered");
             }
@@ -135,7 +136,7 @@ impl Condition {
     }
 
     /// Marks the dependency as unhealthy for `reason`.
-    pub fn wants(&self, reason: impl Into<String>) {
+    pub fn set_unhealthy(&self, reason: impl Into<String>) {
         let reason = reason.into();
         self.update(|part| {
             match part.complaint.about(&reason) {
@@ -145,12 +146,12 @@ impl Condition {
                 }
                 None => {}
             }
-            part.wants = Some(reason);
+            part.failure = Some(reason);
         });
     }
 
     /// Removes the condition, once the process no longer depends on it.
-    pub fn over(&self) {
+    pub fn remove(&self) {
         self.health.0.parts.lock().remove(self.name);
     }
 
@@ -223,15 +224,15 @@ mod tests {
         let health = Health::new();
         assert!(health.report().is_ready());
         let (database, broker) = (health.condition("database"), health.condition("broker"));
-        broker.fine();
+        broker.set_healthy();
         assert_eq!(health.report().parts, [("broker", None), ("database", Some(String::from("starting")))]);
-        database.wants("refused");
+        database.set_unhealthy("refused");
         assert!(!health.report().is_ready());
         assert!(health.is_missing("database") && !health.is_missing("broker") && !health.is_missing("other"));
-        database.fine();
+        database.set_healthy();
         assert!(health.report().is_ready());
-        database.wants("refused");
-        database.over();
+        database.set_unhealthy("refused");
+        database.remove();
         assert!(health.report().is_ready());
         health.withdraw(true);
         assert!(!health.report().is_ready());

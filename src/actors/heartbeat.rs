@@ -152,8 +152,8 @@ impl Heartbeat {
         };
         let result = self.central.call(cx, beat).await;
         match (&self.reached, &result) {
-            (Some(reached), Ok(())) => reached.fine(),
-            (Some(reached), Err(fault)) => reached.wants(fault.to_string()),
+            (Some(reached), Ok(())) => reached.set_healthy(),
+            (Some(reached), Err(fault)) => reached.set_unhealthy(fault.to_string()),
             (None, _) => {}
         }
         result

@@ -82,7 +82,7 @@ impl Serve {
             let deployment = deployment?;
             match isolation {
                 Some(Isolation::Useless(reason)) => {
-                    deployment.health().condition("[transport] kind").wants(reason);
+                    deployment.health().condition("[transport] kind").set_unhealthy(reason);
                 }
                 Some(Isolation::Partial(warning)) => {
                     tracing::warn!(warning, "[transport] kind is not \"amqp\"");

@@ -34,3 +34,20 @@ impl crate::dns::fake_server::FakeServer {
         self.behaviour()
     }
 }
+
+impl crate::health::Condition {
+    #[doc(hidden)]
+    pub fn fine(&self) {
+        self.set_healthy();
+    }
+
+    #[doc(hidden)]
+    pub fn wants(&self, reason: impl Into<String>) {
+        self.set_unhealthy(reason);
+    }
+
+    #[doc(hidden)]
+    pub fn over(&self) {
+        self.remove();
+    }
+}

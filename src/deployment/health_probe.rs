@@ -21,9 +21,9 @@ pub(super) async fn database(store: Store, condition: Condition, stop: Cancellat
             () = stop.cancelled() => return,
         }
         match tokio::time::timeout(PROBE_TIMEOUT, store.check()).await {
-            Ok(Ok(())) => condition.fine(),
-            Ok(Err(error)) => condition.wants(error.to_string()),
-            Err(_elapsed) => condition.wants("the database health probe timed out"),
+            Ok(Ok(())) => condition.set_healthy(),
+            Ok(Err(error)) => condition.set_unhealthy(error.to_string()),
+            Err(_elapsed) => condition.set_unhealthy("the database health probe timed out"),
         }
     }
 }

@@ -106,7 +106,7 @@ impl Assembly {
     pub(super) fn listen(&self, api: &Arc<Api>, unbound: &Condition) -> Result<Vec<SocketAddr>, StartError> {
         let listen = &self.config.api.listen;
         if listen.is_empty() {
-            unbound.over();
+            unbound.remove();
             return Ok(Vec::new());
         }
         if let Some(warning) = super::open_api_warning(&self.config) {
@@ -122,7 +122,7 @@ impl Assembly {
         let server =
             server.map_err(|source| StartError::Api { addresses: join_addresses(listen), source })?;
         // Before the first request is served, so that the API never reports its own listener as missing.
-        unbound.over();
+        unbound.remove();
         let addresses = server.addresses().to_vec();
         let handle = server.handle();
         self.state.lock().http_servers.push(handle.clone());

@@ -29,7 +29,7 @@ pub(super) async fn retry_with_backoff<T, F: Future<Output = Result<T, StartErro
         if !error.may_pass() {
             return Err(error);
         }
-        condition.wants(format_chain(&error));
+        condition.set_unhealthy(format_chain(&error));
         let jitter = 0.5 + rng::random::<f64>() / 2.0;
         tokio::time::sleep(backoff.next_delay().mul_f64(jitter)).await;
     }
@@ -72,8 +72,8 @@ mod tests {
             match attempts.get() {
                 1..=50 => Err(unavailable()),
                 _ => {
-                    let wants = health.report().parts[0].1.clone().unwrap();
-                    assert!(wants.contains("connection refused"), "{wants}");
+                    let reason = health.report().parts[0].1.clone().unwrap();
+                    assert!(reason.contains("connection refused"), "{reason}");
                     Ok(attempts.get())
                 }
             }

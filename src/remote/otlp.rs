@@ -100,12 +100,15 @@ impl opentelemetry_http::HttpClient for Collector {
             .push((hyper::header::ACCEPT, hyper::header::HeaderValue::from_static("application/x-protobuf")));
         let request =
             HttpRequest { method: head.method, url: head.uri.to_string(), headers, body: Some(body) };
-        let response =
-            self.client.send(request).await.inspect_err(|error| self.condition.wants(error.to_string()))?;
+        let response = self
+            .client
+            .send(request)
+            .await
+            .inspect_err(|error| self.condition.set_unhealthy(error.to_string()))?;
         if response.status.is_success() {
-            self.condition.fine();
+            self.condition.set_healthy();
         } else {
-            self.condition.wants(format!("the collector answered {}", response.status));
+            self.condition.set_unhealthy(format!("the collector answered {}", response.status));
         }
         Ok(hyper::Response::builder().status(response.status).body(response.body)?)
     }

@@ -17,8 +17,8 @@ fn scheme_that_does_not_fit_the_port_is_named() {
             broker.folder().join("tls/ca.pem").display()
         );
         let mut part = Part::start(folder.path(), scheme, "worker", &settings);
-        part.until_wants(|wants| {
-            wants.lines().any(|line| line.starts_with(&format!("broker: {at}: ")) && line.contains(advice))
+        part.until_health(|report| {
+            report.lines().any(|line| line.starts_with(&format!("broker: {at}: ")) && line.contains(advice))
         });
     }
 }

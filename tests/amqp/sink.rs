@@ -198,7 +198,7 @@ async fn refused_dead_letter_waits_without_redelivering_other_events() {
         cloud.publish(instance_created(host, host, &["10.0.0.1"])).await;
     }
     cloud.until_hosts(&hosts.iter().map(String::as_str).collect::<Vec<_>>()).await;
-    let health = sink.until_wants(|health| health.contains("sink dead letters"));
+    let health = sink.until_health(|health| health.contains("sink dead letters"));
     assert!(health.contains("needs the write permission on amq.default"), "{health}");
 
     permit(&format!("{name}.info|amq.default"));
@@ -219,7 +219,7 @@ async fn events_survive_the_loss_of_central_a_sink_and_a_broker_address() {
 
     cloud.server.kill();
     cloud.publish(instance_created("1", "a", &["10.0.0.1"])).await;
-    sink.until_wants(|wants| wants.contains("sink queues"));
+    sink.until_health(|report| report.contains("sink queues"));
     sink.kill();
     until_async("the event to return to its queue", async || cloud.ready_messages(&cloud.queue()).await == 1)
         .await;

@@ -56,7 +56,7 @@ impl Production {
             file.display()
         );
         let mut copy = Part::start(cloud.folder(), "copy", "api,central,mdns,worker,producer", &settings);
-        let health = copy.until_wants(|health| health.contains("this database is a copy"));
+        let health = copy.until_health(|health| health.contains("this database is a copy"));
         assert!(health.contains(&cloud.ordain.dns().to_string()) && health.contains("db drill"), "{health}");
         assert!(!copy.log().contains("the database was restored"), "{}", copy.log());
         Self { cloud, copy, api, dns }

@@ -164,7 +164,7 @@ async fn processes_on_a_stray_database_or_a_copy_wait_even_while_the_right_centr
         ),
     ];
     for (part, cause) in &mut strays {
-        let health = part.until_wants(|health| health.contains(*cause));
+        let health = part.until_health(|health| health.contains(*cause));
         assert!(health.contains("central on central1") && health.contains("[database] url"), "{health}");
         assert!(part.log().contains(*cause) && !part.log().contains("mounted"), "{}", part.log());
     }
@@ -174,7 +174,7 @@ async fn processes_on_a_stray_database_or_a_copy_wait_even_while_the_right_centr
     assert_doctor_names(&strays[2].0, "central", "a separate copy");
 
     central.stop();
-    mdns.until_wants(|health| health.contains("central"));
+    mdns.until_health(|health| health.contains("central"));
     plan.api.get("/v2/zones").is(503);
     central.start_again();
     central.until_ready();
@@ -192,7 +192,7 @@ async fn stray_central_that_started_first_is_named_and_replaced_by_stopping_it()
     stray.until_ready();
     central.start_again();
     for part in [&mut central, &mut mdns] {
-        let health = part.until_wants(|health| health.contains("stop the central on stray"));
+        let health = part.until_health(|health| health.contains("stop the central on stray"));
         assert!(health.contains(", 1 zone)") && health.contains("a.db"), "{health}");
     }
     assert!(ns_set(plan.dns).await.is_ok(), "a stray central must not take DNS down");
@@ -226,14 +226,14 @@ async fn strays_that_started_without_the_broker_stop_serving_once_they_reach_it(
 
     wire.mend();
     for part in &mut strays {
-        part.until_wants(|health| health.contains("another database"));
+        part.until_health(|health| health.contains("another database"));
     }
     assert_eq!(ns_set(dns).await, Err(ResponseCode::ServFail));
     until("the stray to be listed", || {
         plan.api.get("/v2/service_statuses?hostname=a")["service_statuses"][0]["status"] == "WARNING"
     });
     plan.assert_lists_are_right();
-    assert_eq!(site.central.wants().as_deref(), Some("OK"));
+    assert_eq!(site.central.health_report().as_deref(), Some("OK"));
 }
 
 #[tokio::test]
@@ -242,7 +242,7 @@ async fn stray_process_holds_back_its_api_too() {
     let (plan, api) = (&site.plan, free_port());
     let listen = format!("api.listen = [\"{api}\"]");
     let mut stray = plan.start_on(&plan.stray_database("a"), "stray", "api,central,worker,producer", &listen);
-    stray.until_wants(|health| health.contains("another database"));
+    stray.until_health(|health| health.contains("another database"));
     until("the stray's API", || std::net::TcpStream::connect(api).is_ok());
     api.get("/v2/zones").is(503);
     api.post("/v2/zones", json!({"name": "stray.example.", "email": "admin@example.org"})).is(503);
@@ -262,7 +262,7 @@ async fn mdns_keeps_answering_while_the_database_is_moved() {
     }
     let mut central = plan.start_on(&moved, "central2", "central", "");
     central.until_ready();
-    mdns.until_wants(|health| health.contains("a separate copy"));
+    mdns.until_health(|health| health.contains("a separate copy"));
     plan.until_finding("health", "mdns on mdns1");
     assert_eq!(ns_set(plan.dns).await.unwrap(), ["old.example.org."]);
 }
@@ -300,7 +300,7 @@ async fn newer_timeline_wins_and_the_other_host_follows_after_the_fencing() {
     // Only the second host loses the old primary, which goes on running.
     wire.cut();
     new.promote().await;
-    first.until_wants(|health| health.contains("a standby was promoted"));
+    first.until_health(|health| health.contains("a standby was promoted"));
     second.until_ready();
     until("a change on the new primary", || matches!(create("new.example.").status, 202 | 409));
     for at in [plan.dns, second_dns] {
@@ -407,11 +407,11 @@ async fn central_with_another_secrets_key_waits_and_is_a_finding() {
         "resource_id": plan.api.get("/v2/pools")["pools"][0]["id"]});
     plan.api.post("/v2/tsigkeys", &tsig).is(201);
     let mut second = plan.start("central2", "central", &key("B"));
-    second.until_wants(|health| health.contains("[secrets] keys"));
+    second.until_health(|health| health.contains("[secrets] keys"));
     plan.until_finding("health", "[secrets] keys");
     assert_doctor_names(&second, "central", "[secrets] keys");
     for _ in 0..12 {
         assert_eq!(plan.api.get("/v2/tsigkeys")["tsigkeys"][0]["secret"], "c2VjcmV0");
     }
-    assert!(!second.log().contains("mounted") && site.mdns.wants().as_deref() == Some("OK"));
+    assert!(!second.log().contains("mounted") && site.mdns.health_report().as_deref() == Some("OK"));
 }

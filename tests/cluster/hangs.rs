@@ -182,7 +182,7 @@ async fn broker_outage_fails_writes_in_time_without_leaks() {
     region.until_it_serves("second.example.");
 
     broker.kill();
-    region.front.until_wants(|wants| wants.contains("broker"));
+    region.front.until_health(|report| report.contains("broker"));
     region.refuses("away", 20);
     let before = size(&region.front);
     region.refuses("long-away", 200);

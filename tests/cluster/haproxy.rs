@@ -143,7 +143,7 @@ async fn rolling_api_restart_behind_haproxy_fails_no_request() {
             for (name, part) in &mut apis {
                 let before = count.load(Ordering::Relaxed);
                 part.terminate();
-                part.until_wants_or_gone("WITHDRAWN");
+                part.until_health_or_gone("WITHDRAWN");
                 assert!(part.until_ended().success(), "{}", part.log());
                 part.start_again();
                 part.until_ready();

@@ -76,12 +76,12 @@ async fn services_wait_for_dependencies_in_any_start_order() {
     ];
     let mut on_database = vec![Part::start(folder, "mdns", "mdns", &listen("mdns", dns))];
     for part in &mut callers {
-        let wants = part.until_wants(|wants| wants.contains("broker: 127.0.0.1"));
-        assert!(!wants.contains("database"), "needs no database: {wants}");
+        let report = part.until_health(|report| report.contains("broker: 127.0.0.1"));
+        assert!(!report.contains("database"), "needs no database: {report}");
     }
     for part in &mut on_database {
-        part.until_wants(|wants| {
-            wants.contains("broker: 127.0.0.1") && wants.contains("database: database is")
+        part.until_health(|report| {
+            report.contains("broker: 127.0.0.1") && report.contains("database: database is")
         });
     }
     let asked = Instant::now();
@@ -97,13 +97,13 @@ async fn services_wait_for_dependencies_in_any_start_order() {
     // Start the broker first. The APIs then only lack central.
     broker.start_again();
     for part in &mut callers[..2] {
-        part.until_wants(|wants| !wants.contains("broker"));
+        part.until_health(|report| !report.contains("broker"));
     }
     assert_eq!(create(api, "early.example."), None);
     on_database.push(Part::start(folder, "central", "central", &central));
     on_database.push(Part::start(folder, "central-2", "central", &central));
     for part in &mut on_database {
-        part.until_wants(|wants| !wants.contains("broker") && wants.contains("database: database is"));
+        part.until_health(|report| !report.contains("broker") && report.contains("database: database is"));
     }
     postgres.start_again();
     for part in on_database.iter_mut().chain(&mut callers) {
@@ -126,11 +126,11 @@ async fn services_wait_for_dependencies_in_any_start_order() {
 
     // Services recover automatically from a database outage and a broker outage.
     postgres.stop();
-    let wants = on_database[0].until_wants(|wants| wants != "OK");
-    assert!(wants.contains("database"), "{wants}");
+    let report = on_database[0].until_health(|report| report != "OK");
+    assert!(report.contains("database"), "{report}");
     assert_eq!(create(api, "example.net."), None);
     broker.kill();
-    callers[0].until_wants(|wants| wants.contains("broker"));
+    callers[0].until_health(|report| report.contains("broker"));
     assert_eq!(create(api, "example.net."), None);
     postgres.start_again();
     broker.start_again();
@@ -153,10 +153,10 @@ async fn startup_waits_for_database_creation_and_migration() {
     let settings =
         format!("database.url = \"{url}\"\ndatabase.migrate = false\nmdns.listen = [\"{}\"]\n", free_port());
     let mut part = Part::start(folder, "behind", "central,worker,mdns,producer", &settings);
-    part.until_wants(|wants| wants.contains("\"later\" does not exist"));
+    part.until_health(|report| report.contains("\"later\" does not exist"));
     let admin = postgres.client("postgres").await;
     admin.batch_execute("CREATE DATABASE later").await.unwrap();
-    part.until_wants(|wants| wants.contains("ordain db migrate"));
+    part.until_health(|report| report.contains("ordain db migrate"));
     let config = folder.join("behind.toml");
     run(&["db", "migrate", "--config", &config.to_string_lossy()]).unwrap();
     part.until_ready();
@@ -164,8 +164,8 @@ async fn startup_waits_for_database_creation_and_migration() {
     // Authentication failures are retried too, because the role or its password may be set up later.
     let wrong = format!("postgresql://locked:wr0ng@127.0.0.1:{}/later?sslmode=disable", postgres.port());
     let mut refused = Part::start(folder, "refused", "central", &settings.replace(&url, &wrong));
-    let wants = refused.until_wants(|wants| wants.contains("28P01"));
-    assert!(!wants.contains("wr0ng") && !refused.log().contains("wr0ng"));
+    let report = refused.until_health(|report| report.contains("28P01"));
+    assert!(!report.contains("wr0ng") && !refused.log().contains("wr0ng"));
 }
 
 #[tokio::test]
@@ -215,7 +215,7 @@ fn health_details_appear_only_on_health_listener() {
         disable.display()
     );
     let mut part = Part::start(folder, "api", "api", &settings);
-    part.until_wants(|wants| wants.contains(&format!("broker: {broker}")));
+    part.until_health(|report| report.contains(&format!("broker: {broker}")));
     until_some("the API to listen", || try_request(api, "GET", "/healthcheck/live", ""));
     let get = |at: SocketAddr, path, accept| {
         let answer = at.with_headers(&[("Accept", accept)]).get(path);

@@ -164,9 +164,9 @@ async fn mdns_alone_serves_from_a_standby() {
     let settings = format!("database.url = \"{url}\"\nmdns.listen = [\"{}\"]\n", free_port());
     let mut mdns = Part::start(folder.path(), "mdns", "mdns", &settings);
     // There is no central, which is all that it may miss.
-    mdns.until_wants(|wants| wants.lines().all(|line| line.contains("central")));
+    mdns.until_health(|report| report.lines().all(|line| line.contains("central")));
     let mut central = Part::start(folder.path(), "central", "central", &settings);
-    central.until_wants(|wants| wants.contains("does not allow writes"));
+    central.until_health(|report| report.contains("does not allow writes"));
 }
 
 #[tokio::test]

@@ -85,7 +85,7 @@ fn some_services_without_a_broker_name_the_transport() {
     let settings = "database.url = 'sqlite::memory:'\n";
     for service in ["worker", "central"] {
         let mut part = Part::start(folder.path(), service, service, settings);
-        part.until_wants(|wants| wants.contains(FIX));
+        part.until_health(|report| report.contains(FIX));
         until("the warning", || part.log().contains(FIX));
     }
     let mut usable = Part::start(folder.path(), "both", "central,worker", settings);
@@ -111,7 +111,7 @@ fn wrong_raft_secret_is_named_and_status_works_from_any_file() {
     first.until_ready();
     let mut second = start("second", &addresses, wrong);
     let expected = format!("{}: wrong secret (compare [coordinator.raft] secret", addresses[0]);
-    assert!(!second.until_wants(|wants| wants.contains(&expected)).contains(wrong));
+    assert!(!second.until_health(|report| report.contains(&expected)).contains(wrong));
     first.until_ready();
 
     configure(folder);

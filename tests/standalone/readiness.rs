@@ -41,7 +41,7 @@ fn listeners_are_bound_when_ready_is_reported() {
             TcpStream::connect(address).unwrap();
         }
         // The producer joins its group in the background, and the report to systemd does not wait for that.
-        let health = part.wants().unwrap();
+        let health = part.health_report().unwrap();
         assert!(health == "OK" || (!by_health_check && health == "coordinator: starting"), "{health}");
         part.until_ready();
         part.terminate();

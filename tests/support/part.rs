@@ -123,26 +123,26 @@ impl Part {
     }
 
     /// The health check body: `OK`, or one line per failing condition. `None` if the process does not respond.
-    pub(crate) fn wants(&self) -> Option<String> {
+    pub(crate) fn health_report(&self) -> Option<String> {
         let answer = try_request(self.health, "GET", "/healthcheck", "")?;
         assert_eq!(answer.status == 200, answer.text == "OK", "{answer:?}");
         Some(answer.text)
     }
 
     /// Waits until the health check body satisfies `wanted`.
-    pub(crate) fn until_wants(&mut self, wanted: impl Fn(&str) -> bool) -> String {
+    pub(crate) fn until_health(&mut self, wanted: impl Fn(&str) -> bool) -> String {
         let deadline = Instant::now() + LIMIT;
         loop {
-            let wants = self.wants();
-            if let Some(wants) = &wants
-                && wanted(wants)
+            let report = self.health_report();
+            if let Some(report) = &report
+                && wanted(report)
             {
-                return wants.clone();
+                return report.clone();
             }
             let ended = self.process.as_mut().unwrap().try_wait().unwrap();
             assert!(
                 ended.is_none() && Instant::now() < deadline,
-                "{} ({ended:?}) says {wants:?}\n{}",
+                "{} ({ended:?}) says {report:?}\n{}",
                 self.name,
                 self.log()
             );
@@ -151,9 +151,9 @@ impl Part {
     }
 
     /// Waits until the health check body contains `wanted` or the process stops responding.
-    pub(crate) fn until_wants_or_gone(&self, wanted: &str) {
+    pub(crate) fn until_health_or_gone(&self, wanted: &str) {
         let deadline = Instant::now() + LIMIT;
-        while self.wants().is_some_and(|wants| !wants.contains(wanted)) {
+        while self.health_report().is_some_and(|report| !report.contains(wanted)) {
             assert!(Instant::now() < deadline, "{} is not {wanted}\n{}", self.name, self.log());
             thread::sleep(PAUSE);
         }
@@ -161,7 +161,7 @@ impl Part {
 
     /// Waits until the health check passes.
     pub(crate) fn until_ready(&mut self) {
-        self.until_wants(|wants| wants == "OK");
+        self.until_health(|report| report == "OK");
     }
 
     /// Sends SIGTERM, and asserts a successful exit.

@@ -128,7 +128,7 @@ impl Region {
              mdns.listen = [\"{nameserver}\"]\n"
         );
         let mut base = Part::start(folder.path(), "base", "api,mdns", &beside);
-        base.until_wants(|wants| !wants.contains("database") && !wants.contains("mdns"));
+        base.until_health(|report| !report.contains("database") && !report.contains("mdns"));
         let client = postgres.client(&name).await;
         client.batch_execute(ORACLE).await.unwrap();
 

@@ -89,13 +89,15 @@ impl Ownership {
             while !stop.is_cancelled() {
                 match coordinator.join(&GROUP, me.clone()).await {
                     Ok(membership) => {
-                        condition.fine();
+                        condition.set_healthy();
                         this.run_session(membership, &wakers, &stop).await;
                         if !stop.is_cancelled() {
-                            condition.wants("lost membership in the producer group");
+                            condition.set_unhealthy("lost membership in the producer group");
                         }
                     }
-                    Err(error) => condition.wants(format!("failed to join the producer group: {error}")),
+                    Err(error) => {
+                        condition.set_unhealthy(format!("failed to join the producer group: {error}"));
+                    }
                 }
                 tokio::select! {
                     biased;

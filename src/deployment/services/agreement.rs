@@ -219,13 +219,13 @@ impl Assembly {
             responder.suspend(is_held);
         }
         if let Some(finding) = finding {
-            self.health.condition(DEPLOYMENT).wants(finding.to_string());
+            self.health.condition(DEPLOYMENT).set_unhealthy(finding.to_string());
         } else if self.health.is_missing(DEPLOYMENT) {
             // Marking the condition as healthy logs the recovery. It is then removed, because the health report lists
             // it only while there is a mismatch.
             let condition = self.health.condition(DEPLOYMENT);
-            condition.fine();
-            condition.over();
+            condition.set_healthy();
+            condition.remove();
         }
     }
 }

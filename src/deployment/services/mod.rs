@@ -219,7 +219,7 @@ impl Assembly {
                     membership = Some(self.central(&store, agreement.first_timeline(), condition).await?);
                     self.watch_database(&store);
                     self.watch_backups(&store);
-                    condition.fine();
+                    condition.set_healthy();
                     self.central_reachable.cancel();
                 }
                 if let Some(condition) = &mdns {
@@ -228,7 +228,7 @@ impl Assembly {
                         None => listen(condition).await?,
                     };
                     self.mount_mdns(listening).await?;
-                    condition.fine();
+                    condition.set_healthy();
                 }
                 self.watch_agreement(agreement, &store, membership);
                 mdns_started.cancel();
@@ -240,7 +240,7 @@ impl Assembly {
                     mdns_started.cancelled().await;
                 }
                 retry_with_backoff(condition, || self.reconcile_pools()).await?;
-                condition.over();
+                condition.remove();
                 pools_applied.cancel();
                 Ok(())
             };
@@ -254,19 +254,19 @@ impl Assembly {
                 mdns_started.cancelled().await;
             }
             self.worker().await?;
-            condition.fine();
+            condition.set_healthy();
             Ok(())
         };
         let producer_service = async {
             let Some(condition) = &producer else { return Ok(()) };
             self.producer(condition).await?;
-            condition.fine();
+            condition.set_healthy();
             Ok(())
         };
         let api_service = async {
             if let (Some(condition), Some(front_end)) = (&api, &front_end) {
                 let heartbeat = self.api(front_end).await?;
-                condition.fine();
+                condition.set_healthy();
                 self.central_reachable.cancelled().await;
                 self.start_heartbeat(heartbeat);
             }
@@ -339,7 +339,7 @@ impl Assembly {
             token_floor::raise_if_fenced(replica, &store, migrated).await
         })
         .await?;
-        condition.fine();
+        condition.set_healthy();
         self.await_secret_keys(&store, only_reads).await?;
         self.state.lock().store = Some(store.clone());
         let observed = store.clone();
@@ -358,7 +358,7 @@ impl Assembly {
         }
         let condition = self.health.condition("coordinator");
         let coordinator = self.coordinator(&condition).await?;
-        condition.over();
+        condition.remove();
         Ok(coordinator)
     }
 

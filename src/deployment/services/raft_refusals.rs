@@ -33,7 +33,7 @@ impl Assembly {
         let (network, peers) =
             (cluster::network(&self.config).await?, cluster::peers(&self.config.coordinator.raft));
         let (health, condition) = (self.health.clone(), self.health.condition("raft peers"));
-        condition.over();
+        condition.remove();
         let watch = async move {
             loop {
                 tokio::time::sleep(PROBE_INTERVAL).await;
@@ -41,9 +41,9 @@ impl Assembly {
                 let refusals = join_all(probed.iter().map(|peer| refusal(&network, peer))).await;
                 let refusals: Vec<String> = refusals.into_iter().flatten().collect();
                 if refusals.is_empty() {
-                    condition.over();
+                    condition.remove();
                 } else {
-                    condition.wants(refusals.join("; "));
+                    condition.set_unhealthy(refusals.join("; "));
                 }
             }
         };

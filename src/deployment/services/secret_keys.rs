@@ -25,11 +25,11 @@ impl Assembly {
         let condition = self.health.condition("secrets");
         let admit = || async { Ok(key_check::admit(store, role).await?) };
         while let Some(disagreement) = retry_with_backoff(&condition, admit).await? {
-            condition.wants(disagreement.to_string());
+            condition.set_unhealthy(disagreement.to_string());
             tokio::time::sleep(WAIT_INTERVAL).await;
         }
-        condition.fine();
-        condition.over();
+        condition.set_healthy();
+        condition.remove();
         let stop = CancellationToken::new();
         let watching = stop.clone().run_until_cancelled_owned(watch(store.clone(), role, condition));
         let task = self.runtime().spawn_boxed(async move {
@@ -48,10 +48,10 @@ async fn watch(store: Store, role: Role, condition: Condition) {
         tokio::time::sleep(WATCH_INTERVAL).await;
         let Ok(found) = key_check::recheck(&store, role).await else { continue };
         match &found {
-            Some(disagreement) => condition.wants(disagreement.to_string()),
+            Some(disagreement) => condition.set_unhealthy(disagreement.to_string()),
             None if disagrees => {
-                condition.fine();
-                condition.over();
+                condition.set_healthy();
+                condition.remove();
             }
             None => {}
         }

@@ -73,7 +73,7 @@ impl Assembly {
             // No record depends on an idle sink, so its failures are only logged.
             let [condition, dead_letters] = ["sink queues", "sink dead letters"]
                 .map(|name| if is_idle { Condition::alone(name) } else { self.health.condition(name) });
-            dead_letters.fine();
+            dead_letters.set_healthy();
             let listener = Listener { broker, config: config.clone(), condition, dead_letters };
             let stop = self.draining.child_token();
             let stopped = stop.clone();
@@ -83,7 +83,7 @@ impl Assembly {
                 .spawn_boxed(async move { listen(&listener, &service, holds_all, &stopped).await });
             self.state.lock().lifecycle.task(Tier::Producer, "sink queues", stop, task);
         }
-        self.health.condition(Sink::NAME).fine();
+        self.health.condition(Sink::NAME).set_healthy();
         Ok(())
     }
 }

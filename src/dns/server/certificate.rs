@@ -54,13 +54,15 @@ impl Certificate {
                 .await
             {
                 Ok(Ok(new)) => {
-                    readable.fine();
+                    readable.set_healthy();
                     if new.cert != self.current.load().cert {
                         tracing::info!(file = %self.cert_file.display(), "loaded a new certificate");
                         self.current.store(Arc::new(new));
                     }
                 }
-                Ok(Err(error)) => readable.wants(format!("keeping the previous certificate: {error}")),
+                Ok(Err(error)) => {
+                    readable.set_unhealthy(format!("keeping the previous certificate: {error}"));
+                }
                 Err(_shutting_down) => {}
             }
         }

@@ -138,11 +138,11 @@ impl Session {
     fn on_event(&self, event: Event) {
         match event {
             Event::ConnectionBlocked(reason) => {
-                self.condition.wants(format!("broker is blocking publishers: {reason}"));
+                self.condition.set_unhealthy(format!("broker is blocking publishers: {reason}"));
                 self.blocked.store(true, Ordering::Relaxed);
             }
             Event::ConnectionUnblocked => {
-                self.condition.fine();
+                self.condition.set_healthy();
                 self.blocked.store(false, Ordering::Relaxed);
             }
             // Channel errors surface on their channel. A connection error ends the session.
@@ -210,7 +210,7 @@ pub(super) async fn maintain(
                 tracing::info!(broker = url.place(), "connected to broker");
                 let connected_at = tokio::time::Instant::now();
                 link.send_replace(Link::Up(Arc::clone(&session)));
-                condition.fine();
+                condition.set_healthy();
                 tokio::select! {
                     () = session.ended.cancelled() => {}
                     () = stop.cancelled() => {}
@@ -222,12 +222,12 @@ pub(super) async fn maintain(
                 }
                 if !stop.is_cancelled() {
                     let why = session.failure.get().map(|why| format!(": {why}")).unwrap_or_default();
-                    condition.wants(format!("{}: connection lost{why}", url.place()));
+                    condition.set_unhealthy(format!("{}: connection lost{why}", url.place()));
                 }
             }
             Err(error) => {
                 link.send_replace(Link::Down);
-                condition.wants(format!("{}: {error}", url.place()));
+                condition.set_unhealthy(format!("{}: {error}", url.place()));
             }
         }
         tokio::select! {

@@ -137,7 +137,7 @@ async fn recipe_passes_the_prechecks_and_a_sink_without_a_zone_takes_no_events_f
     sink.stop();
     site.boot("second").await;
     until("the warning", || idle.log().contains("are kept for a sink with a zone"));
-    assert_eq!(idle.wants().as_deref(), Some("OK"));
+    assert_eq!(idle.health_report().as_deref(), Some("OK"));
     sink.start_again();
     site.until_served(zone, "second");
 

@@ -111,7 +111,7 @@ fn lost_key_can_be_forgotten_and_found_again() {
     assert_has(&site.run(&[NEW], "db forget-key other").unwrap_err(), &["no key named other"]);
     assert_has(&site.run(&[NEW], "db forget-key main").unwrap_err(), &["1 secrets", "--force"]);
     let mut waiting = site.start("central", "api,central", &[NEW]);
-    waiting.until_wants(|report| report.contains("ordain db forget-key"));
+    waiting.until_health(|report| report.contains("ordain db forget-key"));
     site.run(&[NEW], "db forget-key main --force").unwrap();
     waiting.until_ready();
     drop(waiting);

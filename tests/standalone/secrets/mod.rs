@@ -69,7 +69,7 @@ impl SealedDatabase {
     #[track_caller]
     fn held_back(&self, service: &str, keys: Keys<'_>) -> String {
         let mut part = self.start(&format!("held-{}", free_port().port()), service, keys);
-        let report = part.until_wants(|report| report.contains("[secrets] keys") || report == "OK");
+        let report = part.until_health(|report| report.contains("[secrets] keys") || report == "OK");
         crate::support::wait::until("the log line", || {
             part.log().contains("[secrets] keys") || report == "OK"
         });

@@ -94,7 +94,7 @@ fn running_central_that_is_left_behind_reports_it_and_stores_no_secret() {
 
     server.patch(&key, serde_json::json!({"secret": "b3RoZXI="})).is(503);
     server.put(&format!("{zone}/dnssec"), serde_json::json!({"enabled": true})).is(503);
-    assert_has(&central.until_wants(|report| report != "OK"), &["[secrets] keys", "(main)"]);
+    assert_has(&central.until_health(|report| report != "OK"), &["[secrets] keys", "(main)"]);
     site.run(&[], "db forget-key main --force").unwrap();
     central.until_ready();
 }

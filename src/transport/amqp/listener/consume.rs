@@ -80,11 +80,11 @@ impl Session<'_> {
         loop {
             match receiver.receive(&bodies).await {
                 Ok(rejections) => {
-                    condition.fine();
+                    condition.set_healthy();
                     return Ok(Some(rejections));
                 }
                 Err(fault) if began.elapsed() >= MAX_HOLD => return Err(fault.to_string()),
-                Err(fault) => condition.wants(fault.to_string()),
+                Err(fault) => condition.set_unhealthy(fault.to_string()),
             }
             if stop.run_until_cancelled(sleep(jitter(delays.next_delay()))).await.is_none() {
                 return Ok(None);

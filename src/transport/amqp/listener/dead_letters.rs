@@ -69,7 +69,7 @@ impl<'a> DeadLetters<'a> {
                 if rejected.at.elapsed() >= MAX_HOLD {
                     return Err(failure);
                 }
-                condition.wants(failure);
+                condition.set_unhealthy(failure);
                 self.held.push_front(rejected);
                 self.next_attempt = Instant::now() + self.delays.next_delay();
                 return Ok(());
@@ -79,7 +79,7 @@ impl<'a> DeadLetters<'a> {
             bounded(&format!("consuming {}", self.queue), delivery.ack(BasicAckOptions::default())).await?;
         }
         self.delays = RETRY_DELAYS;
-        condition.fine();
+        condition.set_healthy();
         Ok(())
     }
 

@@ -31,9 +31,9 @@ impl Session<'_> {
                 }
             }
             if kept.is_empty() {
-                self.listener.condition.fine();
+                self.listener.condition.set_healthy();
             } else {
-                self.listener.condition.wants(format!(
+                self.listener.condition.set_unhealthy(format!(
                     "the events in {} are kept for a sink with a zone; if there is none any more, delete the queue \
                      {dead_letters}",
                     kept.join(", ")

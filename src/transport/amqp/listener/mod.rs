@@ -75,7 +75,7 @@ impl Listener {
                 Err(reason) => Err(reason),
             };
             let Err(reason) = ended else { return };
-            self.condition.wants(reason);
+            self.condition.set_unhealthy(reason);
             if began.elapsed() >= STABLE_AFTER {
                 delays = RETRY_DELAYS;
             }
@@ -111,9 +111,9 @@ impl Listener {
         }
         let subscriptions = queues::subscriptions(&self.config);
         session.prepare(&subscriptions).await?;
-        self.condition.fine();
+        self.condition.set_healthy();
         // What the last connection held is back in its queue, and may go to another sink.
-        self.dead_letters.fine();
+        self.dead_letters.set_healthy();
         let consumers =
             try_join_all(subscriptions.iter().map(|queue| session.consume(queue, receiver, stop)));
         tokio::select! {
