@@ -19,7 +19,7 @@ use lapin::types::{FieldTable, ShortString};
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties};
 use ordain::config::{AmqpConfig, BrokerUrl, Config};
 use ordain::transport::{
-    Amqp, Cx, Fault, Handle, Host, HostConfig, Place, QueueLimits, RetryPolicy, Service, ServiceRef,
+    Amqp, Cx, Executor, Fault, Handle, Host, HostConfig, QueueLimits, RetryPolicy, Service, ServiceRef,
     Transport,
 };
 use parking_lot::Mutex;
@@ -165,7 +165,7 @@ async fn compare(url: &str, only: Option<&str>, callers: &[usize]) -> anyhow::Re
     }
     let queue = QueueLimits { capacity: 1024, patience: Duration::from_secs(10) };
     let host = HostConfig { permits: PERMITS, queue, ..HostConfig::default() };
-    let inbox = Host::start(Arc::new(State), routes(), host, &Place::current()?);
+    let inbox = Host::start(Arc::new(State), routes(), host, &Executor::current()?);
     let _mounted = serving.serve(Echoing::endpoint(), inbox).await?;
     let echoing: ServiceRef<Echoing> =
         ServiceRef::new(Arc::new(calling) as Arc<dyn Transport>).retrying(RetryPolicy::NEVER);

@@ -11,7 +11,7 @@ use actix_rt::SystemRunner;
 use divan::Bencher;
 use divan::counter::ItemsCount;
 use ordain::transport::{
-    Cx, Fault, Handle, Host, HostConfig, InProcess, Place, QueueLimits, RetryPolicy, Service, ServiceRef,
+    Cx, Executor, Fault, Handle, Host, HostConfig, InProcess, QueueLimits, RetryPolicy, Service, ServiceRef,
     Transport,
 };
 use serde::{Deserialize, Serialize};
@@ -166,8 +166,9 @@ fn transport(bencher: Bencher<'_, '_>, callers: usize, transport: &InProcess) {
     let serving = system.block_on(async {
         let queue = QueueLimits { capacity: QUEUE_CAPACITY, patience: Duration::from_secs(2) };
         let config = HostConfig { queue, ..HostConfig::default() };
-        let place = Place::current().map_err(|error| Fault::internal("no_system", error.to_string()))?;
-        let inbox = Host::start(Arc::new(State), routes(), config, &place);
+        let executor =
+            Executor::current().map_err(|error| Fault::internal("no_system", error.to_string()))?;
+        let inbox = Host::start(Arc::new(State), routes(), config, &executor);
         transport.serve(Echoing::endpoint(), inbox).await
     });
     assert!(serving.is_ok(), "{serving:?}");

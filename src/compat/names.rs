@@ -26,6 +26,10 @@ pub(crate) mod dns_client {
     pub use crate::dns::client::DnsRequest as Ask;
 }
 
+pub(crate) mod transport {
+    pub use crate::transport::Executor as Place;
+}
+
 #[cfg(feature = "testing")]
 impl crate::dns::fake_server::FakeServer {
     #[doc(hidden)]

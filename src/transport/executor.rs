@@ -11,7 +11,7 @@ use tokio::runtime::Handle;
 
 /// An executor: the arbiters that run actors and the runtime that runs handlers. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Place {
+pub struct Executor {
     runtime: Handle,
     arbiters: Arc<[ArbiterHandle]>,
     /// Round-robin cursor, shared by all clones.
@@ -23,7 +23,7 @@ pub struct Place {
 #[error("not inside a running actix system on a tokio runtime")]
 pub struct NoSystem;
 
-impl Place {
+impl Executor {
     /// Actors are assigned round-robin to `arbiters`, which must not be empty. Handlers run on `runtime`.
     #[must_use]
     pub fn new(runtime: Handle, arbiters: Vec<ArbiterHandle>) -> Self {

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::Transport;
-use super::executor::Place;
+use super::executor::Executor;
 use super::fault::Fault;
 use super::host::{Host, HostConfig};
 use super::message::{Message, Service};
@@ -74,9 +74,10 @@ impl<S: Service> Fake<S> {
     /// # Errors
     /// If called outside an actix system, or if the transport fails to mount it.
     pub async fn mount(self, transport: &dyn Transport) -> Result<Faked, Fault> {
-        let place = Place::current().map_err(|error| Fault::internal("no_system", error.to_string()))?;
+        let executor =
+            Executor::current().map_err(|error| Fault::internal("no_system", error.to_string()))?;
         let calls = Arc::new(Calls::default());
-        let inbox = Host::start(Arc::clone(&calls), self.routes, HostConfig::default(), &place);
+        let inbox = Host::start(Arc::clone(&calls), self.routes, HostConfig::default(), &executor);
         let serving = transport.serve(S::endpoint(), inbox).await?;
         Ok(Faked { serving, calls })
     }

@@ -28,7 +28,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument;
 
-use super::executor::Place;
+use super::executor::Executor;
 use super::fault::Fault;
 use super::inbox::{Delivery, Direct, DirectStart, Inbox, LiveActor, Shared};
 use super::layers::admit::{Admission, Permit, QueueLimits};
@@ -72,7 +72,7 @@ const MAX_LANE_CONCURRENCY: usize = 32;
 struct Core {
     routes: BTreeMap<&'static str, Route<BoundRun>>,
     config: HostConfig,
-    executor: Place,
+    executor: Executor,
     admission: Admission,
     lanes: Arc<Lanes>,
     shared: Arc<Shared>,
@@ -98,7 +98,7 @@ impl<H: Send + Sync + 'static> std::fmt::Debug for Host<H> {
 impl<H: Send + Sync + 'static> Host<H> {
     /// Starts an instance that serves `routes`. Returns its inbox, to mount with
     /// [`Transport::serve`](super::Transport::serve).
-    pub fn start(state: Arc<H>, routes: Routes<H>, config: HostConfig, executor: &Place) -> Inbox {
+    pub fn start(state: Arc<H>, routes: Routes<H>, config: HostConfig, executor: &Executor) -> Inbox {
         Self::start_observed(state, routes, config, executor, &Telemetry::default())
     }
 
@@ -107,7 +107,7 @@ impl<H: Send + Sync + 'static> Host<H> {
         state: Arc<H>,
         routes: Routes<H>,
         config: HostConfig,
-        executor: &Place,
+        executor: &Executor,
         telemetry: &Telemetry,
     ) -> Inbox {
         let service = routes.service();

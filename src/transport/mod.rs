@@ -51,6 +51,8 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 
+#[doc(hidden)]
+pub use crate::compat::names::transport::Place;
 pub use address::{Address, Endpoint};
 pub use amqp::Amqp;
 pub use answer::Answer;
@@ -58,7 +60,7 @@ pub use answer::Answer;
 pub use chaos::{Chaos, ChaosPlan};
 pub use context::{Cx, InvalidTraceParent, OnceKey, TraceParent};
 pub(crate) use direct::Direct;
-pub use executor::{NoSystem, Place};
+pub use executor::{Executor, NoSystem};
 #[cfg(feature = "testing")]
 pub use executor::{run_paused, run_threaded};
 #[cfg(feature = "testing")]

@@ -14,7 +14,7 @@ use ordain::config::{AmqpConfig, BrokerUrl, Config};
 use ordain::transport::suite::patient;
 use ordain::transport::suite::probe::{InLane, Nudge, PassGate, Probe, ProbeState, routes};
 use ordain::transport::{
-    Amqp, Cx, Drained, Fault, FaultCode, Host, HostConfig, Place, QueueLimits, RetryPolicy, Service,
+    Amqp, Cx, Drained, Executor, Fault, FaultCode, Host, HostConfig, QueueLimits, RetryPolicy, Service,
     ServiceRef, Serving, Transport, run_threaded,
 };
 use tokio::time::{Instant, timeout};
@@ -41,7 +41,8 @@ pub(crate) async fn node_at(url: &str, prefix: &str, quorum_queues: bool) -> Arc
 
 pub(crate) async fn mount(on: &Arc<Amqp>) -> (Arc<ProbeState>, Serving) {
     let state = ProbeState::new();
-    let inbox = Host::start(Arc::clone(&state), routes(), HostConfig::default(), &Place::current().unwrap());
+    let inbox =
+        Host::start(Arc::clone(&state), routes(), HostConfig::default(), &Executor::current().unwrap());
     (state, on.serve(Probe::endpoint(), inbox).await.unwrap())
 }
 
@@ -171,8 +172,8 @@ fn assert_casts_wait_for_next_instance(quorum: bool, stall: bool) {
         // One cast waits in the instance for the only permit. On a slow machine it must not be shed as overload.
         let queue = QueueLimits { patience: LIMIT, ..HostConfig::default().queue };
         let permits = HostConfig { permits: 1, queue, ..HostConfig::default() };
-        let (state, place) = (ProbeState::new(), Place::current().unwrap());
-        let inbox = Host::start(Arc::clone(&state), routes(), permits, &place);
+        let (state, executor) = (ProbeState::new(), Executor::current().unwrap());
+        let inbox = Host::start(Arc::clone(&state), routes(), permits, &executor);
         let serving = on.serve(Probe::endpoint(), inbox).await.unwrap();
         let held = InLane { lane: "a".into(), number: 100 };
         assert_eq!(probe(&on).cast(&patient(), held).await, Ok(()));

@@ -13,7 +13,7 @@ use lapin::{Connection, ConnectionProperties};
 use ordain::config::{AmqpConfig, BrokerUrl, Config};
 use ordain::health::Condition;
 use ordain::transport::{
-    Amqp, Cx, FaultCode, Host, HostConfig, InProcess, Inbox, Place, RetryPolicy, SchemaCeilings, Service,
+    Amqp, Cx, Executor, FaultCode, Host, HostConfig, InProcess, Inbox, RetryPolicy, SchemaCeilings, Service,
     ServiceRef, Serving, Transport, run_threaded,
 };
 use parking_lot::Mutex;
@@ -243,17 +243,17 @@ impl Fleet {
     }
 
     async fn mount_old(&self) -> Instance {
-        let place = Place::current().unwrap();
+        let executor = Executor::current().unwrap();
         self.mount(|told| {
-            Host::start(Arc::new(old::State(told)), old::routes(), HostConfig::default(), &place)
+            Host::start(Arc::new(old::State(told)), old::routes(), HostConfig::default(), &executor)
         })
         .await
     }
 
     async fn mount_new(&self) -> Instance {
-        let place = Place::current().unwrap();
+        let executor = Executor::current().unwrap();
         self.mount(|told| {
-            Host::start(Arc::new(new::State(told)), new::routes(), HostConfig::default(), &place)
+            Host::start(Arc::new(new::State(told)), new::routes(), HostConfig::default(), &executor)
         })
         .await
     }

@@ -7,7 +7,7 @@ use crate::support::rabbitmq::Rabbit;
 use ordain::config::{AmqpConfig, BrokerUrl, Config};
 use ordain::transport::suite::probe::{self, Echo, Nudge, PassGate, Probe, ProbeState};
 use ordain::transport::{
-    Amqp, Cx, Fault, Host, HostConfig, Mixed, Place, QueueLimits, Service, ServiceRef, Serving, Transport,
+    Amqp, Cx, Executor, Fault, Host, HostConfig, Mixed, QueueLimits, Service, ServiceRef, Serving, Transport,
     run_threaded,
 };
 use tokio::time::timeout;
@@ -38,7 +38,7 @@ impl Process {
 
     async fn mount(&self, config: HostConfig) -> (Arc<ProbeState>, Serving) {
         let state = ProbeState::new();
-        let inbox = Host::start(Arc::clone(&state), probe::routes(), config, &Place::current().unwrap());
+        let inbox = Host::start(Arc::clone(&state), probe::routes(), config, &Executor::current().unwrap());
         let serving = self.transport.serve(Probe::endpoint(), inbox).await.unwrap();
         (state, serving)
     }

@@ -31,7 +31,7 @@ use ordain::health::Condition;
 use ordain::store::Store;
 use ordain::testing::{Spec, World, run};
 use ordain::transport::{
-    Cx, Handle as _, Host, HostConfig, InProcess, Place, Service as _, Transport as _, run_threaded,
+    Cx, Executor, Handle as _, Host, HostConfig, InProcess, Service as _, Transport as _, run_threaded,
 };
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
@@ -78,7 +78,7 @@ fn central_notifies_only_after_its_setter() {
         assert!(silent.handle(&system, take.clone()).await?.is_empty());
 
         let notifying = Arc::new(silent.notifying(&config.notifications, "host1"));
-        let inbox = Host::start(notifying, api::routes(), HostConfig::default(), &Place::current()?);
+        let inbox = Host::start(notifying, api::routes(), HostConfig::default(), &Executor::current()?);
         let _serving = transport.serve(Central::endpoint(), inbox).await?;
         let central = transport.service_ref::<Central>();
         central.call(&member("p1"), new_zone("two.example.")).await?;

@@ -10,7 +10,7 @@ use ordain::actors::central::api::services::Heartbeat as Beat;
 use ordain::actors::heartbeat::Heartbeat;
 use ordain::domain::service::status::Health;
 use ordain::testing::{Failure, Spec, World, run};
-use ordain::transport::{Cx, Fake, InProcess, Place, TransportExt as _, run_paused};
+use ordain::transport::{Cx, Executor, Fake, InProcess, TransportExt as _, run_paused};
 use tokio_util::sync::CancellationToken;
 
 use crate::support::client::Client as _;
@@ -118,8 +118,8 @@ fn unresponsive_api_actor_shows_warning() {
         let instance = api.serving().endpoint().instance;
         let heart = Heartbeat::new(transport.service_ref(), "api", "here".into(), instance)
             .describing(&transport.service_ref());
-        let (stop, place) = (CancellationToken::new(), Place::current().unwrap());
-        let beating = heart.start(Duration::from_secs(5), &stop, place.runtime());
+        let (stop, executor) = (CancellationToken::new(), Executor::current().unwrap());
+        let beating = heart.start(Duration::from_secs(5), &stop, executor.runtime());
         beating.settle().await;
         assert_eq!(heard.lock().unwrap().pop(), Some((Health::Up, answers.stats())));
         drop(api);

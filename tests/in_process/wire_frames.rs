@@ -9,7 +9,7 @@ use ordain::domain::auth::identity::{Identity, TokenScope};
 use ordain::domain::ids::{ProjectId, RequestId};
 use ordain::transport::suite::probe::{Probe, ProbeState, Renamed, Renaming, routes};
 use ordain::transport::{
-    Cx, Fault, FaultCode, Host, HostConfig, InProcess, Message, OnceKey, Parcel, Payload, Place,
+    Cx, Executor, Fault, FaultCode, Host, HostConfig, InProcess, Message, OnceKey, Parcel, Payload,
     SchemaCeilings, Service, Transport, Want, codec, frame, run_paused,
 };
 
@@ -118,8 +118,8 @@ fn schema_ceiling_selects_old_schema() {
 
         let transport =
             InProcess::through_codec_up_to(SchemaCeilings::default().with(Probe::NAME, Renamed::NAME, 1));
-        let place = Place::current().unwrap();
-        let inbox = Host::start(ProbeState::new(), routes(), HostConfig::default(), &place);
+        let executor = Executor::current().unwrap();
+        let inbox = Host::start(ProbeState::new(), routes(), HostConfig::default(), &executor);
         let _serving = transport.serve(Probe::endpoint(), inbox).await.unwrap();
         let reply = transport.service_ref::<Probe>().call(&context(), renamed()).await;
         assert_eq!(reply, Ok(Renaming { name: "example.".into(), ttl: None }), "the old schema has no ttl");

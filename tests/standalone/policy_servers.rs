@@ -18,7 +18,7 @@ use ordain::domain::ids::ProjectId;
 use ordain::remote::policy::PolicyEnforcer;
 use ordain::store::Store;
 use ordain::transport::{
-    FaultCode, Host, HostConfig, InProcess, Place, Service as _, Transport, TransportExt as _,
+    Executor, FaultCode, Host, HostConfig, InProcess, Service as _, Transport, TransportExt as _,
 };
 use serde_json::{Value, json};
 
@@ -116,7 +116,7 @@ fn central_that_a_program_mounts_asks_the_policy_server() {
         let central =
             CentralService::new(store, Clock::system(), rules, config.central, transport.service_ref());
         let central = Arc::new(WithRemotePolicy::from(central));
-        let inbox = Host::start(central, api::routes(), HostConfig::default(), &Place::current().unwrap());
+        let inbox = Host::start(central, api::routes(), HostConfig::default(), &Executor::current().unwrap());
         let _serving = transport.serve(Central::endpoint(), inbox).await.unwrap();
         for (project, refusal) in [("yes", None), ("no", Some(FaultCode::Forbidden))] {
             let reply = transport

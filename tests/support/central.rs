@@ -22,7 +22,7 @@ use ordain::store::repo::pools;
 use ordain::store::repo::zones;
 use ordain::store::{Store, StoreError};
 use ordain::transport::{
-    Cx, Fake, Faked, Fault, Host, HostConfig, Place, Service as _, ServiceRef, Serving, Transport,
+    Cx, Executor, Fake, Faked, Fault, Host, HostConfig, Service as _, ServiceRef, Serving, Transport,
     TransportExt as _,
 };
 
@@ -48,7 +48,7 @@ pub(crate) async fn rig(store: Store, transport: Arc<dyn Transport>, config: Cen
     let dependencies = CentralDependencies::new(store.clone(), clock, policy.into(), transport.service_ref());
     let state = CentralService::from_settings(&settings, dependencies);
     let routes = CentralService::routes();
-    let inbox = Host::start(Arc::new(state), routes, HostConfig::default(), &Place::current().unwrap());
+    let inbox = Host::start(Arc::new(state), routes, HostConfig::default(), &Executor::current().unwrap());
     let serving = transport.serve(Central::endpoint(), inbox).await.unwrap();
     Rig { central: transport.service_ref(), store, _mounted: (serving, worker) }
 }

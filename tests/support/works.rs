@@ -10,8 +10,8 @@ use futures::FutureExt as _;
 use lapin::{Channel, Connection, ConnectionProperties};
 use ordain::config::{AmqpConfig, BrokerUrl, Config};
 use ordain::transport::{
-    Amqp, Cx, Fault, Handle, Host, HostConfig, Place, RetryPolicy, Service, ServiceRef, Serving, Transport,
-    run_threaded,
+    Amqp, Cx, Executor, Fault, Handle, Host, HostConfig, RetryPolicy, Service, ServiceRef, Serving,
+    Transport, run_threaded,
 };
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, watch};
@@ -122,7 +122,7 @@ impl Node {
     pub(crate) async fn mount(&self, permits: usize) -> (Arc<State>, Serving) {
         let state = Arc::new(State { begun: watch::Sender::new(Vec::new()), gate: Semaphore::new(0) });
         let config = HostConfig { permits, ..HostConfig::default() };
-        let inbox = Host::start(Arc::clone(&state), routes(), config, &Place::current().unwrap());
+        let inbox = Host::start(Arc::clone(&state), routes(), config, &Executor::current().unwrap());
         let serving = self.amqp.serve(Works::endpoint(), inbox).await.unwrap();
         (state, serving)
     }

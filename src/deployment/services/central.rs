@@ -23,7 +23,7 @@ use crate::remote::policy::PolicyEnforcer;
 use crate::store::repo::admin::deployment;
 use crate::store::{Store, StoreError};
 use crate::transport::{
-    Host, HostConfig, InProcess, Place, Service, ServiceRef, Serving, Transport, TransportExt,
+    Executor, Host, HostConfig, InProcess, Service, ServiceRef, Serving, Transport, TransportExt,
 };
 
 /// How long the start waits to record a restore or a fail-over. That write waits for the synchronous standby, which a
@@ -78,7 +78,7 @@ impl Assembly {
 /// If the database is unavailable or has another schema version, or a file of `[policy]` is invalid.
 pub async fn start_local_central(settings: &Settings) -> Result<(ServiceRef<Central>, Serving), StartError> {
     let policy = PolicyInForce::new(policy::load(settings)?);
-    let enforcer = PolicyEnforcer::new(policy, &settings.policy, Place::current()?.runtime().clone())?;
+    let enforcer = PolicyEnforcer::new(policy, &settings.policy, Executor::current()?.runtime().clone())?;
     serve_central_locally(settings, enforcer).await
 }
 
@@ -93,7 +93,7 @@ pub(crate) fn serve_central_locally(
         let store = open_store(settings).await?;
         store.expect_schema().await?;
         let transport: Arc<dyn Transport> = Arc::new(InProcess::typed());
-        let executor = Place::current()?;
+        let executor = Executor::current()?;
         let dependencies = CentralDependencies::new(store, Clock::system(), policy, transport.service_ref());
         let service = Arc::new(CentralService::from_settings(settings, dependencies));
         let inbox = Host::start(service, CentralService::routes(), HostConfig::default(), &executor);

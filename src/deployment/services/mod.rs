@@ -48,7 +48,7 @@ use crate::store::Store;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::telemetry::Telemetry;
 use crate::transport::gate::Gate;
-use crate::transport::{Place, Transport};
+use crate::transport::{Executor, Transport};
 
 /// State shared by the services of a deployment, filled in as they start.
 #[derive(Debug)]
@@ -65,7 +65,7 @@ pub(super) struct Assembly {
     pub(super) dependencies: Dependencies,
     policy: PolicyInForce,
     pub(super) enforcer: PolicyEnforcer,
-    executor: Place,
+    executor: Executor,
     health: Health,
     pub(super) telemetry: Telemetry,
     coordinator: Arc<OnceCell<Arc<dyn Coordinator>>>,
@@ -112,7 +112,7 @@ impl Assembly {
         let (policy, digest) = super::policy::load_with_digest(&config)?;
         let policy = PolicyInForce::new(policy);
         let setup = Setup { policy: digest, brakes: config.api.brakes(), ..Setup::default() };
-        let executor = Place::current()?;
+        let executor = Executor::current()?;
         let (ungated, (holds_all, is_closed)) = (Arc::clone(&transport), watch::channel(false));
         // Without a broker, a process that holds back has no central to call.
         let transport =

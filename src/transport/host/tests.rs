@@ -14,7 +14,7 @@ fn hung_handler_is_cancelled_and_frees_its_permit() {
         let transport = InProcess::typed();
         let longest_run = Duration::from_secs(60);
         let config = HostConfig { permits: 1, longest_run, ..HostConfig::default() };
-        let inbox = Host::start(ProbeState::new(), routes(), config, &Place::current().unwrap());
+        let inbox = Host::start(ProbeState::new(), routes(), config, &Executor::current().unwrap());
         let _serving = transport.serve(Probe::endpoint(), inbox).await.unwrap();
         let probe = transport.service_ref::<Probe>();
         let start = Instant::now();
@@ -30,7 +30,8 @@ fn actor_restarts_on_another_arbiter() {
     run_threaded(async {
         let transport = InProcess::typed();
         let (first, second) = (Arbiter::new(), Arbiter::new());
-        let executor = Place::new(tokio::runtime::Handle::current(), vec![first.handle(), second.handle()]);
+        let executor =
+            Executor::new(tokio::runtime::Handle::current(), vec![first.handle(), second.handle()]);
         let inbox = Host::start(ProbeState::new(), routes(), HostConfig::default(), &executor);
         let _serving = transport.serve(Probe::endpoint(), inbox.clone()).await.unwrap();
         first.stop();
@@ -45,7 +46,7 @@ fn actor_restarts_on_another_arbiter() {
 #[test]
 fn repeated_actor_deaths_back_off() {
     run_paused(async {
-        let executor = Place::current().unwrap();
+        let executor = Executor::current().unwrap();
         let inbox = Host::start(ProbeState::new(), routes(), HostConfig::default(), &executor);
         let mut pauses = Vec::new();
         for _ in 0..12 {
@@ -75,7 +76,7 @@ fn repeated_actor_deaths_back_off() {
 #[test]
 fn closed_instance_is_not_restarted_and_releases_state() {
     run_paused(async {
-        let executor = Place::current().unwrap();
+        let executor = Executor::current().unwrap();
         let state = ProbeState::new();
         let inbox = Host::start(Arc::clone(&state), routes(), HostConfig::default(), &executor);
         inbox.ready(LONG).await.unwrap();

@@ -22,7 +22,7 @@ use futures::future::{BoxFuture, LocalBoxFuture};
 
 use probe::{Probe, ProbeState};
 
-use super::{Cx, Host, HostConfig, Inbox, Place, Service, ServiceRef, Serving, Transport};
+use super::{Cx, Executor, Host, HostConfig, Inbox, Service, ServiceRef, Serving, Transport};
 
 /// A transport factory and the clock to test it on.
 pub struct Rig {
@@ -104,7 +104,7 @@ impl Bench {
     /// Mounts a new probe instance.
     pub async fn mount(&self, config: HostConfig) -> Mounted {
         let state = ProbeState::new();
-        let executor = Place::current().expect("the suite runs in an actix system");
+        let executor = Executor::current().expect("the suite runs in an actix system");
         let inbox = Host::start(Arc::clone(&state), probe::routes(), config, &executor);
         let serving =
             self.transport.serve(Probe::endpoint(), inbox.clone()).await.expect("the probe can be mounted");

@@ -33,7 +33,7 @@ use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
 use crate::store::repo::{pools, recordsets, versions, zones};
 use crate::store::{Store, StoreError};
 use crate::transport::fake::{Fake, Faked};
-use crate::transport::{Host, HostConfig, InProcess, Place, Serving, Transport as _};
+use crate::transport::{Executor, Host, HostConfig, InProcess, Serving, Transport as _};
 
 const START: Timestamp = Timestamp::from_micros(1_700_000_000_000_000);
 pub(super) const TIMEOUT: Duration = Duration::from_secs(3600);
@@ -172,7 +172,7 @@ impl Fixture {
             telemetry: Telemetry::default(),
         };
         let service = Arc::new(WorkerService::from_settings(&settings, dependencies).unwrap());
-        let executor = Place::current().unwrap();
+        let executor = Executor::current().unwrap();
         let inbox = Host::start(Arc::clone(&service), api::routes(), HostConfig::default(), &executor);
         Mounted { service, serving: self.transport.serve(endpoint, inbox).await.unwrap() }
     }
