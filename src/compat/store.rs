@@ -6,9 +6,9 @@ pub(crate) mod recordsets {
         set_generated, try_load_change_contexts, try_load_change_contexts as free_grounds,
     };
     pub use crate::store::repo::recordsets::{
-        ChangeContext as Ground, ChangesetContext as Spread, delete_deferred as take_away,
-        load_change_context as ground, load_change_contexts as grounds, load_changeset_context as spread,
-        reassign_all as give_all,
+        ChangeContext as Ground, ChangesetContext as Spread, RecordsetKey as Place,
+        delete_deferred as take_away, load_change_context as ground, load_change_contexts as grounds,
+        load_changeset_context as spread, reassign_all as give_all,
     };
 }
 

@@ -7,7 +7,7 @@
 //! - A pool has at most one catalog.
 //! - A catalog is locked after the member zones, and its members change only under its lock.
 
-use super::recordsets::{self, Place};
+use super::recordsets::{self, RecordsetKey};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{PoolId, ZoneId};
@@ -51,7 +51,7 @@ pub(crate) async fn all_members(tx: &mut dyn Tx, catalog: &Zone) -> Result<Vec<R
     loop {
         let page = recordsets::page_after(tx, catalog, after.as_ref(), PAGE_SIZE).await?;
         let Some(last) = page.last() else { return Ok(stored) };
-        after = Some(Place::of(&last.name, last.kind));
+        after = Some(RecordsetKey::of(&last.name, last.kind));
         stored.extend(page.into_iter().filter(|set| set.kind == RecordType::Ptr));
     }
 }

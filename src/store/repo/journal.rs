@@ -7,7 +7,7 @@
 
 use std::borrow::Cow;
 
-use super::recordsets::Place;
+use super::recordsets::RecordsetKey;
 use super::versions::GENERATION;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
@@ -257,8 +257,8 @@ pub(super) async fn undo(
     tx: &mut dyn Tx,
     zone: ZoneId,
     generation: Generation,
-    after: Option<&Place>,
-    upto: Option<&Place>,
+    after: Option<&RecordsetKey>,
+    upto: Option<&RecordsetKey>,
     limit: u32,
 ) -> Result<Vec<(Name, RecordType, Option<RrSet>)>, StoreError> {
     let mut query = Query::new(

@@ -13,7 +13,7 @@ use crate::domain::zone::delta::{JournalEntry, RrSet};
 use crate::domain::zone::occlusion::{Cuts, Served};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
-use crate::store::repo::recordsets::Place;
+use crate::store::repo::recordsets::RecordsetKey;
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::args;
@@ -89,17 +89,17 @@ pub(crate) async fn all_cuts(
     tx: &mut dyn Tx,
     zone: ZoneId,
     apex: &Name,
-    undo: &HashMap<Place, (Name, Option<RrSet>)>,
+    undo: &HashMap<RecordsetKey, (Name, Option<RrSet>)>,
 ) -> Result<Cuts, StoreError> {
     let sql = "SELECT name_key FROM recordsets WHERE zone_id = $1 AND kind = 'TYPE39' AND name <> ''";
     let rows = tx.rows(sql, args![zone]).await?;
     let mut names = rows.into_iter().map(|mut row| row.name("name_key")).collect::<Result<Vec<_>, _>>()?;
     let dname = RecordType::DNAME.stored_name();
-    names.extend(undo.iter().filter(|(place, _)| place.kind == dname).map(|(_, (name, _))| name.clone()));
+    names.extend(undo.iter().filter(|(key, _)| key.kind == dname).map(|(_, (name, _))| name.clone()));
     let mut cuts = cuts_above(tx, zone, apex, &Vec::from_iter(&names)).await?;
     for name in &names {
         for kind in [RecordType::DNAME, RecordType::Ns] {
-            match undo.get(&Place::of(name, kind)) {
+            match undo.get(&RecordsetKey::of(name, kind)) {
                 Some((_, Some(_))) => cuts.insert(apex, name, kind),
                 Some((_, None)) => cuts.remove(name, kind),
                 None => {}

@@ -11,7 +11,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::dnssec::owners;
-use super::recordsets::Place;
+use super::recordsets::RecordsetKey;
 use super::{BoundQuery, journal, occlusion, versions};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
@@ -66,10 +66,10 @@ pub struct Transfer {
     /// The SOA RRset, if the zone has one yet. It is not included in pages.
     pub soa: Option<PublishedSet>,
     /// The published state of recordsets that have changed since.
-    undo: HashMap<Place, (Name, Option<RrSet>)>,
+    undo: HashMap<RecordsetKey, (Name, Option<RrSet>)>,
     /// Decides which recordsets are left out.
     pub(crate) cuts: Cuts,
-    after: Option<Place>,
+    after: Option<RecordsetKey>,
     rows_done: bool,
     /// The place of the last signed name that was returned.
     after_signed: Option<String>,
@@ -158,7 +158,7 @@ pub async fn open(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Transfer>, Store
     let Some(zone) = published_zone(tx, id).await? else { return Ok(None) };
     let mut undo = HashMap::new();
     for change in journal::since(tx, id, zone.generation).await? {
-        let set_key = Place { name_key: change.name.key(), kind: change.kind.stored_name() };
+        let set_key = RecordsetKey { name_key: change.name.key(), kind: change.kind.stored_name() };
         undo.entry(set_key).or_insert((change.name, change.before));
     }
     let cuts = match zone.kind {
@@ -398,9 +398,9 @@ impl Transfer {
     }
 
     /// Returns a row's key and its published state, which is `None` if it did not exist then.
-    fn as_published(&mut self, mut row: Row) -> Result<(Place, Option<PublishedSet>), StoreError> {
+    fn as_published(&mut self, mut row: Row) -> Result<(RecordsetKey, Option<PublishedSet>), StoreError> {
         let name = row.name("name")?;
-        let set_key = Place { name_key: name.key(), kind: row.text("kind")? };
+        let set_key = RecordsetKey { name_key: name.key(), kind: row.text("kind")? };
         let kind = set_key.kind.parse().map_err(|e| StoreError::corrupt("kind", &e))?;
         let now = RrSet { ttl: row.ttl_opt("ttl")?, records: row.json("records")? };
         let then = self.undo.remove(&set_key).map_or(Some(now), |(_, before)| before);

@@ -13,7 +13,7 @@ use crate::domain::zone::generation::Generation;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::status::{Action, Status};
 use crate::store::StoreError;
-use crate::store::repo::recordsets::{Generated, Place, Within, managed};
+use crate::store::repo::recordsets::{Generated, RecordsetKey, Within, managed};
 use crate::store::repo::{recordsets, zones};
 
 async fn insert(bench: &Bench, zone: &Zone, sets: &[Recordset]) {
@@ -287,7 +287,7 @@ pub async fn paging_through_a_zone_returns_every_recordset(bench: Bench) {
     insert(&bench, zone, &sets).await;
     insert(&bench, other, &[set(other, "n1.example.net.", RecordType::A, &[])]).await;
     for limit in [1, 3, 20, 100] {
-        let (mut last, mut seen): (Option<Place>, Vec<Recordset>) = (None, Vec::new());
+        let (mut last, mut seen): (Option<RecordsetKey>, Vec<Recordset>) = (None, Vec::new());
         loop {
             let after = last.as_ref();
             let page = bench.read(|tx| Box::pin(recordsets::page_after(tx, zone, after, limit))).await;

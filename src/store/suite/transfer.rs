@@ -11,7 +11,7 @@ use crate::domain::zone::Zone;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::published::{self, PublishedSet, Transfer};
-use crate::store::repo::recordsets::Place;
+use crate::store::repo::recordsets::RecordsetKey;
 use crate::store::repo::{journal, recordsets, versions, zones};
 use crate::store::{Mode, StoreError, Tx};
 
@@ -141,7 +141,7 @@ pub async fn past_state_is_paginated(bench: Bench) {
     let read = async |limit| {
         let (mut lines, mut after) = (Vec::new(), None);
         loop {
-            let cursor = after.as_ref().map(|(name, kind)| Place::of(name, *kind));
+            let cursor = after.as_ref().map(|(name, kind)| RecordsetKey::of(name, *kind));
             let page = bench.read(|tx| {
                 Box::pin(async move {
                     let zone = zones::get_any(tx, zone.id).await?.unwrap();

@@ -19,7 +19,7 @@ use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::page::{Direction, PageRequest, ZoneFilter, ZoneSortKey};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, alias};
-use crate::store::repo::recordsets::{self, Place};
+use crate::store::repo::recordsets::{self, RecordsetKey};
 use crate::store::repo::{Effort, ListError, dnssec, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
@@ -183,7 +183,7 @@ async fn all_recordsets(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<Recordset>, 
     };
     let (mut sets, mut bytes) = (Vec::<Recordset>::new(), 0);
     loop {
-        let after = sets.last().map(Place::from);
+        let after = sets.last().map(RecordsetKey::from);
         let page = recordsets::page_after(tx, zone, after.as_ref(), PAGE_SIZE.into()).await?;
         let is_last = page.len() < usize::from(PAGE_SIZE);
         bytes += page.iter().map(text_bytes).sum::<usize>();

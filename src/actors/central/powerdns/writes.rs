@@ -23,7 +23,7 @@ use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::domain::zone::Zone;
 use crate::domain::zone::powerdns::patch::{self, Parsed, PatchError, RrsetChange};
 use crate::store::Tx;
-use crate::store::repo::recordsets::{self, Place};
+use crate::store::repo::recordsets::{self, RecordsetKey};
 use crate::store::repo::zones;
 use crate::transport::{Cx, Fault, Handle};
 
@@ -121,8 +121,9 @@ impl CentralService {
         let (existing, has_dname) =
             recordsets::load_context_and_dname(tx, &zone, names.into_iter(), &[], self.config.quota_rules())
                 .await?;
-        let items = patch::plan(&zone, changes, |name, kind| existing.rows.get(&Place::of(name, kind)))
-            .map_err(refused)?;
+        let items =
+            patch::plan(&zone, changes, |name, kind| existing.rows.get(&RecordsetKey::of(name, kind)))
+                .map_err(refused)?;
         let changeset = ApplyChangeset { zone_id, if_serial: None, dry_run: false, items };
         let mut writer = ZoneWriter::new(zone).with_dname(has_dname);
         let effects = self.write_submitted(tx, cx, prepared, &changeset, Some(existing), &mut writer).await?;

@@ -30,7 +30,7 @@ use crate::actors::central::{CentralService, refusals};
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::changeset::Applied;
 use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::recordsets::{self, ChangeContext, ChangesetContext, Place};
+use crate::store::repo::recordsets::{self, ChangeContext, ChangesetContext, RecordsetKey};
 use crate::store::{StoreError, Tx};
 use crate::telemetry::operation;
 use crate::transport::{Cx, Fault};
@@ -345,7 +345,7 @@ struct Context {
     change: ChangeContext,
     has_dname: bool,
     /// The recordsets at the names of a change set, if those are all that it needs.
-    rows: Option<HashMap<Place, Recordset>>,
+    rows: Option<HashMap<RecordsetKey, Recordset>>,
 }
 
 /// A locked zone during a batch.

@@ -26,7 +26,7 @@ use crate::domain::zone::changeset::{Applied, Effect, Effected, Item, Step, Subj
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules::PlacementError;
 use crate::store::Tx;
-use crate::store::repo::recordsets::{self, ChangesetContext, Place};
+use crate::store::repo::recordsets::{self, ChangesetContext, RecordsetKey};
 use crate::transport::{Cx, Fault, FaultCode};
 
 /// The items of a change set, with what they are validated against.
@@ -154,13 +154,13 @@ impl<'a> Changeset<'a> {
         let released: HashSet<RecordsetId> = released.iter().map(|set| set.id).collect();
         let mut seen = HashSet::new();
         let write = |item: &'a Item| {
-            let (place, named) = match &item.subject {
-                Subject::Named(name, kind) => (Some(Place::of(name, *kind)), Some((name, *kind))),
+            let (key, named) = match &item.subject {
+                Subject::Named(name, kind) => (Some(RecordsetKey::of(name, *kind)), Some((name, *kind))),
                 Subject::Known(id) => (self.existing.places.get(id).cloned(), None),
             };
-            let before = place.as_ref().and_then(|place| self.existing.rows.get(place));
+            let before = key.as_ref().and_then(|key| self.existing.rows.get(key));
             let before = before.filter(|set| !released.contains(&set.id));
-            let is_first = place.is_none_or(|place| seen.insert(place));
+            let is_first = key.is_none_or(|key| seen.insert(key));
             let is_second_creation = is_first && item.step == Step::Create && before.is_some();
             let after = match is_first {
                 true => self.result_of(zone, item, before, now),
@@ -222,13 +222,13 @@ fn released<'a>(changeset: &Changeset<'a>) -> Vec<&'a Recordset> {
     let existing = changeset.existing;
     let deleted = changeset.items.iter().filter(|item| item.step == Step::Delete).filter_map(|item| {
         match &item.subject {
-            Subject::Named(name, kind) => existing.rows.get(&Place::of(name, *kind)),
+            Subject::Named(name, kind) => existing.rows.get(&RecordsetKey::of(name, *kind)),
             Subject::Known(id) => existing.rows.get(existing.places.get(id)?),
         }
     });
     let aliases = deleted.filter(|set| set.kind == RecordType::ALIAS);
-    let places = aliases.flat_map(|set| alias::DERIVED_TYPES.map(|kind| Place::of(&set.name, kind)));
-    places.filter_map(|place| existing.rows.get(&place)).filter(|set| alias::is_derived(set)).collect()
+    let keys = aliases.flat_map(|set| alias::DERIVED_TYPES.map(|kind| RecordsetKey::of(&set.name, kind)));
+    keys.filter_map(|key| existing.rows.get(&key)).filter(|set| alias::is_derived(set)).collect()
 }
 
 /// Combines the errors into one fault. It names the items of a rollback by name and type, and others by their index.

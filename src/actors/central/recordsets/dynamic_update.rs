@@ -30,7 +30,7 @@ use crate::domain::violation::PathElement;
 use crate::domain::zone::changeset::{Effect, Effected, Item, MAX_SMALL_ITEMS, Subject};
 use crate::domain::zone::update::key::{Grant, UpdateKey};
 use crate::domain::zone::update::{self, Rules, UpdateError};
-use crate::store::repo::recordsets::{self, ChangesetContext, Place};
+use crate::store::repo::recordsets::{self, ChangesetContext, RecordsetKey};
 use crate::store::repo::zones::update_keys;
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
@@ -248,8 +248,8 @@ impl Batch<'_> {
         };
         for Effected { effect, recordset, .. } in effects {
             match effect {
-                Effect::Deleted => self.existing.rows.remove(&Place::from(&recordset)),
-                _ => self.existing.rows.insert(Place::from(&recordset), recordset),
+                Effect::Deleted => self.existing.rows.remove(&RecordsetKey::from(&recordset)),
+                _ => self.existing.rows.insert(RecordsetKey::from(&recordset), recordset),
             };
         }
         Ok(Ok(()))

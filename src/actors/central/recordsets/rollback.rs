@@ -25,7 +25,7 @@ use crate::domain::zone::changeset::{Applied, Item, Step, Subject};
 use crate::domain::zone::delta::{self, JournalEntry};
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::recordsets::{self, ChangesetContext, Place};
+use crate::store::repo::recordsets::{self, ChangesetContext, RecordsetKey};
 use crate::store::repo::{history, journal};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault};
@@ -81,7 +81,10 @@ impl CentralService {
             recordsets::load_changeset_context(tx, &zone, names, &[], self.config.quota_rules()).await?;
         // An alias's addresses give way to the records that the ALIAS replaced.
         let stored = |entry: &JournalEntry| {
-            existing.rows.get(&Place::of(&entry.name, entry.kind)).filter(|set| !alias::is_derived(set))
+            existing
+                .rows
+                .get(&RecordsetKey::of(&entry.name, entry.kind))
+                .filter(|set| !alias::is_derived(set))
         };
         // PTR records in the service's own zones belong to floating IPs, whose older journal entries are not marked.
         let is_service_zone = zone.project_id.as_ref() == Some(&self.config.managed_resource_tenant_id);
@@ -121,7 +124,8 @@ const fn item(step: Step, subject: Subject) -> Item {
 
 /// Empty recordsets, which the journal omits, that would conflict with a restored one, by the rules of CNAME or ALIAS.
 fn conflicting(existing: &ChangesetContext, wanted: &[JournalEntry]) -> Vec<Subject> {
-    let places: HashSet<Place> = wanted.iter().map(|entry| Place::of(&entry.name, entry.kind)).collect();
+    let keys: HashSet<RecordsetKey> =
+        wanted.iter().map(|entry| RecordsetKey::of(&entry.name, entry.kind)).collect();
     let restore = || wanted.iter().filter(|entry| entry.before.is_some());
     let names: HashSet<String> = restore().map(|entry| entry.name.key()).collect();
     let names_of = |kind: RecordType| -> HashSet<String> {
@@ -133,7 +137,7 @@ fn conflicting(existing: &ChangesetContext, wanted: &[JournalEntry]) -> Vec<Subj
         let is_beside_alias = alias::ADDRESS_TYPES.contains(&set.kind) && aliases.contains(&set.name.key());
         set.records.is_empty() && !set.managed && (others.contains(&set.name.key()) || is_beside_alias)
     };
-    let rows = existing.rows.iter().filter(|(place, set)| conflicts(set) && !places.contains(place));
+    let rows = existing.rows.iter().filter(|(key, set)| conflicts(set) && !keys.contains(key));
     let mut found: Vec<&Recordset> = rows.map(|(_, set)| set).collect();
     found.sort_by_key(|set| set.id);
     found.into_iter().map(|set| Subject::Named(set.name.clone(), set.kind)).collect()

@@ -17,7 +17,7 @@ use crate::domain::zone::check::changes::{Changed, MAX_CHANGES, MAX_WARNINGS, Va
 use crate::domain::zone::check::{self, Excerpt, Set, Site, Warning};
 use crate::domain::zone::{Zone, ZoneKind, edit};
 use crate::store::repo::pools;
-use crate::store::repo::recordsets::{self, Place, checked};
+use crate::store::repo::recordsets::{self, RecordsetKey, checked};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
@@ -39,7 +39,7 @@ impl Handle<CheckZone> for CentralService {
         if zone.kind != ZoneKind::Primary {
             return Ok(Open(CheckedPage::default()));
         }
-        let after = m.after.as_ref().map(|(name, kind)| Place::of(name, *kind));
+        let after = m.after.as_ref().map(|(name, kind)| RecordsetKey::of(name, *kind));
         let after = after.as_ref();
         self.searches
             .list(&self.store, cx, |tx, _| Box::pin(async move { Ok(page(tx, zone, after).await?) }))
@@ -63,7 +63,7 @@ impl Handle<CheckChanges> for CentralService {
     }
 }
 
-async fn page(tx: &mut dyn Tx, zone: &Zone, after: Option<&Place>) -> Result<CheckedPage, StoreError> {
+async fn page(tx: &mut dyn Tx, zone: &Zone, after: Option<&RecordsetKey>) -> Result<CheckedPage, StoreError> {
     let mut stored = recordsets::page_after(tx, zone, after, PAGE_SIZE.into()).await?;
     let next = stored
         .last()

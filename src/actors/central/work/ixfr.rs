@@ -22,7 +22,7 @@ use crate::domain::dns::ttl::Ttl;
 use crate::domain::dns::zonefile::{read_stored, to_stored};
 use crate::domain::zone::Zone;
 use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::recordsets::{self, Place};
+use crate::store::repo::recordsets::{self, RecordsetKey};
 use crate::transport::{Cx, Fault, Handle};
 
 const RRSIG: RecordType = RecordType::Other(46);
@@ -73,21 +73,21 @@ struct Set<'m> {
 fn apply(
     zone: &Zone,
     size: u64,
-    mut rows: HashMap<Place, Recordset>,
+    mut rows: HashMap<RecordsetKey, Recordset>,
     m: &FinishIxfr,
 ) -> Result<(Content, Replacement), &'static str> {
     if zone.transferred_at.is_none() || zone.serial != m.since {
         return Err("the zone has another serial");
     }
     // Only a transfer writes a secondary zone's SOA.
-    let soa = rows.remove(&Place::of(&zone.name, RecordType::Soa));
+    let soa = rows.remove(&RecordsetKey::of(&zone.name, RecordType::Soa));
     let soa = soa.filter(|soa| soa.generation == zone.progress.generation).ok_or("the zone was edited")?;
     let (mut sets, mut replaced, mut position) = (HashMap::new(), Vec::new(), 0..);
     for (name, ttl, data) in &m.changes {
         let kind = data.record_type();
         let set = sets.entry((name, kind)).or_insert_with(|| {
             let mut set = Set { name: name.clone(), ttl: Ttl::ZERO, records: HashMap::new() };
-            if let Some(row) = rows.remove(&Place::of(name, kind)) {
+            if let Some(row) = rows.remove(&RecordsetKey::of(name, kind)) {
                 let stored = row.records.iter().filter_map(|text| read_stored(kind, text).ok());
                 set.records.extend(stored.map(Cow::Owned).zip(&mut position));
                 (set.name, set.ttl) = (row.name.clone(), row.ttl.unwrap_or(zone.ttl));
@@ -110,7 +110,7 @@ fn apply(
         return Err("the zone would have no NS record");
     }
     let mut sets: Vec<_> = sets.into_iter().filter(|(_, set)| !set.records.is_empty()).map(to_text).collect();
-    sets.sort_by_cached_key(|set| Place::of(&set.name, set.kind));
+    sets.sort_by_cached_key(|set| RecordsetKey::of(&set.name, set.kind));
 
     let size_of = |name: &Name, records: &[String]| {
         records.iter().map(String::len).sum::<usize>() + name.as_str().len()

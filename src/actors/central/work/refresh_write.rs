@@ -22,7 +22,7 @@ use crate::domain::zone::generation::Generation;
 use crate::domain::zone::problem::{Problem, Source};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind, refresh_due as due};
-use crate::store::repo::recordsets::Place;
+use crate::store::repo::recordsets::RecordsetKey;
 use crate::store::repo::refreshes::{self, Refresh};
 use crate::store::repo::{journal, nameserver_states, recordsets, versions, zone_problems, zones};
 use crate::store::{StoreError, Tx};
@@ -301,7 +301,7 @@ async fn all_rows(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<Recordset>, StoreE
     loop {
         let page = recordsets::page_after(tx, zone, after.as_ref(), PAGE_SIZE).await?;
         let is_last = page.len() < usize::try_from(PAGE_SIZE).unwrap_or(usize::MAX);
-        after = page.last().map(|row| Place::of(&row.name, row.kind));
+        after = page.last().map(|row| RecordsetKey::of(&row.name, row.kind));
         rows.extend(page);
         if is_last {
             return Ok(rows);

@@ -22,7 +22,7 @@ use crate::domain::ids::ZoneId;
 use crate::domain::zone::alias;
 use crate::domain::zone::delta::RrSet;
 use crate::domain::zone::task::{TaskKind, TaskStatus};
-use crate::store::repo::recordsets::{self, Place};
+use crate::store::repo::recordsets::{self, RecordsetKey};
 use crate::store::repo::zones;
 use crate::transport::{Cx, Fault, Handle};
 
@@ -77,7 +77,7 @@ impl CentralService {
                     }
                 };
                 loop {
-                    let cursor = after.as_ref().map(|(name, kind)| Place::of(name, *kind));
+                    let cursor = after.as_ref().map(|(name, kind)| RecordsetKey::of(name, *kind));
                     let page = recordsets::page_at(tx, &zone, generation, cursor.as_ref(), PAGE_SIZE).await?;
                     let page = page.ok_or_else(refusals::export_outdated)?;
                     let managed = recordsets::managed_ds_at(tx, &zone, generation, &page).await?;

@@ -4,7 +4,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::Place;
+use super::RecordsetKey;
 use super::row::{self, COLUMNS, FROM};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
@@ -28,9 +28,9 @@ const BATCH_SIZE: usize = 1000;
 #[derive(Debug)]
 pub struct ChangesetContext {
     /// All recordsets at the affected names, and at the names of the child zones that contain them.
-    pub rows: HashMap<Place, Recordset>,
+    pub rows: HashMap<RecordsetKey, Recordset>,
     /// The keys of the requested ids that exist.
-    pub places: HashMap<RecordsetId, Place>,
+    pub places: HashMap<RecordsetId, RecordsetKey>,
     /// The names of the child zones.
     pub children: Vec<Name>,
     /// The quotas of the zone's project, or `None` if it has no project.
@@ -60,7 +60,7 @@ pub(crate) async fn load_context_and_dname(
     let mut keys: Vec<String> = names.map(Name::key).collect();
     for (id, name, kind) in names_by_id(tx, zone.id, ids).await? {
         keys.push(name.key());
-        places.insert(id, Place::of(&name, kind));
+        places.insert(id, RecordsetKey::of(&name, kind));
     }
     let (children, has_dname) = children_and_dname(tx, zone.id).await?;
     if !children.is_empty() {
@@ -79,7 +79,7 @@ pub(crate) async fn load_context_and_dname(
     let mut rows = HashMap::new();
     for keys in keys.chunks(BATCH_SIZE) {
         let (sql, args) = at_names(zone.id, keys);
-        rows.extend(by_place(tx.rows(sql, args).await?)?);
+        rows.extend(by_key(tx.rows(sql, args).await?)?);
     }
     let quotas = match &zone.project_id {
         Some(owner) => Some(quotas::effective(tx, owner, rules).await?),
@@ -109,12 +109,12 @@ pub(crate) async fn names_by_id(
 pub(crate) async fn load_at_names(
     tx: &mut dyn Tx,
     names: &[(ZoneId, Vec<String>)],
-) -> Result<Vec<HashMap<Place, Recordset>>, StoreError> {
+) -> Result<Vec<HashMap<RecordsetKey, Recordset>>, StoreError> {
     if names.is_empty() {
         return Ok(Vec::new());
     }
     let queries = names.iter().map(|(zone, keys)| at_names(*zone, keys)).collect();
-    tx.query_merged(queries).await?.into_iter().map(by_place).collect()
+    tx.query_merged(queries).await?.into_iter().map(by_key).collect()
 }
 
 fn at_names(zone: ZoneId, keys: &[String]) -> BoundQuery {
@@ -123,8 +123,8 @@ fn at_names(zone: ZoneId, keys: &[String]) -> BoundQuery {
     (query.sql.into(), query.args)
 }
 
-fn by_place(rows: Vec<Row>) -> Result<HashMap<Place, Recordset>, StoreError> {
-    rows.into_iter().map(|row| row::recordset(row).map(|set| (Place::from(&set), set))).collect()
+fn by_key(rows: Vec<Row>) -> Result<HashMap<RecordsetKey, Recordset>, StoreError> {
+    rows.into_iter().map(|row| row::recordset(row).map(|set| (RecordsetKey::from(&set), set))).collect()
 }
 
 async fn children_and_dname(tx: &mut dyn Tx, zone: ZoneId) -> Result<(Vec<Name>, bool), StoreError> {

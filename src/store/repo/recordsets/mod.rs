@@ -29,7 +29,7 @@ pub use self::generated::{Generated, generated, set_generated_over};
 pub use self::located::{Located, locate};
 pub(crate) use self::past::managed_ds_at;
 pub use self::past::{PastPage, PastSet, page_at};
-pub use self::row::Place;
+pub use self::row::RecordsetKey;
 pub(super) use self::row::{COLUMNS, FROM, recordset as read};
 
 use std::borrow::Cow;
@@ -139,7 +139,7 @@ pub(crate) async fn first_of_other_type(
 pub async fn page_after(
     tx: &mut dyn Tx,
     zone: &Zone,
-    after: Option<&Place>,
+    after: Option<&RecordsetKey>,
     limit: u32,
 ) -> Result<Vec<Recordset>, StoreError> {
     let mut query = Query::new(&format!("SELECT {OWN_COLUMNS} FROM recordsets r WHERE r.zone_id = "));

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use super::row::Place;
+use super::row::RecordsetKey;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::Zone;
@@ -42,7 +42,7 @@ pub async fn page_at(
     tx: &mut dyn Tx,
     zone: &Zone,
     at: Generation,
-    after: Option<&Place>,
+    after: Option<&RecordsetKey>,
     limit: u32,
 ) -> Result<Option<PastPage>, StoreError> {
     let max_rows = usize::try_from(limit).unwrap_or(usize::MAX);
@@ -64,15 +64,15 @@ pub async fn page_at(
         return Ok(None);
     }
     let mut sets: BTreeMap<_, _> = rows.into_iter().collect();
-    let upto = next.as_ref().map(|(name, kind)| Place::of(name, *kind));
+    let upto = next.as_ref().map(|(name, kind)| RecordsetKey::of(name, *kind));
     let changed = journal::undo(tx, zone.id, at, after, upto.as_ref(), limit).await?;
     if let Some((name, kind, _)) = changed.last().filter(|_| changed.len() == max_rows) {
-        let last = Place::of(name, *kind);
+        let last = RecordsetKey::of(name, *kind);
         sets.retain(|key, _| *key <= last);
         next = Some((name.clone(), *kind));
     }
     for (name, kind, before) in changed {
-        let key = Place::of(&name, kind);
+        let key = RecordsetKey::of(&name, kind);
         match before {
             Some(set) => {
                 // If the recordset still exists, keep the current spelling of its name.
@@ -121,8 +121,8 @@ pub(crate) async fn managed_ds_at(
     Ok(managed.into_iter().filter_map(|(key, is_managed)| is_managed.then_some(key)).collect())
 }
 
-fn present(mut row: Row) -> Result<(Place, PastSet), StoreError> {
+fn present(mut row: Row) -> Result<(RecordsetKey, PastSet), StoreError> {
     let (name, kind) = (row.name("name")?, row.record_type("kind")?);
     let set = RrSet { ttl: row.ttl_opt("ttl")?, records: row.json("records")? };
-    Ok((Place::of(&name, kind), PastSet { name, kind, set }))
+    Ok((RecordsetKey::of(&name, kind), PastSet { name, kind, set }))
 }

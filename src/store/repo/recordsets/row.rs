@@ -39,19 +39,19 @@ pub(super) fn status(propagated: &str, failed: &str) -> String {
 
 /// A recordset's key and sort position within its zone: the lowercase name, then the type.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Place {
+pub struct RecordsetKey {
     pub(in crate::store::repo) name_key: String,
     pub(in crate::store::repo) kind: String,
 }
 
-impl Place {
+impl RecordsetKey {
     #[must_use]
     pub fn of(name: &Name, kind: RecordType) -> Self {
         Self { name_key: name.key(), kind: kind.stored_name() }
     }
 }
 
-impl From<&Recordset> for Place {
+impl From<&Recordset> for RecordsetKey {
     fn from(set: &Recordset) -> Self {
         Self { name_key: set.name.key(), kind: set.kind.stored_name() }
     }
