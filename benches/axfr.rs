@@ -15,7 +15,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use async_trait::async_trait;
 use ordain::clock::Clock;
-use ordain::dns::authority::zone_table::Catalog;
+use ordain::dns::authority::zone_table::ZoneTable;
 use ordain::dns::authority::{Authority, Peer};
 use ordain::dns::server::{Backing, BackingError, Limits, Responder, Server, ZoneReader};
 use ordain::dns::tsig::{Key, Keyring, Scope, SignedBy};
@@ -91,10 +91,10 @@ impl Backing for Keys {
 }
 
 async fn serve(port: u16, names: usize) -> anyhow::Result<()> {
-    let catalog = Arc::new(Catalog::default());
+    let zone_table = Arc::new(ZoneTable::default());
     let id = ZoneId::random();
-    catalog.put(Arc::new(zone(id, names)?));
-    let authority = Authority::new(Arc::clone(&catalog), |_: &Peer| true, 1232);
+    zone_table.put(Arc::new(zone(id, names)?));
+    let authority = Authority::new(Arc::clone(&zone_table), |_: &Peer| true, 1232);
     let ring = Keyring::new([(key()?, Scope::Pool(PoolId::DEFAULT))]);
     let responder =
         Responder::new(authority, Arc::new(Keys(Arc::new(ring))), 10, 16_384).with_clock(Clock::system());
@@ -107,10 +107,10 @@ async fn serve(port: u16, names: usize) -> anyhow::Result<()> {
     let mut version: u32 = 1;
     while lines.recv().await.is_some() {
         version += 1;
-        let mut edit = ZoneEdit::from(&*catalog.zone(id).context("no zone")?, version_of(id, version)?);
+        let mut edit = ZoneEdit::from(&*zone_table.zone(id).context("no zone")?, version_of(id, version)?);
         put(&mut edit, "example.org.", RecordType::Soa, &soa(version))?;
         put(&mut edit, "host-7.example.org.", RecordType::A, &address(version as usize))?;
-        catalog.put(Arc::new(edit.finish()?));
+        zone_table.put(Arc::new(edit.finish()?));
         println!("version {version}");
     }
     server.drain(Instant::now() + Duration::from_secs(1)).await;

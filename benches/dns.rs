@@ -12,7 +12,7 @@ use hickory_proto::rr::{Name as HickoryName, RecordType as HickoryType};
 use ordain::actors::mdns::MdnsService;
 use ordain::clock::Clock;
 use ordain::config::Settings;
-use ordain::dns::authority::zone_table::Catalog;
+use ordain::dns::authority::zone_table::ZoneTable;
 use ordain::dns::authority::{Authority, Peer, TransportProtocol};
 use ordain::dns::server::{InMemory, Limits, Responder, Server};
 use ordain::dns::zone::{RrSet, ZoneData, ZoneEdit, ZoneVersion};
@@ -56,9 +56,9 @@ async fn main() -> anyhow::Result<()> {
     println!("built a zone of {} records in {:?}", zone.records(), started.elapsed());
     changes(&zone)?;
 
-    let catalog = Arc::new(Catalog::default());
-    catalog.put(Arc::new(zone));
-    let authority = Authority::new(catalog, |_: &Peer| true, 1232);
+    let zone_table = Arc::new(ZoneTable::default());
+    zone_table.put(Arc::new(zone));
+    let authority = Authority::new(zone_table, |_: &Peer| true, 1232);
     for (what, qname) in [
         ("an address", "host-77.example.org."),
         ("a missing name", "missing.example.org."),

@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock};
 
 use libfuzzer_sys::fuzz_target;
 use ordain::dns::authority::{Authority, TransportProtocol, Outcome, Peer};
-use ordain::dns::authority::zone_table::Catalog;
+use ordain::dns::authority::zone_table::ZoneTable;
 use ordain::dns::wire::Request;
 use ordain::dns::zone::{RrSet, ZoneEdit, ZoneVersion};
 use ordain::domain::zone::generation::Generation;
@@ -39,9 +39,9 @@ static AUTHORITY: LazyLock<Authority> = LazyLock::new(|| {
         let set = RrSet::new(kind, 300, records.iter().map(Vec::as_slice)).expect("records");
         edit.put(&name, set).expect("in the zone");
     }
-    let catalog = Catalog::default();
-    catalog.put(Arc::new(edit.finish().expect("a zone")));
-    Authority::new(Arc::new(catalog), |_: &Peer| true, 1232)
+    let zone_table = ZoneTable::default();
+    zone_table.put(Arc::new(edit.finish().expect("a zone")));
+    Authority::new(Arc::new(zone_table), |_: &Peer| true, 1232)
 });
 
 fuzz_target!(|message: &[u8]| {

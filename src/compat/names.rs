@@ -10,6 +10,7 @@ pub use crate::config::ValidationError as Mistake;
 pub use crate::config::files::pool_text::is_secret_option as opens_doors;
 pub use crate::deployment::Dependencies as Edges;
 pub use crate::dns::authority::TransportProtocol as Carrier;
+pub use crate::dns::authority::zone_table::ZoneTable as Catalog;
 #[cfg(feature = "testing")]
 pub use crate::dns::fake_server::ServerBehaviour as Manner;
 pub use crate::domain::pool::scheduler::ScheduleRequest as Wish;
@@ -53,5 +54,13 @@ impl crate::health::Condition {
     #[doc(hidden)]
     pub fn over(&self) {
         self.remove();
+    }
+}
+
+impl crate::dns::authority::Authority {
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn catalog(&self) -> &std::sync::Arc<Catalog> {
+        self.zone_table()
     }
 }

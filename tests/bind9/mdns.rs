@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::support::bind::Bind;
 use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::{Name as HickoryName, RData as HickoryData, Record, RecordType as HickoryType};
-use ordain::dns::authority::zone_table::Catalog;
+use ordain::dns::authority::zone_table::ZoneTable;
 use ordain::dns::authority::{Authority, Peer};
 use ordain::dns::client::{DnsRequest, Exchange as _, Notify, NotifyPolicy, SocketExchange, notify};
 use ordain::dns::server::{InMemory, Limits, Responder, Server};
@@ -91,15 +91,15 @@ fn zone(serial: u32, more: &str) -> ZoneData {
 }
 
 struct Ours {
-    catalog: Arc<Catalog>,
+    zone_table: Arc<ZoneTable>,
     server: Server,
 }
 
 impl Ours {
     async fn start(zone: ZoneData) -> Self {
-        let catalog = Arc::new(Catalog::default());
-        catalog.put(Arc::new(zone));
-        let authority = Authority::new(Arc::clone(&catalog), |_: &Peer| true, 1232);
+        let zone_table = Arc::new(ZoneTable::default());
+        zone_table.put(Arc::new(zone));
+        let authority = Authority::new(Arc::clone(&zone_table), |_: &Peer| true, 1232);
         let responder = Arc::new(Responder::new(authority, Arc::new(InMemory), 10, 16_384));
         let limits = Limits {
             connections: 100,
@@ -108,7 +108,7 @@ impl Ours {
             udp_waiting: 100,
         };
         let server = Server::bind(&[([127, 0, 0, 1], 0).into()], responder, limits).await.unwrap();
-        Self { catalog, server }
+        Self { zone_table, server }
     }
 
     fn address(&self) -> SocketAddr {
@@ -239,7 +239,7 @@ async fn notify_makes_bind_transfer_new_version() {
     bind.until_serial(ORIGIN, 1).await;
     // Large enough for a multi-message transfer, so that a lost message would be noticed.
     let more: String = (0..5000).map(|n| format!("host-{n} 60 A 192.0.2.{}\n", n % 256)).collect();
-    ours.catalog.put(Arc::new(zone(2, &more)));
+    ours.zone_table.put(Arc::new(zone(2, &more)));
     let word = Notify { zone: Name::parse(ORIGIN).unwrap(), soa: None };
     notify(&SocketExchange::default(), &at(bind.dns()), &word, NotifyPolicy::default()).await.unwrap();
     bind.until_serial(ORIGIN, 2).await;

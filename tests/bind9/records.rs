@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::support::bind::Bind;
-use ordain::dns::authority::zone_table::Catalog;
+use ordain::dns::authority::zone_table::ZoneTable;
 use ordain::dns::authority::{Authority, Peer};
 use ordain::dns::client::{PollAnswer, SocketExchange, poll_serial};
 use ordain::dns::server::{InMemory, Limits, Responder, Server};
@@ -257,9 +257,9 @@ async fn accepted_records_are_transferred() {
         let set = RrSet::new(data.record_type().number(), 60, [wire.as_slice()].into_iter()).unwrap();
         edit.put(&name, set).unwrap();
     }
-    let catalog = Arc::new(Catalog::default());
-    catalog.put(Arc::new(edit.finish().unwrap()));
-    let authority = Authority::new(catalog, |_: &Peer| true, 1232);
+    let zone_table = Arc::new(ZoneTable::default());
+    zone_table.put(Arc::new(edit.finish().unwrap()));
+    let authority = Authority::new(zone_table, |_: &Peer| true, 1232);
     let responder = Arc::new(Responder::new(authority, Arc::new(InMemory), 10, 16_384));
     let wait = Duration::from_secs(10);
     let limits = Limits { connections: 100, receive: wait, send: wait, udp_waiting: 100 };

@@ -164,7 +164,7 @@ impl Follower {
     }
 
     async fn sweep_page(&self, cursor: &mut Cursor) -> Result<(), StoreError> {
-        let catalog = self.loader.catalog();
+        let zone_table = self.loader.zone_table();
         let sweep = match &mut cursor.sweep {
             Some(sweep) => sweep,
             none => {
@@ -175,7 +175,7 @@ impl Follower {
                     (cursor.position, cursor.moved) = (Some(end), Some(Instant::now()));
                 }
                 cursor.last_long_pass.get_or_insert(started);
-                let loaded = catalog.ids().into_iter().map(|id| (id, false)).collect();
+                let loaded = zone_table.ids().into_iter().map(|id| (id, false)).collect();
                 none.insert(Sweep {
                     started,
                     after: (i64::MIN, Uuid::max().into()),
@@ -195,18 +195,18 @@ impl Follower {
         if !is_last(&page) {
             return Ok(());
         }
-        catalog.missing().retain(&sweep.missing);
+        zone_table.missing().retain(&sweep.missing);
         let purged = sweep.loaded.iter().filter(|(_, is_seen)| !is_seen).map(|(id, _)| *id).collect();
         self.loader.load_all(purged).await?;
-        let (zones, took) = (catalog.listed(), sweep.started.elapsed());
-        if !catalog.is_listed() {
-            catalog.finish_listing();
+        let (zones, took) = (zone_table.listed(), sweep.started.elapsed());
+        if !zone_table.is_listed() {
+            zone_table.finish_listing();
             tracing::info!(zones, ?took, "published zones listed");
         } else if cursor.swept.replace(sweep.started).is_none() {
             tracing::info!(
-                zones = catalog.len(),
+                zones = zone_table.len(),
                 of = zones,
-                bytes = catalog.memory(),
+                bytes = zone_table.memory(),
                 ?took,
                 "published zones loaded"
             );
@@ -217,24 +217,24 @@ impl Follower {
 
     /// Applies the page of the feed that follows `after`, and moves `after` to its end.
     async fn apply_page(&self, after: &mut (i64, ZoneId)) -> Result<Vec<Published>, StoreError> {
-        let (catalog, (position, zone)) = (self.loader.catalog(), *after);
+        let (zone_table, (position, zone)) = (self.loader.zone_table(), *after);
         let store = self.loader.store();
         let (page, generations) =
             store.read(|tx| Box::pin(zones::feed_page(tx, position, zone, PAGE_SIZE))).await?;
-        let (mut outdated, preloads) = (Vec::new(), catalog.is_listed() && catalog.has_room());
+        let (mut outdated, preloads) = (Vec::new(), zone_table.is_listed() && zone_table.has_room());
         for (entry, generation) in page.iter().zip(generations) {
             // A zone is always listed or marked as missing, so that its parent does not return NXDOMAIN for its names.
             if !entry.withdrawn {
-                catalog.list(entry.id, entry.pool_id, &entry.name);
+                zone_table.list(entry.id, entry.pool_id, &entry.name);
             }
-            catalog.missing().set(entry.id, entry.pool_id, &entry.name, entry.missing);
-            match catalog.version(entry.id).map(|zone| (zone.pool_id, zone.serial, zone.generation)) {
+            zone_table.missing().set(entry.id, entry.pool_id, &entry.name, entry.missing);
+            match zone_table.version(entry.id).map(|zone| (zone.pool_id, zone.serial, zone.generation)) {
                 Some(loaded)
                     if !entry.withdrawn
                         && loaded == (entry.pool_id, entry.serial, generation)
                         && self.loader.is_trusted(entry.id) => {}
                 Some(_) => outdated.push(entry.id),
-                None if entry.withdrawn => catalog.unlist(entry.id),
+                None if entry.withdrawn => zone_table.unlist(entry.id),
                 None => outdated.extend(preloads.then_some(entry.id)),
             }
         }

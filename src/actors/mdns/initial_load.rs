@@ -40,7 +40,7 @@ impl InitialLoads {
 /// Processes batches until the queue is empty.
 async fn load_all(loader: Arc<Loader>, mut runner: Runner<(), LoadRequest>) {
     while let Some(batch) = runner.next_batch(usize::MAX) {
-        let is_new = |id: &ZoneId| !loader.catalog().is_loaded(*id);
+        let is_new = |id: &ZoneId| !loader.zone_table().is_loaded(*id);
         let new: BTreeSet<ZoneId> = batch.iter().map(|(id, _)| *id).filter(is_new).collect();
         let (ids, mut loaded, mut outcome) = (Vec::from_iter(new.iter().copied()), new, Ok(()));
         for chunk in ids.chunks(MAX_BATCH_SIZE) {

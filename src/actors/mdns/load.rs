@@ -21,7 +21,7 @@ use super::ixfr_cache::{IxfrCache, is_small};
 use super::pools::PoolWatcher;
 use super::read;
 use super::update_loads::UpdateLoads;
-use crate::dns::authority::zone_table::Catalog;
+use crate::dns::authority::zone_table::ZoneTable;
 use crate::dns::wire::QName;
 use crate::dns::zone::{StoredZone, ZoneData, ZoneEdit};
 use crate::domain::dns::name::Name;
@@ -48,7 +48,7 @@ const MAX_BATCHED_ENTRIES: u64 = 256;
 #[derive(Debug)]
 pub(super) struct Loader {
     store: Store,
-    catalog: Arc<Catalog>,
+    zone_table: Arc<ZoneTable>,
     /// False to load only the SOA records.
     whole: bool,
     /// Striped by zone id. Each lock counts the loads done under it.
@@ -104,10 +104,10 @@ pub(super) struct Stale {
 }
 
 impl Loader {
-    pub(super) fn new(store: Store, catalog: Arc<Catalog>, whole: bool) -> Self {
+    pub(super) fn new(store: Store, zone_table: Arc<ZoneTable>, whole: bool) -> Self {
         Self {
             store,
-            catalog,
+            zone_table,
             whole,
             zone_locks: (0..LOCK_STRIPES).map(|_| AsyncMutex::new(0)).collect(),
             permits: Semaphore::new(MAX_CONCURRENT_LOADS),
@@ -124,8 +124,8 @@ impl Loader {
         &self.store
     }
 
-    pub(super) const fn catalog(&self) -> &Arc<Catalog> {
-        &self.catalog
+    pub(super) const fn zone_table(&self) -> &Arc<ZoneTable> {
+        &self.zone_table
     }
 
     pub(super) const fn ixfr_cache(&self) -> &Arc<IxfrCache> {
@@ -134,7 +134,7 @@ impl Loader {
 
     /// Has each zone in memory read in full at its next check. It is served until then.
     pub(super) fn distrust_all(&self) {
-        *self.distrusted.lock() = self.catalog.ids().into_iter().collect();
+        *self.distrusted.lock() = self.zone_table.ids().into_iter().collect();
     }
 
     pub(super) fn is_trusted(&self, id: ZoneId) -> bool {
@@ -143,7 +143,7 @@ impl Loader {
 
     /// Updates which pools unsigned requests see.
     pub(super) async fn refresh_pools(&self) -> Result<(), StoreError> {
-        self.pools.refresh(&self.store, &self.catalog).await
+        self.pools.refresh(&self.store, &self.zone_table).await
     }
 
     #[cfg(test)]
@@ -169,14 +169,14 @@ impl Loader {
     /// that needs it, which loads it within its own share.
     pub(super) async fn load_stale(self: &Arc<Self>, stale: &Stale) -> Result<(), StoreError> {
         if let Some(zone) = stale.published.as_ref().filter(|zone| !zone.withheld)
-            && self.catalog.is_evicted(zone.id)
+            && self.zone_table.is_evicted(zone.id)
             && let Some(zone_lock) = self.zone_lock(zone.id)
         {
             let mut loads = zone_lock.lock().await;
-            if self.catalog.is_evicted(zone.id) {
+            if self.zone_table.is_evicted(zone.id) {
                 // The count makes a batch that was read earlier discard the zone.
                 *loads += 1;
-                self.catalog.list(zone.id, zone.pool_id, &zone.name);
+                self.zone_table.list(zone.id, zone.pool_id, &zone.name);
                 return Ok(());
             }
         }
@@ -188,7 +188,7 @@ impl Loader {
         match wanted {
             Wanted::Latest => false,
             Wanted::AtLeast(generation) => {
-                self.catalog.version(id).is_some_and(|version| version.generation >= *generation)
+                self.zone_table.version(id).is_some_and(|version| version.generation >= *generation)
                     && self.is_trusted(id)
             }
             Wanted::Exactly(zone) => self.is_current(zone),
@@ -197,7 +197,7 @@ impl Loader {
 
     async fn load_wanted(self: &Arc<Self>, id: ZoneId, wanted: Wanted) -> Result<(), StoreError> {
         let is_done = self.has(id, &wanted)
-            || match self.catalog.is_loaded(id) {
+            || match self.zone_table.is_loaded(id) {
                 true => self.whole && self.update_loads.load(self, id, wanted.clone()).await,
                 false => self.initial_loads.load(self, id).await?,
             };
@@ -225,7 +225,7 @@ impl Loader {
         }
         let _permit = self.permits.acquire().await;
         let is_trusted = self.is_trusted(id);
-        let known = self.catalog.zone(id).filter(|_| is_trusted);
+        let known = self.zone_table.zone(id).filter(|_| is_trusted);
         let seen =
             self.store.read(|tx| Box::pin(compare_and_read(tx, id, known.as_deref(), self.whole))).await?;
         self.apply(id, seen);
@@ -244,7 +244,7 @@ impl Loader {
                 let Some(Ok(loads)) = self.zone_lock(id).map(AsyncMutex::try_lock) else { continue };
                 **stripe.insert(loads) += 1;
             }
-            known.extend(self.catalog.zone(id).filter(|_| self.is_trusted(id)));
+            known.extend(self.zone_table.zone(id).filter(|_| self.is_trusted(id)));
         }
         let mut updated = BTreeSet::new();
         if known.is_empty() {
@@ -273,10 +273,10 @@ impl Loader {
             Comparison::NotServed(zone) => {
                 // Before the removal, or a parent zone would briefly return NXDOMAIN for its names.
                 if let Some(zone) = zone {
-                    self.catalog.missing().set(id, zone.pool_id, &zone.name, zone.missing);
+                    self.zone_table.missing().set(id, zone.pool_id, &zone.name, zone.missing);
                 }
                 self.ixfr_cache.set(id, None);
-                if self.catalog.remove(id) {
+                if self.zone_table.remove(id) {
                     tracing::debug!(zone_id = %id, "zone withdrawn");
                 }
             }
@@ -294,23 +294,24 @@ impl Loader {
                     }
                 };
                 self.ixfr_cache.set(id, cached_change);
-                self.catalog.store(StoredZone::compact(*zone));
+                self.zone_table.store(StoredZone::compact(*zone));
             }
         }
     }
 
     /// Updates the zones that are in memory, and loads the others, small ones in batches, while the cache has room.
     pub(super) async fn load_all(&self, ids: Vec<ZoneId>) -> Result<(), StoreError> {
-        let (known, mut new): (Vec<_>, Vec<_>) = ids.into_iter().partition(|id| self.catalog.is_loaded(*id));
+        let (known, mut new): (Vec<_>, Vec<_>) =
+            ids.into_iter().partition(|id| self.zone_table.is_loaded(*id));
         let updates = futures::stream::iter(known.into_iter().map(|id| self.load_single(id, || false)));
         updates.buffer_unordered(MAX_CONCURRENT_LOADS).try_collect::<()>().await?;
         if new.len() >= MIN_BATCH_SIZE {
             let batches: Vec<Vec<ZoneId>> = new.chunks(MAX_BATCH_SIZE).map(<[_]>::to_vec).collect();
-            let batches = batches.into_iter().take_while(|_| self.catalog.has_room());
+            let batches = batches.into_iter().take_while(|_| self.zone_table.has_room());
             let batches = futures::stream::iter(batches.map(|batch| self.load_batch(batch)));
             new = batches.buffer_unordered(MAX_BACKGROUND_LOADS).try_concat().await?;
         }
-        let is_full = |id| !self.catalog.has_room() && !self.catalog.is_loaded(id);
+        let is_full = |id| !self.zone_table.has_room() && !self.zone_table.is_loaded(id);
         let loads =
             futures::stream::iter(new.into_iter().map(|id| self.load_single(id, move || is_full(id))));
         loads.buffer_unordered(MAX_BACKGROUND_LOADS).try_collect::<()>().await
@@ -319,7 +320,7 @@ impl Loader {
     /// Loads zones with one read. Returns those that must be loaded individually.
     pub(super) async fn load_batch(&self, ids: Vec<ZoneId>) -> Result<Vec<ZoneId>, StoreError> {
         // If a newer version were loaded and evicted meanwhile, this read would replace it unnoticed.
-        let _pinned = self.catalog.pin(ids.clone());
+        let _pinned = self.zone_table.pin(ids.clone());
         let mut before = HashMap::with_capacity(ids.len());
         for id in &ids {
             if let Some(zone_lock) = self.zone_lock(*id) {
@@ -339,9 +340,9 @@ impl Loader {
             let Some(zone_lock) = self.zone_lock(id) else { continue };
             let loads = zone_lock.lock().await;
             // A concurrent load may have seen a newer version or a withdrawal.
-            if before.get(&id) == Some(&*loads) && !self.catalog.is_loaded(id) {
+            if before.get(&id) == Some(&*loads) && !self.zone_table.is_loaded(id) {
                 self.ixfr_cache.set(id, None);
-                self.catalog.store(StoredZone::compact(data));
+                self.zone_table.store(StoredZone::compact(data));
                 self.counts.lock().batched += 1;
                 rest.remove(&id);
             }
@@ -355,7 +356,7 @@ impl Loader {
 
     /// Returns, for each name, the stale zones that affect its answer.
     pub(super) async fn stale(&self, names: &[QName]) -> Result<Vec<Vec<Stale>>, StoreError> {
-        let visibility = &self.catalog.filter().visibility();
+        let visibility = &self.zone_table.filter().visibility();
         let (stale, has_new_pool) = self
             .store
             .read(|tx| {
@@ -392,7 +393,7 @@ impl Loader {
     ) -> Result<Vec<Vec<Stale>>, StoreError> {
         // A negative answer carries the enclosing zone's serial, and that zone may have been deleted.
         let enclosing = |(qname, published): &(&QName, Vec<PublishedZone>)| {
-            let mut ids = self.catalog.enclosing_per_pool(qname);
+            let mut ids = self.zone_table.enclosing_per_pool(qname);
             ids.retain(|id| !published.iter().any(|zone| zone.id == *id));
             ids
         };
@@ -410,7 +411,7 @@ impl Loader {
 
     /// Returns true if memory has exactly the published version, or nothing if the zone must not be served.
     pub(super) fn is_current(&self, zone: &PublishedZone) -> bool {
-        self.catalog.version(zone.id) == read::version(zone.clone()) && self.is_trusted(zone.id)
+        self.zone_table.version(zone.id) == read::version(zone.clone()) && self.is_trusted(zone.id)
     }
 }
 

@@ -37,7 +37,7 @@ use crate::actors::central::api::Central;
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
 use crate::config::{MdnsConfig, Settings};
-use crate::dns::authority::zone_table::Catalog;
+use crate::dns::authority::zone_table::ZoneTable;
 use crate::dns::authority::{Authority, Peer};
 use crate::dns::server::{BindError, Limits, Responder, Server};
 use crate::domain::pool::visibility::Visibility;
@@ -91,8 +91,8 @@ impl MdnsService {
         let brakes = Arc::<UpdateBrakes>::default();
         brakes.set(settings.api.brakes());
         let visibility = Visibility::new(settings.central.default_pool_id, options.pools.clone(), Vec::new());
-        let catalog = Arc::new(Catalog::bounded(options.max_memory, visibility));
-        let loader = Arc::new(Loader::new(store, Arc::clone(&catalog), config.answer_queries));
+        let zone_table = Arc::new(ZoneTable::bounded(options.max_memory, visibility));
+        let loader = Arc::new(Loader::new(store, Arc::clone(&zone_table), config.answer_queries));
         let updates = central.map(|central| {
             let catch_up = CatchUp::new(Arc::clone(&loader), options.update_wait);
             Arc::new(UpdateForwarder::new(loader.store().clone(), central, catch_up, Arc::clone(&brakes)))
@@ -100,12 +100,12 @@ impl MdnsService {
         });
         let allowed = config.allow_transfer.clone();
         let may_transfer = move |peer: &Peer| allowed.iter().any(|net| net.contains(peer.address.ip()));
-        let authority =
-            Authority::new(catalog, may_transfer, config.max_udp_size).only_signed(config.query_enforce_tsig);
+        let authority = Authority::new(zone_table, may_transfer, config.max_udp_size)
+            .only_signed(config.query_enforce_tsig);
         let notify_handler = worker.map(|worker| {
             NotifyHandler::new(
                 loader.store().clone(),
-                Arc::clone(loader.catalog()),
+                Arc::clone(loader.zone_table()),
                 worker,
                 config.notify_window,
             )
@@ -146,7 +146,7 @@ impl MdnsService {
     /// If the database fails. Some zones may be loaded by then; the call can be retried.
     pub async fn load(&self) -> Result<usize, StoreError> {
         self.follower.catch_up().await?;
-        Ok(self.loader.catalog().len())
+        Ok(self.loader.zone_table().len())
     }
 
     /// Returns the change feed poller, to be run by a [`crate::actors::reconcile::Reconciler`].

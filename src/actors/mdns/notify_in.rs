@@ -20,7 +20,7 @@ use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::actors::worker::api::{RefreshZone, Worker};
-use crate::dns::authority::zone_table::Catalog;
+use crate::dns::authority::zone_table::ZoneTable;
 use crate::dns::wire::{QName, Rcode};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -54,7 +54,7 @@ type DebounceMap = Arc<Mutex<HashMap<ZoneId, Option<HostPort>>>>;
 #[derive(Debug)]
 pub(super) struct NotifyHandler {
     store: Store,
-    catalog: Arc<Catalog>,
+    zone_table: Arc<ZoneTable>,
     worker: ServiceRef<Worker>,
     window: Duration,
     debounced: DebounceMap,
@@ -64,11 +64,11 @@ pub(super) struct NotifyHandler {
 impl NotifyHandler {
     pub(super) fn new(
         store: Store,
-        catalog: Arc<Catalog>,
+        zone_table: Arc<ZoneTable>,
         worker: ServiceRef<Worker>,
         window: Duration,
     ) -> Self {
-        Self { store, catalog, worker, window, debounced: DebounceMap::default(), turns: Turns::default() }
+        Self { store, zone_table, worker, window, debounced: DebounceMap::default(), turns: Turns::default() }
     }
 
     /// Handles a NOTIFY with an optional serial hint, and returns the response code.
@@ -92,7 +92,7 @@ impl NotifyHandler {
         let (mut any, mut is_visible, mut from_master) = (false, false, false);
         for zone in found.into_iter().filter(is_ours) {
             any = true;
-            is_visible |= self.catalog.filter().rank(None, zone.id, zone.pool_id).is_some();
+            is_visible |= self.zone_table.filter().rank(None, zone.id, zone.pool_id).is_some();
             let Ok(master) = self.master_of(&zone, from.to_canonical()).await else { return Rcode::ServFail };
             let Some(master) = master else { continue };
             from_master = true;

@@ -91,7 +91,7 @@ async fn load(
     _permit: OwnedSemaphorePermit,
 ) {
     while let Some(waiters) = runner.next_batch(usize::MAX) {
-        let is_done = || loader.catalog().is_loaded(id) || waiters.iter().all(Waiter::is_closed);
+        let is_done = || loader.zone_table().is_loaded(id) || waiters.iter().all(Waiter::is_closed);
         let loading = async {
             if is_done() || queues.batches.load(&loader, id).await? {
                 return Ok(());
@@ -119,9 +119,9 @@ async fn list_enclosing(loader: &Loader, names: Vec<Name>) -> Result<(), StoreEr
         let found = loader.store().read(|tx| Box::pin(published::find_all(tx, names))).await?;
         for zone in found.into_iter().flatten() {
             if zone.missing {
-                loader.catalog().missing().set(zone.id, zone.pool_id, &zone.name, true);
+                loader.zone_table().missing().set(zone.id, zone.pool_id, &zone.name, true);
             } else if !zone.withheld {
-                loader.catalog().list(zone.id, zone.pool_id, &zone.name);
+                loader.zone_table().list(zone.id, zone.pool_id, &zone.name);
             }
         }
     }

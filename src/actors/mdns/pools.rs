@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tokio::sync::Mutex;
 
-use crate::dns::authority::zone_table::Catalog;
+use crate::dns::authority::zone_table::ZoneTable;
 use crate::domain::pool::visibility::{PoolSummary, Visibility};
 use crate::store::repo::admin::tsig_keys;
 use crate::store::repo::pools;
@@ -18,15 +18,15 @@ pub(super) struct PoolWatcher(Mutex<()>);
 
 impl PoolWatcher {
     /// Reads the pools, and updates the table's filter if they changed.
-    pub(super) async fn refresh(&self, store: &Store, catalog: &Catalog) -> Result<(), StoreError> {
+    pub(super) async fn refresh(&self, store: &Store, zone_table: &ZoneTable) -> Result<(), StoreError> {
         let _serialized = self.0.lock().await;
         let found = store.read(|tx| Box::pin(pools::summaries(tx))).await?;
-        let old = catalog.filter().visibility();
+        let old = zone_table.filter().visibility();
         if old.pools() == found.as_slice() {
             return Ok(());
         }
         let new = Arc::new(old.with_pools(found));
-        catalog.filter().set_visibility(Arc::clone(&new));
+        zone_table.filter().set_visibility(Arc::clone(&new));
         log_changes(store, &old, &new).await
     }
 }

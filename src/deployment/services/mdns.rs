@@ -48,7 +48,7 @@ impl Assembly {
         self.state.lock().responder = Some(Arc::clone(service.responder()));
         let responder = Arc::clone(service.responder());
         self.telemetry.metrics.add_collector(move |samples| {
-            let zones = responder.authority().catalog().listed();
+            let zones = responder.authority().zone_table().listed();
             samples.gauge("ordain_dns_zones", "Zones that the name server serves.").set(zones as u64);
             responder.counters.collect(samples);
         });

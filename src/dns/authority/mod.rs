@@ -23,7 +23,7 @@ use self::lookup::{Found, find};
 use self::reply::Reply;
 pub(crate) use self::search::Need;
 use self::search::Search;
-use self::zone_table::{Cached, Catalog};
+use self::zone_table::{Cached, ZoneTable};
 use super::wire::{Full, Names, Opcode, QName, Rcode, Request, Unreadable, Writer, class, kind};
 use super::xfr::TransferRequest;
 use super::zone::ZoneView;
@@ -124,9 +124,9 @@ impl<F: Fn(&Peer) -> bool + Send + Sync + 'static> TransferPolicy for F {
     }
 }
 
-/// The authoritative server for all zones of a [`Catalog`].
+/// The authoritative server for all zones of a [`ZoneTable`].
 pub struct Authority {
-    catalog: Arc<Catalog>,
+    zone_table: Arc<ZoneTable>,
     transfers: Box<dyn TransferPolicy>,
     max_udp: u16,
     only_signed: bool,
@@ -134,14 +134,19 @@ pub struct Authority {
 
 impl std::fmt::Debug for Authority {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Authority").field("zones", &self.catalog.len()).finish_non_exhaustive()
+        f.debug_struct("Authority").field("zones", &self.zone_table.len()).finish_non_exhaustive()
     }
 }
 
 impl Authority {
     /// `max_udp` caps UDP responses, whatever payload size the client advertises.
-    pub fn new(catalog: Arc<Catalog>, transfers: impl TransferPolicy, max_udp: u16) -> Self {
-        Self { catalog, transfers: Box::new(transfers), max_udp: max_udp.max(PLAIN_UDP), only_signed: false }
+    pub fn new(zone_table: Arc<ZoneTable>, transfers: impl TransferPolicy, max_udp: u16) -> Self {
+        Self {
+            zone_table,
+            transfers: Box::new(transfers),
+            max_udp: max_udp.max(PLAIN_UDP),
+            only_signed: false,
+        }
     }
 
     /// Whether queries and transfers are refused unless they are signed.
@@ -157,8 +162,8 @@ impl Authority {
 
     /// The served zones.
     #[must_use]
-    pub const fn catalog(&self) -> &Arc<Catalog> {
-        &self.catalog
+    pub const fn zone_table(&self) -> &Arc<ZoneTable> {
+        &self.zone_table
     }
 
     /// The UDP payload size advertised in OPT records.
@@ -254,7 +259,7 @@ impl Authority {
     }
 
     fn search<'s>(&'s self, request: &Request<'_>, listed: &'s [QName]) -> Search<'s> {
-        Search { catalog: &self.catalog, scope: request.scope, listed }
+        Search { zone_table: &self.zone_table, scope: request.scope, listed }
     }
 
     /// Appends an empty answer with the TC bit.

@@ -216,8 +216,8 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
 
     /// True if the name belongs to a closer zone that is unavailable.
     fn is_missing(&self, search: Search<'_>, name: &QName) -> bool {
-        let is_seen = |zone, pool| search.catalog.filter().rank(search.scope, zone, pool).is_some();
-        search.catalog.missing().any_between(self.zone.origin_labels(), name, is_seen)
+        let is_seen = |zone, pool| search.zone_table.filter().rank(search.scope, zone, pool).is_some();
+        search.zone_table.missing().any_between(self.zone.origin_labels(), name, is_seen)
     }
 
     /// True if the node's DNAME is in the answer already. Unbound rejects an answer that has it twice.

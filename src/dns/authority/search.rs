@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::zone_table::{Cached, Catalog};
+use super::zone_table::{Cached, ZoneTable};
 use crate::dns::tsig::Scope;
 use crate::dns::wire::QName;
 use crate::domain::ids::ZoneId;
@@ -18,7 +18,7 @@ pub(crate) enum Need {
 /// The zones as one request sees them.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Search<'s> {
-    pub(super) catalog: &'s Catalog,
+    pub(super) zone_table: &'s ZoneTable,
     pub(super) scope: Option<Scope>,
     /// The names whose [`Need::Listing`] has been met.
     pub(super) listed: &'s [QName],
@@ -27,9 +27,9 @@ pub(super) struct Search<'s> {
 impl Search<'_> {
     /// The closest zone that encloses the last `labels` labels of `name`.
     pub(super) fn enclosing(self, name: &QName, labels: usize) -> Result<Option<Arc<Cached>>, Need> {
-        if !self.catalog.is_listed() && !self.listed.iter().any(|listed| listed.key() == name.key()) {
+        if !self.zone_table.is_listed() && !self.listed.iter().any(|listed| listed.key() == name.key()) {
             return Err(Need::Listing(Box::new(name.clone())));
         }
-        self.catalog.deepest(name, labels, self.scope).map_err(Need::Zone)
+        self.zone_table.deepest(name, labels, self.scope).map_err(Need::Zone)
     }
 }

@@ -24,6 +24,8 @@ use uuid::Uuid;
 
 use super::pool_filter::PoolFilter;
 use super::unavailable::Missing;
+#[doc(hidden)]
+pub use crate::compat::names::Catalog;
 use crate::dns::tsig::Scope;
 use crate::dns::wire::QName;
 use crate::dns::zone::{StoredZone, ZoneData, ZoneVersion};
@@ -43,7 +45,7 @@ type Shard = RwLock<Zones>;
 
 /// The served zones.
 #[derive(Debug)]
-pub struct Catalog {
+pub struct ZoneTable {
     by_name: Box<[Shard]>,
     index: Mutex<Index>,
     /// A bit for each label count that a zone's name has had. Other suffixes of a name need no lookup.
@@ -86,18 +88,18 @@ impl Deref for Cached {
 /// Protects zones from eviction until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Pinned<'c> {
-    catalog: &'c Catalog,
+    zone_table: &'c ZoneTable,
     ids: Vec<ZoneId>,
 }
 
-/// A table without a memory limit, whose zones are all [put](Catalog::put) into it.
-impl Default for Catalog {
+/// A table without a memory limit, whose zones are all [put](ZoneTable::put) into it.
+impl Default for ZoneTable {
     fn default() -> Self {
         Self { is_listed: AtomicBool::new(true), ..Self::bounded(usize::MAX, Visibility::all()) }
     }
 }
 
-impl Catalog {
+impl ZoneTable {
     /// A table of at most `max_memory` bytes, whose directory is incomplete until [`Self::finish_listing`].
     pub(crate) fn bounded(max_memory: usize, visibility: Visibility) -> Self {
         Self {
@@ -357,7 +359,7 @@ impl Catalog {
         for id in &ids {
             *index.pins.entry(*id).or_default() += 1;
         }
-        Pinned { catalog: self, ids }
+        Pinned { zone_table: self, ids }
     }
 
     /// Sets a zone's entry and returns the previous version.
@@ -427,7 +429,7 @@ impl Catalog {
 
 impl Drop for Pinned<'_> {
     fn drop(&mut self) {
-        let mut index = self.catalog.index.lock();
+        let mut index = self.zone_table.index.lock();
         for id in &self.ids {
             if let Entry::Occupied(mut pins) = index.pins.entry(*id) {
                 *pins.get_mut() -= 1;
@@ -436,7 +438,7 @@ impl Drop for Pinned<'_> {
                 }
             }
         }
-        self.catalog.evict(index);
+        self.zone_table.evict(index);
     }
 }
 

@@ -23,7 +23,7 @@ const FETCH_TIMEOUT: Duration = Duration::from_secs(4);
 /// The source of zones that are not in memory.
 #[async_trait]
 pub(crate) trait ZoneSource: Send + Sync + 'static {
-    /// Updates the catalog. Returns false on a failure. It may be cancelled.
+    /// Updates the zone table. Returns false on a failure. It may be cancelled.
     async fn fetch(&self, need: &Need) -> bool;
 }
 
@@ -133,7 +133,7 @@ impl<'r> Fetched<'r> {
         let _turn = match need {
             Need::Zone(id) => {
                 let turn = responder.load_turn(self.claim, *id).await;
-                self.pins.push(responder.authority().catalog().pin(vec![*id]));
+                self.pins.push(responder.authority().zone_table().pin(vec![*id]));
                 Some(turn)
             }
             Need::Listing(_) => None,

@@ -66,7 +66,7 @@ impl Responder {
         }
         let needs_signature = authority.requires_signature() && !request.signed;
         let is_filtered = !request.signed && !needs_signature;
-        let hidden = is_filtered.then(|| authority.catalog().hidden_pool(&question.name)).flatten();
+        let hidden = is_filtered.then(|| authority.zone_table().hidden_pool(&question.name)).flatten();
         let Some(pool) = hidden else {
             let reason = if needs_signature {
                 "it is not signed, and [mdns] query_enforce_tsig is set"
@@ -83,7 +83,7 @@ impl Responder {
             self.counters.transfers(question.kind == kind::IXFR).refused();
         }
         let Some(suppressed) = self.admit_line(request, peer) else { return };
-        let visibility = authority.catalog().filter().visibility();
+        let visibility = authority.zone_table().filter().visibility();
         let known = visibility.pools().iter().find(|known| known.id == pool);
         let pool = known.map_or_else(|| pool.to_string(), |known| known.name.clone());
         let what = if is_transfer { "transfer" } else { "SOA query" };

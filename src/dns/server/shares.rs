@@ -153,7 +153,8 @@ impl Responder {
 
     fn topic(&self, message: &[u8], request: &Request<'_>) -> Topic {
         let name = &request.question.name;
-        let (zone, is_below) = match self.authority().catalog().deepest(name, name.labels(), request.scope) {
+        let (zone, is_below) = match self.authority().zone_table().deepest(name, name.labels(), request.scope)
+        {
             Ok(Some(zone)) => (Some(zone.identity().0), zone.view().origin_labels() < name.labels()),
             Ok(None) => (None, false),
             Err(evicted) => (Some(evicted), false),

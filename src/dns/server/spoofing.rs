@@ -64,7 +64,7 @@ impl Responder {
         let client = self.read_options(request, options, peer, &mut Vec::new()).unwrap_or_default();
         // Until the directory is complete, the last two labels stand in for the zone.
         let name = &request.question.name;
-        let labels = if self.authority().catalog().is_listed() { 0 } else { 2 };
+        let labels = if self.authority().zone_table().is_listed() { 0 } else { 2 };
         let verdict = self.verdict(request, (peer, &client), (topic, name.last(labels)));
         if verdict != Verdict::Send {
             // Only a plain query is retried over TCP after an unsigned, truncated response.

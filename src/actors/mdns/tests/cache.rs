@@ -53,7 +53,10 @@ async fn answers_are_right_before_anything_is_loaded() {
             if has_directory {
                 mdns.begin().await.unwrap();
             }
-            assert_eq!((mdns.loader.catalog().len(), mdns.loader.catalog().is_listed()), (0, has_directory));
+            assert_eq!(
+                (mdns.loader.zone_table().len(), mdns.loader.zone_table().is_listed()),
+                (0, has_directory)
+            );
             assert_eq!(addresses(&mdns, "w1.example.org.").await, "192.0.2.1");
             assert_eq!(addresses(&mdns, name).await, expected, "{name} {has_directory}");
         }
@@ -67,15 +70,15 @@ async fn start_reads_one_page_and_passes_load_the_rest() {
         fx.create(&format!("z{n}.example."), 1).await;
     }
     let mdns = fx.mdns(true);
-    let catalog = mdns.loader.catalog();
+    let zone_table = mdns.loader.zone_table();
     mdns.begin().await.unwrap();
-    assert_eq!((catalog.listed(), catalog.len(), catalog.is_listed()), (1000, 0, false));
+    assert_eq!((zone_table.listed(), zone_table.len(), zone_table.is_listed()), (1000, 0, false));
     assert_eq!(addresses(&mdns, "w0.z1099.example.").await, "192.0.2.1");
     use crate::actors::reconcile::Reconcile as _;
     while mdns.follower().has_more() {
         mdns.follower().pass(&Cx::system(Duration::from_secs(5))).await.unwrap();
     }
-    assert_eq!((catalog.listed(), catalog.len(), catalog.is_listed()), (1100, 1100, true));
+    assert_eq!((zone_table.listed(), zone_table.len(), zone_table.is_listed()), (1100, 1100, true));
 }
 
 #[tokio::test(start_paused = true)]
@@ -102,16 +105,16 @@ async fn cache_stays_within_its_limit_and_keeps_queried_zones() {
         ids.push(fx.create(&format!("z{n}.example."), 8).await);
     }
     let mdns = fx.mdns_within(1 << 16);
-    let catalog = mdns.loader.catalog();
-    assert!((20..150).contains(&mdns.load().await.unwrap()), "{}", catalog.len());
+    let zone_table = mdns.loader.zone_table();
+    assert!((20..150).contains(&mdns.load().await.unwrap()), "{}", zone_table.len());
     assert_eq!(addresses(&mdns, "w0.example.").await, "192.0.2.1");
     for n in (1..200).chain(1..200) {
         assert_eq!(addresses(&mdns, &format!("w7.z{n}.example.")).await, "192.0.2.1");
         assert_eq!(from_memory(&mdns, "w0.example.", HickoryType::A), Some(ResponseCode::NoError));
-        assert!(catalog.memory() <= 1 << 16);
+        assert!(zone_table.memory() <= 1 << 16);
     }
 
-    let (n, evicted) = ids.iter().enumerate().find(|(_, id)| !catalog.is_loaded(**id)).unwrap();
+    let (n, evicted) = ids.iter().enumerate().find(|(_, id)| !zone_table.is_loaded(**id)).unwrap();
     fx.change(*evicted, &format!("w0.z{n}.example."), Some("192.0.2.9")).await;
     fx.publish(*evicted).await;
     assert_eq!(addresses(&mdns, &format!("w0.z{n}.example.")).await, "192.0.2.9");
@@ -133,7 +136,7 @@ async fn zones_larger_than_the_cache_are_served() {
     assert_eq!(both[0].metadata.response_code, ResponseCode::NoError);
     let transfer = send_query(&mdns, "example.org.", HickoryType::AXFR, TransportProtocol::Tcp).await;
     assert_eq!(transfer.iter().map(|message| message.answers.len()).sum::<usize>(), 1002);
-    assert_eq!(mdns.loader.catalog().len(), 1);
+    assert_eq!(mdns.loader.zone_table().len(), 1);
 }
 
 #[tokio::test(start_paused = true)]

@@ -186,7 +186,7 @@ async fn a_client_queues_behind_its_own_loads() {
     let ask = |qname: &str, from| send(&mdns, query(qname, HickoryType::SOA), from, TransportProtocol::Udp);
     let flood: Vec<_> = (0..60).map(|n| ask(&format!("z{n}.example."), STRANGER)).collect();
     assert_eq!(answered_serial(ask("example.org.", [198, 51, 100, 2])).await, Some(1));
-    assert_eq!(mdns.loader.catalog().len(), 16 + 1);
+    assert_eq!(mdns.loader.zone_table().len(), 16 + 1);
     assert_eq!(join_all(flood.into_iter().map(answered_serial)).await, [Some(1); 60]);
 }
 
@@ -199,5 +199,5 @@ async fn a_key_loads_no_zone_outside_its_scope() {
     let mdns = fx.listed_mdns(json!({})).await;
     let ask = |qname| answered_serial(send(&mdns, signed(&key, qname), STRANGER, TransportProtocol::Udp));
     assert_eq!((ask("example.com.").await, ask("example.org.").await), (None, Some(1)));
-    assert_eq!(mdns.loader.catalog().ids(), [own]);
+    assert_eq!(mdns.loader.zone_table().ids(), [own]);
 }

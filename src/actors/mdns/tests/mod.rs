@@ -351,7 +351,7 @@ async fn served_serial_is_never_stale() {
     }
     fx.mark_gone(id).await;
     assert_eq!(serial(&mdns, "example.org.").await, None);
-    assert_eq!(mdns.loader.catalog().len(), 0);
+    assert_eq!(mdns.loader.zone_table().len(), 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -419,7 +419,7 @@ async fn journal_and_full_reads_agree() {
         let fresh = fx.mdns(true);
         fresh.load().await.unwrap();
         let zone = |mdns: &MdnsService| {
-            let zone = mdns.loader.catalog().zone(id).unwrap();
+            let zone = mdns.loader.zone_table().zone(id).unwrap();
             let mut all: Vec<_> =
                 zone.nodes().map(|n| (n.owner().to_vec(), format!("{:?}", n.sets()))).collect();
             all.sort();

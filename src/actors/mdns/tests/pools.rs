@@ -152,7 +152,7 @@ async fn hidden_zones_do_not_affect_visible_relatives() {
             let answer = send_query(&mdns, name, HickoryType::DS, TransportProtocol::Udp).await.remove(0);
             assert_eq!(answer.authorities[0].name.to_string(), "example.org.");
         }
-        assert_eq!(mdns.loader.catalog().len(), loaded, "queries load no hidden zone");
+        assert_eq!(mdns.loader.zone_table().len(), loaded, "queries load no hidden zone");
         mdns.load().await.unwrap();
     }
     assert_eq!(transfer(&mdns, "kid.example.org.").await, transfer(&mdns, "none.example.org.").await);

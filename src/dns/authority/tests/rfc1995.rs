@@ -87,6 +87,6 @@ fn section_3_client_serial_is_required() {
 fn ixfr_follows_transfer_policy() {
     let dns = example();
     let closed =
-        Authority::new(dns.catalog().clone(), |peer: &Peer| peer.carrier == TransportProtocol::Udp, 1232);
+        Authority::new(dns.zone_table().clone(), |peer: &Peer| peer.carrier == TransportProtocol::Udp, 1232);
     assert_eq!(lines(&exchange(&closed, &ixfr(Some(7)), &TCP)), "Refused");
 }

@@ -96,7 +96,7 @@ fn section_2_2_1_refusals() {
     let over_tcp = |dns: &Authority, qname| lines(&exchange(dns, &question(qname, "AXFR"), &TCP));
     assert_eq!(over_tcp(&dns, "example.com."), "Refused");
     assert_eq!(over_tcp(&dns, "www.example.org."), "NotAuth");
-    let closed = Authority::new(dns.catalog().clone(), |_: &Peer| false, 1232);
+    let closed = Authority::new(dns.zone_table().clone(), |_: &Peer| false, 1232);
     assert_eq!(over_tcp(&closed, "example.org."), "Refused");
 }
 

@@ -78,11 +78,11 @@ fn data(kind: RecordType, text: &str) -> Vec<u8> {
 }
 
 pub(in crate::dns) fn authority(zones: impl IntoIterator<Item = ZoneData>) -> Authority {
-    let catalog = Catalog::default();
+    let zone_table = ZoneTable::default();
     for zone in zones {
-        catalog.put(Arc::new(zone));
+        zone_table.put(Arc::new(zone));
     }
-    Authority::new(Arc::new(catalog), |_: &Peer| true, 1232)
+    Authority::new(Arc::new(zone_table), |_: &Peer| true, 1232)
 }
 
 pub(in crate::dns) fn question(qname: &str, qtype: &str) -> Message {
@@ -116,11 +116,11 @@ pub(in crate::dns) fn octets(authority: &Authority, message: &[u8], peer: &Peer)
 
 /// A copy whose small zones are packed, which must not change any answer.
 fn packed(authority: &Authority) -> Authority {
-    let catalog = Catalog::default();
-    for zone in authority.catalog.ids().into_iter().filter_map(|id| authority.catalog.zone(id)) {
-        catalog.store(StoredZone::compact((*zone).clone()));
+    let zone_table = ZoneTable::default();
+    for zone in authority.zone_table.ids().into_iter().filter_map(|id| authority.zone_table.zone(id)) {
+        zone_table.store(StoredZone::compact((*zone).clone()));
     }
-    Authority::new(Arc::new(catalog), |_: &Peer| true, authority.max_udp)
+    Authority::new(Arc::new(zone_table), |_: &Peer| true, authority.max_udp)
 }
 
 fn is_transfer(message: &Message) -> bool {
