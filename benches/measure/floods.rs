@@ -63,7 +63,7 @@ const SETTINGS: [(&str, &str); 3] = [
 ];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Carrier {
+enum Protocol {
     Udp,
     Tcp,
     Tls,
@@ -77,28 +77,28 @@ type Bursts = Vec<Vec<Vec<u8>>>;
 /// Makes the request with a number.
 type Maker = fn(usize) -> Vec<u8>;
 
-const FLOODS: [(&str, Carrier, Maker); 17] = [
-    ("A, random names in a zone", Carrier::Udp, |n| query(&inside(n), RecordType::A)),
-    ("SOA, random names in a zone", Carrier::Udp, |n| query(&inside(n), RecordType::SOA)),
-    ("SOA of one zone", Carrier::Udp, |_| query(FLOODED, RecordType::SOA)),
-    ("SOA, names outside the zones", Carrier::Udp, |n| query(&outside(n), RecordType::SOA)),
-    ("A, evicted zones", Carrier::Udp, |n| query(&format!("host-1.{}", evicted(n)), RecordType::A)),
-    ("SOA, evicted zones", Carrier::Udp, |n| query(&evicted(n), RecordType::SOA)),
-    ("IXFR over UDP", Carrier::Udp, |_| query(FLOODED, RecordType::IXFR)),
-    ("NOTIFY, random names", Carrier::Udp, |n| request(OpCode::Notify, &outside(n), RecordType::SOA)),
-    ("unknown key names", Carrier::Udp, |n| forged(&format!("key{n}"), query(&inside(n), RecordType::A))),
-    ("UPDATE with a forged key", Carrier::Udp, |_| {
+const FLOODS: [(&str, Protocol, Maker); 17] = [
+    ("A, random names in a zone", Protocol::Udp, |n| query(&inside(n), RecordType::A)),
+    ("SOA, random names in a zone", Protocol::Udp, |n| query(&inside(n), RecordType::SOA)),
+    ("SOA of one zone", Protocol::Udp, |_| query(FLOODED, RecordType::SOA)),
+    ("SOA, names outside the zones", Protocol::Udp, |n| query(&outside(n), RecordType::SOA)),
+    ("A, evicted zones", Protocol::Udp, |n| query(&format!("host-1.{}", evicted(n)), RecordType::A)),
+    ("SOA, evicted zones", Protocol::Udp, |n| query(&evicted(n), RecordType::SOA)),
+    ("IXFR over UDP", Protocol::Udp, |_| query(FLOODED, RecordType::IXFR)),
+    ("NOTIFY, random names", Protocol::Udp, |n| request(OpCode::Notify, &outside(n), RecordType::SOA)),
+    ("unknown key names", Protocol::Udp, |n| forged(&format!("key{n}"), query(&inside(n), RecordType::A))),
+    ("UPDATE with a forged key", Protocol::Udp, |_| {
         forged(KEY, request(OpCode::Update, FLOODED, RecordType::SOA))
     }),
-    ("TCP: SOA, random names in a zone", Carrier::Tcp, |n| query(&inside(n), RecordType::SOA)),
-    ("TCP: SOA, evicted zones", Carrier::Tcp, |n| query(&evicted(n), RecordType::SOA)),
-    ("TCP: IXFR", Carrier::Tcp, |_| query(FLOODED, RecordType::IXFR)),
-    ("TCP: AXFR, evicted zones", Carrier::Tcp, |n| query(&evicted(n), RecordType::AXFR)),
-    ("TLS: unknown key names", Carrier::Tls, |n| {
+    ("TCP: SOA, random names in a zone", Protocol::Tcp, |n| query(&inside(n), RecordType::SOA)),
+    ("TCP: SOA, evicted zones", Protocol::Tcp, |n| query(&evicted(n), RecordType::SOA)),
+    ("TCP: IXFR", Protocol::Tcp, |_| query(FLOODED, RecordType::IXFR)),
+    ("TCP: AXFR, evicted zones", Protocol::Tcp, |n| query(&evicted(n), RecordType::AXFR)),
+    ("TLS: unknown key names", Protocol::Tls, |n| {
         forged(&format!("key{n}"), query(&inside(n), RecordType::SOA))
     }),
-    ("HTTPS: SOA, evicted zones", Carrier::Https, |n| query(&evicted(n), RecordType::SOA)),
-    ("QUIC: SOA, evicted zones", Carrier::Quic, |n| query(&evicted(n), RecordType::SOA)),
+    ("HTTPS: SOA, evicted zones", Protocol::Https, |n| query(&evicted(n), RecordType::SOA)),
+    ("QUIC: SOA, evicted zones", Protocol::Quic, |n| query(&evicted(n), RecordType::SOA)),
 ];
 
 fn inside(number: usize) -> String {
@@ -203,7 +203,7 @@ impl Site {
     }
 
     /// Starts a flood, and returns its tasks and its end.
-    async fn flood(&self, carrier: Carrier, make: Maker) -> (JoinSet<()>, Instant) {
+    async fn flood(&self, protocol: Protocol, make: Maker) -> (JoinSet<()>, Instant) {
         let per_tick = RATE * TICK.as_millis() as usize / 1000 / usize::from(SOURCES);
         let ticks = (SPAN.as_millis() / TICK.as_millis()) as usize;
         let mut numbers = 0..;
@@ -212,20 +212,20 @@ impl Site {
         let (mut tasks, end) = (JoinSet::new(), Instant::now() + SPAN);
         for (number, bursts) in (1..=SOURCES).zip(all) {
             let from = SocketAddr::from(([127, 1, number, 1], 0));
-            match carrier {
-                Carrier::Udp => {
+            match protocol {
+                Protocol::Udp => {
                     let socket = UdpSocket::bind(from).await.unwrap();
                     socket.connect(self.dns).await.unwrap();
                     tasks.spawn(send_datagrams(socket, bursts, end))
                 }
-                Carrier::Tcp => tasks.spawn(send_stream(connect(from, self.dns).await, bursts, end)),
-                Carrier::Tls => {
+                Protocol::Tcp => tasks.spawn(send_stream(connect(from, self.dns).await, bursts, end)),
+                Protocol::Tls => {
                     tasks.spawn(send_stream(self.connect_tls(from, self.tls, "dot").await, bursts, end))
                 }
-                Carrier::Https => {
+                Protocol::Https => {
                     tasks.spawn(send_https(self.connect_tls(from, self.https, "h2").await, bursts, end))
                 }
-                Carrier::Quic => tasks.spawn(send_quic(self.connect_quic(from).await, bursts, end)),
+                Protocol::Quic => tasks.spawn(send_quic(self.connect_quic(from).await, bursts, end)),
             };
         }
         (tasks, end)
@@ -366,8 +366,8 @@ pub(crate) async fn measure(table: &mut Table) {
     for (_, settings) in SETTINGS {
         let folder = tempfile::tempdir().unwrap();
         let site = Site::start(folder.path(), settings).await;
-        for (label, ((_, carrier, make), row)) in FLOODS.into_iter().zip(&mut rows).enumerate() {
-            let (flood, end) = site.flood(carrier, make).await;
+        for (label, ((_, protocol, make), row)) in FLOODS.into_iter().zip(&mut rows).enumerate() {
+            let (flood, end) = site.flood(protocol, make).await;
             let (slowest, (answered, asked), _) =
                 tokio::join!(site.changes(label, end), site.refreshes(end), flood.join_all());
             let verdict = if slowest <= GOAL && answered == asked { "" } else { " **missed**" };

@@ -45,14 +45,14 @@ static AUTHORITY: LazyLock<Authority> = LazyLock::new(|| {
 });
 
 fuzz_target!(|message: &[u8]| {
-    for carrier in [TransportProtocol::Udp, TransportProtocol::Tcp] {
-        let peer = Peer { address: SocketAddr::from((Ipv4Addr::LOCALHOST, 5300)), carrier };
+    for protocol in [TransportProtocol::Udp, TransportProtocol::Tcp] {
+        let peer = Peer { address: SocketAddr::from((Ipv4Addr::LOCALHOST, 5300)), carrier: protocol };
         let mut answer = Vec::new();
         match AUTHORITY.answer(message, &peer, &mut answer) {
             Outcome::Silent => assert!(answer.is_empty()),
             Outcome::Transfer(_) => assert!(Request::read(message).is_ok()),
             Outcome::Answered => {
-                let most = if carrier == TransportProtocol::Udp { 1232 } else { 65535 };
+                let most = if protocol == TransportProtocol::Udp { 1232 } else { 65535 };
                 assert!((12..=most).contains(&answer.len()), "{} octets", answer.len());
                 assert_eq!(answer[..2], message[..2], "id mismatch");
                 assert!(answer[2] & 0x80 != 0, "QR bit not set");

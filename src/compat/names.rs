@@ -64,3 +64,11 @@ impl crate::dns::authority::Authority {
         self.zone_table()
     }
 }
+
+impl crate::dns::xfr::TransferRequest {
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn carrier(&self) -> Carrier {
+        self.protocol()
+    }
+}

@@ -45,8 +45,8 @@ impl MdnsHandle {
     }
 
     /// Sends `message` from localhost and returns the responses.
-    pub(super) async fn ask(&self, message: &Message, carrier: TransportProtocol) -> Vec<Message> {
-        let peer = Peer { address: SocketAddr::from((Ipv4Addr::LOCALHOST, 5300)), carrier };
+    pub(super) async fn ask(&self, message: &Message, protocol: TransportProtocol) -> Vec<Message> {
+        let peer = Peer { address: SocketAddr::from((Ipv4Addr::LOCALHOST, 5300)), carrier: protocol };
         self.query_from(message, peer).await
     }
 
@@ -96,8 +96,8 @@ impl Exchange for WorldNet {
         if server.host != MDNS_HOST {
             return self.fakes.exchange(server, request).await;
         }
-        let carrier = if request.tcp { TransportProtocol::Tcp } else { TransportProtocol::Udp };
-        match self.own.ask(&request.message, carrier).await.into_iter().next() {
+        let protocol = if request.tcp { TransportProtocol::Tcp } else { TransportProtocol::Udp };
+        match self.own.ask(&request.message, protocol).await.into_iter().next() {
             Some(answer) => Ok(answer),
             None => {
                 tokio::time::sleep(request.timeout).await;

@@ -260,10 +260,10 @@ async fn dig_verifies_tsig_with_every_algorithm() {
     }
     let serial = ours.add("new.example.org.").await;
     let key = format!("-y hmac-sha512:hmac-sha512:{SECRET}");
-    for carrier in ["+tcp", "+notcp"] {
-        let text = ours.dig(&format!("{key} {carrier} {ORIGIN} IXFR=1")).await;
-        assert!(text.contains("new.example.org.") && !text.contains("host-7."), "{carrier}: {text}");
-        assert!(text.contains(&format!(" {serial} ")), "{carrier}: {text}");
+    for protocol in ["+tcp", "+notcp"] {
+        let text = ours.dig(&format!("{key} {protocol} {ORIGIN} IXFR=1")).await;
+        assert!(text.contains("new.example.org.") && !text.contains("host-7."), "{protocol}: {text}");
+        assert!(text.contains(&format!(" {serial} ")), "{protocol}: {text}");
     }
     for (wrong, answer) in [
         (format!("-y hmac-sha256:nobody:{SECRET} {ORIGIN} SOA"), "BADKEY"),

@@ -56,8 +56,8 @@ impl ByRcode {
 }
 
 impl Counters {
-    pub(super) fn response(&self, carrier: TransportProtocol, message: &[u8]) {
-        let by_rcode = if carrier == TransportProtocol::Udp { &self.udp } else { &self.tcp };
+    pub(super) fn response(&self, protocol: TransportProtocol, message: &[u8]) {
+        let by_rcode = if protocol == TransportProtocol::Udp { &self.udp } else { &self.tcp };
         by_rcode.count(message);
     }
 

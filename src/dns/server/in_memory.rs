@@ -42,10 +42,10 @@ impl Unplugged {
     async fn messages(
         &self,
         request: &DnsRequest,
-        carrier: TransportProtocol,
+        protocol: TransportProtocol,
     ) -> Result<Vec<Message>, ExchangeError> {
         let (octets, mut verified_by) = written(request)?;
-        let peer = Peer { address: self.from, carrier };
+        let peer = Peer { address: self.from, carrier: protocol };
         let answers = self.responder.exchange(&octets, &peer).await;
         let read = |answer: &Vec<u8>| {
             if let Some(answers) = &mut verified_by {

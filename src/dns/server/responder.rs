@@ -293,7 +293,7 @@ impl Responder {
             }
             Outcome::Transfer(transfer) => {
                 let transfer = Box::new(transfer.signed_by(signer));
-                if transfer.carrier() == TransportProtocol::Tcp {
+                if transfer.protocol() == TransportProtocol::Tcp {
                     return Reply::Transfer(transfer);
                 }
                 let difference = self.difference(&transfer, claim).await;

@@ -80,7 +80,7 @@ impl TransferRequest {
     }
 
     #[must_use]
-    pub const fn carrier(&self) -> TransportProtocol {
+    pub const fn protocol(&self) -> TransportProtocol {
         self.peer.carrier
     }
 

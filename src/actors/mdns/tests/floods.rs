@@ -68,9 +68,9 @@ fn send(
     mdns: &MdnsService,
     message: Vec<u8>,
     from: impl Into<IpAddr>,
-    carrier: TransportProtocol,
+    protocol: TransportProtocol,
 ) -> Sent<'_> {
-    let peer = Peer { address: (from.into(), 5300).into(), carrier };
+    let peer = Peer { address: (from.into(), 5300).into(), carrier: protocol };
     let mut sent = maybe_done(async move { mdns.responder().exchange(&message, &peer).await }.boxed());
     unconstrained(&mut sent).now_or_never();
     sent
@@ -104,8 +104,8 @@ async fn rate_limit_applies_before_the_database() {
     let mdns = fx.listed_mdns(keys).await;
     assert_eq!(addresses(&mdns, "w0.example.org.").await, "192.0.2.1");
     let _held = fx.hold_database().await;
-    let states = |message: &dyn Fn(usize) -> Vec<u8>, carrier| -> String {
-        (0..6).map(|n| state(&send(&mdns, message(n), STRANGER, carrier))).collect()
+    let states = |message: &dyn Fn(usize) -> Vec<u8>, protocol| -> String {
+        (0..6).map(|n| state(&send(&mdns, message(n), STRANGER, protocol))).collect()
     };
     for (pattern, qtype) in [
         ("example.org.", HickoryType::SOA),
@@ -149,7 +149,7 @@ async fn others_get_the_current_serial_during_a_flood() {
     let mdns = fx.listed_mdns(json!({"allow_transfer": ["0.0.0.0/0", "10.0.0.1"]})).await;
     mdns.load().await.unwrap();
     let soa = |qname| query(qname, HickoryType::SOA);
-    for (message, carrier, refusal) in [
+    for (message, protocol, refusal) in [
         (soa("example.org."), TransportProtocol::Tcp, 'f'),
         (soa("n.example.net."), TransportProtocol::Udp, '-'),
         (fx.forged("example.org."), TransportProtocol::Udp, '-'),
@@ -161,13 +161,13 @@ async fn others_get_the_current_serial_during_a_flood() {
         }
         let held = fx.hold_database().await;
         let source = |n: u32| Ipv4Addr::from_bits(0xc612_0000 + n);
-        let flood: Vec<_> = (0..4200).map(|n| send(&mdns, message.clone(), source(n), carrier)).collect();
+        let flood: Vec<_> = (0..4200).map(|n| send(&mdns, message.clone(), source(n), protocol)).collect();
         assert_eq!(flood.iter().filter(|sent| state(sent) == 'w').count(), 1500);
         assert_eq!(flood.last().map(state), Some(refusal));
         let others = [
-            send(&mdns, soa("example.org."), SECONDARY, carrier),
-            send(&mdns, signed(&key, "example.org."), STRANGER, carrier),
-            send(&mdns, soa("example.com."), STRANGER, carrier),
+            send(&mdns, soa("example.org."), SECONDARY, protocol),
+            send(&mdns, signed(&key, "example.org."), STRANGER, protocol),
+            send(&mdns, soa("example.com."), STRANGER, protocol),
         ];
         drop(held);
         let (answered, _) = join(join_all(others.map(answered_serial)), join_all(flood)).await;

@@ -197,19 +197,19 @@ fn set(zone: &Zone, name: &Name, kind: RecordType, record: &str) -> Recordset {
     }
 }
 
-fn peer(carrier: TransportProtocol) -> Peer {
-    Peer { address: ([127, 0, 0, 1], 5300).into(), carrier }
+fn peer(protocol: TransportProtocol) -> Peer {
+    Peer { address: ([127, 0, 0, 1], 5300).into(), carrier: protocol }
 }
 
 async fn send_query(
     mdns: &MdnsService,
     qname: &str,
     qtype: HickoryType,
-    carrier: TransportProtocol,
+    protocol: TransportProtocol,
 ) -> Vec<Message> {
     let mut message = Message::query();
     message.add_query(Query::query(HickoryName::from_ascii(qname).unwrap(), qtype));
-    let answers = mdns.responder().exchange(&message.to_vec().unwrap(), &peer(carrier)).await;
+    let answers = mdns.responder().exchange(&message.to_vec().unwrap(), &peer(protocol)).await;
     answers.iter().map(|answer| Message::from_vec(answer).unwrap()).collect()
 }
 

@@ -20,7 +20,7 @@ async fn ask(
     mdns: &MdnsService,
     qname: &str,
     cookie: Option<&[u8]>,
-    carrier: TransportProtocol,
+    protocol: TransportProtocol,
 ) -> Option<Message> {
     let mut query = Message::query();
     if !qname.is_empty() {
@@ -32,10 +32,10 @@ async fn ask(
     }
     query.set_edns(edns);
     let (query, mut out) = (query.to_vec().unwrap(), Vec::new());
-    if carrier == TransportProtocol::Tcp
-        || mdns.responder().respond_now(&query, &peer(carrier), &mut out).is_none()
+    if protocol == TransportProtocol::Tcp
+        || mdns.responder().respond_now(&query, &peer(protocol), &mut out).is_none()
     {
-        out = mdns.responder().exchange(&query, &peer(carrier)).await.concat();
+        out = mdns.responder().exchange(&query, &peer(protocol)).await.concat();
     }
     (!out.is_empty()).then(|| Message::from_vec(&out).unwrap())
 }
@@ -49,9 +49,9 @@ async fn cookies_are_answered_unless_disabled() {
     let fx = Fixture::new().await;
     fx.create("example.org.", 1).await;
     let (on, off) = (mdns(&fx, json!({})).await, mdns(&fx, json!({"cookies": false})).await);
-    for carrier in [TransportProtocol::Udp, TransportProtocol::Tcp] {
+    for protocol in [TransportProtocol::Udp, TransportProtocol::Tcp] {
         let code = async |mdns, qname, cookie: &[u8]| {
-            let response = ask(mdns, qname, Some(cookie), carrier).await.unwrap();
+            let response = ask(mdns, qname, Some(cookie), protocol).await.unwrap();
             let ours = cookie_of(&response).is_some_and(|ours| ours.len() == 24 && ours[..8] == cookie[..8]);
             (response.metadata.response_code, ours)
         };
@@ -63,7 +63,7 @@ async fn cookies_are_answered_unless_disabled() {
         assert_eq!(code(&on, "", &[7; 24]).await, (ResponseCode::BADCOOKIE, true));
         assert_eq!(code(&off, "w0.example.org.", &[7; 9]).await, (ResponseCode::NoError, false));
         assert_eq!(code(&off, "", &[7; 8]).await, (ResponseCode::FormErr, false));
-        assert_eq!(cookie_of(&ask(&on, "w0.example.org.", None, carrier).await.unwrap()), None);
+        assert_eq!(cookie_of(&ask(&on, "w0.example.org.", None, protocol).await.unwrap()), None);
     }
 }
 
@@ -75,10 +75,10 @@ async fn equivalent_responses_are_limited_unless_the_address_is_proven() {
     fx.publish(id).await;
     let keys = json!({"cookie_secrets": ["0".repeat(32)], "rate_limit": {"responses_per_second": 2}});
     let (one, other) = (mdns(&fx, keys.clone()).await, mdns(&fx, keys).await);
-    let outcomes = async |pattern: &str, cookie: Option<&[u8]>, carrier| {
+    let outcomes = async |pattern: &str, cookie: Option<&[u8]>, protocol| {
         let mut outcomes = String::new();
         for n in 0..6 {
-            outcomes.push(match ask(&one, &pattern.replace('#', &n.to_string()), cookie, carrier).await {
+            outcomes.push(match ask(&one, &pattern.replace('#', &n.to_string()), cookie, protocol).await {
                 Some(response) if response.metadata.truncation => {
                     assert!(response.answers.is_empty() && response.authorities.is_empty());
                     assert_eq!(cookie_of(&response).is_some(), cookie.is_some());

@@ -25,9 +25,9 @@ async fn ixfr_records(
     mdns: &MdnsService,
     origin: &str,
     since: u32,
-    carrier: TransportProtocol,
+    protocol: TransportProtocol,
 ) -> Vec<String> {
-    let answers = mdns.responder().exchange(&ixfr(origin, since), &peer(carrier)).await;
+    let answers = mdns.responder().exchange(&ixfr(origin, since), &peer(protocol)).await;
     let answers = answers.iter().map(|answer| Message::from_vec(answer).unwrap());
     let line = |record: Record| match &record.data {
         RData::SOA(soa) => soa.serial.to_string(),
@@ -62,12 +62,12 @@ async fn ixfr_condenses_the_journal() {
     for whole in [true, false] {
         let mdns = fx.mdns(whole);
         mdns.load().await.unwrap();
-        for carrier in [TransportProtocol::Tcp, TransportProtocol::Udp] {
+        for protocol in [TransportProtocol::Tcp, TransportProtocol::Udp] {
             assert_eq!(
-                ixfr_records(&mdns, "example.org.", first, carrier).await,
+                ixfr_records(&mdns, "example.org.", first, protocol).await,
                 expected(first, "192.0.2.8")
             );
-            assert_eq!(ixfr_records(&mdns, "example.org.", last, carrier).await, [last.to_string()]);
+            assert_eq!(ixfr_records(&mdns, "example.org.", last, protocol).await, [last.to_string()]);
         }
         // An unknown serial falls back to the whole zone, which is sent only over TCP.
         let all = ixfr_records(&mdns, "example.org.", first.wrapping_sub(5), TransportProtocol::Tcp).await;

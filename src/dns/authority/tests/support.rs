@@ -18,9 +18,9 @@ use crate::domain::zone::generation::Generation;
 pub(in crate::dns) const UDP: Peer = peer(TransportProtocol::Udp);
 pub(in crate::dns) const TCP: Peer = peer(TransportProtocol::Tcp);
 
-const fn peer(carrier: TransportProtocol) -> Peer {
+const fn peer(protocol: TransportProtocol) -> Peer {
     let address = std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
-    Peer { address: SocketAddr::new(address, 5300), carrier }
+    Peer { address: SocketAddr::new(address, 5300), carrier: protocol }
 }
 
 pub(in crate::dns) fn name(text: &str) -> Name {
