@@ -214,16 +214,16 @@ mod tests {
 
     #[test]
     fn keystone_password_is_required_and_redacted() {
-        let mistakes = |keystone: serde_json::Value| {
+        let errors = |keystone: serde_json::Value| {
             let tree = json!({"auth": {"strategy": "keystone", "keystone": keystone}});
             Settings::from_tree(tree)
                 .map(drop)
-                .map_err(|mistakes| mistakes.into_iter().map(|m| m.path).collect::<Vec<_>>())
+                .map_err(|errors| errors.into_iter().map(|m| m.path).collect::<Vec<_>>())
         };
-        assert_eq!(mistakes(json!({})), Err(vec!["auth.keystone.password".to_owned()]));
-        assert_eq!(mistakes(json!({"password": "hunter2"})), Ok(()));
+        assert_eq!(errors(json!({})), Err(vec!["auth.keystone.password".to_owned()]));
+        assert_eq!(errors(json!({"password": "hunter2"})), Ok(()));
         assert_eq!(
-            mistakes(json!({"password": "x", "auth_url": "keystone:5000"})),
+            errors(json!({"password": "x", "auth_url": "keystone:5000"})),
             Err(vec!["auth.keystone.auth_url".to_owned()])
         );
         let tree = json!({"auth": {"keystone": {"password": "hunter2"}}});

@@ -165,24 +165,24 @@ mod tests {
 
     use super::super::{Config, Settings};
 
-    fn mistakes(coordinator: &serde_json::Value) -> Vec<String> {
-        let mistakes = Settings::from_tree(json!({ "coordinator": coordinator })).err().unwrap_or_default();
-        mistakes.into_iter().map(|mistake| mistake.path).collect()
+    fn errors(coordinator: &serde_json::Value) -> Vec<String> {
+        let errors = Settings::from_tree(json!({ "coordinator": coordinator })).err().unwrap_or_default();
+        errors.into_iter().map(|error| error.path).collect()
     }
 
     #[test]
     fn raft_requires_peers_and_credentials() {
-        assert_eq!(mistakes(&json!({"kind": "raft"})), ["coordinator.raft.peers", "coordinator.raft.secret"]);
+        assert_eq!(errors(&json!({"kind": "raft"})), ["coordinator.raft.peers", "coordinator.raft.secret"]);
         let raft = json!({"peers": ["a:1", "[::1]:2"], "secret": "0123456789abcdef"});
-        assert_eq!(mistakes(&json!({"kind": "raft", "raft": raft})), Vec::<String>::new());
+        assert_eq!(errors(&json!({"kind": "raft", "raft": raft})), Vec::<String>::new());
         let stores_log = json!({"peers": ["a:1"], "secret": "0123456789abcdef", "listen": "0.0.0.0:1"});
         assert_eq!(
-            mistakes(&json!({"kind": "raft", "raft": stores_log})),
+            errors(&json!({"kind": "raft", "raft": stores_log})),
             ["coordinator.raft.advertise", "coordinator.state_path"]
         );
         let wrong = json!({"peers": ["a", "b:0"], "advertise": "x y:1", "ca_file": "/ca"});
         assert_eq!(
-            mistakes(&json!({"kind": "solo", "raft": wrong})),
+            errors(&json!({"kind": "solo", "raft": wrong})),
             ["peers", "peers", "advertise", "key_file"].map(|key| format!("coordinator.raft.{key}"))
         );
     }

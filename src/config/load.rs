@@ -90,9 +90,9 @@ impl Sources {
             sections.remove("database");
         }
         let (settings, findings) = read_tree(tree, Settings::read);
-        let mut mistakes = findings.mistakes;
-        mistakes.retain(|mistake| needs.login || !KEYSTONE_CREDENTIALS.contains(&mistake.path.as_str()));
-        if mistakes.is_empty() { Ok(settings) } else { Err(ConfigError::Mistakes { mistakes }) }
+        let mut errors = findings.errors;
+        errors.retain(|error| needs.login || !KEYSTONE_CREDENTIALS.contains(&error.path.as_str()));
+        if errors.is_empty() { Ok(settings) } else { Err(ConfigError::Mistakes { mistakes: errors }) }
     }
 
     /// Renders the effective configuration as TOML, for `config show`.

@@ -150,7 +150,7 @@ mod tests {
             [0xe5, 0xe9]
         );
         assert!(!Config::show(tree(secret)).contains("e5e9"));
-        let mistakes = Settings::from_tree(tree(&secret[..31])).unwrap_err();
-        assert!(mistakes[0].path == "mdns.cookie_secrets" && !mistakes[0].problem.contains("e5e9"));
+        let errors = Settings::from_tree(tree(&secret[..31])).unwrap_err();
+        assert!(errors[0].path == "mdns.cookie_secrets" && !errors[0].problem.contains("e5e9"));
     }
 }

@@ -159,8 +159,8 @@ impl Config {
 }
 
 /// Formats validation errors, one per line.
-pub(crate) fn format_errors(mistakes: &[ValidationError]) -> String {
-    mistakes.iter().map(|mistake| format!("\n  {mistake}")).collect()
+pub(crate) fn format_errors(errors: &[ValidationError]) -> String {
+    errors.iter().map(|error| format!("\n  {error}")).collect()
 }
 
 fn lines(tree: Value) -> Vec<Line> {
@@ -194,8 +194,8 @@ mod tests {
             "log": {"level": "loud=very=much"},
             "apu": {},
         });
-        let mistakes = config_of(tree).unwrap_err();
-        let paths: Vec<&str> = mistakes.iter().map(|mistake| mistake.path.as_str()).collect();
+        let errors = config_of(tree).unwrap_err();
+        let paths: Vec<&str> = errors.iter().map(|error| error.path.as_str()).collect();
         assert_eq!(
             paths,
             [
@@ -213,7 +213,7 @@ mod tests {
                 "apu",
             ]
         );
-        assert!(mistakes.iter().all(|mistake| !mistake.problem.contains("password")));
+        assert!(errors.iter().all(|error| !error.problem.contains("password")));
     }
 
     /// The sample file with every key uncommented.
@@ -237,8 +237,8 @@ mod tests {
 
         // The placeholder for a redacted secret must not be accepted as a secret.
         let mut whole = uncommented();
-        let mistakes = config_of(whole.clone()).unwrap_err();
-        assert_eq!(mistakes.iter().map(|one| &one.path).collect::<Vec<_>>(), ["coordinator.raft.secret"]);
+        let errors = config_of(whole.clone()).unwrap_err();
+        assert_eq!(errors.iter().map(|one| &one.path).collect::<Vec<_>>(), ["coordinator.raft.secret"]);
         whole["coordinator"]["raft"]["secret"] = "0123456789abcdef".into();
         let config = config_of(whole).unwrap();
         let optional = Config {

@@ -84,9 +84,9 @@ mod tests {
             json!([format!("a b:{key}")]),
             json!([format!("a:{key}"), format!("a:{key}")]),
         ] {
-            let mistakes = config_with(wrong).unwrap_err();
-            assert_eq!(mistakes[0].path, "secrets.keys");
-            assert!(!mistakes[0].problem.contains("c2Vj") && !mistakes[0].problem.contains("short"));
+            let errors = config_with(wrong).unwrap_err();
+            assert_eq!(errors[0].path, "secrets.keys");
+            assert!(!errors[0].problem.contains("c2Vj") && !errors[0].problem.contains("short"));
         }
     }
 }

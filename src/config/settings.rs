@@ -75,7 +75,7 @@ impl Settings {
     /// Returns all validation errors.
     pub fn from_tree(tree: Value) -> Result<Self, Vec<ValidationError>> {
         let (settings, findings) = read_tree(tree, Self::read);
-        if findings.mistakes.is_empty() { Ok(settings) } else { Err(findings.mistakes) }
+        if findings.errors.is_empty() { Ok(settings) } else { Err(findings.errors) }
     }
 
     /// Declares the sections, in the order of the sample file.

@@ -44,16 +44,16 @@ pub fn read(text: &str) -> Result<Vec<PoolSpec>, PoolFileError> {
 /// # Errors
 /// See [`read`].
 pub fn read_with(text: &str, backends: &Backends) -> Result<Vec<PoolSpec>, PoolFileError> {
-    let (specs, mut mistakes) = (pool_file::parse_with(text, &backends.names())?, Vec::new());
+    let (specs, mut errors) = (pool_file::parse_with(text, &backends.names())?, Vec::new());
     for (at, spec) in specs.iter().enumerate() {
         for (number, target) in spec.targets.iter().flatten().enumerate() {
             if let Err(error) = backends.build_in_pool(&target.to_target(), spec.catalog_zone.is_some()) {
                 let path = format!("[{at}].targets[{number}].options");
-                mistakes.push(ValidationError { path, problem: error.to_string() });
+                errors.push(ValidationError { path, problem: error.to_string() });
             }
         }
     }
-    if mistakes.is_empty() { Ok(specs) } else { Err(PoolFileError::Mistakes { mistakes }) }
+    if errors.is_empty() { Ok(specs) } else { Err(PoolFileError::Mistakes { mistakes: errors }) }
 }
 
 /// Applies the pool file or, without one, ensures that the default pool exists. Returns the digest of each pool in

@@ -115,8 +115,8 @@ fn parse_overrides(text: Option<&str>) -> Result<BTreeMap<String, Entry>, Migrat
 async fn stage(staging: &Store, entry: Entry) -> Result<(), Vec<String>> {
     let text = serde_yaml_ng::to_string(&[entry]).map_err(|error| vec![error.to_string()])?;
     let specs = read_pools(&text).map_err(|error| match error {
-        PoolFileError::Mistakes { mistakes } => {
-            mistakes.iter().map(|mistake| mistake.to_string().trim_start_matches("[0].").to_owned()).collect()
+        PoolFileError::Mistakes { mistakes: errors } => {
+            errors.iter().map(|error| error.to_string().trim_start_matches("[0].").to_owned()).collect()
         }
         PoolFileError::Syntax { message } => vec![message],
     })?;

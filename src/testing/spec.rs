@@ -182,7 +182,7 @@ fn load(texts: &[String]) -> Result<Settings, Failure> {
         .fold(Layers::builder(), |layers, text| layers.add_source(File::from_str(text, FileFormat::Toml)));
     let layers = layers.build()?;
     let mut settings = Settings::from_tree(layers.clone().try_deserialize()?)
-        .map_err(|mistakes| ConfigError::Mistakes { mistakes })?;
+        .map_err(|errors| ConfigError::Mistakes { mistakes: errors })?;
     // Remove the default listen addresses here, because a configuration file cannot leave them empty.
     if layers.get::<Value>("api.listen").is_err() {
         settings.api.listen.clear();

@@ -22,7 +22,7 @@ use super::templates::{self, host_port, list, quoted};
 pub(super) fn parse_config(text: &str) -> anyhow::Result<Settings> {
     // The parser's own message quotes the line, which may hold a key.
     let tree = toml::from_str(text).map_err(|error| anyhow!("invalid TOML: {}", error.message()))?;
-    Ok(Settings::from_tree(tree).map_err(|mistakes| ConfigError::Mistakes { mistakes })?)
+    Ok(Settings::from_tree(tree).map_err(|errors| ConfigError::Mistakes { mistakes: errors })?)
 }
 
 /// Returns the configuration with `sources` in `[mdns] allow_transfer` and without the entries for exactly the addresses

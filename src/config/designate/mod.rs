@@ -190,7 +190,7 @@ impl Files {
         problems.retain(|problem| !is_overridden(&problem.key));
         merge(&mut tree, overridden.clone());
         let (settings, findings) = read_tree(with_host(tree.clone()), Settings::read);
-        for ValidationError { path: key, problem } in findings.mistakes {
+        for ValidationError { path: key, problem } in findings.errors {
             if problems.iter().all(|known| known.key != key) {
                 let origin = origins.get(&key).filter(|_| !is_overridden(&key));
                 let place = origin.map_or_else(|| key.clone(), |origin| format!("{origin} ({key})"));
@@ -202,15 +202,15 @@ impl Files {
                 }
             }
         }
-        let mut mistakes = Vec::new();
+        let mut errors = Vec::new();
         for Problem { key, place, problem } in problems {
             match needs.includes(&key) {
-                true => mistakes.push(ValidationError { path: place, problem }),
+                true => errors.push(ValidationError { path: place, problem }),
                 false => warnings.push(format!("{place}: {problem}")),
             }
         }
-        if !mistakes.is_empty() {
-            return Err(ConfigError::Mistakes { mistakes });
+        if !errors.is_empty() {
+            return Err(ConfigError::Mistakes { mistakes: errors });
         }
         warnings.extend(options.unused().map(|(section, key, place)| match table::hint(section, key) {
             Some(hint) => format!("{place} has no effect: {hint}"),

@@ -166,7 +166,7 @@ pub fn parse_with(text: &str, drivers: &[&str]) -> Result<Vec<PoolSpec>, PoolFil
         .map_err(|error| PoolFileError::Syntax { message: error.to_string() })?;
     let mut names = BTreeSet::new();
     let mut ids = BTreeSet::new();
-    let (pools, mistakes) = reader::read_list(tree, |s| {
+    let (pools, errors) = reader::read_list(tree, |s| {
         let pool = pool(s, drivers)?;
         s.check("name", names.insert(pool.name.clone()), || format!("duplicate pool name \"{}\"", pool.name));
         if let Some(id) = pool.id {
@@ -174,7 +174,7 @@ pub fn parse_with(text: &str, drivers: &[&str]) -> Result<Vec<PoolSpec>, PoolFil
         }
         Some(pool)
     });
-    if mistakes.is_empty() { Ok(pools) } else { Err(PoolFileError::Mistakes { mistakes }) }
+    if errors.is_empty() { Ok(pools) } else { Err(PoolFileError::Mistakes { mistakes: errors }) }
 }
 
 fn pool(s: &mut Section<'_>, drivers: &[&str]) -> Option<PoolSpec> {
@@ -388,8 +388,8 @@ mod tests {
   id: 5
   catalog_zone: {catalog_zone_tsig_algorithm: rot13}
 ";
-        let Err(PoolFileError::Mistakes { mistakes }) = parse(text) else { panic!("accepted") };
-        let lines: Vec<String> = mistakes.iter().map(ValidationError::to_string).collect();
+        let Err(PoolFileError::Mistakes { mistakes: errors }) = parse(text) else { panic!("accepted") };
+        let lines: Vec<String> = errors.iter().map(ValidationError::to_string).collect();
         for line in [
             "[0].ns_records[0].hostname: Domain ns1.example.org does not end with a dot",
             "[0].ns_records[0].priority: must be from 1 to 10000, not 0",

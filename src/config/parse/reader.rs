@@ -52,7 +52,7 @@ pub(crate) enum Fallback {
 /// The errors and declarations collected while reading.
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
-    pub(crate) mistakes: Vec<ValidationError>,
+    pub(crate) errors: Vec<ValidationError>,
     pub(crate) lines: Vec<Line>,
 }
 
@@ -96,7 +96,7 @@ pub(crate) fn read_list<T>(
 ) -> (Vec<T>, Vec<ValidationError>) {
     let mut findings = Findings::default();
     let items = read_items("", tree, &mut findings, read);
-    (items, findings.mistakes)
+    (items, findings.errors)
 }
 
 fn read_items<T>(
@@ -109,7 +109,7 @@ fn read_items<T>(
         Value::Array(items) => items,
         other => {
             let problem = expected("a list", &other);
-            findings.mistakes.push(ValidationError { path: path.to_owned(), problem });
+            findings.errors.push(ValidationError { path: path.to_owned(), problem });
             Vec::new()
         }
     };
@@ -123,7 +123,7 @@ impl<'f> Section<'f> {
             Value::Object(table) => table,
             other => {
                 let problem = expected("a section with keys", &other);
-                findings.mistakes.push(ValidationError { path: path.clone(), problem });
+                findings.errors.push(ValidationError { path: path.clone(), problem });
                 Map::new()
             }
         };
@@ -134,7 +134,7 @@ impl<'f> Section<'f> {
         for key in self.unread.keys() {
             let path = join(&self.path, key);
             let problem = format!("unknown key; known keys: {}", self.known.join(", "));
-            self.findings.mistakes.push(ValidationError { path, problem });
+            self.findings.errors.push(ValidationError { path, problem });
         }
     }
 
@@ -308,7 +308,7 @@ impl<'f> Section<'f> {
     /// Records an error for `key` unless `valid` is true.
     pub(crate) fn check(&mut self, key: &str, valid: bool, problem: impl FnOnce() -> String) {
         if !valid {
-            self.findings.mistakes.push(ValidationError { path: join(&self.path, key), problem: problem() });
+            self.findings.errors.push(ValidationError { path: join(&self.path, key), problem: problem() });
         }
     }
 
@@ -334,7 +334,7 @@ mod tests {
                 (a.within("n", 5u32, 1..=9, "a number"), a.optional("flag", true, "?"))
             })
         });
-        (value, findings.mistakes.iter().map(ValidationError::to_string).collect())
+        (value, findings.errors.iter().map(ValidationError::to_string).collect())
     }
 
     #[test]
@@ -345,10 +345,10 @@ mod tests {
 
     #[test]
     fn records_every_error_with_its_path() {
-        let (value, mistakes) = read(json!({"a": {"n": "x", "m": 1, "flag": 3}, "b": {}}));
+        let (value, errors) = read(json!({"a": {"n": "x", "m": 1, "flag": 3}, "b": {}}));
         assert_eq!(value, (5, None));
         assert_eq!(
-            mistakes,
+            errors,
             [
                 "a.n: expected a whole number from 0 to 4294967295, found \"x\"",
                 "a.flag: expected true or false, found 3",

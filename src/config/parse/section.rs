@@ -90,7 +90,7 @@ mod tests {
         assert_eq!(Cache::default(), Cache { min: 10, max: 20 });
         let (_, findings) = read_tree(json!({"max": 0}), Cache::read);
         assert!(print::sample(&findings.lines).contains("\n# Minimum entries, as in \"min\".\n#min = 10\n"));
-        let errors: Vec<String> = findings.mistakes.iter().map(ToString::to_string).collect();
+        let errors: Vec<String> = findings.errors.iter().map(ToString::to_string).collect();
         assert_eq!(errors, ["max: must be from 1 to 99, not 0", "min: must not exceed 0"]);
     }
 }
