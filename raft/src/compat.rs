@@ -13,6 +13,10 @@ pub(crate) mod cluster {
     pub use crate::cluster::{FormatVersions as Shapes, admin::operation, storage::disk};
 }
 
+pub(crate) mod types {
+    pub use crate::cluster::types::BatchReply as Answer;
+}
+
 impl Node {
     #[doc(hidden)]
     #[must_use]

@@ -25,12 +25,12 @@ const CHILDREN: i32 = 8;
 const CLOSE: i32 = -11;
 
 /// Error code (0 for success) and body of a response.
-type Answer = (i32, Vec<u8>);
+type RawResponse = (i32, Vec<u8>);
 
 #[derive(Debug, Default)]
 struct Waiting {
     /// In request order, which is also response order.
-    answers: VecDeque<oneshot::Sender<Answer>>,
+    answers: VecDeque<oneshot::Sender<RawResponse>>,
     watches: HashMap<String, Vec<oneshot::Sender<()>>>,
     over: bool,
 }
@@ -142,7 +142,7 @@ impl Session {
         kind: i32,
         body: Bytes,
         watched: Option<(&str, oneshot::Sender<()>)>,
-    ) -> io::Result<Answer> {
+    ) -> io::Result<RawResponse> {
         let (tell, told) = oneshot::channel();
         {
             let mut waiting = self.waiting.lock().expect("mutex not poisoned");

@@ -21,7 +21,7 @@ use super::feed::Feed;
 use super::storage::log::Log;
 use super::storage::snapshot::{self, Meta, SnapshotFile, Stored};
 use super::storage::wal::{JournalError, LogEntry};
-use super::types::{Answer, LogId, NodeId, Peer, TypeConfig};
+use super::types::{BatchReply, LogId, NodeId, Peer, TypeConfig};
 use crate::index_waiters::IndexWaiters;
 use crate::machine::State;
 use crate::{ClockRate, Index, Ledger};
@@ -115,7 +115,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         Ok((self.applied, self.membership.clone()))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<Answer>, StorageError<NodeId>>
+    async fn apply<I>(&mut self, entries: I) -> Result<Vec<BatchReply>, StorageError<NodeId>>
     where
         I: IntoIterator<Item = LogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
@@ -135,17 +135,17 @@ impl RaftStateMachine<TypeConfig> for Machine {
             }
             self.applied = Some(entry.log_id);
             answers.push(match entry.payload {
-                EntryPayload::Blank => Answer::default(),
+                EntryPayload::Blank => BatchReply::default(),
                 EntryPayload::Normal(batch) => {
                     self.since.fetch_add(batch.entries().len(), Ordering::Relaxed);
                     let (first, outcomes) = self.ledger.apply_next(batch.entries());
                     self.feed.commands.add(first, batch);
                     self.feed.add(first, &outcomes);
-                    Answer { first, replies: outcomes.into_iter().map(|outcome| outcome.reply).collect() }
+                    BatchReply { first, replies: outcomes.into_iter().map(|outcome| outcome.reply).collect() }
                 }
                 EntryPayload::Membership(membership) => {
                     self.membership = StoredMembership::new(Some(entry.log_id), membership);
-                    Answer::default()
+                    BatchReply::default()
                 }
             });
         }

@@ -253,7 +253,7 @@ impl Node {
     }
 
     /// Commits `commands` in one batch.
-    pub(super) async fn submit_all(&self, commands: Vec<Entry>) -> Result<types::Answer, CoordError> {
+    pub(super) async fn submit_all(&self, commands: Vec<Entry>) -> Result<types::BatchReply, CoordError> {
         self.batcher.submit(commands, Instant::now() + self.timing.limit).await
     }
 

@@ -19,7 +19,7 @@ use openraft::{
 use serde::{Deserialize, Serialize};
 
 use super::admin::operation::{OperateError, Operated, Operation};
-use super::types::{Answer, Batch, ClusterId, NodeId, Peer, TypeConfig, Vote};
+use super::types::{Batch, BatchReply, ClusterId, NodeId, Peer, TypeConfig, Vote};
 use super::versions::{FormatVersions, Incompatible};
 use crate::{
     Index, LockName, LockStatus, WatchEvent,
@@ -127,7 +127,7 @@ pub enum Response {
     /// To [`Request::Snapshot`].
     Snapshot(Result<InstallSnapshotResponse<NodeId>, RaftError<NodeId, InstallSnapshotError>>),
     /// To [`Request::Submit`].
-    Decided(Answer),
+    Decided(BatchReply),
     /// To [`Request::ReadIndex`].
     Index(Index),
     /// To [`Request::Follow`]: the next commands, or none if the long poll timed out.

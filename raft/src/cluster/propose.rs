@@ -10,7 +10,7 @@ use super::batch::{Commit, unavailable, unknown};
 use super::network::CallError;
 use super::node::Node;
 use super::peer::{LinkError, Refusal, Request, Response};
-use super::types::{Answer, Batch, NodeId, Peer};
+use super::types::{Batch, BatchReply, NodeId, Peer};
 use crate::backoff::Backoff;
 use crate::{CoordError, Ledger, command::Command};
 
@@ -21,7 +21,7 @@ const BACKOFF: Backoff = Backoff::new(RETRY_INTERVAL, Duration::from_millis(500)
 
 /// Outcome of one attempt.
 enum Attempt {
-    Done(Answer),
+    Done(BatchReply),
     /// Not committed; retry shortly.
     Retry(String),
     /// The leader is unavailable, possibly for long; retry with backoff.
@@ -30,7 +30,7 @@ enum Attempt {
 }
 
 impl Commit for Node {
-    async fn commit(&self, batch: Batch, deadline: Instant) -> Result<Answer, CoordError> {
+    async fn commit(&self, batch: Batch, deadline: Instant) -> Result<BatchReply, CoordError> {
         let mut backoff = BACKOFF;
         loop {
             let attempt = match self.leader() {

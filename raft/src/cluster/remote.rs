@@ -17,7 +17,7 @@ use async_trait::async_trait;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::batch::{self, Batcher, Commit, unknown};
-use super::types::Answer;
+use super::types::BatchReply;
 use super::{Batch, Call, ClusterId, Identity, Link, LinkError, Peer, Refusal, Request, Response};
 use crate::backoff::Backoff;
 use crate::command::Command;
@@ -207,7 +207,7 @@ async fn follow(replica: Weak<Remote>) {
 }
 
 impl Commit for Remote {
-    async fn commit(&self, batch: Batch, deadline: Instant) -> Result<Answer, CoordError> {
+    async fn commit(&self, batch: Batch, deadline: Instant) -> Result<BatchReply, CoordError> {
         match self.call_leader(Request::Submit(batch), deadline).await? {
             Response::Decided(answer) => Ok(answer),
             _ => Err(unknown("unexpected response from the leader")),

@@ -9,6 +9,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use uuid::Uuid;
 
 use super::runtime::Runtime;
+#[doc(hidden)]
+pub use crate::compat::types::*;
 use crate::{
     Index,
     command::{Entry, Reply},
@@ -57,7 +59,7 @@ pub struct TypeConfig;
 
 impl RaftTypeConfig for TypeConfig {
     type D = Batch;
-    type R = Answer;
+    type R = BatchReply;
     type NodeId = NodeId;
     type Node = Peer;
     type Entry = openraft::Entry<Self>;
@@ -110,7 +112,8 @@ impl<'de> Deserialize<'de> for Batch {
 
 /// Result of applying a [`Batch`]: one reply per command. Empty for a blank or membership entry.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Answer {
+#[serde(rename = "Answer")]
+pub struct BatchReply {
     /// Index of the first command. The others follow consecutively.
     pub first: Index,
     /// In the order of the commands.
@@ -121,5 +124,5 @@ pub struct Answer {
 const _: () = {
     const fn check<T: OptionalSend + Sync + 'static>() {}
     check::<Batch>();
-    check::<Answer>();
+    check::<BatchReply>();
 };

@@ -21,7 +21,7 @@ use coordinator::{
     Epoch, Group, GroupName, Index, LockName, LockStatus, Member, MemberId, SessionId, WatchEvent,
     cluster::{
         ClusterId, FormatVersions, Identity, OperateError, Operated, Peer, Refusal, Request,
-        types::{Answer, LogId, NodeId, SCHEMA as FRAMES, TypeConfig, Vote},
+        types::{BatchReply, LogId, NodeId, SCHEMA as FRAMES, TypeConfig, Vote},
     },
     command::{self, Command, Entry, Opening, Reply, Spoken},
     machine::{self, Snapshot, State, apply},
@@ -86,7 +86,7 @@ fn types() -> Lines {
         .with::<AppendEntriesResponse<NodeId>>()
         .with::<VoteResponse<NodeId>>()
         .with::<InstallSnapshotResponse<NodeId>>()
-        .with::<Answer>()
+        .with::<BatchReply>()
         .with::<(u16, State)>()
         .with::<Identity>()
         .with::<Result<Operated, OperateError>>()

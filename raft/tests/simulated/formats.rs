@@ -21,7 +21,7 @@ use coordinator::{
     cluster::{
         Batch, Call, ClusterId, Folder, Identity, Link, LinkError, Node, Operated, Operation, Peer, Refusal,
         Request, Response, Timing,
-        types::{Answer, LogId, Vote},
+        types::{BatchReply, LogId, Vote},
     },
     command::{Command, Entry, Opening, Reply},
     machine::{Snapshot, State, apply},
@@ -136,7 +136,7 @@ fn responses() -> Vec<Response> {
         Response::Append(Ok(AppendEntriesResponse::Success)),
         Response::Vote(Ok(VoteResponse::new(Vote::new(6, 78), Some(log_id()), true))),
         Response::Snapshot(Ok(InstallSnapshotResponse { vote: Vote::new(6, 78) })),
-        Response::Decided(Answer {
+        Response::Decided(BatchReply {
             first: Index(70_000),
             replies: vec![
                 Reply::Done,

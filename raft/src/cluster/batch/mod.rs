@@ -28,7 +28,7 @@ use self::delay::Delay;
 use self::demand::Demand;
 use self::in_flight::InFlight;
 use self::queue::Queue;
-use super::types::{Answer, Batch};
+use super::types::{Batch, BatchReply};
 use crate::spawn::spawn_boxed;
 use crate::{
     Applied, CoordError, Index, Ledger,
@@ -51,13 +51,13 @@ const RENEW_RETRY_DELAY: Duration = Duration::from_millis(20);
 struct Submission {
     commands: Vec<Entry>,
     deadline: Instant,
-    done: oneshot::Sender<Result<Answer, CoordError>>,
+    done: oneshot::Sender<Result<BatchReply, CoordError>>,
 }
 
 /// A caller waiting for the replies to `count` commands of a batch.
 struct Caller {
     count: usize,
-    done: oneshot::Sender<Result<Answer, CoordError>>,
+    done: oneshot::Sender<Result<BatchReply, CoordError>>,
 }
 
 /// Commits batches.
@@ -67,7 +67,7 @@ pub(crate) trait Commit: Send + Sync + 'static {
         &self,
         batch: Batch,
         deadline: Instant,
-    ) -> impl Future<Output = Result<Answer, CoordError>> + Send;
+    ) -> impl Future<Output = Result<BatchReply, CoordError>> + Send;
 
     /// The local ledger, which must reflect a batch before its callers get their replies.
     fn local_ledger(&self) -> &Ledger;
@@ -90,27 +90,27 @@ pub(crate) async fn submit<D: Commit>(
     command: Command,
     deadline: Instant,
 ) -> Result<Applied, CoordError> {
-    let answer = match command {
+    let batch_reply = match command {
         // Boxed so that this large future does not inflate that of every other command.
         Command::Renew { .. } => {
             Box::pin(commit_with_retries(commit, &Batch::from_iter([command.into()]), deadline)).await
         }
         _ => batcher.submit(vec![command.into()], deadline).await,
     };
-    answer?.try_into()
+    batch_reply?.try_into()
 }
 
 async fn commit_with_retries<D: Commit>(
     commit: &D,
     batch: &Batch,
     deadline: Instant,
-) -> Result<Answer, CoordError> {
+) -> Result<BatchReply, CoordError> {
     let mut attempt_timeout = RENEW_TIMEOUT;
     loop {
         let until = deadline.min(Instant::now() + attempt_timeout);
-        let answer = commit.commit(batch.clone(), until).await;
-        if answer.is_ok() || Instant::now() + RENEW_RETRY_DELAY >= deadline {
-            return answer;
+        let batch_reply = commit.commit(batch.clone(), until).await;
+        if batch_reply.is_ok() || Instant::now() + RENEW_RETRY_DELAY >= deadline {
+            return batch_reply;
         }
         sleep(RENEW_RETRY_DELAY).await;
         attempt_timeout = attempt_timeout * 3 / 2;
@@ -133,13 +133,17 @@ pub(crate) fn queue() -> (Batcher, Queue) {
 
 impl Batcher {
     /// Commits `commands` in one batch.
-    pub(crate) async fn submit(&self, commands: Vec<Entry>, deadline: Instant) -> Result<Answer, CoordError> {
-        let (done, answer) = oneshot::channel();
+    pub(crate) async fn submit(
+        &self,
+        commands: Vec<Entry>,
+        deadline: Instant,
+    ) -> Result<BatchReply, CoordError> {
+        let (done, batch_reply) = oneshot::channel();
         let _counted = self.demand.count(commands.len());
         if self.queue.try_send(Submission { commands, deadline, done }).is_err() {
             return Err(unavailable("too many commands wait"));
         }
-        answer.await.unwrap_or_else(|_| Err(unknown("the node stopped")))
+        batch_reply.await.unwrap_or_else(|_| Err(unknown("the node stopped")))
     }
 }
 
@@ -178,31 +182,33 @@ async fn commit_batch<D: Commit>(commit: Arc<D>, submissions: Vec<Submission>) {
     let affects_ledger = commit.affects_ledger(&batch);
     match commit.commit(batch, deadline).await {
         // A batch committed on another node reaches the local ledger later. Do not hold up the next batch for that.
-        Ok(answer) if affects_ledger && commit.local_ledger().look(State::applied) < last(&answer) => {
+        Ok(batch_reply)
+            if affects_ledger && commit.local_ledger().look(State::applied) < last(&batch_reply) =>
+        {
             let local_ledger = commit.local_ledger().clone();
             spawn_boxed(async move {
-                match timeout_at(deadline, local_ledger.reached(last(&answer))).await {
-                    Ok(()) => send_replies(live, answer),
+                match timeout_at(deadline, local_ledger.reached(last(&batch_reply))).await {
+                    Ok(()) => send_replies(live, batch_reply),
                     Err(_) => fail(live, || unknown("decided, but not seen here in time")),
                 }
             });
         }
-        Ok(answer) => send_replies(live, answer),
+        Ok(batch_reply) => send_replies(live, batch_reply),
         Err(CoordError::Unknown { reason }) => fail(live, || unknown(reason.clone())),
         Err(error) => fail(live, || unavailable(error.to_string())),
     }
 }
 
 /// Index of the answer's last command.
-fn last(answer: &Answer) -> Index {
-    Index((answer.first.0 + answer.replies.len() as u64).saturating_sub(1))
+fn last(batch_reply: &BatchReply) -> Index {
+    Index((batch_reply.first.0 + batch_reply.replies.len() as u64).saturating_sub(1))
 }
 
-fn send_replies(callers: Vec<Caller>, answer: Answer) {
-    let mut replies = answer.replies.into_iter();
-    let mut first = answer.first;
+fn send_replies(callers: Vec<Caller>, batch_reply: BatchReply) {
+    let mut replies = batch_reply.replies.into_iter();
+    let mut first = batch_reply.first;
     for Caller { count, done } in callers {
-        let part = Answer { first, replies: replies.by_ref().take(count).collect() };
+        let part = BatchReply { first, replies: replies.by_ref().take(count).collect() };
         first = Index(first.0 + count as u64);
         let complete = part.replies.len() == count;
         // The caller may have cancelled.
@@ -224,11 +230,11 @@ pub(super) fn unknown(reason: impl Into<String>) -> CoordError {
     CoordError::Unknown { reason: reason.into() }
 }
 
-impl TryFrom<Answer> for Applied {
+impl TryFrom<BatchReply> for Applied {
     type Error = CoordError;
 
-    fn try_from(answer: Answer) -> Result<Self, CoordError> {
-        let reply = answer.replies.into_iter().next().ok_or_else(|| unknown("the reply is missing"))?;
-        Ok(Self { index: answer.first, reply })
+    fn try_from(batch_reply: BatchReply) -> Result<Self, CoordError> {
+        let reply = batch_reply.replies.into_iter().next().ok_or_else(|| unknown("the reply is missing"))?;
+        Ok(Self { index: batch_reply.first, reply })
     }
 }

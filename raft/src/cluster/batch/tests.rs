@@ -21,11 +21,11 @@ struct Slow {
 }
 
 impl Commit for Slow {
-    async fn commit(&self, batch: Batch, _: Instant) -> Result<Answer, CoordError> {
+    async fn commit(&self, batch: Batch, _: Instant) -> Result<BatchReply, CoordError> {
         self.batches.lock().unwrap().push(batch.entries().len());
         self.allowed.acquire().await.unwrap().forget();
         let (first, outcomes) = self.ledger.apply_next(batch.entries());
-        Ok(Answer { first, replies: outcomes.into_iter().map(|outcome| outcome.reply).collect() })
+        Ok(BatchReply { first, replies: outcomes.into_iter().map(|outcome| outcome.reply).collect() })
     }
 
     fn local_ledger(&self) -> &Ledger {

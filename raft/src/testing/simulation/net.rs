@@ -180,14 +180,19 @@ async fn never<T>() -> T {
 }
 
 /// The caller's result when its request or response was dropped.
-async fn silence() -> Answer {
+async fn silence() -> CallResult {
     sleep(IDLE_TIMEOUT).await;
     Err("the connection fell silent".to_owned())
 }
 
 impl SimLink {
     /// Delivers a request and its response, unless either is dropped.
-    async fn exchange(net: SimNet, way: (usize, usize), bytes: Arc<[u8]>, delays: Vec<Duration>) -> Answer {
+    async fn exchange(
+        net: SimNet,
+        way: (usize, usize),
+        bytes: Arc<[u8]>,
+        delays: Vec<Duration>,
+    ) -> CallResult {
         let (from, to) = way;
         let generation = net.generation(to);
         let server =
@@ -227,11 +232,11 @@ impl SimLink {
     }
 }
 
-type Answer = Result<Response, String>;
+type CallResult = Result<Response, String>;
 
 impl SimNet {
     /// The caller's result when the server died during its request.
-    async fn after_death(&self, at: usize) -> Answer {
+    async fn after_death(&self, at: usize) -> CallResult {
         let powered_off = self.lock().endpoints.get(&at).is_some_and(|endpoint| endpoint.powered_off);
         if powered_off { silence().await } else { Err("the connection was closed".to_owned()) }
     }
