@@ -28,7 +28,7 @@ pub(crate) mod dns_client {
 }
 
 pub(crate) mod transport {
-    pub use crate::transport::Executor as Place;
+    pub use crate::transport::{Executor as Place, PendingReply as Answer};
 }
 
 #[cfg(feature = "testing")]

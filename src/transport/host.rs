@@ -3,8 +3,8 @@
 //! A message passes through the bounded mailbox, its lane (if it has a key) and admission control, and then runs as a
 //! task on the shared runtime. A message without a key bypasses the mailbox if a permit is free, which saves a hop
 //! through the actor's thread. A caller on the same runtime then polls the handler inline (see
-//! [`Answer`](super::Answer)). When no permit is free the actor pauses its mailbox. Once that is full, senders get
-//! `Overloaded` immediately.
+//! [`PendingReply`](super::PendingReply)). When no permit is free the actor pauses its mailbox. Once that is full,
+//! senders get `Overloaded` immediately.
 //!
 //! Invariants:
 //! - No input-dependent work runs on the actor's thread.

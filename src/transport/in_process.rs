@@ -15,12 +15,12 @@ use parking_lot::RwLock;
 use crate::domain::ids::InstanceId;
 
 use super::address::{Address, Endpoint};
-use super::answer::Answer;
 use super::fault::{Fault, FaultCode};
 use super::frame;
 use super::inbox::{Inbox, Refused};
 use super::message::Service;
 use super::payload::{Parcel, Payload, Want};
+use super::pending_reply::PendingReply;
 use super::service_ref::ServiceRef;
 use super::{SchemaCeilings, Serving, Transport, schemas};
 
@@ -110,12 +110,12 @@ impl InProcess {
     }
 
     /// Delivers to the first inbox that accepts the message.
-    fn deliver(&self, to: Address, parcel: Parcel) -> Result<Answer, Fault> {
+    fn deliver(&self, to: Address, parcel: Parcel) -> Result<PendingReply, Fault> {
         self.offer(to, parcel).map_err(|refused| refused.fault)
     }
 
     /// Like [`Self::deliver`], but returns the message if every inbox rejects it.
-    pub(super) fn offer(&self, to: Address, mut parcel: Parcel) -> Result<Answer, Box<Refused>> {
+    pub(super) fn offer(&self, to: Address, mut parcel: Parcel) -> Result<PendingReply, Box<Refused>> {
         let mut worst = Fault::unreachable(to.service());
         for inbox in self.find(to) {
             match inbox.offer(parcel) {
@@ -134,7 +134,7 @@ impl InProcess {
     }
 
     /// Waits for the outcome of an accepted message.
-    pub(super) async fn resolve(want: Want, answer: Answer) -> Result<Payload, Fault> {
+    pub(super) async fn resolve(want: Want, answer: PendingReply) -> Result<Payload, Fault> {
         match want {
             Want::Acceptance => Ok(Payload::Accepted),
             Want::Reply => answer.await.unwrap_or_else(|_| {

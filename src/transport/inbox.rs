@@ -22,10 +22,10 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use super::answer::{Answer, OutcomeReceiver};
 use super::fault::Fault;
 use super::layers::meter::{Meter, Reading};
 use super::payload::{Parcel, Payload};
+use super::pending_reply::{OutcomeReceiver, PendingReply};
 use super::routes::Rerun;
 
 /// A message handed to an instance, with its reply channel.
@@ -139,9 +139,9 @@ impl Inbox {
     /// # Errors
     /// `Overloaded` if the queue is full, `Unavailable` if the instance is restarting or closing. The message is
     /// returned unstarted.
-    pub fn offer(&self, parcel: Parcel) -> Result<Answer, Box<Refused>> {
+    pub fn offer(&self, parcel: Parcel) -> Result<PendingReply, Box<Refused>> {
         let Accepted { answer, work, .. } = self.take(parcel)?;
-        Ok(Answer::new(answer, work, &self.0.runtime))
+        Ok(PendingReply::new(answer, work, &self.0.runtime))
     }
 
     /// Like [`Inbox::offer`], but returns a handler that can start immediately to the caller, which saves a task.

@@ -19,7 +19,6 @@
 
 mod address;
 pub mod amqp;
-mod answer;
 #[cfg(feature = "testing")]
 pub mod chaos;
 pub mod codec;
@@ -39,6 +38,7 @@ mod message;
 mod mixed;
 mod open;
 mod payload;
+mod pending_reply;
 mod routes;
 mod schemas;
 mod service_ref;
@@ -52,10 +52,9 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 
 #[doc(hidden)]
-pub use crate::compat::names::transport::Place;
+pub use crate::compat::names::transport::{Answer, Place};
 pub use address::{Address, Endpoint};
 pub use amqp::Amqp;
-pub use answer::Answer;
 #[cfg(feature = "testing")]
 pub use chaos::{Chaos, ChaosPlan};
 pub use context::{Cx, InvalidTraceParent, OnceKey, TraceParent};
@@ -77,6 +76,7 @@ pub use message::{Handle, LaneKey, Message, Older, Service};
 pub use mixed::Mixed;
 pub(crate) use open::Open;
 pub use payload::{Body, Encoded, MethodName, Parcel, Payload, Want};
+pub use pending_reply::PendingReply;
 pub use routes::Routes;
 pub(crate) use routes::{Handling, Run};
 pub use schemas::SchemaCeilings;

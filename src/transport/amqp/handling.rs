@@ -24,7 +24,7 @@ use super::age::AgeEstimator;
 use super::error;
 use super::parts::{self, MAX_MESSAGE, PART_BYTES, Part, RequestParts};
 use super::properties::{self, ReturnAddress};
-use super::reply_batch::{self, Answer, ReplyBatcher};
+use super::reply_batch::{self, ReadyReply, ReplyBatcher};
 use super::topology::{Topology, name};
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::address::Endpoint;
@@ -350,7 +350,7 @@ impl DeliveryHandler {
         let Some(number) = to.batch_number().filter(|_| ReplyBatcher::can_batch(&frame)) else {
             return self.ack_tracker.answer(self.write(to, frame), tag.into_iter().collect()).await;
         };
-        if !self.batcher.add(&to.queue, Answer { number, frame, tag }) {
+        if !self.batcher.add(&to.queue, ReadyReply { number, frame, tag }) {
             return Ok(());
         }
         tokio::task::yield_now().await;

@@ -23,7 +23,7 @@ const HEADER_LEN: usize = 12;
 
 /// A reply that is ready to send.
 #[derive(Debug)]
-pub(super) struct Answer {
+pub(super) struct ReadyReply {
     /// The request number.
     pub(super) number: u64,
     pub(super) frame: Bytes,
@@ -33,7 +33,7 @@ pub(super) struct Answer {
 
 /// Open batches, by reply queue.
 #[derive(Debug, Default)]
-pub(super) struct ReplyBatcher(Mutex<HashMap<ShortString, Vec<Answer>>>);
+pub(super) struct ReplyBatcher(Mutex<HashMap<ShortString, Vec<ReadyReply>>>);
 
 impl ReplyBatcher {
     /// True if the reply is small enough to batch.
@@ -42,27 +42,27 @@ impl ReplyBatcher {
     }
 
     /// Adds a reply. Returns true if it opens a new batch, which the caller must then send.
-    pub(super) fn add(&self, to: &ShortString, answer: Answer) -> bool {
+    pub(super) fn add(&self, to: &ShortString, reply: ReadyReply) -> bool {
         let mut waiting = self.0.lock();
-        if let Some(answers) = waiting.get_mut(to) {
-            answers.push(answer);
+        if let Some(replies) = waiting.get_mut(to) {
+            replies.push(reply);
             return false;
         }
-        waiting.insert(to.clone(), vec![answer]);
+        waiting.insert(to.clone(), vec![reply]);
         true
     }
 
     /// Removes and returns the batch for a queue.
-    pub(super) fn take(&self, to: &ShortString) -> Vec<Answer> {
+    pub(super) fn take(&self, to: &ShortString) -> Vec<ReadyReply> {
         self.0.lock().remove(to).unwrap_or_default()
     }
 }
 
 /// Encodes a batch.
-pub(super) fn write(answers: &[Answer]) -> Bytes {
-    let length = answers.iter().map(|answer| HEADER_LEN + answer.frame.len()).sum();
+pub(super) fn write(replies: &[ReadyReply]) -> Bytes {
+    let length = replies.iter().map(|reply| HEADER_LEN + reply.frame.len()).sum();
     let mut body = BytesMut::with_capacity(length);
-    for Answer { number, frame, .. } in answers {
+    for ReadyReply { number, frame, .. } in replies {
         body.put_u64(*number);
         // Bounded by `MAX_BATCHED_LEN`.
         body.put_u32(u32::try_from(frame.len()).unwrap_or_default());
@@ -84,24 +84,24 @@ pub(super) fn read(mut body: Bytes) -> impl Iterator<Item = (u64, Bytes)> {
 mod tests {
     use super::*;
 
-    fn answer(number: u64, text: &'static str) -> Answer {
-        Answer { number, frame: Bytes::from_static(text.as_bytes()), tag: None }
+    fn reply(number: u64, text: &'static str) -> ReadyReply {
+        ReadyReply { number, frame: Bytes::from_static(text.as_bytes()), tag: None }
     }
 
     #[test]
     fn first_reply_opens_batch_for_its_address() {
         let (batcher, here, there) = (ReplyBatcher::default(), "here".into(), "there".into());
-        assert!(batcher.add(&here, answer(1, "a")));
-        assert!(batcher.add(&there, answer(1, "b")));
-        assert!(!batcher.add(&here, answer(2, "c")));
-        let numbers = |to| batcher.take(to).iter().map(|answer| answer.number).collect::<Vec<_>>();
+        assert!(batcher.add(&here, reply(1, "a")));
+        assert!(batcher.add(&there, reply(1, "b")));
+        assert!(!batcher.add(&here, reply(2, "c")));
+        let numbers = |to| batcher.take(to).iter().map(|reply| reply.number).collect::<Vec<_>>();
         assert_eq!((numbers(&here), numbers(&there), numbers(&here)), (vec![1, 2], vec![1], vec![]));
-        assert!(batcher.add(&here, answer(3, "d")));
+        assert!(batcher.add(&here, reply(3, "d")));
     }
 
     #[test]
     fn batch_round_trips_and_drops_truncated_entry() {
-        let body = write(&[answer(7, "seven"), answer(u64::MAX, ""), answer(9, "nine")]);
+        let body = write(&[reply(7, "seven"), reply(u64::MAX, ""), reply(9, "nine")]);
         let read = |body: Bytes| read(body).map(|(number, frame)| (number, frame.len())).collect::<Vec<_>>();
         assert_eq!(read(body.clone()), [(7, 5), (u64::MAX, 0), (9, 4)]);
         for length in 0..body.len() {

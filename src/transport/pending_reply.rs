@@ -22,20 +22,20 @@ pub(super) type OutcomeReceiver = oneshot::Receiver<Result<Payload, Fault>>;
 
 /// A pending reply.
 #[must_use = "dropping it detaches the work"]
-pub struct Answer {
+pub struct PendingReply {
     outcome: OutcomeReceiver,
     work: Option<BoxFuture<'static, ()>>,
     /// The instance's runtime.
     runtime: Handle,
 }
 
-impl std::fmt::Debug for Answer {
+impl std::fmt::Debug for PendingReply {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Answer").field("works", &self.work.is_some()).finish_non_exhaustive()
+        f.debug_struct("PendingReply").field("works", &self.work.is_some()).finish_non_exhaustive()
     }
 }
 
-impl Answer {
+impl PendingReply {
     pub(super) fn new(
         outcome: OutcomeReceiver,
         work: Option<BoxFuture<'static, ()>>,
@@ -57,7 +57,7 @@ impl Answer {
     }
 }
 
-impl Future for Answer {
+impl Future for PendingReply {
     type Output = <OutcomeReceiver as Future>::Output;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
@@ -68,7 +68,7 @@ impl Future for Answer {
     }
 }
 
-impl Drop for Answer {
+impl Drop for PendingReply {
     fn drop(&mut self) {
         self.detach();
     }
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     /// Returns an answer for an instance on `runtime`, and a receiver for the id of the thread that ran the handler.
-    fn answer(runtime: &Handle) -> (Answer, oneshot::Receiver<std::thread::ThreadId>) {
+    fn answer(runtime: &Handle) -> (PendingReply, oneshot::Receiver<std::thread::ThreadId>) {
         let ((reply, outcome), (work, worked)) = (oneshot::channel(), oneshot::channel());
         let work = async move {
             // Make the first poll return `Pending`.
@@ -87,7 +87,7 @@ mod tests {
             assert!(work.send(std::thread::current().id()).is_ok());
             assert!(reply.send(Ok(Payload::Accepted)).is_ok());
         };
-        (Answer::new(outcome, Some(work.boxed()), runtime), worked)
+        (PendingReply::new(outcome, Some(work.boxed()), runtime), worked)
     }
 
     #[tokio::test]
