@@ -43,11 +43,11 @@ struct Finding {
     details: String,
     reason: String,
     #[serde(skip)]
-    fine: bool,
+    is_healthy: bool,
 }
 
 #[derive(Serialize)]
-struct Answer<T> {
+struct HealthBody<T> {
     detailed: bool,
     reasons: T,
 }
@@ -107,7 +107,7 @@ async fn ready(request: HttpRequest, check: web::Data<HealthCheck>) -> HttpRespo
     let Report { parts, .. } = check.health.report();
     findings.extend(parts.into_iter().map(|(part, failure)| Finding {
         part,
-        fine: failure.is_none(),
+        is_healthy: failure.is_none(),
         reason: String::from(if failure.is_none() { "OK" } else { "MISSING" }),
         details: failure.unwrap_or_default(),
     }));
@@ -130,11 +130,11 @@ impl HealthCheck {
             Some(file) => tokio::fs::try_exists(file).await.unwrap_or(false),
             None => false,
         };
-        let finding = |part, reason: &str, fine: bool| Finding {
+        let finding = |part, reason: &str, is_healthy: bool| Finding {
             part,
-            reason: String::from(if fine { "OK" } else { reason }),
+            reason: String::from(if is_healthy { "OK" } else { reason }),
             details: String::new(),
-            fine,
+            is_healthy,
         };
         vec![
             finding("disable_by_file", "DISABLED BY FILE", !disabled),
@@ -143,20 +143,22 @@ impl HealthCheck {
     }
 
     fn answer(&self, request: &HttpRequest, findings: Vec<Finding>) -> HttpResponse {
-        let fine = findings.iter().all(|finding| finding.fine);
-        let status = if fine { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+        let is_healthy = findings.iter().all(|finding| finding.is_healthy);
+        let status = if is_healthy { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
         let mut response = HttpResponse::build(status);
         let text = accepts(request.headers(), &[TEXT]) || !accepts(request.headers(), &[JSON]);
         match *request.method() {
-            Method::HEAD if fine => HttpResponse::NoContent().finish(),
+            Method::HEAD if is_healthy => HttpResponse::NoContent().finish(),
             Method::HEAD => response.finish(),
             Method::GET if text => {
                 response.content_type("text/plain; charset=UTF-8").body(self.reasons(&findings).join("\n"))
             }
             Method::GET if self.detailed => {
-                json(&mut response, &Answer { detailed: true, reasons: findings })
+                json(&mut response, &HealthBody { detailed: true, reasons: findings })
             }
-            Method::GET => json(&mut response, &Answer { detailed: false, reasons: self.reasons(&findings) }),
+            Method::GET => {
+                json(&mut response, &HealthBody { detailed: false, reasons: self.reasons(&findings) })
+            }
             _ => not_allowed("GET, HEAD"),
         }
     }
@@ -165,7 +167,7 @@ impl HealthCheck {
     fn reasons(&self, findings: &[Finding]) -> Vec<String> {
         let failures: Vec<_> = findings
             .iter()
-            .filter(|finding| !finding.fine)
+            .filter(|finding| !finding.is_healthy)
             .map(|Finding { part, details, reason, .. }| match (self.detailed, reason.as_str()) {
                 (true, "MISSING") => format!("{part}: {details}"),
                 (false, "MISSING") => format!("{part} is missing"),

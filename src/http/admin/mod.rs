@@ -12,7 +12,7 @@ use super::extract::path_id::ZonePath;
 use super::middleware::pipeline;
 use super::openapi::Operation;
 use super::routes::Routes;
-use super::v2::{Answer, method_not_allowed, no_such_path, zone_file};
+use super::v2::{HandlerResult, method_not_allowed, no_such_path, zone_file};
 use crate::actors::central::api::tasks::ExportOf;
 use crate::config::AdminExtension;
 
@@ -43,7 +43,7 @@ pub(super) fn scope(extensions: &[AdminExtension]) -> impl HttpServiceFactory + 
         .default_service(web::to(no_such_path))
 }
 
-async fn export(DnsCtx(ctx): DnsCtx, path: ZonePath) -> Answer {
+async fn export(DnsCtx(ctx): DnsCtx, path: ZonePath) -> HandlerResult {
     ctx.require_admin().await?;
     zone_file(ctx, ExportOf::Zone(path.zone_id)).await
 }

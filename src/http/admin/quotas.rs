@@ -18,7 +18,7 @@ use crate::domain::tenancy::quota::{Quotas, Resource};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
-use crate::http::v2::{Answer, QuotasView, method_not_allowed, project_in_path};
+use crate::http::v2::{HandlerResult, QuotasView, method_not_allowed, project_in_path};
 
 const MAX_QUOTA: i64 = 2_147_483_647;
 
@@ -36,14 +36,14 @@ pub(super) fn routes(routes: &mut Routes) {
         });
 }
 
-async fn show(ctx: Ctx, request: HttpRequest) -> Answer {
+async fn show(ctx: Ctx, request: HttpRequest) -> HandlerResult {
     ctx.require_admin().await?;
     let project = project_in_path(&request)?;
     let quotas = with_all_projects(ctx).await?.central(GetProjectQuotas { project }).await?;
     Ok(respond(&quotas))
 }
 
-async fn set(ctx: Ctx, request: HttpRequest, object: Object) -> Answer {
+async fn set(ctx: Ctx, request: HttpRequest, object: Object) -> HandlerResult {
     let project = project_in_path(&request)?;
     match limits(&object) {
         Ok(limits) => {
@@ -57,7 +57,7 @@ async fn set(ctx: Ctx, request: HttpRequest, object: Object) -> Answer {
     }
 }
 
-async fn reset(ctx: Ctx, request: HttpRequest) -> Answer {
+async fn reset(ctx: Ctx, request: HttpRequest) -> HandlerResult {
     ctx.central(ResetQuotas { project: project_in_path(&request)? }).await?;
     Ok(HttpResponse::NoContent().finish())
 }

@@ -15,7 +15,7 @@ use crate::actors::central::api::reports::{Count, Counted, FindTenants, GetTenan
 use crate::domain::ids::ProjectId;
 use crate::http::context::Ctx;
 use crate::http::error::json;
-use crate::http::v2::{Answer, method_not_allowed, project_in_path};
+use crate::http::v2::{HandlerResult, method_not_allowed, project_in_path};
 use crate::transport::Fault;
 
 const COUNTS: [(&str, Counted); 4] = [
@@ -43,7 +43,7 @@ pub(super) fn routes(routes: &mut Routes) {
     });
 }
 
-async fn counts(ctx: Ctx) -> Answer {
+async fn counts(ctx: Ctx) -> HandlerResult {
     let mut all = BTreeMap::new();
     for (name, what) in COUNTS.into_iter().filter(|(_, what)| *what != Counted::ZonesDelayedNotify) {
         all.insert(name.to_owned(), ctx.central(Count { what }).await?);
@@ -51,7 +51,7 @@ async fn counts(ctx: Ctx) -> Answer {
     Ok(respond(all))
 }
 
-async fn count(ctx: Ctx, request: HttpRequest) -> Answer {
+async fn count(ctx: Ctx, request: HttpRequest) -> HandlerResult {
     let requested = request.match_info().query("what");
     let Some((name, what)) = COUNTS.into_iter().find(|(name, _)| *name == requested) else {
         let message = format!("Unknown report {requested}");
@@ -65,7 +65,7 @@ fn respond(counts: BTreeMap<String, u64>) -> HttpResponse {
     json(&mut HttpResponse::Ok(), &Counts { counts: vec![counts] })
 }
 
-async fn tenants(ctx: Ctx) -> Answer {
+async fn tenants(ctx: Ctx) -> HandlerResult {
     let found = ctx.central(FindTenants).await?;
     let base = ctx.api.base_uri();
     let tenants = found.iter().map(|(id, zone_count)| Tenant {
@@ -77,7 +77,7 @@ async fn tenants(ctx: Ctx) -> Answer {
     Ok(json(&mut HttpResponse::Ok(), &list))
 }
 
-async fn tenant(ctx: Ctx, request: HttpRequest) -> Answer {
+async fn tenant(ctx: Ctx, request: HttpRequest) -> HandlerResult {
     let project = project_in_path(&request)?;
     let zones = ctx.central(GetTenant { project: project.clone() }).await?;
     let links = links(ctx.api.base_uri(), Some(&project));

@@ -20,7 +20,7 @@ use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::openapi::{Operation, Parameter};
 use crate::http::routes::Routes;
-use crate::http::v2::{Answer, RuleView, method_not_allowed, zone_filter};
+use crate::http::v2::{HandlerResult, RuleView, method_not_allowed, zone_filter};
 use crate::transport::Cx;
 
 /// The reported policy rules whose target is the caller's project.
@@ -89,7 +89,7 @@ pub(crate) fn routes(routes: &mut Routes) {
     });
 }
 
-async fn show(ctx: Ctx, request: HttpRequest) -> Answer {
+async fn show(ctx: Ctx, request: HttpRequest) -> HandlerResult {
     let (caller, console) = (&ctx.cx.caller, &ctx.api.console);
     let mdns = console.mdns.filter(|_| console.config.enabled);
     let zone = match zone_filter(ctx.query.get("zone_id"))? {

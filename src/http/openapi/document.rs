@@ -9,7 +9,7 @@ use schemars::{Schema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 
 use super::example::example;
-use super::operation::{Answer, Body, BodySchema, Content, Count, Operation};
+use super::operation::{Body, BodySchema, Content, Count, DocumentedResponse, Operation};
 use super::parameters::{Parameter, in_path};
 use super::schemas;
 use crate::http::extract::fields::Spec;
@@ -109,7 +109,7 @@ impl Builder {
         json!({"$ref": format!("#/components/parameters/{name}")})
     }
 
-    fn answer(&mut self, answer: Answer, in_pipeline: bool) -> Value {
+    fn answer(&mut self, answer: DocumentedResponse, in_pipeline: bool) -> Value {
         let description = match answer.status {
             200 => "Success.",
             201 => "Created.",

@@ -13,14 +13,14 @@ pub(crate) struct Operation {
     pub(super) summary: String,
     pub(super) parameters: Vec<Parameter>,
     pub(super) body: Option<Body>,
-    pub(super) answers: Vec<Answer>,
+    pub(super) answers: Vec<DocumentedResponse>,
     pub(super) failures: Vec<u16>,
     /// Whether a token with rules may call it.
     pub(crate) is_within_rules: bool,
 }
 
 /// One documented response.
-pub(super) struct Answer {
+pub(super) struct DocumentedResponse {
     pub(super) status: u16,
     pub(super) located: bool,
     pub(super) content: Vec<(&'static str, Content)>,
@@ -186,7 +186,7 @@ impl Operation {
     }
 
     fn answer(mut self, status: u16, content: Vec<(&'static str, Content)>) -> Self {
-        self.answers.push(Answer { status, located: false, content });
+        self.answers.push(DocumentedResponse { status, located: false, content });
         self
     }
 }

@@ -20,7 +20,7 @@ use super::context::Ctx;
 use super::error::json;
 use super::middleware::pipeline::{self, Protocol};
 use super::routes::Routes;
-use super::v2::Answer;
+use super::v2::HandlerResult;
 use crate::transport::{Fault, FaultCode};
 
 /// The path of the only server.
@@ -94,7 +94,7 @@ fn server_view() -> Value {
 
 /// Answers a request for a part of the PowerDNS API that Ordain lacks. The status is 404 and not 501, because
 /// DNSControl lists a zone's `cryptokeys` and aborts on any error except 404.
-async fn not_implemented(request: HttpRequest) -> Answer {
+async fn not_implemented(request: HttpRequest) -> HandlerResult {
     let message = format!(
         "Ordain does not implement {} of the PowerDNS API; it serves the zones and recordsets below {SERVER}",
         request.path()
@@ -102,7 +102,7 @@ async fn not_implemented(request: HttpRequest) -> Answer {
     Err(Fault::not_found("not_found", message).into())
 }
 
-async fn wrong_method(request: HttpRequest) -> Answer {
+async fn wrong_method(request: HttpRequest) -> HandlerResult {
     let message = format!("Ordain does not implement {} on {}", request.method(), request.path());
     Err(Fault::new(FaultCode::Other(405), "method_not_allowed").with_message(message).into())
 }

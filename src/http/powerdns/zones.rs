@@ -26,7 +26,7 @@ use crate::domain::zone::ZoneChanges;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, UPGRADE_INCOMPLETE, json};
 use crate::http::extract::body::Streamed;
-use crate::http::v2::Answer;
+use crate::http::v2::HandlerResult;
 
 /// How long a POST waits for the deletion of a zone of the same name. Terraform replaces a zone without a pause.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -37,18 +37,18 @@ struct PatchBody {
     rrsets: Vec<RrsetBody>,
 }
 
-pub(super) async fn list(ctx: Ctx) -> Answer {
+pub(super) async fn list(ctx: Ctx) -> HandlerResult {
     let found = ctx.search(FindPowerdnsZones { name: name_parameter(&ctx, "zone")? }).await?;
     let views: Vec<_> = found.iter().map(ZoneView::listed).collect();
     Ok(json(&mut HttpResponse::Ok(), &views))
 }
 
-pub(super) async fn show(ctx: Ctx, ZoneName(name): ZoneName) -> Answer {
+pub(super) async fn show(ctx: Ctx, ZoneName(name): ZoneName) -> HandlerResult {
     let filter = Filter::of(&ctx)?;
     filter.respond(&ctx, name, StatusCode::OK).await
 }
 
-pub(super) async fn create(ctx: Ctx, body: Streamed) -> Answer {
+pub(super) async fn create(ctx: Ctx, body: Streamed) -> HandlerResult {
     let filter = Filter::of(&ctx)?;
     let body: ZoneBody = read_json(body).await?;
     let message = body.creation(&ctx.api.settings.supported_types)?;
@@ -62,7 +62,7 @@ pub(super) async fn create(ctx: Ctx, body: Streamed) -> Answer {
     filter.respond(&ctx, message.zone.name, StatusCode::CREATED).await
 }
 
-pub(super) async fn patch(ctx: Ctx, ZoneName(name): ZoneName, body: Streamed) -> Answer {
+pub(super) async fn patch(ctx: Ctx, ZoneName(name): ZoneName, body: Streamed) -> HandlerResult {
     let zone = find_for_change(&ctx, name).await?;
     let body: PatchBody = read_json(body).await?;
     let changes = rrsets::changes(&body.rrsets, &zone.name, &ctx.api.settings.supported_types, None)?;
@@ -71,7 +71,7 @@ pub(super) async fn patch(ctx: Ctx, ZoneName(name): ZoneName, body: Streamed) ->
     Ok(HttpResponse::NoContent().finish())
 }
 
-pub(super) async fn update(ctx: Ctx, ZoneName(name): ZoneName, body: Streamed) -> Answer {
+pub(super) async fn update(ctx: Ctx, ZoneName(name): ZoneName, body: Streamed) -> HandlerResult {
     let zone = find_for_change(&ctx, name).await?;
     let (changes, masters) = read_json::<ZoneBody>(body).await?.update(&zone)?;
     // The masters go first, because only they can be refused to a caller who may update the zone.
@@ -83,13 +83,13 @@ pub(super) async fn update(ctx: Ctx, ZoneName(name): ZoneName, body: Streamed) -
     Ok(HttpResponse::NoContent().finish())
 }
 
-pub(super) async fn delete(ctx: Ctx, ZoneName(name): ZoneName) -> Answer {
+pub(super) async fn delete(ctx: Ctx, ZoneName(name): ZoneName) -> HandlerResult {
     let zone = ctx.central(ChoosePowerdnsZone { name, is_deletion: true }).await?.into_inner();
     ctx.central(DeleteZone { id: zone.id }).await?;
     Ok(HttpResponse::NoContent().finish())
 }
 
-pub(super) async fn notify(ctx: Ctx, ZoneName(name): ZoneName) -> Answer {
+pub(super) async fn notify(ctx: Ctx, ZoneName(name): ZoneName) -> HandlerResult {
     find(&ctx, name).await?;
     Ok(json(&mut HttpResponse::Ok(), &json!({"result": "The name servers are notified of every change"})))
 }
@@ -131,7 +131,7 @@ impl Filter {
         })
     }
 
-    async fn respond(self, ctx: &Ctx, name: Name, status: StatusCode) -> Answer {
+    async fn respond(self, ctx: &Ctx, name: Name, status: StatusCode) -> HandlerResult {
         let has_rrsets = self.selection != Selection::Nothing;
         let ZoneContent { zone, mut rrsets } =
             ctx.search(GetPowerdnsZone { name, rrsets: self.selection }).await?;

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::collection::filter;
-use super::{Answer, method_not_allowed};
+use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::changes::FindZoneChanges;
 use crate::actors::central::api::details::FindPreviousSerials;
 use crate::actors::central::api::dnssec::FindDnssecEvents;
@@ -47,7 +47,7 @@ pub(super) fn routes(routes: &mut Routes) {
     });
 }
 
-async fn find(ctx: Ctx, path: ZonePath) -> Answer {
+async fn find(ctx: Ctx, path: ZonePath) -> HandlerResult {
     let (limit, marker, direction) = generation_page(&ctx.query, &ctx.api.settings, &SORT_KEYS)?;
     check_filters(&ctx.query, &FILTERS)?;
     let serial = filter(&ctx, "serial").map(|text| serial(&text)).transpose()?;

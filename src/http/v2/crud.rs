@@ -13,7 +13,7 @@ use serde::Serialize;
 use uuid::Uuid;
 
 use super::collection::{BY_NAME, Collection, page_request};
-use super::{Answer, method_not_allowed};
+use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::Central;
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
 use crate::http::context::Ctx;
@@ -121,7 +121,7 @@ fn view<'a, R: Resource>(resource: &'a R, base: &'a str) -> R::View<'a> {
     resource.view(Links::own(Link::new(base, R::PATH, resource.id())))
 }
 
-async fn create<R: Resource>(ctx: Ctx, object: Object) -> Answer {
+async fn create<R: Resource>(ctx: Ctx, object: Object) -> HandlerResult {
     let given = R::FIELDS.read(&object)?;
     R::check(&ctx, &given)?;
     if R::IS_CREDENTIAL {
@@ -132,7 +132,7 @@ async fn create<R: Resource>(ctx: Ctx, object: Object) -> Answer {
     Ok(json(link.locate(&mut HttpResponse::Created()), &view(&created, &ctx.base)))
 }
 
-async fn find<R: Resource>(ctx: Ctx) -> Answer {
+async fn find<R: Resource>(ctx: Ctx) -> HandlerResult {
     let page = page_request(&ctx, &R::SORT_KEYS, NamedSortKey::CreatedAt, R::FILTERS)?;
     let limit = page.limit;
     let found = ctx.central(R::find(&ctx, page)).await?;
@@ -140,12 +140,12 @@ async fn find<R: Resource>(ctx: Ctx) -> Answer {
     Ok(list.page(&ctx, limit, &found, R::id, |item| view(item, &ctx.base)))
 }
 
-async fn show<R: Resource>(ctx: Ctx, Id(id, _): Id<R>) -> Answer {
+async fn show<R: Resource>(ctx: Ctx, Id(id, _): Id<R>) -> HandlerResult {
     let found = ctx.central(R::get(id)).await?;
     Ok(json(&mut HttpResponse::Ok(), &view(&found, &ctx.base)))
 }
 
-async fn update<R: Resource>(ctx: Ctx, Id(id, _): Id<R>, object: Object) -> Answer {
+async fn update<R: Resource>(ctx: Ctx, Id(id, _): Id<R>, object: Object) -> HandlerResult {
     let found = ctx.central(R::get(id)).await?;
     let changes = R::FIELDS.read_into(R::Changes::default(), &object, &view(&found, ""))?;
     R::check(&ctx, &changes)?;
@@ -156,7 +156,7 @@ async fn update<R: Resource>(ctx: Ctx, Id(id, _): Id<R>, object: Object) -> Answ
     Ok(json(&mut HttpResponse::build(R::UPDATED), &view(&updated, &ctx.base)))
 }
 
-async fn delete<R: Resource>(ctx: Ctx, Id(id, _): Id<R>) -> Answer {
+async fn delete<R: Resource>(ctx: Ctx, Id(id, _): Id<R>) -> HandlerResult {
     ctx.central(R::delete(id)).await?;
     Ok(HttpResponse::NoContent().finish())
 }

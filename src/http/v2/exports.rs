@@ -18,7 +18,7 @@ use serde::Serialize;
 
 use super::collection::{Collection, PLAIN, page_request};
 use super::imports::{FILTERS, task_filter};
-use super::{Answer, get_not_found, method_not_allowed};
+use super::{HandlerResult, get_not_found, method_not_allowed};
 use crate::actors::central::api::tasks::{
     CreateExport, DeleteTask, ExportOf, ExportPart, FindTasks, GetTask, ReadExport,
 };
@@ -53,13 +53,13 @@ pub(super) fn routes(routes: &mut Routes) {
     routes.at("/zones/{zone_id}/tasks/exports", get_not_found);
 }
 
-async fn create(ctx: Ctx, path: ZonePath) -> Answer {
+async fn create(ctx: Ctx, path: ZonePath) -> HandlerResult {
     let task = ctx.central(CreateExport { zone_id: path.zone_id }).await?;
     let link = Link::new(&ctx.base, PATH, task.id.uuid());
     Ok(json(link.locate(&mut HttpResponse::Accepted()), &View::of(&task, &ctx.base)))
 }
 
-async fn find(ctx: Ctx) -> Answer {
+async fn find(ctx: Ctx) -> HandlerResult {
     let page = page_request(&ctx, &PLAIN, PlainSortKey::CreatedAt, &FILTERS)?;
     let limit = page.limit;
     let filter = task_filter(&ctx)?.unwrap_or_else(TaskFilter::nothing);
@@ -68,22 +68,22 @@ async fn find(ctx: Ctx) -> Answer {
     Ok(list.page(&ctx, limit, &found, |task| task.id.uuid(), |task| View::of(task, &ctx.base)))
 }
 
-async fn show(ctx: Ctx, path: ExportPath) -> Answer {
+async fn show(ctx: Ctx, path: ExportPath) -> HandlerResult {
     let task = ctx.central(GetTask { kind: TaskKind::Export, id: path.export_id }).await?;
     Ok(json(&mut HttpResponse::Ok(), &View::of(&task, &ctx.base)))
 }
 
-async fn delete(ctx: Ctx, path: ZoneExportPath) -> Answer {
+async fn delete(ctx: Ctx, path: ZoneExportPath) -> HandlerResult {
     ctx.central(DeleteTask { kind: TaskKind::Export, id: path.zone_export_id }).await?;
     Ok(HttpResponse::NoContent().finish())
 }
 
-async fn file(DnsCtx(ctx): DnsCtx, path: ExportPath) -> Answer {
+async fn file(DnsCtx(ctx): DnsCtx, path: ExportPath) -> HandlerResult {
     zone_file(ctx, ExportOf::Task(path.export_id)).await
 }
 
 /// Streams a zone file from central.
-pub(crate) async fn zone_file(ctx: Ctx, of: ExportOf) -> Answer {
+pub(crate) async fn zone_file(ctx: Ctx, of: ExportOf) -> HandlerResult {
     let first = ctx.central(ReadExport { of, after: None }).await?;
     let ctx = Rc::new(ctx);
     let rest = stream::try_unfold(first.next, move |after| {

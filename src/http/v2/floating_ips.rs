@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::{Answer, method_not_allowed};
+use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::floating_ips::{FindPtrs, Gone, SetPtr, UnsetPtr};
 use crate::actors::central::api::neutron_ptrs::ReplaceNeutronPtr;
 use crate::domain::dns::hostname::parse_domain;
@@ -68,7 +68,7 @@ pub(super) fn routes(routes: &mut Routes) {
         });
 }
 
-async fn find(ctx: Ctx) -> Answer {
+async fn find(ctx: Ctx) -> HandlerResult {
     let started = Instant::now();
     let (seen, regions) =
         ctx.api.neutron.floating_ips(neutron_caller(&ctx)?).await.map_err(|error| neutron_error(&error))?;
@@ -80,7 +80,7 @@ async fn find(ctx: Ctx) -> Answer {
     Ok(json(&mut HttpResponse::Ok(), &List { floatingips, links }))
 }
 
-async fn show(ctx: Ctx, request: HttpRequest) -> Answer {
+async fn show(ctx: Ctx, request: HttpRequest) -> HandlerResult {
     let started = Instant::now();
     let ip = fetch_ip(&ctx, id(&request)?).await?;
     let lookup = FindPtrs { seen: vec![ip.clone()], gone: Gone::Unknown, age: elapsed_ms(started) };
@@ -89,7 +89,7 @@ async fn show(ctx: Ctx, request: HttpRequest) -> Answer {
     Ok(json(&mut HttpResponse::Ok(), &View::of(&ip, ptr, &ctx.base)))
 }
 
-async fn update(ctx: Ctx, request: HttpRequest, object: Object) -> Answer {
+async fn update(ctx: Ctx, request: HttpRequest, object: Object) -> HandlerResult {
     let id = id(&request)?;
     let PtrFields { ptrdname, ttl, description } = FIELDS.read(&object)?;
     let started = Instant::now();

@@ -6,7 +6,7 @@ use actix_web::HttpResponse;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{Answer, method_not_allowed};
+use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::zones::GetQuotas;
 use crate::http::context::Ctx;
 use crate::http::error::json;
@@ -30,7 +30,7 @@ pub(super) fn routes(routes: &mut Routes) {
     routes.at("/limits/{rest:.*}", method_not_allowed);
 }
 
-async fn show(ctx: Ctx) -> Answer {
+async fn show(ctx: Ctx) -> HandlerResult {
     let quotas = ctx.central(GetQuotas { project: ctx.cx.caller.project.clone() }).await?;
     let settings = &ctx.api.settings;
     let limits = Limits {

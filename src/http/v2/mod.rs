@@ -47,7 +47,7 @@ pub(super) use recordsets::zone_filter;
 pub(super) use tokens::RuleView;
 pub(super) use zones::body::MAX_MASTERS;
 
-pub(super) type Answer = Result<HttpResponse, ApiError>;
+pub(super) type HandlerResult = Result<HttpResponse, ApiError>;
 
 pub(super) fn routes() -> Routes {
     let mut routes = Routes::with_prefix("/v2");
@@ -98,16 +98,16 @@ pub(super) fn scope() -> impl HttpServiceFactory {
         .configure(|config| routes().register_grouped(|| web::to(no_such_path), config))
 }
 
-pub(super) async fn no_such_path() -> Answer {
+pub(super) async fn no_such_path() -> HandlerResult {
     Err(ApiError::no_such_path())
 }
 
-pub(super) async fn method_not_allowed() -> Answer {
+pub(super) async fn method_not_allowed() -> HandlerResult {
     Err(ApiError::method_not_allowed())
 }
 
 /// 404 for GET, 405 for other methods.
-async fn get_not_found(request: HttpRequest) -> Answer {
+async fn get_not_found(request: HttpRequest) -> HandlerResult {
     Err(match *request.method() {
         Method::GET => ApiError::no_such_path(),
         _ => ApiError::method_not_allowed(),
@@ -115,17 +115,17 @@ async fn get_not_found(request: HttpRequest) -> Answer {
 }
 
 /// 404 without a message, for a path that lacks its id.
-async fn id_is_missing() -> Answer {
+async fn id_is_missing() -> HandlerResult {
     Err(Fault::new(FaultCode::NotFound, "not_found").into())
 }
 
 /// 400 for `/zones//…`, which clients send when their zone id is empty.
-async fn id_is_empty() -> Answer {
+async fn id_is_empty() -> HandlerResult {
     Err(Fault::invalid("invalid_uuid", "Invalid UUID zone_id: ").into())
 }
 
 /// 404 for GET, PATCH and DELETE, 405 for other methods.
-async fn no_subresource(request: HttpRequest) -> Answer {
+async fn no_subresource(request: HttpRequest) -> HandlerResult {
     Err(match *request.method() {
         Method::GET | Method::PATCH | Method::DELETE => ApiError::no_such_path(),
         _ => ApiError::method_not_allowed(),

@@ -8,7 +8,7 @@ use futures::future::join_all;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{Answer, method_not_allowed};
+use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::services::FindServiceStatuses;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::mdns::api::queries::GetQueryCounts;
@@ -59,7 +59,7 @@ async fn counts_of(ctx: &Ctx, status: &ServiceStatus) -> Option<Vec<Counts>> {
     Some(mdns.at(status.instance).call(&cx, GetQueryCounts).await.ok()?.into_inner().steps)
 }
 
-async fn queries(ctx: Ctx) -> Answer {
+async fn queries(ctx: Ctx) -> HandlerResult {
     let filter = ServiceFilter { service_name: Some(Mdns::NAME.to_owned()), ..ServiceFilter::default() };
     let page = PageRequest {
         limit: MAX_INSTANCES,

@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::quotas::{own_project, project};
-use super::{Answer, method_not_allowed};
+use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::details::GetQuotaUsage;
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::tenancy::quota::ZoneUsage;
@@ -24,15 +24,15 @@ pub(super) fn routes(routes: &mut Routes) {
     });
 }
 
-async fn show_own(ctx: Ctx) -> Answer {
+async fn show_own(ctx: Ctx) -> HandlerResult {
     respond(&ctx, own_project(&ctx)?).await
 }
 
-async fn show(ctx: Ctx, request: HttpRequest) -> Answer {
+async fn show(ctx: Ctx, request: HttpRequest) -> HandlerResult {
     respond(&ctx, project(&request)?).await
 }
 
-async fn respond(ctx: &Ctx, project_id: ProjectId) -> Answer {
+async fn respond(ctx: &Ctx, project_id: ProjectId) -> HandlerResult {
     let (quotas, usage) = ctx.central(GetQuotaUsage { project: project_id.clone() }).await?;
     let view = View {
         project_id,

@@ -7,7 +7,7 @@ use percent_encoding::percent_decode_str;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{Answer, method_not_allowed};
+use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::quotas::{GetProjectQuotas, ResetQuotas, SetQuotas};
 use crate::domain::ids::ProjectId;
 use crate::domain::tenancy::quota::{Quotas, Resource};
@@ -58,18 +58,18 @@ pub(super) fn routes(routes: &mut Routes) {
         });
 }
 
-async fn show_own(ctx: Ctx) -> Answer {
+async fn show_own(ctx: Ctx) -> HandlerResult {
     let project = own_project(&ctx)?;
     let quotas = ctx.central(GetProjectQuotas { project }).await?;
     Ok(json(&mut HttpResponse::Ok(), &View::of(&quotas)))
 }
 
-async fn show(ctx: Ctx, request: HttpRequest) -> Answer {
+async fn show(ctx: Ctx, request: HttpRequest) -> HandlerResult {
     let quotas = ctx.central(GetProjectQuotas { project: project(&request)? }).await?;
     Ok(json(&mut HttpResponse::Ok(), &View::of(&quotas)))
 }
 
-async fn set(ctx: Ctx, request: HttpRequest, object: Object) -> Answer {
+async fn set(ctx: Ctx, request: HttpRequest, object: Object) -> HandlerResult {
     let project = project(&request)?;
     let limits = FIELDS.read(&object)?.into_iter().collect::<Result<_, _>>()?;
     if ctx.api.settings.verify_quota_projects {
@@ -79,7 +79,7 @@ async fn set(ctx: Ctx, request: HttpRequest, object: Object) -> Answer {
     Ok(json(&mut HttpResponse::Ok(), &View::of(&quotas)))
 }
 
-async fn reset(ctx: Ctx, request: HttpRequest) -> Answer {
+async fn reset(ctx: Ctx, request: HttpRequest) -> HandlerResult {
     ctx.central(ResetQuotas { project: project(&request)? }).await?;
     Ok(HttpResponse::NoContent().finish())
 }

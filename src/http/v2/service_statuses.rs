@@ -12,7 +12,7 @@ use actix_web::HttpResponse;
 use serde::Serialize;
 
 use super::collection::{Collection, filter, page_request};
-use super::{Answer, method_not_allowed};
+use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::services::{FindServiceStatuses, GetServiceStatus};
 use crate::domain::ids::ServiceStatusId;
 use crate::domain::page::{ServiceFilter, ServiceSortKey};
@@ -60,7 +60,7 @@ fn one(id: &'static str, summary: &'static str) -> Operation {
     Operation::new(id, summary).answers::<StatusView<'_>>(200)
 }
 
-async fn find(ctx: Ctx) -> Answer {
+async fn find(ctx: Ctx) -> HandlerResult {
     let page = page_request(&ctx, &SORT_KEYS, ServiceSortKey::CreatedAt, &FILTERS)?;
     let limit = page.limit;
     let filter = ServiceFilter {
@@ -73,7 +73,7 @@ async fn find(ctx: Ctx) -> Answer {
     Ok(list.page(&ctx, limit, &found, |status| status.id.uuid(), |status| StatusView::of(status, &ctx.base)))
 }
 
-async fn show(ctx: Ctx, path: ServicePath) -> Answer {
+async fn show(ctx: Ctx, path: ServicePath) -> HandlerResult {
     let status = ctx.central(GetServiceStatus { id: path.service_id }).await?;
     Ok(json(&mut HttpResponse::Ok(), &StatusView::of(&status, &ctx.base)))
 }

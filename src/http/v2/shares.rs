@@ -9,7 +9,7 @@ use actix_web::HttpResponse;
 use serde::Serialize;
 
 use super::collection::{BY_TIME, Collection, filter, page_request};
-use super::{Answer, method_not_allowed};
+use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::shares::{FindShares, GetShare, ShareZone, UnshareZone};
 use crate::domain::ids::{ProjectId, ShareId, ZoneId};
 use crate::domain::page::PlainSortKey;
@@ -55,14 +55,14 @@ pub(super) fn routes(routes: &mut Routes) {
         .delete(delete, || Operation::new("unshareZone", "Deletes a zone share").done(204));
 }
 
-async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
+async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
     let target = FIELDS.read(&object)?.ok_or_else(|| FIELDS.missing(&object))?;
     ctx.expect_project(&target).await?;
     let share = ctx.central(ShareZone { zone_id: path.zone_id, target }).await?;
     Ok(json(&mut HttpResponse::Created(), &View::of(&share, &ctx.base)))
 }
 
-async fn find(ctx: Ctx, path: ZonePath) -> Answer {
+async fn find(ctx: Ctx, path: ZonePath) -> HandlerResult {
     let page = page_request(&ctx, &BY_TIME, PlainSortKey::CreatedAt, &FILTERS)?;
     let (limit, target) = (page.limit, filter(&ctx, "target_project_id"));
     let found = ctx.central(FindShares { zone_id: path.zone_id, target, page }).await?;
@@ -71,12 +71,12 @@ async fn find(ctx: Ctx, path: ZonePath) -> Answer {
     Ok(list.page(&ctx, limit, &found, |share| share.id.uuid(), |share| View::of(share, &ctx.base)))
 }
 
-async fn show(ctx: Ctx, path: SharePath) -> Answer {
+async fn show(ctx: Ctx, path: SharePath) -> HandlerResult {
     let share = ctx.central(GetShare { zone_id: path.zone_id, id: path.zone_share_id }).await?;
     Ok(json(&mut HttpResponse::Ok(), &View::of(&share, &ctx.base)))
 }
 
-async fn delete(ctx: Ctx, path: SharePath) -> Answer {
+async fn delete(ctx: Ctx, path: SharePath) -> HandlerResult {
     ctx.central(UnshareZone { zone_id: path.zone_id, id: path.zone_share_id }).await?;
     Ok(HttpResponse::NoContent().finish())
 }

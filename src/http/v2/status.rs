@@ -6,7 +6,7 @@ use actix_web::HttpResponse;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{Answer, method_not_allowed};
+use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::alarms::GetLastBackup;
 use crate::actors::central::api::deployment::GetFindings;
 use crate::actors::central::api::propagation::{GetActivity, GetPropagationOverview, PoolLag, ServerLag};
@@ -115,7 +115,7 @@ async fn ask_producer(ctx: &Ctx, timeout: Duration) -> Result<ClusterStatus, Fau
     ctx.api.producer.as_ref().ok_or_else(unreachable)?.call(&Cx::system(timeout), GetCluster).await
 }
 
-async fn cluster(ctx: Ctx) -> Answer {
+async fn cluster(ctx: Ctx) -> HandlerResult {
     // Producers have no policy, so the rule is checked here.
     if !ctx.may(Rule::FindServiceStatuses).await? {
         return Err(ApiError::forbidden());
@@ -162,7 +162,7 @@ struct FindingView {
     fix: String,
 }
 
-async fn findings(ctx: Ctx) -> Answer {
+async fn findings(ctx: Ctx) -> HandlerResult {
     let mut found = ctx.central(GetFindings).await?;
     match ask_producer(&ctx, PRODUCER_TIMEOUT.min(ctx.api.settings.call_timeout)).await {
         Ok(cluster) => found.extend(cluster.raft.iter().flat_map(RaftStatus::findings)),
@@ -233,7 +233,7 @@ impl<'a> PoolView<'a> {
     }
 }
 
-async fn propagation(ctx: Ctx) -> Answer {
+async fn propagation(ctx: Ctx) -> HandlerResult {
     let found = ctx.central(GetPropagationOverview).await?;
     let error_zones = found.error_zones.iter().map(|zone| ErrorZoneView {
         id: zone.id,
@@ -269,7 +269,7 @@ struct StepView {
     latency_max_ms: Option<u64>,
 }
 
-async fn activity(ctx: Ctx) -> Answer {
+async fn activity(ctx: Ctx) -> HandlerResult {
     let step = |step: ActivityStep| StepView {
         start: ApiTime(step.start),
         changes: step.changes,

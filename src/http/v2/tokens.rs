@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::collection::{Collection, filter, page_request};
 use super::grant::{self, MAX_ENTRIES};
-use super::{Answer, method_not_allowed};
+use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::creators::{CreateTokenBy, FindTokenCreators, NewToken};
 use crate::actors::central::api::tokens::{CreateToken, DeleteToken, FindTokens, GetToken};
 use crate::config::Network;
@@ -121,7 +121,7 @@ pub(super) fn routes(routes: &mut Routes) {
         .delete(delete, || Operation::new("deleteToken", "Revokes a token").done(204));
 }
 
-async fn create(ctx: Ctx, object: Object) -> Answer {
+async fn create(ctx: Ctx, object: Object) -> HandlerResult {
     // The token would be refused or, without authentication, be ignored together with its rules.
     if !ctx.api.auth.accepts_api_tokens() {
         let message = "This API does not accept its own tokens. That needs [auth] strategy = \"token\", or \
@@ -204,7 +204,7 @@ fn rules(input: Input<'_>) -> Result<Option<Vec<TokenRule>>, ApiError> {
     }
 }
 
-async fn find(ctx: Ctx) -> Answer {
+async fn find(ctx: Ctx) -> HandlerResult {
     let page = page_request(&ctx, &SORT_KEYS, NamedSortKey::CreatedAt, &["name", "created_by", "kind"])?;
     let is_sign_in = match ctx.query.get("kind") {
         None | Some(API) => false,
@@ -226,7 +226,7 @@ async fn find(ctx: Ctx) -> Answer {
     ))
 }
 
-async fn show(ctx: Ctx, path: TokenPath) -> Answer {
+async fn show(ctx: Ctx, path: TokenPath) -> HandlerResult {
     let token = ctx.central(GetToken { id: path.token_id }).await?;
     let names = creator_names(&ctx, std::slice::from_ref(&token)).await?;
     Ok(json(&mut HttpResponse::Ok(), &View::of(&token, names.get(&token.id), &ctx.base)))
@@ -238,7 +238,7 @@ async fn creator_names(ctx: &Ctx, tokens: &[ApiToken]) -> Result<HashMap<StaticT
     Ok(creators.into_iter().map(|creator| (creator.token_id, creator.name)).collect())
 }
 
-async fn delete(ctx: Ctx, path: TokenPath) -> Answer {
+async fn delete(ctx: Ctx, path: TokenPath) -> HandlerResult {
     ctx.central(DeleteToken { id: path.token_id }).await?;
     ctx.api.auth.forget(path.token_id);
     Ok(HttpResponse::NoContent().finish())

@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::collection::{Collection, PLAIN, filter, page_request};
 use super::inherited::InheritedView;
-use super::{Answer, get_not_found, method_not_allowed, no_such_path};
+use super::{HandlerResult, get_not_found, method_not_allowed, no_such_path};
 use crate::actors::central::api::details::FindAcceptedAccess;
 use crate::actors::central::api::transfers::{AcceptTransfer, FindTransferAccepts, GetTransferAccept};
 use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
@@ -75,7 +75,7 @@ pub(super) fn routes(routes: &mut Routes) {
     routes.at("/zones/{zone_id}/tasks/transfer_accepts", get_not_found).refuse(Method::POST, no_such_path);
 }
 
-async fn create(ctx: Ctx, object: Object) -> Answer {
+async fn create(ctx: Ctx, object: Object) -> HandlerResult {
     let (Some(key), Some(request)) = FIELDS.read(&object)? else { return Err(FIELDS.missing(&object)) };
     let accept =
         ctx.central(AcceptTransfer { request_id: request.into(), key: TransferKey::new(&key) }).await?;
@@ -84,7 +84,7 @@ async fn create(ctx: Ctx, object: Object) -> Answer {
     Ok(json(link.locate(&mut HttpResponse::Created()), &View::of(&accept, &accepted, Some(&key), &ctx.base)))
 }
 
-async fn find(ctx: Ctx) -> Answer {
+async fn find(ctx: Ctx) -> HandlerResult {
     let page = page_request(&ctx, &PLAIN, PlainSortKey::CreatedAt, &FILTERS)?;
     let limit = page.limit;
     let found = ctx.central(FindTransferAccepts { status: filter(&ctx, "status"), page }).await?;
@@ -107,7 +107,7 @@ async fn accepted(ctx: &Ctx, accepts: &[TransferAccept]) -> Result<Accepted, Api
     Ok(ctx.central_if_known(FindAcceptedAccess { ids }).await?.into_inner().into_iter().collect())
 }
 
-async fn show(ctx: Ctx, path: TransferAcceptPath) -> Answer {
+async fn show(ctx: Ctx, path: TransferAcceptPath) -> HandlerResult {
     let accept = ctx.central(GetTransferAccept { id: path.transfer_accept_id }).await?;
     let accepted = accepted(&ctx, std::slice::from_ref(&accept)).await?;
     Ok(json(&mut HttpResponse::Ok(), &View::of(&accept, &accepted, None, &ctx.base)))

@@ -14,7 +14,7 @@ use serde::Serialize;
 
 use super::collection::{Collection, PLAIN, filter, page_request};
 use super::inherited::InheritedView;
-use super::{Answer, get_not_found, id_is_missing, method_not_allowed};
+use super::{HandlerResult, get_not_found, id_is_missing, method_not_allowed};
 use crate::actors::central::api::details::FindOfferedAccess;
 use crate::actors::central::api::transfers::{
     CreateTransferRequest, DeleteTransferRequest, FindTransferRequests, GetTransferRequest, ShownRequest,
@@ -123,7 +123,7 @@ pub(super) fn routes(routes: &mut Routes) {
     });
 }
 
-async fn create(ctx: Ctx, path: ZonePath, object: MaybeObject) -> Answer {
+async fn create(ctx: Ctx, path: ZonePath, object: MaybeObject) -> HandlerResult {
     let given = CREATE_FIELDS.read(&object.0)?;
     let target = given.target.map(ProjectId::new);
     let description = given.description.flatten();
@@ -133,7 +133,7 @@ async fn create(ctx: Ctx, path: ZonePath, object: MaybeObject) -> Answer {
     Ok(json(link.locate(&mut HttpResponse::Created()), &View::of(&created, &offered, &ctx.base)))
 }
 
-async fn find(ctx: Ctx) -> Answer {
+async fn find(ctx: Ctx) -> HandlerResult {
     let page = page_request(&ctx, &PLAIN, PlainSortKey::CreatedAt, &FILTERS)?;
     let limit = page.limit;
     let found = ctx.central(FindTransferRequests { status: filter(&ctx, "status"), page }).await?;
@@ -155,13 +155,13 @@ async fn offered(ctx: &Ctx, requests: &[ShownRequest]) -> Result<Offered, ApiErr
     Ok(ctx.central_if_known(FindOfferedAccess { ids }).await?.into_inner().into_iter().collect())
 }
 
-async fn show(ctx: Ctx, path: TransferRequestPath) -> Answer {
+async fn show(ctx: Ctx, path: TransferRequestPath) -> HandlerResult {
     let shown = ctx.central(GetTransferRequest { id: path.zone_transfer_request_id }).await?;
     let offered = offered(&ctx, std::slice::from_ref(&shown)).await?;
     Ok(json(&mut HttpResponse::Ok(), &View::of(&shown, &offered, &ctx.base)))
 }
 
-async fn update(ctx: Ctx, path: TransferRequestPath, object: Object) -> Answer {
+async fn update(ctx: Ctx, path: TransferRequestPath, object: Object) -> HandlerResult {
     let shown = ctx.central(GetTransferRequest { id: path.zone_transfer_request_id }).await?;
     let offered = offered(&ctx, std::slice::from_ref(&shown)).await?;
     let Given { description, .. } =
@@ -170,7 +170,7 @@ async fn update(ctx: Ctx, path: TransferRequestPath, object: Object) -> Answer {
     Ok(json(&mut HttpResponse::Ok(), &View::of(&shown, &offered, &ctx.base)))
 }
 
-async fn delete(ctx: Ctx, path: TransferRequestPath) -> Answer {
+async fn delete(ctx: Ctx, path: TransferRequestPath) -> HandlerResult {
     ctx.central(DeleteTransferRequest { id: path.zone_transfer_request_id }).await?;
     Ok(HttpResponse::NoContent().finish())
 }

@@ -8,7 +8,7 @@ use actix_web::{HttpResponse, HttpResponseBuilder};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{Answer, method_not_allowed};
+use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::warnings::{CheckChanges, CheckZone};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
@@ -76,7 +76,7 @@ impl From<Warning> for WarningView {
     }
 }
 
-async fn list(ctx: Ctx, path: ZonePath) -> Answer {
+async fn list(ctx: Ctx, path: ZonePath) -> HandlerResult {
     let after = ctx.query.get("marker").map(read_marker).transpose()?;
     let page = ctx.search(CheckZone { zone_id: path.zone_id, after }).await?.into_inner();
     let view = PageView {

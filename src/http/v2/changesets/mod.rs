@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use super::recordsets::view::RecordsetView;
 use super::warnings::{self, WarningView};
-use super::{Answer, method_not_allowed};
+use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::api::file_changes::ApplyFileChanges;
 use crate::domain::ids::{RecordsetId, ZoneId};
@@ -102,7 +102,7 @@ fn reject_in_query(ctx: &Ctx, members: &[&str]) -> Result<(), ApiError> {
     }
 }
 
-async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
+async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
     reject_in_query(&ctx, &["dry_run", "if_serial"])?;
     let settings = &ctx.api.settings;
     let (supported, max_items) = (&settings.supported_types, settings.max_changeset_items);
@@ -125,7 +125,7 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
     Err(body::merge_errors(read.violations, dry_run_error))
 }
 
-async fn roll_back(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
+async fn roll_back(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
     reject_in_query(&ctx, &["dry_run", "serial"])?;
     let message = body::rollback(&object, path.zone_id)?;
     let applied = ctx.central(message).await?;

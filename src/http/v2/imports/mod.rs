@@ -17,7 +17,7 @@ use self::upload::Upload;
 use super::collection::{Collection, PLAIN, filter, page_request};
 use super::zones::body;
 use super::zones::dnssec_body::{self, GivenKey};
-use super::{Answer, get_not_found, method_not_allowed, no_such_path};
+use super::{HandlerResult, get_not_found, method_not_allowed, no_such_path};
 use crate::actors::central::api::imports::{FindImports, GetImport, ImportTask};
 use crate::actors::central::api::tasks::DeleteTask;
 use crate::domain::dns::hostname::parse_zone_name;
@@ -104,7 +104,7 @@ struct OrderDnssec {
     extra_dnskeys: Option<Vec<String>>,
 }
 
-async fn create(ctx: Ctx, mut stream: Streamed) -> Answer {
+async fn create(ctx: Ctx, mut stream: Streamed) -> HandlerResult {
     let mut upload = Upload::new(&ctx);
     let task = match receive(&ctx, &mut stream, &mut upload).await {
         Ok(task) => task,
@@ -171,7 +171,7 @@ pub(super) fn task_filter(ctx: &Ctx) -> Result<Option<TaskFilter>, ApiError> {
     Ok(Some(TaskFilter { status: filter(ctx, "status"), message: filter(ctx, "message"), zone_id }))
 }
 
-async fn find(ctx: Ctx) -> Answer {
+async fn find(ctx: Ctx) -> HandlerResult {
     let page = page_request(&ctx, &PLAIN, PlainSortKey::CreatedAt, &FILTERS)?;
     let limit = page.limit;
     let filter = task_filter(&ctx)?.unwrap_or_else(TaskFilter::nothing);
@@ -180,12 +180,12 @@ async fn find(ctx: Ctx) -> Answer {
     Ok(list.page(&ctx, limit, &found, |import| import.task.id.uuid(), |task| View::of(task, &ctx.base)))
 }
 
-async fn show(ctx: Ctx, path: ImportPath) -> Answer {
+async fn show(ctx: Ctx, path: ImportPath) -> HandlerResult {
     let task = ctx.central(GetImport { id: path.import_id }).await?;
     Ok(json(&mut HttpResponse::Ok(), &View::of(&task, &ctx.base)))
 }
 
-async fn delete(ctx: Ctx, path: ZoneImportPath) -> Answer {
+async fn delete(ctx: Ctx, path: ZoneImportPath) -> HandlerResult {
     ctx.central(DeleteTask { kind: TaskKind::Import, id: path.zone_import_id }).await?;
     Ok(HttpResponse::NoContent().finish())
 }

@@ -18,7 +18,7 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use self::view::View;
 use super::imports::zone_name;
-use super::{Answer, method_not_allowed};
+use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::zones::GetZone;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::zonefile::import::{Apex, Import, Rules};
@@ -76,7 +76,7 @@ struct Request {
     zonefile: String,
 }
 
-async fn create(ctx: Ctx, mut stream: Streamed) -> Answer {
+async fn create(ctx: Ctx, mut stream: Streamed) -> HandlerResult {
     let query = &ctx.query;
     // A misspelt option would delete what it was meant to protect.
     let unknown = query.names().find(|name| PARAMETERS.iter().all(|(known, _)| known != name));

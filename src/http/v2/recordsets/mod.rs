@@ -16,7 +16,7 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
 
 use self::view::RecordsetView;
-use super::{Answer, method_not_allowed, warnings};
+use super::{HandlerResult, method_not_allowed, warnings};
 use crate::actors::central::api::lookups::FindExactFirst;
 use crate::actors::central::api::recordsets::{
     DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset,
@@ -116,7 +116,7 @@ fn list<K>(id: &'static str, summary: &'static str, keys: &[(&'static str, K)]) 
         .filtered(&FILTERS)
 }
 
-async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
+async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
     let supported = &ctx.api.settings.supported_types;
     let message = body::new_recordset(&object, path.zone_id, supported)?;
     let recordset = ctx.central(message).await?;
@@ -126,7 +126,7 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
     Ok(json(&mut response, &RecordsetView::of(&recordset, &ctx.base)))
 }
 
-async fn show(ctx: Ctx, path: RecordsetPath) -> Answer {
+async fn show(ctx: Ctx, path: RecordsetPath) -> HandlerResult {
     let message = GetRecordset { zone_id: Some(path.zone_id), id: path.recordset_id };
     let recordset = ctx.central(message).await?;
     let mut view = RecordsetView::of(&recordset, &ctx.base);
@@ -138,7 +138,7 @@ async fn show(ctx: Ctx, path: RecordsetPath) -> Answer {
     Ok(json(&mut HttpResponse::Ok(), &view))
 }
 
-async fn update(ctx: Ctx, path: RecordsetPath, object: Result<Object, ApiError>) -> Answer {
+async fn update(ctx: Ctx, path: RecordsetPath, object: Result<Object, ApiError>) -> HandlerResult {
     // Defer `invalid_object` (JSON that is not an object) until after the protection check. Other errors return now.
     let object = match object {
         Err(error) if !error.is("invalid_object") => return Err(error),
@@ -156,7 +156,7 @@ async fn update(ctx: Ctx, path: RecordsetPath, object: Result<Object, ApiError>)
     Ok(json(&mut response, &RecordsetView::of(&recordset, &ctx.base)))
 }
 
-async fn delete(ctx: Ctx, path: RecordsetPath) -> Answer {
+async fn delete(ctx: Ctx, path: RecordsetPath) -> HandlerResult {
     let message = DeleteRecordset { zone_id: path.zone_id, id: path.recordset_id };
     let recordset = ctx.central(message).await?;
     let mut response = HttpResponse::Accepted();
@@ -164,15 +164,15 @@ async fn delete(ctx: Ctx, path: RecordsetPath) -> Answer {
     Ok(json(&mut response, &RecordsetView::of(&recordset, &ctx.base)))
 }
 
-async fn find_in_zone(ctx: Ctx, path: ZonePath) -> Answer {
+async fn find_in_zone(ctx: Ctx, path: ZonePath) -> HandlerResult {
     find(&ctx, Some(path.zone_id), &SORT_KEYS_IN_ZONE).await
 }
 
-async fn find_in_all_zones(ctx: Ctx) -> Answer {
+async fn find_in_all_zones(ctx: Ctx) -> HandlerResult {
     find(&ctx, None, &SORT_KEYS).await
 }
 
-async fn find(ctx: &Ctx, zone_id: Option<ZoneId>, keys: &[(&str, RecordsetSortKey)]) -> Answer {
+async fn find(ctx: &Ctx, zone_id: Option<ZoneId>, keys: &[(&str, RecordsetSortKey)]) -> HandlerResult {
     let mut page = page(&ctx.query, &ctx.api.settings, keys, RecordsetSortKey::CreatedAt)?;
     if page.sort_key == RecordsetSortKey::TenantId && !ctx.cx.caller.flags.all_projects {
         page.sort_key = RecordsetSortKey::CreatedAt;
@@ -230,7 +230,7 @@ pub(in crate::http) fn zone_filter(text: Option<&str>) -> Result<Option<ZoneId>,
 }
 
 /// Redirects to the recordset's URL under its zone.
-async fn redirect(AnyCtx(ctx): AnyCtx, path: LoneRecordsetPath, request: HttpRequest) -> Answer {
+async fn redirect(AnyCtx(ctx): AnyCtx, path: LoneRecordsetPath, request: HttpRequest) -> HandlerResult {
     let recordset = ctx.central(GetRecordset { zone_id: None, id: path.recordset_id }).await?;
     let url = view::link(&recordset, &ctx.base);
     let mut response = HttpResponse::MovedPermanently();

@@ -23,7 +23,7 @@ use crate::http::extract::path_id::ZonePath;
 use crate::http::extract::value::{plain, text};
 use crate::http::openapi::{Body, Operation};
 use crate::http::routes::Routes;
-use crate::http::v2::{Answer, method_not_allowed};
+use crate::http::v2::{HandlerResult, method_not_allowed};
 
 const MAX_SECONDS: i64 = u32::MAX as i64;
 
@@ -71,23 +71,23 @@ pub(super) fn routes(routes: &mut Routes) {
         });
 }
 
-async fn show_soa(ctx: Ctx, ZonePath { zone_id }: ZonePath) -> Answer {
+async fn show_soa(ctx: Ctx, ZonePath { zone_id }: ZonePath) -> HandlerResult {
     let soa = ctx.central(GetZoneSoa { zone_id }).await?;
     Ok(json(&mut HttpResponse::Ok(), &SoaView::of(zone_id, &soa)))
 }
 
-async fn update_soa(ctx: Ctx, ZonePath { zone_id }: ZonePath, object: Object) -> Answer {
+async fn update_soa(ctx: Ctx, ZonePath { zone_id }: ZonePath, object: Object) -> HandlerResult {
     let changes = SOA_FIELDS.read(&object)?;
     let soa = ctx.central(UpdateZoneSoa { zone_id, changes }).await?;
     Ok(json(&mut accepted_if(soa.is_pending), &SoaView::of(zone_id, &soa)))
 }
 
-async fn show_ns(ctx: Ctx, ZonePath { zone_id }: ZonePath) -> Answer {
+async fn show_ns(ctx: Ctx, ZonePath { zone_id }: ZonePath) -> HandlerResult {
     let ns = ctx.central(GetZoneNs { zone_id }).await?;
     Ok(json(&mut HttpResponse::Ok(), &NsView::of(zone_id, &ns)))
 }
 
-async fn update_ns(ctx: Ctx, ZonePath { zone_id }: ZonePath, object: Object) -> Answer {
+async fn update_ns(ctx: Ctx, ZonePath { zone_id }: ZonePath, object: Object) -> HandlerResult {
     let extra = NS_FIELDS.read(&object).map_err(plain)?.ok_or_else(|| NS_FIELDS.missing(&object))?;
     let ns = ctx.central(UpdateZoneNs { zone_id, extra }).await?;
     Ok(json(&mut accepted_if(ns.is_pending), &NsView::of(zone_id, &ns)))

@@ -16,7 +16,7 @@ use crate::http::openapi::{self, Operation, ZoneKindSchema};
 use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 use crate::http::v2::collection::{Collection, filter, page_request};
-use crate::http::v2::{Answer, method_not_allowed};
+use crate::http::v2::{HandlerResult, method_not_allowed};
 
 const SORT_KEYS: [(&str, ()); 1] = [("name", ())];
 const FILTERS: [&str; 1] = ["name"];
@@ -36,7 +36,7 @@ pub(super) fn routes(routes: &mut Routes) {
     });
 }
 
-async fn find(ctx: Ctx) -> Answer {
+async fn find(ctx: Ctx) -> HandlerResult {
     let page = page_request(&ctx, &SORT_KEYS, (), &FILTERS)?;
     let limit = page.limit;
     let found = ctx.central(FindDeletedZones { name: filter(&ctx, "name"), page }).await?;
@@ -44,7 +44,7 @@ async fn find(ctx: Ctx) -> Answer {
     Ok(list.page(&ctx, limit, &found, |deleted| deleted.zone.id.uuid(), View::of))
 }
 
-async fn undelete(ctx: Ctx, path: ZonePath) -> Answer {
+async fn undelete(ctx: Ctx, path: ZonePath) -> HandlerResult {
     let zone = ctx.central(UndeleteZone { id: path.zone_id }).await?;
     let mut response = HttpResponse::Accepted();
     Link::zone(&ctx.base, zone.id).locate(&mut response);

@@ -23,7 +23,7 @@ use crate::http::extract::value::plain;
 use crate::http::openapi::{AnyId, Body, Operation};
 use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
-use crate::http::v2::{Answer, method_not_allowed};
+use crate::http::v2::{HandlerResult, method_not_allowed};
 
 const ROLLOVER_FIELDS: FieldSet<Option<Role>> = FieldSet {
     resource: "rollover",
@@ -79,33 +79,33 @@ pub(super) fn routes(routes: &mut Routes) {
     });
 }
 
-async fn show(ctx: Ctx, path: ZonePath) -> Answer {
+async fn show(ctx: Ctx, path: ZonePath) -> HandlerResult {
     let status = ctx.central(GetSigning(path.zone_id)).await?;
     Ok(json(&mut HttpResponse::Ok(), &View::of(path.zone_id, &status)))
 }
 
-async fn change(ctx: &Ctx, zone_id: ZoneId, request: Request) -> Answer {
+async fn change(ctx: &Ctx, zone_id: ZoneId, request: Request) -> HandlerResult {
     let status = ctx.central(ChangeSigning { zone_id, request }).await?;
     Ok(json(&mut HttpResponse::Ok(), &View::of(zone_id, &status)))
 }
 
-async fn configure(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
+async fn configure(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
     let Given { enabled: Some(enabled), choices } = FIELDS.read(&object).map_err(plain)? else {
         return Err(FIELDS.missing(&object));
     };
     change(&ctx, path.zone_id, Request::Configure { enabled, choices }).await
 }
 
-async fn roll_over(ctx: Ctx, path: ZonePath, MaybeObject(object): MaybeObject) -> Answer {
+async fn roll_over(ctx: Ctx, path: ZonePath, MaybeObject(object): MaybeObject) -> HandlerResult {
     let role = ROLLOVER_FIELDS.read(&object).map_err(plain)?;
     change(&ctx, path.zone_id, Request::RollOver(role)).await
 }
 
-async fn confirm(ctx: Ctx, path: ZonePath) -> Answer {
+async fn confirm(ctx: Ctx, path: ZonePath) -> HandlerResult {
     change(&ctx, path.zone_id, Request::Confirm).await
 }
 
-async fn confirm_key_loss(ctx: Ctx, ZonePath { zone_id }: ZonePath) -> Answer {
+async fn confirm_key_loss(ctx: Ctx, ZonePath { zone_id }: ZonePath) -> HandlerResult {
     let status = ctx.central(ConfirmKeyLoss { zone_id }).await?.into_inner();
     Ok(json(&mut HttpResponse::Ok(), &View::of(zone_id, &status)))
 }

@@ -25,7 +25,7 @@ use serde::Serialize;
 
 use self::view::ZoneView;
 use super::collection::Collection;
-use super::{Answer, method_not_allowed, no_subresource, no_such_path};
+use super::{HandlerResult, method_not_allowed, no_subresource, no_such_path};
 use crate::actors::central::api::details::FindSigningStates;
 use crate::actors::central::api::propagation::GetPropagation;
 use crate::actors::central::api::zones::{DeleteZone, FindZones, GetZone, GetZoneNameservers, UpdateZone};
@@ -102,14 +102,14 @@ pub(super) fn routes(routes: &mut Routes) {
     routes.at("/zones/{zone_id}/{rest}", no_subresource);
 }
 
-async fn create(ctx: Ctx, object: Object) -> Answer {
+async fn create(ctx: Ctx, object: Object) -> HandlerResult {
     let zone = ctx.central(body::new_zone(&object)?).await?;
     let mut response = HttpResponse::build(accepted_if_pending(&zone, StatusCode::CREATED));
     Link::zone(&ctx.base, zone.id).locate(&mut response);
     Ok(json(&mut response, &ZoneView::of(&zone, &ctx.base)))
 }
 
-async fn find(ctx: Ctx) -> Answer {
+async fn find(ctx: Ctx) -> HandlerResult {
     let mut page = page(&ctx.query, &ctx.api.settings, &SORT_KEYS, ZoneSortKey::CreatedAt)?;
     if page.sort_key == ZoneSortKey::TenantId && !ctx.cx.caller.flags.all_projects {
         page.sort_key = ZoneSortKey::CreatedAt;
@@ -152,7 +152,7 @@ async fn find(ctx: Ctx) -> Answer {
     ))
 }
 
-async fn show(ctx: Ctx, path: ZonePath) -> Answer {
+async fn show(ctx: Ctx, path: ZonePath) -> HandlerResult {
     let zone = ctx.central(GetZone { id: path.zone_id }).await?;
     let mut view = ZoneView::of(&zone, &ctx.base);
     if zone.progress.status == Status::Error || zone.kind == ZoneKind::Secondary {
@@ -162,7 +162,7 @@ async fn show(ctx: Ctx, path: ZonePath) -> Answer {
     Ok(json(&mut HttpResponse::Ok(), &view))
 }
 
-async fn update(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
+async fn update(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
     let zone = ctx.central(GetZone { id: path.zone_id }).await?;
     if zone.progress.is_deleting() {
         return Err(ApiError::bad_request("Can not update a deleting zone"));
@@ -173,12 +173,12 @@ async fn update(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
     Ok(json(&mut response, &ZoneView::of(&zone, &ctx.base)))
 }
 
-async fn delete(ctx: Ctx, path: ZonePath) -> Answer {
+async fn delete(ctx: Ctx, path: ZonePath) -> HandlerResult {
     let zone = ctx.central(DeleteZone { id: path.zone_id }).await?;
     Ok(json(&mut HttpResponse::Accepted(), &ZoneView::of(&zone, &ctx.base)))
 }
 
-async fn nameservers(ctx: Ctx, path: ZonePath) -> Answer {
+async fn nameservers(ctx: Ctx, path: ZonePath) -> HandlerResult {
     let found = ctx.central(GetZoneNameservers { id: path.zone_id }).await?;
     let nameservers =
         found.iter().map(|ns| Nameserver { hostname: ns.hostname.as_str(), priority: ns.priority }).collect();

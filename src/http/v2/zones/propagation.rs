@@ -19,7 +19,7 @@ use crate::http::extract::path_id::ZonePath;
 use crate::http::openapi::{Operation, StatusSchema};
 use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
-use crate::http::v2::{Answer, method_not_allowed};
+use crate::http::v2::{HandlerResult, method_not_allowed};
 
 pub(super) fn routes(routes: &mut Routes) {
     routes.at("/zones/{zone_id}/nameservers/status", method_not_allowed).get(show, || {
@@ -100,7 +100,7 @@ impl<'a> ServerView<'a> {
     }
 }
 
-async fn show(ctx: Ctx, path: ZonePath) -> Answer {
+async fn show(ctx: Ctx, path: ZonePath) -> HandlerResult {
     let status = match ctx.central(GetZoneStatus { zone_id: path.zone_id }).await {
         Err(error) if error.is(UPGRADE_INCOMPLETE) => status_from_older_central(&ctx, path.zone_id).await?,
         reply => reply?.into_inner(),

@@ -14,7 +14,7 @@ use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
 use crate::http::extract::path_id::ZonePath;
-use crate::http::v2::{Answer, id_is_missing, method_not_allowed, no_such_path};
+use crate::http::v2::{HandlerResult, id_is_missing, method_not_allowed, no_such_path};
 
 pub(crate) fn routes(routes: &mut Routes) {
     routes.at("/zones/{zone_id}/tasks/abandon", method_not_allowed).post(abandon, || {
@@ -52,17 +52,17 @@ struct Destination {
     pool_id: Option<PoolId>,
 }
 
-async fn abandon(ctx: Ctx, path: ZonePath) -> Answer {
+async fn abandon(ctx: Ctx, path: ZonePath) -> HandlerResult {
     ctx.central(AbandonZone { id: path.zone_id }).await?;
     Ok(HttpResponse::NoContent().finish())
 }
 
-async fn xfr(ctx: Ctx, path: ZonePath) -> Answer {
+async fn xfr(ctx: Ctx, path: ZonePath) -> HandlerResult {
     ctx.central(XfrZone { id: path.zone_id }).await?;
     Ok(json(&mut HttpResponse::Accepted(), &Value::String(String::new())))
 }
 
-async fn pool_move(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
+async fn pool_move(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
     let zone = ctx.central(GetZone { id: path.zone_id }).await?;
     if zone.progress.is_deleting() {
         return Err(ApiError::bad_request("Can not update a deleting zone"));

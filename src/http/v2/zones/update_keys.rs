@@ -31,7 +31,7 @@ use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 use crate::http::v2::collection::{Collection, filter, page_request};
 use crate::http::v2::grant::{self, MAX_ENTRIES};
-use crate::http::v2::{Answer, method_not_allowed};
+use crate::http::v2::{HandlerResult, method_not_allowed};
 
 /// In characters, as for TSIG keys.
 const MAX_NAME: usize = 160;
@@ -91,7 +91,7 @@ pub(in crate::http::v2) fn routes(routes: &mut Routes) {
         .delete(delete, || Operation::new("deleteUpdateKey", "Deletes an update key").done(204));
 }
 
-async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
+async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
     let Given { name: Some(name), grant, same_as } = FIELDS.read(&object).map_err(plain)? else {
         return Err(FIELDS.missing(&object));
     };
@@ -135,7 +135,7 @@ fn key_name(input: Input<'_>) -> Result<String, ApiError> {
     }
 }
 
-async fn find(ctx: Ctx, path: ZonePath) -> Answer {
+async fn find(ctx: Ctx, path: ZonePath) -> HandlerResult {
     let page = page_request(&ctx, &SORT_KEYS, NamedSortKey::CreatedAt, &FILTERS)?;
     let (limit, name) = (page.limit, filter(&ctx, "name"));
     let found = ctx.central(FindUpdateKeys { zone_id: path.zone_id, name, page }).await?;
@@ -151,7 +151,7 @@ async fn find(ctx: Ctx, path: ZonePath) -> Answer {
     ))
 }
 
-async fn find_all(ctx: Ctx) -> Answer {
+async fn find_all(ctx: Ctx) -> HandlerResult {
     let page = page_request(&ctx, &SORT_KEYS, NamedSortKey::CreatedAt, &[])?;
     let limit = page.limit;
     let found = ctx.central(FindAllUpdateKeys { page }).await?.into_inner();
@@ -177,13 +177,13 @@ async fn creators(
     Ok(ctx.central_if_known(FindUpdateKeyCreators { zone_id, ids }).await?.into_inner().into_iter().collect())
 }
 
-async fn show(ctx: Ctx, path: UpdateKeyPath) -> Answer {
+async fn show(ctx: Ctx, path: UpdateKeyPath) -> HandlerResult {
     let key = ctx.central(GetUpdateKey { zone_id: path.zone_id, id: path.update_key_id }).await?;
     let creators = creators(&ctx, key.zone_id, std::slice::from_ref(&key)).await?;
     Ok(json(&mut HttpResponse::Ok(), &View::of(&key, creators.get(&key.id), &ctx.base)))
 }
 
-async fn delete(ctx: Ctx, path: UpdateKeyPath) -> Answer {
+async fn delete(ctx: Ctx, path: UpdateKeyPath) -> HandlerResult {
     ctx.central(DeleteUpdateKey { zone_id: path.zone_id, id: path.update_key_id }).await?;
     Ok(HttpResponse::NoContent().finish())
 }
