@@ -10,7 +10,7 @@ use crate::clock::Clock;
 use crate::config::{Config, DatabaseUrl};
 use crate::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
 use crate::domain::service::database::{DatabaseState, DatabaseUser, Mismatch, Timeline};
-use crate::domain::service::standing::Answers;
+use crate::domain::service::standing::ComparisonResult;
 use crate::store::repo::admin::{deployment, statuses};
 use crate::store::repo::identity;
 use crate::store::{Store, StoreError};
@@ -53,8 +53,8 @@ impl Comparison {
     }
 
     /// Compares `own`, whose state it reads, with the centrals that answer.
-    pub(super) async fn run(&self, own: &DatabaseUser) -> Answers {
-        let mut answers = Answers::default();
+    pub(super) async fn run(&self, own: &DatabaseUser) -> ComparisonResult {
+        let mut answers = ComparisonResult::default();
         for answer in futures::future::join_all([(); CALLS].map(|()| self.ask(&self.central))).await {
             let compared = match answer {
                 Ok(central) if central.instance.is_some() && central.instance == own.instance => continue,

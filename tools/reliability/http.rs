@@ -1,6 +1,6 @@
 //! A keep-alive API client that returns failures as values.
 //!
-//! Invariant: a request is sent once. Without a response it is [`Answer::Lost`] and is not retried.
+//! Invariant: a request is sent once. Without a response it is [`CallOutcome::Lost`] and is not retried.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -17,7 +17,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 const IDLE: Duration = Duration::from_secs(4);
 
 #[derive(Debug, Clone)]
-pub(crate) enum Answer {
+pub(crate) enum CallOutcome {
     Response {
         status: u16,
         retry_after: bool,
@@ -41,7 +41,7 @@ impl Client {
         Self { api, idle: Mutex::default() }
     }
 
-    pub(crate) async fn send(&self, method: &str, path: &str, body: Option<&Value>) -> Answer {
+    pub(crate) async fn send(&self, method: &str, path: &str, body: Option<&Value>) -> CallOutcome {
         let body = body.map(Value::to_string).unwrap_or_default();
         let request = format!(
             "{method} {path} HTTP/1.1\r\nHost: {}\r\nX-Auth-Project-ID: load\r\nX-Roles: member,reader\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
@@ -50,15 +50,15 @@ impl Client {
         );
         match timeout(TIMEOUT, self.exchange(request.as_bytes())).await {
             Ok(Ok(answer)) => answer,
-            Ok(Err(_)) => Answer::Lost,
-            Err(_) => Answer::Hung,
+            Ok(Err(_)) => CallOutcome::Lost,
+            Err(_) => CallOutcome::Hung,
         }
     }
 
     /// A GET that must return 200.
     pub(crate) async fn get(&self, path: &str) -> anyhow::Result<Value> {
         match self.send("GET", path, None).await {
-            Answer::Response { status: 200, body, .. } => Ok(body),
+            CallOutcome::Response { status: 200, body, .. } => Ok(body),
             other => anyhow::bail!("GET {path}: {other:?}"),
         }
     }
@@ -84,7 +84,7 @@ impl Client {
         std::iter::from_fn(|| idle.pop()).find(|(_, since)| since.elapsed() < IDLE).map(|(stream, _)| stream)
     }
 
-    async fn exchange(&self, request: &[u8]) -> anyhow::Result<Answer> {
+    async fn exchange(&self, request: &[u8]) -> anyhow::Result<CallOutcome> {
         let mut stream = match self.connection() {
             Some(stream) => stream,
             None => TcpStream::connect(self.api).await?,
@@ -112,7 +112,7 @@ impl Client {
         if length.is_some() && header("connection:") != Some("close") {
             self.idle.lock().push((stream, Instant::now()));
         }
-        Ok(Answer::Response {
+        Ok(CallOutcome::Response {
             status,
             retry_after,
             body: serde_json::from_slice(&received).unwrap_or(Value::Null),

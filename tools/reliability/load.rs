@@ -13,7 +13,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::http::{Answer, Client};
+use crate::http::{CallOutcome, Client};
 use crate::oracle::{Change, Oracle, Verdict};
 
 /// More than ten seconds of unanswered changes.
@@ -143,10 +143,10 @@ impl Load {
         &self,
         change: &Change,
         path: &str,
-        answer: Answer,
+        answer: CallOutcome,
     ) -> (Verdict, Option<String>, Option<String>) {
         match answer {
-            Answer::Response { status: 202, body, .. } => {
+            CallOutcome::Response { status: 202, body, .. } => {
                 let id = body["id"].as_str().map(str::to_owned);
                 let status_path = match change {
                     Change::CreateZone { .. } => id.as_ref().map(|id| format!("/v2/zones/{id}")),
@@ -156,7 +156,7 @@ impl Load {
                 };
                 (Verdict::Done(id), None, status_path)
             }
-            Answer::Response { status, retry_after, body } if status >= 500 => {
+            CallOutcome::Response { status, retry_after, body } if status >= 500 => {
                 // HAProxy's error pages are not JSON.
                 if status == 503 && !retry_after && !body.is_null() {
                     self.wrong.lock().push(format!("a 503 without Retry-After: {body}"));
@@ -164,12 +164,12 @@ impl Load {
                 let kind = body["type"].as_str().unwrap_or("HAProxy");
                 (Verdict::Unclear, Some(format!("{status} {kind}")), None)
             }
-            Answer::Response { status, body, .. } => {
+            CallOutcome::Response { status, body, .. } => {
                 self.wrong.lock().push(format!("{status} for {change:?}: {body}"));
                 (Verdict::Unclear, Some(status.to_string()), None)
             }
-            Answer::Lost => (Verdict::Unclear, Some(String::from("connection lost")), None),
-            Answer::Hung => {
+            CallOutcome::Lost => (Verdict::Unclear, Some(String::from("connection lost")), None),
+            CallOutcome::Hung => {
                 self.wrong.lock().push(format!("no answer at all for {change:?}"));
                 (Verdict::Unclear, Some(String::from("no answer")), None)
             }
@@ -187,7 +187,7 @@ impl Load {
             if self.restores() != restores {
                 return None;
             }
-            if let Answer::Response { status: 200, body, .. } = self.client.send("GET", path, None).await
+            if let CallOutcome::Response { status: 200, body, .. } = self.client.send("GET", path, None).await
                 && body["status"] == "ACTIVE"
             {
                 break;

@@ -10,7 +10,7 @@ use serde_json::json;
 use tokio::time::{Instant, interval, sleep};
 
 use crate::cluster::Cluster;
-use crate::http::{Answer, Client};
+use crate::http::{CallOutcome, Client};
 use crate::report::spread;
 
 /// Zones that the changes are spread over.
@@ -86,7 +86,7 @@ async fn create_zones(client: &Arc<Client>) -> anyhow::Result<Vec<(String, Strin
         let name = format!("zone{number}.example.");
         let body = json!({"name": name, "email": "admin@example.org"});
         match client.send("POST", "/v2/zones", Some(&body)).await {
-            Answer::Response { status: 202, body, .. } => {
+            CallOutcome::Response { status: 202, body, .. } => {
                 zones.push((body["id"].as_str().unwrap_or_default().to_owned(), name));
             }
             other => anyhow::bail!("{name}: {other:?}"),
@@ -100,7 +100,7 @@ async fn post(client: &Client, (id, zone): &(String, String), label: &str) -> an
     let body = json!({"name": format!("{label}.{zone}"), "type": "A", "records": ["192.0.2.1"]});
     let path = format!("/v2/zones/{id}/recordsets");
     match client.send("POST", &path, Some(&body)).await {
-        Answer::Response { status: 202, body, .. } => {
+        CallOutcome::Response { status: 202, body, .. } => {
             Ok(format!("{path}/{}", body["id"].as_str().unwrap_or_default()))
         }
         other => anyhow::bail!("{label}: {other:?}"),

@@ -17,7 +17,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::cluster::Cluster;
 use crate::events::{enveloped, instance_created, instance_deleted};
-use crate::http::Answer;
+use crate::http::CallOutcome;
 use crate::ledger::{self, Event, Fate, Ledger, ZONE};
 use crate::load::Load;
 use crate::oracle::Zone;
@@ -45,7 +45,7 @@ impl Nova {
     pub(crate) async fn prepare(cluster: &Cluster, load: Arc<Load>) -> anyhow::Result<Arc<Self>> {
         let zone = json!({"name": ZONE, "email": "admin@example.org"});
         let zone_id = match load.client.send("POST", "/v2/zones", Some(&zone)).await {
-            Answer::Response { status: 202, body, .. } => {
+            CallOutcome::Response { status: 202, body, .. } => {
                 body["id"].as_str().context("a zone without an id")?.to_owned()
             }
             other => anyhow::bail!("{ZONE} was not created: {other:?}"),

@@ -19,7 +19,7 @@ use crate::deployment::startup_retry::retry_with_backoff;
 use crate::domain::service::database::{DatabaseUser, Mismatch, Timeline};
 use crate::domain::service::finding::Finding;
 use crate::domain::service::setup::{self, DEPLOYMENT};
-use crate::domain::service::standing::{Answers, Held, Standing};
+use crate::domain::service::standing::{ComparisonResult, Held, Standing};
 use crate::domain::service::{alarm, beacon};
 use crate::health::Condition;
 use crate::store::Store;
@@ -59,7 +59,7 @@ impl Agreement {
 }
 
 impl Watch {
-    async fn ask(&mut self, own: &DatabaseUser) -> Answers {
+    async fn ask(&mut self, own: &DatabaseUser) -> ComparisonResult {
         let mut answers = self.comparison.run(own).await;
         if !self.peers.is_connected() {
             answers.failure = Some(String::from("the broker is unreachable"));

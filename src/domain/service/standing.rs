@@ -8,7 +8,7 @@ use super::database::{Mismatch, Timeline};
 
 /// What the running centrals answered.
 #[derive(Debug, Default)]
-pub(crate) struct Answers {
+pub(crate) struct ComparisonResult {
     /// Another central uses the same database.
     pub(crate) agreement: bool,
     pub(crate) mismatches: Vec<Mismatch>,
@@ -20,7 +20,7 @@ pub(crate) struct Answers {
     pub(crate) timeline: Option<Timeline>,
 }
 
-impl Answers {
+impl ComparisonResult {
     /// True if a central uses this process's database, or has been left behind on its old primary.
     pub(crate) fn proves_own_database(&self) -> bool {
         self.agreement || self.mismatches.iter().any(|one| one.is_on_promoted() == Some(true))
@@ -54,7 +54,7 @@ impl Standing {
     }
 
     /// The standing of a process that has not started its services. [`Self::may_start`] decides when it does.
-    pub(crate) fn before_start(self, answers: &Answers) -> Self {
+    pub(crate) fn before_start(self, answers: &ComparisonResult) -> Self {
         let bars = |one: &&Mismatch| {
             one.is_on_promoted() != Some(true) && (self.has_central || !one.central_looks_stray())
         };
@@ -70,13 +70,13 @@ impl Standing {
     /// A process that holds back may not. Nor may one whose comparison failed, because the central that was silent may
     /// use another database, unless another central has agreed. Without the broker a further comparison would fail too,
     /// so the process starts and compares later.
-    pub(crate) fn may_start(&self, answers: &Answers, is_broker_connected: bool) -> bool {
+    pub(crate) fn may_start(&self, answers: &ComparisonResult, is_broker_connected: bool) -> bool {
         let is_conclusive = answers.agreement || answers.failure.is_none();
         self.held == Held::Nothing && (is_conclusive || !is_broker_connected)
     }
 
     /// The standing of a process whose services have started.
-    pub(crate) fn while_running(self, answers: &Answers) -> Self {
+    pub(crate) fn while_running(self, answers: &ComparisonResult) -> Self {
         let loses = |one: &&Mismatch| match (self.has_central, self.held) {
             (true, Held::Nothing) => one.must_give_way(),
             _ => one.is_on_promoted() != Some(true),
@@ -104,7 +104,7 @@ impl Standing {
     }
 
     /// Without another central, only some may go on. Otherwise a stray would take over during every restart.
-    fn may_resume(&self, answers: &Answers) -> bool {
+    fn may_resume(&self, answers: &ComparisonResult) -> bool {
         let is_over = |last: &Mismatch| {
             last.may_take_over()
                 || last.has_caught_up(answers.timeline.as_ref())
@@ -136,7 +136,7 @@ mod tests {
     }
 
     /// An older central with as many zones, on the database `id` at `location`. This process has the database `a`.
-    fn other(id: &str, location: &str, timelines: Option<(u32, u32)>) -> Answers {
+    fn other(id: &str, location: &str, timelines: Option<(u32, u32)>) -> ComparisonResult {
         let user = |id: &str, location: &str, seconds| DatabaseUser {
             instance: Some(InstanceId::random()),
             host: String::from("host"),
@@ -156,16 +156,21 @@ mod tests {
         )
         .unwrap();
         let (own, theirs) = timelines.map(|(own, theirs)| (timeline(own), timeline(theirs))).unzip();
-        Answers { mismatches: vec![mismatch.with_timelines(own, theirs)], ..Answers::default() }
+        ComparisonResult {
+            mismatches: vec![mismatch.with_timelines(own, theirs)],
+            ..ComparisonResult::default()
+        }
     }
 
-    fn answers(event: &str) -> Answers {
+    fn answers(event: &str) -> ComparisonResult {
         match event {
-            "agrees" => Answers { agreement: true, ..Answers::default() },
-            "silent" => Answers { failure: Some(String::from("timeout")), ..Answers::default() },
-            "alone-on-1" => Answers { timeline: Some(timeline(1)), ..Answers::default() },
-            "alone-on-2" => Answers { timeline: Some(timeline(2)), ..Answers::default() },
-            "long-alone" => Answers { is_long_alone: true, ..answers("alone-on-1") },
+            "agrees" => ComparisonResult { agreement: true, ..ComparisonResult::default() },
+            "silent" => {
+                ComparisonResult { failure: Some(String::from("timeout")), ..ComparisonResult::default() }
+            }
+            "alone-on-1" => ComparisonResult { timeline: Some(timeline(1)), ..ComparisonResult::default() },
+            "alone-on-2" => ComparisonResult { timeline: Some(timeline(2)), ..ComparisonResult::default() },
+            "long-alone" => ComparisonResult { is_long_alone: true, ..answers("alone-on-1") },
             "local-test" => other("a", LOCAL, Some((2, 1))),
             "stranger" => other("b", "other", None),
             "moved" => other("a", "other", None),
@@ -219,7 +224,7 @@ mod tests {
             (Held::All, false, true, false, false),
         ] {
             let failure = has_failed.then(|| String::from("timeout"));
-            let answers = Answers { agreement, failure, ..Answers::default() };
+            let answers = ComparisonResult { agreement, failure, ..ComparisonResult::default() };
             let standing = Standing { held, ..Standing::new(true) };
             assert_eq!(
                 standing.may_start(&answers, is_broker_connected),

@@ -76,12 +76,12 @@ impl Step {
 
 /// The result of a statement.
 #[derive(Debug)]
-pub(super) enum Answer {
+pub(super) enum StatementResult {
     Changed(u64),
     Found(Vec<tokio_postgres::Row>),
 }
 
-impl Answer {
+impl StatementResult {
     pub(super) const fn changed(&self) -> u64 {
         match self {
             Self::Changed(count) => *count,
@@ -187,9 +187,12 @@ async fn prepare_one(connection: &Object, sql: &str) -> Result<Statement, Error>
 }
 
 /// Sends all statements and waits for every response.
-pub(super) async fn run(connection: &Object, prepared: Vec<Prepared<'_>>) -> Result<Vec<Answer>, Failed> {
-    let answers = join_all(send(connection, &prepared)).await;
-    answers
+pub(super) async fn run(
+    connection: &Object,
+    prepared: Vec<Prepared<'_>>,
+) -> Result<Vec<StatementResult>, Failed> {
+    let results = join_all(send(connection, &prepared)).await;
+    results
         .into_iter()
         .enumerate()
         .map(|(at, answer)| answer.map_err(|error| Failed::Step(at, error)))
@@ -208,8 +211,8 @@ pub(super) async fn commit(
     let sql = if surely_writes { "COMMIT" } else { CHECK_AND_COMMIT };
     let steps = join_all(send(connection, &prepared));
     // `join` polls in argument order, so COMMIT is sent last.
-    let (answers, committed) = join(steps, connection.simple_query(sql)).await;
-    for (at, answer) in answers.into_iter().enumerate() {
+    let (results, committed) = join(steps, connection.simple_query(sql)).await;
+    for (at, answer) in results.into_iter().enumerate() {
         match answer {
             Ok(_) => {}
             // The server rejected the statement, so nothing was committed.
@@ -229,14 +232,14 @@ pub(super) async fn commit(
 fn send<'c>(
     connection: &'c Object,
     prepared: &'c [Prepared<'_>],
-) -> impl Iterator<Item = BoxFuture<'c, Result<Answer, Error>>> {
+) -> impl Iterator<Item = BoxFuture<'c, Result<StatementResult, Error>>> {
     prepared.iter().map(move |Prepared { statement, step }| -> BoxFuture<'c, _> {
         Box::pin(async move {
             let args: Vec<_> = step.args.iter().map(|value| value as &(dyn ToSql + Sync)).collect();
             if step.has_rows {
-                connection.query(statement, &args).await.map(Answer::Found)
+                connection.query(statement, &args).await.map(StatementResult::Found)
             } else {
-                connection.execute(statement, &args).await.map(Answer::Changed)
+                connection.execute(statement, &args).await.map(StatementResult::Changed)
             }
         })
     })

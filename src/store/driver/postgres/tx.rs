@@ -19,7 +19,7 @@ use futures::future::{BoxFuture, try_join};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_postgres::Error;
 
-use super::batch::{self, Answer, Failed, Step};
+use super::batch::{self, Failed, StatementResult, Step};
 use super::connect::{Connector, by_keys};
 use super::copy;
 use super::readers::Readers;
@@ -103,12 +103,12 @@ impl PostgresTx {
     }
 
     /// Sends the deferred statements followed by `steps`, and returns the results of `steps`.
-    async fn run(&mut self, steps: Vec<Step>) -> Result<Vec<Answer>, StoreError> {
+    async fn run(&mut self, steps: Vec<Step>) -> Result<Vec<StatementResult>, StoreError> {
         let connector = Arc::clone(&self.connector);
         connector.watch(self.exchange(steps)).await
     }
 
-    async fn exchange(&mut self, steps: Vec<Step>) -> Result<Vec<Answer>, StoreError> {
+    async fn exchange(&mut self, steps: Vec<Step>) -> Result<Vec<StatementResult>, StoreError> {
         if self.doomed.is_some() {
             return Err(StoreError::Statement { reason: "transaction has already failed".into() });
         }
@@ -147,7 +147,7 @@ impl PostgresTx {
             };
             if read_only {
                 let run = async { batch::run(connection, batch::prepare(connection, &all).await?).await };
-                try_join(begin, run).await.map(|((), answers)| answers)
+                try_join(begin, run).await.map(|((), results)| results)
             } else {
                 let ((), prepared) = try_join(begin, batch::prepare(connection, &all)).await?;
                 batch::run(connection, prepared).await
@@ -156,7 +156,7 @@ impl PostgresTx {
         .await;
         self.busy = false;
         match outcome {
-            Ok(mut answers) => Ok(answers.split_off(before.min(answers.len()))),
+            Ok(mut results) => Ok(results.split_off(before.min(results.len()))),
             Err(failed) => {
                 let error = self.error_of(failed, &all);
                 self.doomed = Some(error.clone());
@@ -224,7 +224,7 @@ impl PostgresTx {
 }
 
 /// Runs read-only statements on a shared connection.
-async fn run_shared(connection: &Object, steps: &[Step]) -> Result<Vec<Answer>, StoreError> {
+async fn run_shared(connection: &Object, steps: &[Step]) -> Result<Vec<StatementResult>, StoreError> {
     let run = async { batch::run(connection, batch::prepare(connection, steps).await?).await };
     run.await.map_err(|failed| failed.into_store_error(steps, Mode::Read))
 }
@@ -276,16 +276,16 @@ impl Tx for PostgresTx {
         queries: Vec<(Cow<'static, str>, Vec<Value>)>,
     ) -> BoxFuture<'_, Result<Vec<Vec<Row>>, StoreError>> {
         Box::pin(async move {
-            let mut answers = Vec::with_capacity(queries.len());
+            let mut results = Vec::with_capacity(queries.len());
             let mut steps = queries.into_iter().map(|(sql, args)| Step::query(sql, args));
             loop {
                 let some: Vec<Step> = steps.by_ref().take(MAX_DEFERRED / 2).collect();
                 if some.is_empty() {
                     break;
                 }
-                answers.extend(self.run(some).await?);
+                results.extend(self.run(some).await?);
             }
-            let rows: Result<Vec<Vec<Row>>, Error> = answers.into_iter().map(Answer::rows).collect();
+            let rows: Result<Vec<Vec<Row>>, Error> = results.into_iter().map(StatementResult::rows).collect();
             rows.map_err(|error| {
                 let error = StoreError::Statement { reason: error.to_string() };
                 self.doom(error.clone());
@@ -300,8 +300,8 @@ impl Tx for PostgresTx {
         args: Vec<Value>,
     ) -> BoxFuture<'_, Result<u64, StoreError>> {
         Box::pin(async move {
-            let answers = self.run(vec![Step::execute(sql, args)]).await?;
-            Ok(answers.first().map_or(0, Answer::changed))
+            let results = self.run(vec![Step::execute(sql, args)]).await?;
+            Ok(results.first().map_or(0, StatementResult::changed))
         })
     }
 

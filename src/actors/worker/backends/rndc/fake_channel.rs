@@ -12,7 +12,7 @@ use super::{Key, Reply};
 
 pub(crate) const SECRET: &str = "MTIzNDU2Nzg5MGFiY2RlZg==";
 
-type Answer = dyn Fn(&str) -> Reply + Send + Sync;
+type CommandHandler = dyn Fn(&str) -> Reply + Send + Sync;
 
 /// Stops listening when dropped.
 pub(crate) struct FakeChannel {
@@ -26,7 +26,7 @@ impl FakeChannel {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let commands = Arc::new(Mutex::new(Vec::new()));
-        let (log, answer) = (Arc::clone(&commands), Arc::new(answer) as Arc<Answer>);
+        let (log, answer) = (Arc::clone(&commands), Arc::new(answer) as Arc<CommandHandler>);
         let task = tokio::spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
@@ -52,7 +52,7 @@ impl Drop for FakeChannel {
     }
 }
 
-async fn serve(mut stream: TcpStream, log: Arc<Mutex<Vec<String>>>, answer: Arc<Answer>) {
+async fn serve(mut stream: TcpStream, log: Arc<Mutex<Vec<String>>>, answer: Arc<CommandHandler>) {
     let key = Key::new("fake", "hmac-sha256", SECRET).unwrap();
     let read = async |stream: &mut TcpStream| {
         let length = stream.read_u32().await.ok()?;
