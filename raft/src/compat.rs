@@ -10,11 +10,17 @@ pub(crate) mod root {
 }
 
 pub(crate) mod cluster {
-    pub use crate::cluster::{FormatVersions as Shapes, admin::operation, storage::disk};
+    pub use crate::cluster::{
+        FormatVersions as Shapes, OperationOutcome as Operated, admin::operation, storage::disk,
+    };
 }
 
 pub(crate) mod types {
     pub use crate::cluster::types::BatchReply as Answer;
+}
+
+pub(crate) mod operation {
+    pub use crate::cluster::admin::operation::OperationOutcome as Operated;
 }
 
 impl Node {

@@ -7,7 +7,7 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 use ordain::config::CoordinatorKind;
 use ordain::config::designate::Needs;
-use ordain::deployment::operator::{GroupLine, Operated, Operation, Operator, Overview};
+use ordain::deployment::operator::{GroupLine, Operation, OperationOutcome, Operator, Overview};
 use serde::Serialize;
 
 use super::Configured;
@@ -142,7 +142,7 @@ impl ClusterCommand {
                 return json(&outcome);
             }
             let leader = match outcome {
-                Operated::Transferred(node) => operator.overview().await.ok().and_then(|overview| {
+                OperationOutcome::Transferred(node) => operator.overview().await.ok().and_then(|overview| {
                     let members = overview.status.members;
                     members.into_iter().find(|member| member.node == node).map(|member| member.peer.name)
                 }),
@@ -154,7 +154,7 @@ impl ClusterCommand {
         })
     }
 
-    async fn execute(&self, operator: &Operator) -> anyhow::Result<Operated> {
+    async fn execute(&self, operator: &Operator) -> anyhow::Result<OperationOutcome> {
         let operation = match self {
             Self::Status(_) => Operation::Status,
             Self::Init(_) => return Ok(operator.init().await?),
@@ -174,12 +174,12 @@ impl ClusterCommand {
             }
             Self::Backup(args) => {
                 let outcome = operator.operate(&Operation::Backup).await?;
-                let Operated::Backup(bytes) = &outcome else {
+                let OperationOutcome::Backup(bytes) = &outcome else {
                     anyhow::bail!("unexpected response from the cluster")
                 };
                 std::fs::write(&args.file, bytes)
                     .with_context(|| format!("failed to write {}", args.file.display()))?;
-                return Ok(Operated::Done);
+                return Ok(OperationOutcome::Done);
             }
             Self::Restore(args) => {
                 let backup = std::fs::read(&args.file)
@@ -195,13 +195,15 @@ fn json(value: &impl Serialize) -> anyhow::Result<()> {
     super::print_stdout(format_args!("{}\n", serde_json::to_string_pretty(value)?))
 }
 
-fn format_outcome(outcome: &Operated) -> String {
+fn format_outcome(outcome: &OperationOutcome) -> String {
     match outcome {
-        Operated::Done | Operated::Status(_) | Operated::Backup(_) => "done\n".to_owned(),
-        Operated::Initialized(cluster) => format!("cluster {cluster} initialized\n"),
-        Operated::Added(node) => format!("added with id {node}\n"),
-        Operated::Transferred(node) => format!("{node} is now the leader\n"),
-        Operated::Restored(incarnation) => {
+        OperationOutcome::Done | OperationOutcome::Status(_) | OperationOutcome::Backup(_) => {
+            "done\n".to_owned()
+        }
+        OperationOutcome::Initialized(cluster) => format!("cluster {cluster} initialized\n"),
+        OperationOutcome::Added(node) => format!("added with id {node}\n"),
+        OperationOutcome::Transferred(node) => format!("{node} is now the leader\n"),
+        OperationOutcome::Restored(incarnation) => {
             format!("restored: tokens now use incarnation {incarnation}\n")
         }
     }

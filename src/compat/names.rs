@@ -9,6 +9,7 @@ pub use crate::actors::producer::{
 pub use crate::config::ValidationError as Mistake;
 pub use crate::config::files::pool_text::is_secret_option as opens_doors;
 pub use crate::deployment::Dependencies as Edges;
+pub use crate::deployment::operator::OperationOutcome as Operated;
 pub use crate::dns::authority::TransportProtocol as Carrier;
 pub use crate::dns::authority::zone_table::ZoneTable as Catalog;
 #[cfg(feature = "testing")]

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 pub use coordinator::cluster::admin::operation::{
-    GroupLine, LockLine, MemberStatus, Operated, Operation, Status,
+    GroupLine, LockLine, MemberStatus, Operation, OperationOutcome, Status,
 };
 use coordinator::cluster::net::Network;
 use coordinator::cluster::{Call, Identity, Link, LinkError, NodeId, OperateError, Peer, Request, Response};
@@ -15,6 +15,8 @@ use serde::Serialize;
 use thiserror::Error;
 
 use super::{StartError, cluster};
+#[doc(hidden)]
+pub use crate::compat::names::Operated;
 use crate::config::{Config, CoordinatorKind};
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
@@ -114,7 +116,7 @@ impl Operator {
     ///
     /// # Errors
     /// If the cluster rejects it, no node is reachable or the outcome is unknown.
-    pub async fn operate(&self, operation: &Operation) -> Result<Operated, OperatorError> {
+    pub async fn operate(&self, operation: &Operation) -> Result<OperationOutcome, OperatorError> {
         let mut refused = None;
         for (_, peer) in self.statuses_by_recency().await? {
             match self.send(peer, operation.clone(), OPERATION_TIMEOUT).await {
@@ -131,7 +133,7 @@ impl Operator {
     ///
     /// # Errors
     /// See [`Self::operate`]. Also fails if a peer is unreachable or already belongs to a cluster.
-    pub async fn init(&self) -> Result<Operated, OperatorError> {
+    pub async fn init(&self) -> Result<OperationOutcome, OperatorError> {
         let Some((first, others)) = self.peers.split_first() else {
             return Err(OperatorError::Silent { reason: "no node is configured".to_owned() });
         };
@@ -151,7 +153,7 @@ impl Operator {
         let mut status = self.status().await?;
         let leader = status.members.iter().find(|member| Some(member.node) == status.leader);
         if let Some(leader) = leader.filter(|leader| leader.node != status.node)
-            && let Ok(Ok(Operated::Status(better))) =
+            && let Ok(Ok(OperationOutcome::Status(better))) =
                 self.send(&leader.peer.clone(), Operation::Status, QUERY_TIMEOUT).await
         {
             status = *better;
@@ -229,7 +231,7 @@ impl Operator {
         let (mut found, mut unreachable) = (Vec::new(), "no node is configured".to_owned());
         for (answer, peer) in futures::future::join_all(requests).await.into_iter().zip(&self.peers) {
             match answer {
-                Ok(Ok(Operated::Status(status))) => found.push((*status, peer)),
+                Ok(Ok(OperationOutcome::Status(status))) => found.push((*status, peer)),
                 Ok(Ok(_)) => unreachable = "unexpected response from a node".to_owned(),
                 Ok(Err(error)) => unreachable = error.to_string(),
                 Err(error) => unreachable = error.to_string(),
@@ -260,7 +262,7 @@ impl Operator {
         peer: &Peer,
         operation: Operation,
         limit: Duration,
-    ) -> Result<Result<Operated, OperateError>, OperatorError> {
+    ) -> Result<Result<OperationOutcome, OperateError>, OperatorError> {
         let call = Call { cluster: None, from: None, to: None, request: Request::Operate(operation) };
         match self.network.call(peer, call, limit).await {
             Ok(Response::Operated(outcome)) => Ok(outcome),
@@ -296,7 +298,7 @@ mod tests {
     use super::*;
 
     /// Retries the operation until there is a leader that reaches all members.
-    async fn operate_with_retry(node: &Node, operation: Operation) -> Operated {
+    async fn operate_with_retry(node: &Node, operation: Operation) -> OperationOutcome {
         let attempts = async {
             loop {
                 match node.operate(operation.clone()).await {
@@ -328,7 +330,7 @@ mod tests {
             assert!(ambiguous.contains(&fresh.id().to_string()), "{ambiguous}");
         }
         let replace = Operation::Replace { dead: dead.id(), peer };
-        assert_eq!(operator.operate(&replace).await.unwrap(), Operated::Added(fresh.id()));
+        assert_eq!(operator.operate(&replace).await.unwrap(), OperationOutcome::Added(fresh.id()));
         assert_eq!(operator.member("other").await.unwrap(), fresh.id());
         first.stop().await;
         fresh.stop().await;

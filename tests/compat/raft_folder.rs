@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use coordinator::cluster::{
-    Call, Folder, Link, LinkError, Node, Operated, Operation, Peer, Response, Status, Timing,
+    Call, Folder, Link, LinkError, Node, Operation, OperationOutcome, Peer, Response, Status, Timing,
 };
 use coordinator::{Coordinator as _, LockName, Terms, Token};
 use serde_json::{Value, json};
@@ -103,7 +103,7 @@ async fn assert_backup_is_restored(release: Release) {
     assert!(next_token(&node, "before").await < token_ceiling(release));
 
     let restored = node.operate(Operation::Restore { backup, floor: None }).await;
-    assert!(matches!(restored, Ok(Operated::Restored(_))), "{restored:?}");
+    assert!(matches!(restored, Ok(OperationOutcome::Restored(_))), "{restored:?}");
     assert!(next_token(&node, "after").await > token_ceiling(release));
     node.stop().await;
 }

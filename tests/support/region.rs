@@ -18,7 +18,9 @@ use std::thread;
 use std::time::Duration;
 
 use coordinator::cluster::net::Network;
-use coordinator::cluster::{Call, Link as _, Operated, Operation, Peer, Remote, Request, Response, Status};
+use coordinator::cluster::{
+    Call, Link as _, Operation, OperationOutcome, Peer, Remote, Request, Response, Status,
+};
 use coordinator::{Client, Coordinator as _, LockName, Terms};
 use ordain::config::designate::Needs;
 use ordain::config::load::Sources;
@@ -314,7 +316,7 @@ impl Region {
         let request = Request::Operate(Operation::Status);
         let call = Call { cluster: None, from: None, to: None, request };
         match self.network.call(&self.peers[asked], call, Duration::from_secs(5)).await {
-            Ok(Response::Operated(Ok(Operated::Status(status)))) => Some(*status),
+            Ok(Response::Operated(Ok(OperationOutcome::Status(status)))) => Some(*status),
             _ => None,
         }
     }

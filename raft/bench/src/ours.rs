@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use coordinator::{
     CoordError, Coordinator, Group, GroupName, LockName, Member, MemberId, Terms,
     cluster::{
-        Call, Folder, Link, Node, NodeId, Operated, Operation, Peer, Remote, Request, Response, Serve,
+        Call, Folder, Link, Node, NodeId, OperationOutcome, Operation, Peer, Remote, Request, Response, Serve,
         Status, Timing,
         net::{Network, Secret, Security},
     },
@@ -78,7 +78,7 @@ impl Ours {
         ours
     }
 
-    async fn ask(&self, peer: &Peer, operation: Operation) -> Result<Operated, String> {
+    async fn ask(&self, peer: &Peer, operation: Operation) -> Result<OperationOutcome, String> {
         let call = Call { cluster: None, from: None, to: None, request: Request::Operate(operation) };
         match self.link.call(peer, call, WAIT).await {
             Ok(Response::Operated(Ok(done))) => Ok(done),
@@ -88,7 +88,7 @@ impl Ours {
 
     async fn status(&self, peer: &Peer) -> Option<Status> {
         match self.ask(peer, Operation::Status).await {
-            Ok(Operated::Status(status)) => Some(*status),
+            Ok(OperationOutcome::Status(status)) => Some(*status),
             _ => None,
         }
     }

@@ -26,7 +26,7 @@ mod versions;
 #[doc(hidden)]
 pub use crate::compat::cluster::*;
 
-pub use self::admin::operation::{OperateError, Operated, Operation, Status};
+pub use self::admin::operation::{OperateError, Operation, OperationOutcome, Status};
 pub use self::node::{Node, OpenError};
 pub use self::peer::{Call, Identity, Link, LinkError, Refusal, Request, Response, Serve};
 pub use self::remote::Remote;

@@ -18,7 +18,7 @@ use openraft::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::admin::operation::{OperateError, Operated, Operation};
+use super::admin::operation::{OperateError, Operation, OperationOutcome};
 use super::types::{Batch, BatchReply, ClusterId, NodeId, Peer, TypeConfig, Vote};
 use super::versions::{FormatVersions, Incompatible};
 use crate::{
@@ -144,7 +144,7 @@ pub enum Response {
     /// The request succeeded.
     Done,
     /// To [`Request::Operate`].
-    Operated(Result<Operated, OperateError>),
+    Operated(Result<OperationOutcome, OperateError>),
     /// The request was not executed and never will be.
     Refused(Refusal),
     /// The request may have been executed, or may still be.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::{Nodes, disk::MemoryDisk, net::MemoryNet, within};
 use crate::{
     Coordinator,
-    cluster::{Node, Operated, Operation, Peer, Timing},
+    cluster::{Node, Operation, OperationOutcome, Peer, Timing},
 };
 
 /// A set of simulated machines.
@@ -49,7 +49,7 @@ impl Machines {
         let all = Self::fresh(count, timing).await;
         let peers = all.machines.iter().skip(1).map(|machine| machine.peer.clone()).collect();
         let made = all.node(0).operate(Operation::Init { peers }).await;
-        assert!(matches!(made, Ok(Operated::Initialized(_))), "{made:?}");
+        assert!(matches!(made, Ok(OperationOutcome::Initialized(_))), "{made:?}");
         all.led().await;
         all
     }

@@ -9,7 +9,7 @@ use crate::support::take;
 use coordinator::{
     Client, CoordError, Coordinator as _, CounterError, Group, GroupName, LockName, Member, MemberId, Solo,
     Terms, Token,
-    cluster::{Operated, Operation, Remote, Timing},
+    cluster::{Operation, OperationOutcome, Remote, Timing},
     last_token,
     testing::{LIMIT, Machines},
 };
@@ -148,7 +148,7 @@ async fn tokens_increase_across_solo_to_single_node_migration() {
     let mut machines = Machines::fresh(1, Timing::default()).await;
     machines.node(0).raise_token_floor(before);
     let made = machines.node(0).operate(Operation::Init { peers: Vec::new() }).await;
-    assert!(matches!(made, Ok(Operated::Initialized(_))), "{made:?}");
+    assert!(matches!(made, Ok(OperationOutcome::Initialized(_))), "{made:?}");
     for round in 0..4 {
         let client = machines.node(0).coordinator();
         let lease = take(&client, &FREE).await;

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use coordinator::{
     CoordError, Coordinator as _, CounterError, LockName, Solo, Terms,
-    cluster::{Node, OperateError, Operated, Operation, Peer, Timing},
+    cluster::{Node, OperateError, Operation, OperationOutcome, Peer, Timing},
     last_token,
     testing::{LIMIT, Machines},
 };
@@ -32,7 +32,7 @@ async fn grants(node: &Arc<Node>) {
     granted.await.unwrap().unwrap();
 }
 
-async fn operate(node: &Arc<Node>, operation: Operation) -> Operated {
+async fn operate(node: &Arc<Node>, operation: Operation) -> OperationOutcome {
     timeout(LIMIT, node.operate(operation)).await.unwrap().unwrap()
 }
 
@@ -47,7 +47,7 @@ async fn uninitialized_machines() -> (Machines, Vec<Peer>) {
 async fn begin(
     machines: &Machines,
     peers: &[Peer],
-) -> tokio::task::JoinHandle<Result<Operated, OperateError>> {
+) -> tokio::task::JoinHandle<Result<OperationOutcome, OperateError>> {
     let address = |at: usize| machines.machines.get(at).map(|machine| machine.peer.address.clone()).unwrap();
     let (node, all) = (machines.node(0).clone(), peers.to_vec());
     let begun = tokio::spawn(async move { node.operate(Operation::Init { peers: all }).await });
@@ -77,7 +77,7 @@ async fn bootstrap_resumes_after_initiator_crash() {
     machines.start(0).await;
     assert!(machines.node(0).is_bootstrapping() && machines.node(0).identity().cluster == claimed);
     let made = operate(machines.node(0), Operation::Init { peers }).await;
-    assert_eq!(Some(made), claimed.map(Operated::Initialized));
+    assert_eq!(Some(made), claimed.map(OperationOutcome::Initialized));
     machines.led().await;
     grants(machines.node(1)).await;
     assert!((0..3).all(|at| machines.node(at).is_member() && !machines.node(at).is_bootstrapping()));

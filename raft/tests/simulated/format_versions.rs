@@ -20,7 +20,7 @@ use std::{
 use coordinator::{
     Epoch, Group, GroupName, Index, LockName, LockStatus, Member, MemberId, SessionId, WatchEvent,
     cluster::{
-        ClusterId, FormatVersions, Identity, OperateError, Operated, Peer, Refusal, Request,
+        ClusterId, FormatVersions, Identity, OperateError, OperationOutcome, Peer, Refusal, Request,
         types::{BatchReply, LogId, NodeId, SCHEMA as FRAMES, TypeConfig, Vote},
     },
     command::{self, Command, Entry, Opening, Reply, Spoken},
@@ -89,7 +89,7 @@ fn types() -> Lines {
         .with::<BatchReply>()
         .with::<(u16, State)>()
         .with::<Identity>()
-        .with::<Result<Operated, OperateError>>()
+        .with::<Result<OperationOutcome, OperateError>>()
         .with::<Refusal>()
         .with::<WatchEvent>()
         .with::<LockStatus>();

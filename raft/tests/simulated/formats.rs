@@ -19,8 +19,8 @@ use coordinator::{
     Coordinator as _, Epoch, Group, GroupName, Index, LockName, LockStatus, Member, MemberId, Replica as _,
     SessionId, Terms, Token, WatchEvent,
     cluster::{
-        Batch, Call, ClusterId, Folder, Identity, Link, LinkError, Node, Operated, Operation, Peer, Refusal,
-        Request, Response, Timing,
+        Batch, Call, ClusterId, Folder, Identity, Link, LinkError, Node, Operation, OperationOutcome, Peer,
+        Refusal, Request, Response, Timing,
         types::{BatchReply, LogId, Vote},
     },
     command::{Command, Entry, Opening, Reply},
@@ -153,7 +153,7 @@ fn responses() -> Vec<Response> {
         Response::State(Box::new(Snapshot::from(state()))),
         Response::Identity(identity),
         Response::Done,
-        Response::Operated(Ok(Operated::Added(78))),
+        Response::Operated(Ok(OperationOutcome::Added(78))),
         Response::Refused(Refusal::NotLeader { leader: Some((77, peer())) }),
         Response::Unknown("reason".to_owned()),
         Response::News {

@@ -2,7 +2,7 @@
 
 use crate::support::{operate, others, token, until, voters};
 use coordinator::{
-    cluster::{OperateError, Operated, Operation},
+    cluster::{OperateError, Operation, OperationOutcome},
     testing::Machines,
 };
 
@@ -15,7 +15,7 @@ async fn follower_address_can_be_updated() {
     machines.machines[moved].peer.address = "elsewhere:1".to_owned();
     machines.start(moved).await;
     let (id, peer) = (machines.node(moved).id(), machines.machines[moved].peer.clone());
-    assert_eq!(operate(machines.node(leader), Operation::Add { peer }).await, Operated::Added(id));
+    assert_eq!(operate(machines.node(leader), Operation::Add { peer }).await, OperationOutcome::Added(id));
     let status = machines.node(leader).status();
     assert_eq!((voters(&status), status.members.len()), (3, 3), "{status:?}");
     // With one of three nodes down, the quorum needs the moved node.
@@ -32,7 +32,10 @@ async fn leader_updates_its_own_address() {
     machines.start(0).await;
     machines.led().await;
     let (node, peer) = (machines.node(0), machines.machines[0].peer.clone());
-    assert_eq!(operate(node, Operation::Add { peer: peer.clone() }).await, Operated::Added(node.id()));
+    assert_eq!(
+        operate(node, Operation::Add { peer: peer.clone() }).await,
+        OperationOutcome::Added(node.id())
+    );
     assert_eq!(node.status().members[0].peer, peer);
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::support::{LOCK, acquire, eager, operate, others, token, until, voters};
 use coordinator::{
     CoordError, Coordinator as _, LockName, Lost, Terms, Token,
-    cluster::{Call, OperateError, Operated, Operation, Request, Response, Serve as _, Timing},
+    cluster::{Call, OperateError, Operation, OperationOutcome, Request, Response, Serve as _, Timing},
     testing::{LIMIT, Machines},
 };
 use tokio::time::{Instant, sleep, timeout};
@@ -155,14 +155,14 @@ async fn leadership_transfer_is_fast_and_keeps_leases() {
             let id = machines.node(to).id();
             let since = Instant::now();
             let done = operate(machines.node(0), Operation::TransferLeader { to: Some(id) }).await;
-            assert_eq!(done, Operated::Transferred(id));
+            assert_eq!(done, OperationOutcome::Transferred(id));
             assert!(since.elapsed() < Duration::from_millis(900), "{:?}", since.elapsed());
             assert_eq!(machines.led().await, to);
         }
         assert!(held.is_safe(Instant::now()));
         let leader = machines.led().await;
         let any = operate(machines.node(leader), Operation::TransferLeader { to: None }).await;
-        assert_ne!(any, Operated::Transferred(machines.node(leader).id()));
+        assert_ne!(any, OperationOutcome::Transferred(machines.node(leader).id()));
     }
 }
 
@@ -175,7 +175,7 @@ async fn cluster_grows_from_one_node_and_replaces_dead_node() {
         let peer = machines.machines[number].peer.clone();
         let added = operate(machines.node(0), Operation::Add { peer }).await;
         let id = machines.node(number).id();
-        assert_eq!(added, Operated::Added(id));
+        assert_eq!(added, OperationOutcome::Added(id));
         operate(machines.node(0), Operation::Promote { node: id }).await;
     }
     assert_eq!(voters(&machines.node(0).status()), 3);
@@ -192,7 +192,7 @@ async fn cluster_grows_from_one_node_and_replaces_dead_node() {
     assert_ne!(fresh, dead_id);
     let replaced =
         operate(machines.node(leader), Operation::Replace { dead: dead_id, peer: dead_peer }).await;
-    assert_eq!(replaced, Operated::Added(fresh));
+    assert_eq!(replaced, OperationOutcome::Added(fresh));
     let status = machines.node(leader).status();
     assert_eq!((voters(&status), status.members.len()), (3, 3), "{status:?}");
     assert!(token(machines.node(dead)).await > last);
@@ -217,7 +217,7 @@ async fn learner_serves_requests_until_removed() {
     let first = token(learner).await;
     assert!(token(machines.node(0)).await > first);
     let gone = operate(machines.node(0), Operation::Remove { node: learner.id() }).await;
-    assert_eq!(gone, Operated::Done);
+    assert_eq!(gone, OperationOutcome::Done);
     // A removed node would never see its grant, so it refuses the request.
     let refused = learner.coordinator().acquire(&LOCK, Terms::at_once()).await;
     let Err(CoordError::Unavailable { reason }) = refused else { panic!("{refused:?}") };
@@ -269,7 +269,9 @@ async fn concurrent_inits_create_at_most_one_cluster() {
 async fn restored_cluster_outranks_all_earlier_tokens() {
     let old = Machines::cluster(3).await;
     let held = acquire(old.node(0)).await;
-    let Operated::Backup(backup) = operate(old.node(1), Operation::Backup).await else { panic!("a backup") };
+    let OperationOutcome::Backup(backup) = operate(old.node(1), Operation::Backup).await else {
+        panic!("a backup")
+    };
     let late = held.token();
 
     let new = Machines::cluster(3).await;
@@ -280,14 +282,14 @@ async fn restored_cluster_outranks_all_earlier_tokens() {
     assert!(matches!(refused, Err(OperateError::BadBackup { .. })), "{refused:?}");
     let alive = acquire(new.node(0)).await;
     let restored = operate(new.node(2), Operation::Restore { backup: backup.clone(), floor: None }).await;
-    assert_eq!(restored, Operated::Restored(1));
+    assert_eq!(restored, OperationOutcome::Restored(1));
     // A lease from before the restore cannot be renewed, so its holder stops before the next grant.
     assert!(matches!(timeout(LIMIT, alive.lost()).await.unwrap(), Lost::Expired | Lost::Lapsed));
     let after = token(new.node(1)).await;
     assert!(after > late && after > before && after > alive.token());
 
     let again = operate(new.node(2), Operation::Restore { backup, floor: Some(after) }).await;
-    assert_eq!(again, Operated::Restored(2));
+    assert_eq!(again, OperationOutcome::Restored(2));
     assert!(token(new.node(1)).await > after);
 }
 
@@ -387,7 +389,7 @@ async fn leadership_transfer_picks_live_voter() {
         machines.kill(rest[dead], true).await;
         let alive = machines.node(rest[1 - dead]).id();
         let done = operate(machines.node(leader), Operation::TransferLeader { to: None }).await;
-        assert_eq!(done, Operated::Transferred(alive));
+        assert_eq!(done, OperationOutcome::Transferred(alive));
         assert_eq!(machines.led().await, rest[1 - dead]);
     }
     let mut machines = Machines::cluster(3).await;

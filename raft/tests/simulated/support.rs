@@ -10,7 +10,7 @@ use std::{sync::Arc, time::Duration};
 
 use coordinator::{
     Client, CoordError, Coordinator as _, Lease, LockName, Terms, Token,
-    cluster::{Node, Operated, Operation, Status, Timing},
+    cluster::{Node, Operation, OperationOutcome, Status, Timing},
     testing::{LIMIT, Machines},
 };
 use tokio::time::{sleep, timeout};
@@ -69,7 +69,7 @@ pub(crate) fn others(machines: &Machines, number: usize) -> Vec<usize> {
 }
 
 /// Runs an administrative operation that must succeed.
-pub(crate) async fn operate(node: &Arc<Node>, operation: Operation) -> Operated {
+pub(crate) async fn operate(node: &Arc<Node>, operation: Operation) -> OperationOutcome {
     timeout(LIMIT, node.operate(operation)).await.unwrap().unwrap()
 }
 

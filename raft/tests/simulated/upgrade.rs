@@ -7,8 +7,8 @@ use crate::support::{acquire, eager, until};
 use coordinator::{
     Coordinator as _, Member, MemberId, Token,
     cluster::{
-        Batch, Call, Folder, FormatVersions, JournalError, Node, OpenError, OperateError, Operated,
-        Operation, Peer, Readable, Refusal, Request, Response, Serve as _, Timing,
+        Batch, Call, Folder, FormatVersions, JournalError, Node, OpenError, OperateError, Operation,
+        OperationOutcome, Peer, Readable, Refusal, Request, Response, Serve as _, Timing,
     },
     command::{Command, Spoken},
     machine::State,
@@ -152,7 +152,7 @@ async fn incompatible_node_cannot_join() {
     }
     machines.net.advertise_versions(&peer.address, FormatVersions::OWN);
     let added = machines.node(leader).operate(Operation::Add { peer }).await;
-    assert!(matches!(added, Ok(Operated::Added(_))), "{added:?}");
+    assert!(matches!(added, Ok(OperationOutcome::Added(_))), "{added:?}");
     until_all_use(&machines, NEW).await;
     assert_eq!(machines.net.unreadable(), 0);
 }

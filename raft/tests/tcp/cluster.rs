@@ -7,7 +7,8 @@ use std::{sync::Arc, time::Duration};
 use coordinator::{
     Client, Coordinator, LockName, Replica as _, Terms,
     cluster::{
-        Call, Folder, Link, Node, Operated, Operation, Peer, Remote, Request, Response, Serve, Timing,
+        Call, Folder, Link, Node, Operation, OperationOutcome, Peer, Remote, Request, Response, Serve,
+        Timing,
         net::{Network, Secret, Security, Server},
     },
     testing::Nodes,
@@ -65,7 +66,7 @@ async fn machines() -> Vec<Machine> {
     }
     let peers = machines[1..].iter().map(|machine| machine.peer.clone()).collect();
     let made = machines[0].node.operate(Operation::Init { peers }).await;
-    assert!(matches!(made, Ok(Operated::Initialized(_))), "{made:?}");
+    assert!(matches!(made, Ok(OperationOutcome::Initialized(_))), "{made:?}");
     for machine in &machines {
         timeout(LIMIT, async { while machine.node.catch_up().await.is_err() {} }).await.unwrap();
     }
@@ -164,7 +165,7 @@ async fn status_counts_peers_with_wrong_secret() {
     let friend = network("friend").await;
     let status = call(Request::Operate(Operation::Status));
     match friend.call(&machines[0].peer, status, LIMIT).await.unwrap() {
-        Response::Operated(Ok(Operated::Status(status))) => {
+        Response::Operated(Ok(OperationOutcome::Status(status))) => {
             assert_eq!(status.network.unwrap().refused_secret, 1);
             assert_eq!(status.members.len(), 3);
         }

@@ -16,7 +16,8 @@ use std::{
 use coordinator::{
     Client, CoordError, Coordinator as _, Group, GroupName, LockName, Member, MemberId, Terms,
     cluster::{
-        Call, Folder, Link as _, Node, Operated, Operation, Peer, Remote, Request, Response, Serve, Timing,
+        Call, Folder, Link as _, Node, Operation, OperationOutcome, Peer, Remote, Request, Response, Serve,
+        Timing,
         net::{Network, Secret, Security},
     },
     testing::linear::{self, Recorder, Step},
@@ -112,7 +113,7 @@ async fn found(processes: &[Process]) {
             let request = Request::Operate(Operation::Init { peers: peers.clone() });
             let call = Call { cluster: None, from: None, to: None, request };
             match network.call(&processes[0].peer, call, Duration::from_secs(20)).await {
-                Ok(Response::Operated(Ok(Operated::Initialized(_)))) => return,
+                Ok(Response::Operated(Ok(OperationOutcome::Initialized(_)))) => return,
                 Ok(Response::Operated(Err(error))) => println!("not yet: {error}"),
                 Err(error) => println!("not yet: {error}"),
                 other => panic!("{other:?}"),

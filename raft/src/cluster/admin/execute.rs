@@ -10,7 +10,7 @@ use openraft::ChangeMembers;
 use tokio::time::{Instant, sleep};
 
 use super::backup;
-use super::operation::{OperateError, Operated, Operation};
+use super::operation::{OperateError, Operation, OperationOutcome};
 use crate::cluster::network::CallError;
 use crate::cluster::node::Node;
 use crate::cluster::peer::{Refusal, Request, Response};
@@ -23,7 +23,7 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of entries by which a learner may lag when it is promoted.
 const MAX_PROMOTION_LAG: u64 = 64;
 
-type Outcome = Result<Operated, OperateError>;
+type Outcome = Result<OperationOutcome, OperateError>;
 
 #[expect(clippy::needless_pass_by_value, reason = "passed to `map_err`")]
 pub(crate) fn failed(reason: impl ToString) -> OperateError {
@@ -47,8 +47,8 @@ impl Node {
 
     async fn execute(&self, operation: Operation) -> Outcome {
         match operation {
-            Operation::Init { peers } => self.init(peers).await.map(Operated::Initialized),
-            Operation::Status => Ok(Operated::Status(Box::new(self.status()))),
+            Operation::Init { peers } => self.init(peers).await.map(OperationOutcome::Initialized),
+            Operation::Status => Ok(OperationOutcome::Status(Box::new(self.status()))),
             _ if self.log.summary().cluster.is_none() => Err(OperateError::NoCluster),
             operation => match self.leader() {
                 Some((id, _)) if id == self.id => self.operate_as_leader(operation).await,
@@ -70,16 +70,18 @@ impl Node {
     async fn operate_as_leader(&self, operation: Operation) -> Outcome {
         match operation {
             Operation::Init { .. } | Operation::Status => Err(failed("not a leader operation")),
-            Operation::Add { peer } => self.add(peer).await.map(Operated::Added),
+            Operation::Add { peer } => self.add(peer).await.map(OperationOutcome::Added),
             Operation::Promote { node } => self.promote(node).await,
             Operation::Remove { node } if node == self.id => self.leave().await,
             Operation::Remove { node } => self.remove(node).await,
-            Operation::Replace { dead, peer } => self.replace(dead, peer).await.map(Operated::Added),
-            Operation::TransferLeader { to } => self.transfer(to).await.map(Operated::Transferred),
+            Operation::Replace { dead, peer } => self.replace(dead, peer).await.map(OperationOutcome::Added),
+            Operation::TransferLeader { to } => self.transfer(to).await.map(OperationOutcome::Transferred),
             Operation::Backup => {
                 self.catch_up().await.map_err(failed)?;
                 let cluster = self.log.summary().cluster;
-                backup::write(cluster, self.ledger.look(State::clone)).map(Operated::Backup).map_err(failed)
+                backup::write(cluster, self.ledger.look(State::clone))
+                    .map(OperationOutcome::Backup)
+                    .map_err(failed)
             }
             Operation::Restore { backup, floor } => {
                 let old = backup::read(&backup)?;
@@ -87,7 +89,7 @@ impl Node {
                 let floor = floor.map_or(0, crate::Token::incarnation);
                 let incarnation = old.incarnation().max(now).max(floor).saturating_add(1);
                 self.submit(Command::Incarnate { incarnation }).await.map_err(failed)?;
-                Ok(Operated::Restored(incarnation))
+                Ok(OperationOutcome::Restored(incarnation))
             }
         }
     }
@@ -133,7 +135,7 @@ impl Node {
         self.finish_joint_change().await?;
         let (voters, learners) = self.members();
         if voters.contains(&node) {
-            return Ok(Operated::Done);
+            return Ok(OperationOutcome::Done);
         }
         if !learners.contains(&node) {
             return Err(OperateError::NoSuchMember { node });
@@ -143,7 +145,7 @@ impl Node {
         }
         self.caught_up(node, MAX_PROMOTION_LAG, CATCH_UP_TIMEOUT).await?;
         self.change(ChangeMembers::AddVoterIds([node].into())).await?;
-        Ok(Operated::Done)
+        Ok(OperationOutcome::Done)
     }
 
     async fn remove(&self, node: NodeId) -> Outcome {
@@ -157,7 +159,7 @@ impl Node {
         } else {
             return Err(OperateError::NoSuchMember { node });
         }
-        Ok(Operated::Done)
+        Ok(OperationOutcome::Done)
     }
 
     /// Transfers leadership, then has the new leader remove this node.

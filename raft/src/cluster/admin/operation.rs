@@ -7,35 +7,38 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::net::Counts;
 use crate::cluster::types::{ClusterId, NodeId, Peer};
+#[doc(hidden)]
+pub use crate::compat::operation::*;
 use crate::{Epoch, GroupName, Index, LockName, MemberId, SessionId, Token};
 
 /// An operator command. Any node accepts it and forwards it to the leader if necessary.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Operation {
-    /// Bootstraps a cluster from this node and `peers`, none of which may be in one. Returns [`Operated::Initialized`].
+    /// Bootstraps a cluster from this node and `peers`, none of which may be in one. Returns
+    /// [`OperationOutcome::Initialized`].
     Init {
         /// The other initial members.
         peers: Vec<Peer>,
     },
-    /// Reports the cluster status. Returns [`Operated::Status`].
+    /// Reports the cluster status. Returns [`OperationOutcome::Status`].
     Status,
-    /// Adds a new node as a learner, or updates a member's address. Returns [`Operated::Added`].
+    /// Adds a new node as a learner, or updates a member's address. Returns [`OperationOutcome::Added`].
     Add { peer: Peer },
-    /// Promotes a learner to voter once it has caught up. Returns [`Operated::Done`].
+    /// Promotes a learner to voter once it has caught up. Returns [`OperationOutcome::Done`].
     Promote { node: NodeId },
-    /// Removes a member. Returns [`Operated::Done`].
+    /// Removes a member. Returns [`OperationOutcome::Done`].
     Remove { node: NodeId },
-    /// Replaces a permanently failed member with a new node. Returns [`Operated::Added`].
+    /// Replaces a permanently failed member with a new node. Returns [`OperationOutcome::Added`].
     Replace { dead: NodeId, peer: Peer },
-    /// Transfers leadership to another voter. Returns [`Operated::Transferred`].
+    /// Transfers leadership to another voter. Returns [`OperationOutcome::Transferred`].
     TransferLeader {
         /// The target. `None` picks the reachable voter with the most up-to-date log.
         to: Option<NodeId>,
     },
-    /// Takes a backup of the state machine. Returns [`Operated::Backup`].
+    /// Takes a backup of the state machine. Returns [`OperationOutcome::Backup`].
     Backup,
     /// Starts an incarnation above the backup's. New tokens exceed all tokens of the backed-up cluster, and all
-    /// existing sessions end. Returns [`Operated::Restored`].
+    /// existing sessions end. Returns [`OperationOutcome::Restored`].
     Restore {
         /// The result of [`Operation::Backup`].
         backup: Vec<u8>,
@@ -46,7 +49,8 @@ pub enum Operation {
 
 /// Result of an [`Operation`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Operated {
+#[serde(rename = "Operated")]
+pub enum OperationOutcome {
     /// The change was made, or was already in effect.
     Done,
     /// Id of the new cluster.

@@ -31,7 +31,7 @@ use super::{
     outbox::Outbox,
     tls::{Stream, is_certificate_error},
 };
-use crate::cluster::admin::operation::Operated;
+use crate::cluster::admin::operation::OperationOutcome;
 use crate::cluster::peer::{self, Call, Refusal, Response, Serve};
 use crate::cluster::{ClusterId, Incompatible, NodeId};
 use crate::spawn::spawn_boxed;
@@ -272,7 +272,7 @@ impl Listener {
         };
         let Ok(mut response) = served else { return };
         match &mut response {
-            Response::Operated(Ok(Operated::Status(status))) => {
+            Response::Operated(Ok(OperationOutcome::Status(status))) => {
                 status.network = Some(self.transport.counters.read());
             }
             Response::Refused(Refusal::OtherCluster { .. }) => {

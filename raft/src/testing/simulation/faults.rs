@@ -9,7 +9,7 @@ use super::hosts::{Death, Hosts, peer};
 use super::mutants::Mutant;
 use super::net::Weather;
 use super::rng::SimRng;
-use crate::cluster::{Operated, Operation};
+use crate::cluster::{Operation, OperationOutcome};
 
 /// Size of a wall clock step, in seconds.
 const CLOCK_STEP_SECS: i64 = 3600;
@@ -274,7 +274,7 @@ impl FaultInjector {
                 }
             }
             1 => {
-                if let Some(Operated::Added(node)) =
+                if let Some(OperationOutcome::Added(node)) =
                     self.run_operation(at, Operation::Add { peer: peer(spare) }).await
                 {
                     sleep(self.rng.millis(0..=500)).await;
@@ -283,7 +283,7 @@ impl FaultInjector {
             }
             2 => {
                 let victim = (at + 1) % self.voters;
-                if let Some(Operated::Added(node)) =
+                if let Some(OperationOutcome::Added(node)) =
                     self.run_operation(at, Operation::Add { peer: peer(spare) }).await
                     && self.run_operation(at, Operation::Promote { node }).await.is_some()
                     && let Some(node) = self.hosts.id(victim).await
@@ -303,7 +303,9 @@ impl FaultInjector {
                 }
             }
             _ => {
-                if let Some(Operated::Backup(backup)) = self.run_operation(at, Operation::Backup).await {
+                if let Some(OperationOutcome::Backup(backup)) =
+                    self.run_operation(at, Operation::Backup).await
+                {
                     sleep(self.rng.millis(0..=1000)).await;
                     self.run_operation(at, Operation::Restore { backup, floor: None }).await;
                 }
@@ -311,7 +313,7 @@ impl FaultInjector {
         }
     }
 
-    async fn run_operation(&self, at: usize, operation: Operation) -> Option<Operated> {
+    async fn run_operation(&self, at: usize, operation: Operation) -> Option<OperationOutcome> {
         let done = tokio::time::timeout(OPERATION_TIMEOUT, self.hosts.operate(at, operation)).await;
         done.ok()?.ok()
     }

@@ -20,7 +20,8 @@ use super::world::World;
 use crate::{
     Client, ClockRate, Replica,
     cluster::{
-        Call, Node, NodeId, OperateError, Operated, Operation, Peer, Remote, Request, Serve as _, Timing,
+        Call, Node, NodeId, OperateError, Operation, OperationOutcome, Peer, Remote, Request, Serve as _,
+        Timing,
     },
     testing::MemoryDisk,
 };
@@ -232,7 +233,11 @@ impl Hosts {
     }
 
     /// Runs an operator command on host `at`.
-    pub(super) async fn operate(&self, at: usize, operation: Operation) -> Result<Operated, OperateError> {
+    pub(super) async fn operate(
+        &self,
+        at: usize,
+        operation: Operation,
+    ) -> Result<OperationOutcome, OperateError> {
         let name = format!("{operation:?}").chars().take(60).collect::<String>();
         let down = OperateError::Failed { reason: "no node is running there".to_owned() };
         let node = self.node(at).await.ok_or(down)?;

@@ -32,7 +32,7 @@ pub use self::mutants::Mutant;
 use self::net::Weather;
 use self::rng::SimRng;
 use self::world::World;
-use crate::cluster::{Operated, Operation, Timing};
+use crate::cluster::{Operation, OperationOutcome, Timing};
 use crate::rng::seeded;
 use crate::{Group, GroupName, LockName};
 
@@ -129,7 +129,7 @@ async fn bootstrap(hosts: &Arc<Hosts>, voters: usize) {
     }
     let peers = (1..voters).map(peer).collect();
     let made = hosts.operate(0, Operation::Init { peers }).await;
-    if !matches!(made, Ok(Operated::Initialized(_))) {
+    if !matches!(made, Ok(OperationOutcome::Initialized(_))) {
         hosts.world.trace.violation("L1", format_args!("no cluster could be made: {made:?}"));
     }
 }

@@ -257,7 +257,7 @@ async fn cluster_stays_available_under_garbage() {
     }
     let peers: Vec<Peer> = members.iter().map(|(_, _, peer)| peer.clone()).collect();
     let made = members[0].0.operate(Operation::Init { peers: peers[1..].to_vec() });
-    assert!(matches!(timeout(LIMIT, made).await, Ok(Ok(Operated::Initialized(_)))));
+    assert!(matches!(timeout(LIMIT, made).await, Ok(Ok(OperationOutcome::Initialized(_)))));
     let link = near("c", security(Some(SECRET))).await;
     let client = Client::new(Remote::start(Arc::new(link), peers.clone()));
     let (mut rng, mut bodies) = (StdRng::seed_from_u64(seed()), bodies());

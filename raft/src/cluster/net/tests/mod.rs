@@ -17,7 +17,7 @@ use uuid::Uuid;
 use super::*;
 use crate::{
     Index,
-    cluster::{Operated, Operation, Readable},
+    cluster::{Operation, OperationOutcome, Readable},
 };
 
 /// Timeout for every wait.
@@ -52,7 +52,7 @@ impl Serve for Echo {
         match call.request {
             Request::ReadIndex => Response::Index(Index(1)),
             Request::Operate(Operation::Restore { backup, .. }) => {
-                Response::Operated(Ok(Operated::Backup(backup)))
+                Response::Operated(Ok(OperationOutcome::Backup(backup)))
             }
             Request::Follow { .. } => std::future::pending().await,
             _ => Response::Done,

@@ -117,7 +117,7 @@ async fn old_node_is_rejected_after_format_upgrade() {
     let identify = || call(Request::Identify);
     assert!(matches!(old_build.call(&peer, identify(), LIMIT).await, Ok(Response::Identity(_))));
     let made = timeout(LIMIT, node.operate(Operation::Init { peers: Vec::new() })).await;
-    assert!(matches!(made, Ok(Ok(Operated::Initialized(_)))), "{made:?}");
+    assert!(matches!(made, Ok(Ok(OperationOutcome::Initialized(_)))), "{made:?}");
     let newest = Spoken { entries: crate::command::SCHEMA, states: crate::machine::SCHEMA };
     timeout(LIMIT, async {
         while node.spoken() != newest {

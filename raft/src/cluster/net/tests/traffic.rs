@@ -12,7 +12,7 @@ async fn concurrent_requests_share_one_connection() {
             let length = if n % 50 == 0 { 100_000 } else { n as usize % 7 * 1000 };
             let body = vec![n as u8; length];
             match ask(near, peer, weighing(body.clone())).await {
-                Ok(Response::Operated(Ok(Operated::Backup(back)))) => assert_eq!(back, body),
+                Ok(Response::Operated(Ok(OperationOutcome::Backup(back)))) => assert_eq!(back, body),
                 other => panic!("{other:?}"),
             }
         }
