@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+#[doc(hidden)]
+pub use crate::compat::command::*;
 use crate::{Epoch, Group, GroupName, Index, LockName, Member, SessionId, Token};
 
 /// Newest format version of [`Command`] and [`Reply`]. Increment it with every change; the previous one stays readable.
@@ -82,25 +84,26 @@ pub enum Command {
         incarnation: u16,
     },
     /// Enables format versions that all members support; never downgrades. Since schema 2. Returns [`Reply::Done`].
-    Speak(Spoken),
+    Speak(ActiveVersions),
 }
 
 /// Format versions that a cluster writes: the newest that all its members support.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Spoken {
+#[serde(rename = "Spoken")]
+pub struct ActiveVersions {
     /// Log entry version, at most [`SCHEMA`].
     pub entries: u16,
     /// Snapshot version, at most [`crate::machine::SCHEMA`].
     pub states: u16,
 }
 
-impl Default for Spoken {
+impl Default for ActiveVersions {
     fn default() -> Self {
         Self { entries: 1, states: 1 }
     }
 }
 
-impl Spoken {
+impl ActiveVersions {
     /// Field-wise maximum.
     #[must_use]
     pub fn max_of(self, other: Self) -> Self {

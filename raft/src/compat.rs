@@ -23,6 +23,10 @@ pub(crate) mod operation {
     pub use crate::cluster::admin::operation::OperationOutcome as Operated;
 }
 
+pub(crate) mod command {
+    pub use crate::command::ActiveVersions as Spoken;
+}
+
 impl Node {
     #[doc(hidden)]
     #[must_use]
@@ -33,6 +37,14 @@ impl Node {
     #[doc(hidden)]
     pub fn outrank(&self, floor: Token) {
         self.raise_token_floor(floor);
+    }
+}
+
+impl crate::machine::State {
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn spoken(&self) -> command::Spoken {
+        self.active_versions()
     }
 }
 

@@ -23,7 +23,7 @@ use super::types::{Batch, BatchReply, ClusterId, NodeId, Peer, TypeConfig, Vote}
 use super::versions::{FormatVersions, Incompatible};
 use crate::{
     Index, LockName, LockStatus, WatchEvent,
-    command::{Entry, Spoken},
+    command::{ActiveVersions, Entry},
 };
 
 /// An addressed request from a node or client to a node.
@@ -249,8 +249,8 @@ pub trait Serve: fmt::Debug + Send + Sync + 'static {
     async fn serve(&self, call: Call) -> Response;
 
     /// Format versions that the cluster writes, which every node with a log must support.
-    fn spoken(&self) -> Spoken {
-        Spoken::default()
+    fn spoken(&self) -> ActiveVersions {
+        ActiveVersions::default()
     }
 
     /// Called when `peer` closes an established connection in either direction, which may mean that it has exited.

@@ -14,7 +14,7 @@ use super::{
 use crate::spawn::spawn_boxed;
 use crate::{
     CoordError,
-    command::{Entry, Spoken},
+    command::{ActiveVersions, Entry},
     machine::State,
 };
 
@@ -76,8 +76,8 @@ impl Serve for Node {
         }
     }
 
-    fn spoken(&self) -> Spoken {
-        self.ledger.look(State::spoken)
+    fn spoken(&self) -> ActiveVersions {
+        self.ledger.look(State::active_versions)
     }
 
     fn closed(&self, peer: NodeId) {
@@ -115,8 +115,8 @@ impl Node {
             return Response::Refused(Refusal::Unavailable { reason });
         }
         // Only the leader itself may propose a command in a schema newer than the cluster's current one.
-        let spoken = self.spoken().entries;
-        let is_too_new = |entry: &Entry| entry.schema > spoken || entry.schema != entry.command.schema();
+        let active = self.spoken().entries;
+        let is_too_new = |entry: &Entry| entry.schema > active || entry.schema != entry.command.schema();
         if batch.entries().iter().any(is_too_new) {
             let reason = "not every member reads such a command".to_owned();
             return Response::Refused(Refusal::Unavailable { reason });

@@ -21,7 +21,7 @@ use super::types::{Batch, NodeId, Peer};
 use super::versions::{self, FormatVersions, Incompatible};
 use crate::{
     Replica as _,
-    command::{Command, Spoken},
+    command::{ActiveVersions, Command},
     machine::State,
 };
 
@@ -47,9 +47,11 @@ impl Node {
         let (voters, learners) = self.members();
         let others = voters.union(&learners).filter(|id| **id != self.id);
         let advertised = others.map(|id| self.rpc_client.link().shapes(*id));
-        let Some(next) = versions::next(self.ledger.look(State::spoken), own, advertised) else { return };
+        let Some(next) = versions::next(self.ledger.look(State::active_versions), own, advertised) else {
+            return;
+        };
         let batch = Batch::from_iter([Command::Speak(next).into()]);
-        let Spoken { entries, states } = next;
+        let ActiveVersions { entries, states } = next;
         match self.commit(batch, Instant::now() + self.timing.limit).await {
             Ok(_) => {
                 tracing::info!(
@@ -68,11 +70,11 @@ impl Node {
         let _guard = self.upgrade_lock.lock().await;
         if let Some(own) = self.rpc_client.link().own_shapes() {
             self.catch_up().await.map_err(failed)?;
-            let spoken = self.ledger.look(State::spoken);
+            let active = self.ledger.look(State::active_versions);
             for (id, peer) in nodes.iter().filter(|(id, _)| **id != self.id) {
                 let theirs = self.rpc_client.link().shapes(*id).unwrap_or(FormatVersions::FIRST);
-                if !theirs.can_follow(spoken) {
-                    let why = Incompatible { own, theirs, spoken };
+                if !theirs.can_follow(active) {
+                    let why = Incompatible { own, theirs, spoken: active };
                     tracing::error!(%peer, %why, "refusing to add node with incompatible format versions");
                     return Err(failed(format!("{peer} is of another build: {why}")));
                 }

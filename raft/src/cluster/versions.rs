@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::types::SCHEMA;
 use crate::{
-    command::{self, Spoken},
+    command::{self, ActiveVersions},
     machine,
 };
 
@@ -74,10 +74,10 @@ impl FormatVersions {
     pub const FIRST: Self =
         Self { frames: Readable::new(1, 1), entries: Readable::new(1, 1), states: Readable::new(1, 1) };
 
-    /// Whether a node with these versions can be a member of a cluster that writes `spoken`.
+    /// Whether a node with these versions can be a member of a cluster that writes `active`.
     #[must_use]
-    pub const fn can_follow(&self, spoken: Spoken) -> bool {
-        self.entries.reads(spoken.entries) && self.states.reads(spoken.states)
+    pub const fn can_follow(&self, active: ActiveVersions) -> bool {
+        self.entries.reads(active.entries) && self.states.reads(active.states)
     }
 }
 
@@ -99,24 +99,24 @@ pub struct Incompatible {
     /// Versions that the peer supports.
     pub theirs: FormatVersions,
     /// Versions that the cluster writes, as known to this side.
-    pub spoken: Spoken,
+    pub spoken: ActiveVersions,
 }
 
 /// Returns the versions to upgrade to. `None` if there are no newer ones, or a member has not advertised its own.
 pub(crate) fn next(
-    spoken: Spoken,
+    active: ActiveVersions,
     own: FormatVersions,
     others: impl IntoIterator<Item = Option<FormatVersions>>,
-) -> Option<Spoken> {
-    let mut next = Spoken { entries: own.entries.newest, states: own.states.newest };
+) -> Option<ActiveVersions> {
+    let mut next = ActiveVersions { entries: own.entries.newest, states: own.states.newest };
     for other in others {
         let other = other?;
         next.entries = next.entries.min(other.entries.newest);
         next.states = next.states.min(other.states.newest);
     }
-    let next = next.max_of(spoken);
+    let next = next.max_of(active);
     // Snapshots can record the upgrade only from version 2 on.
-    (next != spoken && next.states >= 2).then_some(next)
+    (next != active && next.states >= 2).then_some(next)
 }
 
 #[cfg(test)]
@@ -144,8 +144,8 @@ mod tests {
 
     #[test]
     fn upgrade_needs_all_members_and_never_reverts() {
-        let (first, own) = (Spoken::default(), shapes((1, 2), (1, 3)));
-        assert_eq!(next(first, own, []), Some(Spoken { entries: 2, states: 3 }), "alone");
+        let (first, own) = (ActiveVersions::default(), shapes((1, 2), (1, 3)));
+        assert_eq!(next(first, own, []), Some(ActiveVersions { entries: 2, states: 3 }), "alone");
         assert_eq!(next(first, own, [Some(own), None]), None, "a member has not advertised yet");
         assert_eq!(
             next(first, own, [Some(own), Some(FormatVersions::FIRST)]),
@@ -153,26 +153,26 @@ mod tests {
             "a member runs an old build"
         );
         let between = shapes((1, 2), (1, 2));
-        let spoken = next(first, own, [Some(own), Some(between)]).unwrap();
-        assert_eq!(spoken, Spoken { entries: 2, states: 2 });
-        assert_eq!(next(spoken, own, [Some(FormatVersions::FIRST)]), None, "no downgrade");
-        assert_eq!(next(spoken, own, [Some(own)]), Some(Spoken { entries: 2, states: 3 }));
+        let active = next(first, own, [Some(own), Some(between)]).unwrap();
+        assert_eq!(active, ActiveVersions { entries: 2, states: 2 });
+        assert_eq!(next(active, own, [Some(FormatVersions::FIRST)]), None, "no downgrade");
+        assert_eq!(next(active, own, [Some(own)]), Some(ActiveVersions { entries: 2, states: 3 }));
     }
 
     #[test]
     fn no_upgrade_unless_snapshots_can_record_it() {
-        assert_eq!(next(Spoken::default(), shapes((1, 2), (1, 1)), []), None);
+        assert_eq!(next(ActiveVersions::default(), shapes((1, 2), (1, 1)), []), None);
     }
 
     #[test]
     fn too_old_or_too_new_build_cannot_follow() {
-        let spoken = Spoken { entries: 2, states: 2 };
-        assert!(shapes((1, 2), (1, 2)).can_follow(spoken) && shapes((2, 3), (2, 2)).can_follow(spoken));
-        assert!(!FormatVersions::FIRST.can_follow(spoken));
-        assert!(!shapes((1, 2), (1, 1)).can_follow(spoken));
-        assert!(!shapes((3, 4), (2, 2)).can_follow(spoken), "a build after the next");
+        let active = ActiveVersions { entries: 2, states: 2 };
+        assert!(shapes((1, 2), (1, 2)).can_follow(active) && shapes((2, 3), (2, 2)).can_follow(active));
+        assert!(!FormatVersions::FIRST.can_follow(active));
+        assert!(!shapes((1, 2), (1, 1)).can_follow(active));
+        assert!(!shapes((3, 4), (2, 2)).can_follow(active), "a build after the next");
         assert!(
-            FormatVersions::OWN.can_follow(Spoken::default()),
+            FormatVersions::OWN.can_follow(ActiveVersions::default()),
             "this build reads the previous build's data"
         );
     }

@@ -20,7 +20,7 @@ use serde::{
 use self::{group::GroupState, lock::LockState, session::SessionState};
 use crate::{
     Epoch, GroupName, Index, LockName, LockStatus, SessionId, Token, View,
-    command::{Command, Ending, Event, Outcome, Refusal, Reply, Spoken},
+    command::{ActiveVersions, Command, Ending, Event, Outcome, Refusal, Reply},
 };
 
 /// Newest format version of [`State`]. Increment it with every change; the previous one stays readable.
@@ -37,7 +37,7 @@ pub struct Snapshot {
 
 impl From<State> for Snapshot {
     fn from(state: State) -> Self {
-        Self { schema: state.spoken.states, state }
+        Self { schema: state.active_versions.states, state }
     }
 }
 
@@ -56,7 +56,7 @@ impl Serialize for Snapshot {
         tuple.serialize_element(&self.schema)?;
         tuple.serialize_element(&self.state)?;
         if self.schema >= 2 {
-            tuple.serialize_element(&self.state.spoken)?;
+            tuple.serialize_element(&self.state.active_versions)?;
         }
         tuple.end()
     }
@@ -81,7 +81,7 @@ impl<'de> Deserialize<'de> for Snapshot {
                 }
                 let mut state: State = parts.next_element()?.ok_or_else(truncated)?;
                 if schema >= 2 {
-                    state.spoken = parts.next_element()?.ok_or_else(truncated)?;
+                    state.active_versions = parts.next_element()?.ok_or_else(truncated)?;
                 }
                 Ok(Snapshot { schema, state })
             }
@@ -102,7 +102,7 @@ pub struct State {
     fenced: Index,
     /// Serialized by [`Snapshot`] since schema 2.
     #[serde(skip)]
-    spoken: Spoken,
+    active_versions: ActiveVersions,
 }
 
 /// The token, epoch and index assigned to one command.
@@ -134,8 +134,8 @@ impl State {
 
     /// Format versions that the cluster writes.
     #[must_use]
-    pub const fn spoken(&self) -> Spoken {
-        self.spoken
+    pub const fn active_versions(&self) -> ActiveVersions {
+        self.active_versions
     }
 
     /// Upper bound of all tokens issued so far.
@@ -233,10 +233,10 @@ impl State {
                 }
                 Ok(Reply::Done)
             }
-            Command::Speak(spoken) => {
+            Command::Speak(active) => {
                 // Only snapshot version 2 and later can record this, and any build that reads this command supports it.
-                let minimum = Spoken { states: 2, ..Spoken::default() };
-                self.spoken = self.spoken.max_of(*spoken).max_of(minimum);
+                let minimum = ActiveVersions { states: 2, ..ActiveVersions::default() };
+                self.active_versions = self.active_versions.max_of(*active).max_of(minimum);
                 Ok(Reply::Done)
             }
         }

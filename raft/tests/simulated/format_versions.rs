@@ -23,7 +23,7 @@ use coordinator::{
         ClusterId, FormatVersions, Identity, OperateError, OperationOutcome, Peer, Refusal, Request,
         types::{BatchReply, LogId, NodeId, SCHEMA as FRAMES, TypeConfig, Vote},
     },
-    command::{self, Command, Entry, Opening, Reply, Spoken},
+    command::{self, ActiveVersions, Command, Entry, Opening, Reply},
     machine::{self, Snapshot, State, apply},
 };
 use openraft::{
@@ -99,7 +99,7 @@ fn types() -> Lines {
     let requests = Types::default().with::<NoEntries>().with::<SnapshotMeta<NodeId, Peer>>();
     requests.add_to(&mut lines, "engine", FRAMES);
     Types::default().with::<Entry>().with::<Reply>().add_to(&mut lines, "entries", command::SCHEMA);
-    Types::default().with::<(u16, State, Spoken)>().add_to(&mut lines, "states", machine::SCHEMA);
+    Types::default().with::<(u16, State, ActiveVersions)>().add_to(&mut lines, "states", machine::SCHEMA);
     lines
 }
 
@@ -132,7 +132,7 @@ fn commands() -> Vec<Command> {
         Command::Close { session: session(1) },
         Command::Expire { session: session(1), seen_renewal: Index(300) },
         Command::Incarnate { incarnation: 3 },
-        Command::Speak(Spoken { entries: 2, states: 2 }),
+        Command::Speak(ActiveVersions { entries: 2, states: 2 }),
     ]
 }
 
@@ -142,7 +142,7 @@ fn snapshots() -> [Snapshot; 2] {
         apply(&mut state, Index(index), &command);
     }
     let first = Snapshot::from(state.clone());
-    apply(&mut state, Index(5), &Command::Speak(Spoken { entries: 2, states: 2 }));
+    apply(&mut state, Index(5), &Command::Speak(ActiveVersions { entries: 2, states: 2 }));
     [first, Snapshot::from(state)]
 }
 

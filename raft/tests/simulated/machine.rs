@@ -8,7 +8,7 @@ use std::{
 
 use coordinator::{
     Epoch, Group, GroupName, Index, LockName, Member, MemberId, SessionId, Token, View,
-    command::{Command, Opening, Reply, Spoken},
+    command::{ActiveVersions, Command, Opening, Reply},
     machine::{Snapshot, State, apply},
 };
 use proptest::{collection::vec, prelude::*};
@@ -56,7 +56,7 @@ fn command() -> impl Strategy<Value = (Command, u64)> {
         3 => who.prop_map(|n| Command::Expire { session: session(n), seen_renewal: Index(0) }),
         1 => (0..3_u16).prop_map(|incarnation| Command::Incarnate { incarnation }),
         1 => (1..3_u16, 1..3_u16)
-            .prop_map(|(entries, states)| Command::Speak(Spoken { entries, states })),
+            .prop_map(|(entries, states)| Command::Speak(ActiveVersions { entries, states })),
     ];
     (command, 0..12_u64)
 }

@@ -10,7 +10,7 @@ use coordinator::{
         Batch, Call, Folder, FormatVersions, JournalError, Node, OpenError, OperateError, Operation,
         OperationOutcome, Peer, Readable, Refusal, Request, Response, Serve as _, Timing,
     },
-    command::{Command, Spoken},
+    command::{ActiveVersions, Command},
     machine::State,
     testing::{LIMIT, Machines},
 };
@@ -18,7 +18,7 @@ use tokio::time::{sleep, timeout};
 
 /// Longer than the leader needs to detect that all members read a newer format.
 const UPGRADE_DETECTION_TIME: Duration = Duration::from_secs(5);
-const NEW: Spoken = Spoken { entries: 2, states: 2 };
+const NEW: ActiveVersions = ActiveVersions { entries: 2, states: 2 };
 
 /// A three-node cluster of the previous build.
 async fn of_before() -> Machines {
@@ -29,11 +29,11 @@ async fn of_before() -> Machines {
     machines
 }
 
-fn spoken(machines: &Machines, number: usize) -> Spoken {
+fn active_versions(machines: &Machines, number: usize) -> ActiveVersions {
     machines.node(number).spoken()
 }
 
-async fn until_all_use(machines: &Machines, wanted: Spoken) {
+async fn until_all_use(machines: &Machines, wanted: ActiveVersions) {
     until("the format upgrade", || machines.up().all(|(_, node)| node.spoken() == wanted)).await;
 }
 
@@ -90,7 +90,10 @@ async fn rolling_upgrade_stays_available_and_writes_only_common_formats() {
         let purged = machines.node(of_before).status().snapshot;
         assert!(purged.is_some_and(|last| last > 30), "expected a recent snapshot, got {purged:?}");
         sleep(UPGRADE_DETECTION_TIME).await;
-        assert!((0..3).all(|n| spoken(&machines, n) == Spoken::default()), "an old node is still a member");
+        assert!(
+            (0..3).all(|n| active_versions(&machines, n) == ActiveVersions::default()),
+            "an old node is still a member"
+        );
         assert_eq!(machines.net.unreadable(), 0);
     }
     until_all_use(&machines, NEW).await;
@@ -124,7 +127,7 @@ async fn format_upgrade_waits_for_offline_member() {
     replace(&mut machines, 1, FormatVersions::OWN).await;
     machines.kill(2, false).await;
     sleep(UPGRADE_DETECTION_TIME).await;
-    assert_eq!(spoken(&machines, 0), Spoken::default());
+    assert_eq!(active_versions(&machines, 0), ActiveVersions::default());
     token(machines.node(0)).await;
     let address = machines.machines.get(2).map(|machine| machine.peer.address.clone()).unwrap();
     machines.net.advertise_versions(&address, FormatVersions::OWN);
@@ -171,7 +174,7 @@ async fn only_leader_initiates_format_upgrade() {
     let early = ask(Command::Speak(NEW)).await;
     assert!(matches!(early, Response::Refused(Refusal::Unavailable { .. })), "{early:?}");
     assert!(matches!(ask(Command::Renew { sessions: Vec::new() }).await, Response::Decided(_)));
-    assert_eq!(node.spoken(), Spoken::default());
+    assert_eq!(node.spoken(), ActiveVersions::default());
 }
 
 /// An older build reports a version mismatch, not corruption. Runs in real time because it uses a real disk.

@@ -191,7 +191,7 @@ impl Shared {
         };
         let limit = transport.limits.frame;
         let secured = handshake::call(stream, &transport.credentials(me.0, me.1), limit, |party: &Party| {
-            transport.spoken(party)
+            transport.active_versions(party)
         })
         .await;
         let secured = secured.map_err(|error| match error {

@@ -29,7 +29,7 @@ use super::{
     secret::{MacKey, Secret},
 };
 use crate::cluster::{FormatVersions, Incompatible};
-use crate::command::Spoken;
+use crate::command::ActiveVersions;
 use crate::rng;
 
 /// First bytes of a `Hello`.
@@ -205,15 +205,15 @@ impl<S: AsyncRead + AsyncWrite> Secured<S> {
     }
 }
 
-/// Negotiates the frame version. A cluster node must also support the `spoken` entry and snapshot versions.
+/// Negotiates the frame version. A cluster node must also support the `active` entry and snapshot versions.
 fn negotiate(
     own: FormatVersions,
     theirs: FormatVersions,
-    spoken: Option<Spoken>,
+    active: Option<ActiveVersions>,
 ) -> Result<u16, Incompatible> {
-    let follows = spoken.is_none_or(|spoken| theirs.can_follow(spoken));
+    let follows = active.is_none_or(|active| theirs.can_follow(active));
     let frames = own.frames.newest_with(theirs.frames).filter(|_| follows);
-    frames.ok_or(Incompatible { own, theirs, spoken: spoken.unwrap_or_default() })
+    frames.ok_or(Incompatible { own, theirs, spoken: active.unwrap_or_default() })
 }
 
 struct Keys {
@@ -264,7 +264,7 @@ pub(crate) async fn call<S: AsyncRead + AsyncWrite>(
     stream: S,
     own: &Credentials,
     limit: usize,
-    spoken: impl Fn(&Party) -> Option<Spoken>,
+    active: impl Fn(&Party) -> Option<ActiveVersions>,
 ) -> Result<Secured<S>, HandshakeError> {
     let mut exchange = Exchange::over(stream);
     let versions = own.protocol.versions;
@@ -304,13 +304,17 @@ pub(crate) async fn call<S: AsyncRead + AsyncWrite>(
         secured.shapes = match secured.receive_offer().await? {
             Offer::Go(theirs) => theirs,
             Offer::Refused(theirs) => {
-                let spoken = spoken(&secured.peer).unwrap_or_default();
-                return Err(HandshakeError::Incompatible(Incompatible { own: shapes, theirs, spoken }));
+                let active = active(&secured.peer).unwrap_or_default();
+                return Err(HandshakeError::Incompatible(Incompatible {
+                    own: shapes,
+                    theirs,
+                    spoken: active,
+                }));
             }
         };
     }
     secured.frames =
-        negotiate(shapes, secured.shapes, spoken(&secured.peer)).map_err(HandshakeError::Incompatible)?;
+        negotiate(shapes, secured.shapes, active(&secured.peer)).map_err(HandshakeError::Incompatible)?;
     Ok(secured)
 }
 
@@ -320,7 +324,7 @@ pub(crate) async fn answer<S: AsyncRead + AsyncWrite>(
     own: &Credentials,
     limit: usize,
     admit: impl FnOnce(&Party) -> Result<(), Refused>,
-    spoken: impl Fn(&Party) -> Option<Spoken>,
+    active: impl Fn(&Party) -> Option<ActiveVersions>,
 ) -> Result<Secured<S>, HandshakeError> {
     let mut exchange = Exchange::over(stream);
     let (hello, received) = exchange.receive::<Hello>().await?;
@@ -329,7 +333,7 @@ pub(crate) async fn answer<S: AsyncRead + AsyncWrite>(
     let version = match checked {
         Ok(version) if version >= OFFERS_SINCE => version,
         // A version 1 peer cannot decode `Refused::Shapes`, so reject it with `Refused::Version`.
-        Ok(version) => match negotiate(shapes, FormatVersions::FIRST, spoken(&hello.me)) {
+        Ok(version) => match negotiate(shapes, FormatVersions::FIRST, active(&hello.me)) {
             Ok(_) => version,
             Err(incompatible) => {
                 exchange.send(&Challenge::Refused(Refused::Version)).await?;
@@ -357,7 +361,7 @@ pub(crate) async fn answer<S: AsyncRead + AsyncWrite>(
     }
     let (Offer::Go(theirs) | Offer::Refused(theirs)) = secured.receive_offer().await?;
     secured.shapes = theirs;
-    match negotiate(shapes, theirs, spoken(&secured.peer)) {
+    match negotiate(shapes, theirs, active(&secured.peer)) {
         Ok(frames) => {
             secured.frames = frames;
             secured.offer(&Offer::Go(shapes)).await?;

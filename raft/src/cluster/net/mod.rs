@@ -51,7 +51,7 @@ use super::{
     ClusterId, FormatVersions, Incompatible, NodeId, Peer,
     peer::{Call, Link, LinkError, Refusal, Request, Response, Serve},
 };
-use crate::command::Spoken;
+use crate::command::ActiveVersions;
 
 /// How nodes authenticate each other. At least one method should be set.
 #[derive(Debug, Clone, Default)]
@@ -134,7 +134,7 @@ impl Transport {
     }
 
     /// Format versions that `party` must support: those the cluster is known to write. `None` for a client.
-    fn spoken(&self, party: &Party) -> Option<Spoken> {
+    fn active_versions(&self, party: &Party) -> Option<ActiveVersions> {
         party.node.and_then(|_| self.local_node()).map(|serve| serve.spoken())
     }
 

@@ -200,7 +200,7 @@ impl Listener {
         };
         let handshaken =
             handshake::answer(stream, &own, self.transport.limits.frame, admit, |party: &Party| {
-                self.transport.spoken(party)
+                self.transport.active_versions(party)
             })
             .await;
         handshaken.map_err(|error| match error {

@@ -242,6 +242,6 @@ fn describe(command: &Command) -> String {
             format!("expire {} unless after {seen_renewal}", short(*session))
         }
         Command::Incarnate { incarnation } => format!("incarnation {incarnation}"),
-        Command::Speak(spoken) => format!("entries {}, states {}", spoken.entries, spoken.states),
+        Command::Speak(active) => format!("entries {}, states {}", active.entries, active.states),
     }
 }

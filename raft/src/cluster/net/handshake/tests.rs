@@ -12,7 +12,7 @@ fn own(cluster: &str, node: Option<u64>, secret: Option<&str>) -> Credentials {
 }
 
 /// Requires no entry or snapshot version of the peer.
-fn no_requirement(_: &Party) -> Option<Spoken> {
+fn no_requirement(_: &Party) -> Option<ActiveVersions> {
     None
 }
 
@@ -135,7 +135,7 @@ async fn replayed_proof_is_rejected() {
     assert!(matches!(verdict, Ok(Verdict::Refused(Refused::Secret))));
 }
 
-/// Pairs builds with different format versions in a cluster that writes `spoken`.
+/// Pairs builds with different format versions in a cluster that writes `active`.
 #[tokio::test]
 async fn incompatible_formats_are_reported_to_both_sides() {
     let build = |frames, entries, node| {
@@ -147,7 +147,7 @@ async fn incompatible_formats_are_reported_to_both_sides() {
         Credentials { protocol, ..own("c", node, SECRET) }
     };
     let (old, both, new) = (Readable::new(1, 1), Readable::new(1, 2), Readable::new(2, 3));
-    let newer = Spoken { entries: 2, states: 1 };
+    let newer = ActiveVersions { entries: 2, states: 1 };
     let server = build(both, both, Some(2));
     let cases = [
         ("same build", build(both, both, Some(1)), Some(newer), Some(2)),
@@ -158,9 +158,9 @@ async fn incompatible_formats_are_reported_to_both_sides() {
         ("entry version unsupported", build(both, old, Some(1)), Some(newer), None),
         ("entry version unsupported by handshake version 1", before(Some(1)), Some(newer), None),
     ];
-    for (what, caller, spoken, frames) in cases {
+    for (what, caller, active, frames) in cases {
         let (near, far) = tokio::io::duplex(64);
-        let known = |_: &Party| spoken;
+        let known = |_: &Party| active;
         let (called, answered) = tokio::join!(
             call(near, &caller, 100, no_requirement),
             answer(far, &server, 100, admit_all, known)

@@ -38,7 +38,7 @@ fn noise(rng: &mut StdRng, max_length: usize) -> Vec<u8> {
     bytes
 }
 
-fn no_requirement(_: &Party) -> Option<Spoken> {
+fn no_requirement(_: &Party) -> Option<ActiveVersions> {
     None
 }
 

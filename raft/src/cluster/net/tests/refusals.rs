@@ -96,7 +96,7 @@ async fn incompatible_build_is_rejected_and_counted() {
     let of = |shapes| Network::of_another_build("c".into(), "near".into(), security(Some(SECRET)), shapes);
     let outsider = of(Some(newer)).await.unwrap();
     let refused = ask(&outsider, &far.peer, Request::ReadIndex).await;
-    let why = Incompatible { own: newer, theirs: FormatVersions::OWN, spoken: Spoken::default() };
+    let why = Incompatible { own: newer, theirs: FormatVersions::OWN, spoken: ActiveVersions::default() };
     assert_eq!(refused.err(), Some(LinkError::Incompatible { peer: far.peer.clone(), why }));
     counted(&far.network, |counts| counts.refused_version == 1).await;
     assert_eq!((outsider.counts().refused_version, far.network.counts().accepted), (1, 0));
@@ -118,7 +118,7 @@ async fn old_node_is_rejected_after_format_upgrade() {
     assert!(matches!(old_build.call(&peer, identify(), LIMIT).await, Ok(Response::Identity(_))));
     let made = timeout(LIMIT, node.operate(Operation::Init { peers: Vec::new() })).await;
     assert!(matches!(made, Ok(Ok(OperationOutcome::Initialized(_)))), "{made:?}");
-    let newest = Spoken { entries: crate::command::SCHEMA, states: crate::machine::SCHEMA };
+    let newest = ActiveVersions { entries: crate::command::SCHEMA, states: crate::machine::SCHEMA };
     timeout(LIMIT, async {
         while node.spoken() != newest {
             tokio::time::sleep(Duration::from_millis(5)).await;
