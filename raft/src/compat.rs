@@ -6,7 +6,7 @@ use crate::Token;
 use crate::cluster::Node;
 
 pub(crate) mod root {
-    pub use crate::{ClockRate as Pace, WatchEvent as News};
+    pub use crate::{ClockRate as Pace, GroupMember as Seat, WatchEvent as News};
 }
 
 pub(crate) mod cluster {
@@ -20,7 +20,7 @@ pub(crate) mod types {
 }
 
 pub(crate) mod operation {
-    pub use crate::cluster::admin::operation::OperationOutcome as Operated;
+    pub use crate::cluster::admin::operation::{GroupMemberLine as SeatLine, OperationOutcome as Operated};
 }
 
 pub(crate) mod command {

@@ -54,4 +54,4 @@ pub use ledger::Ledger;
 pub use names::{Epoch, Group, GroupName, Index, LockName, MemberId, NameError, SessionId, Token};
 pub use replica::{Applied, Replica};
 pub use solo::Solo;
-pub use view::{Holding, Seat, Span, View};
+pub use view::{GroupMember, Holding, Span, View};

@@ -7,7 +7,8 @@ use crate::{Epoch, GroupName, Member, SessionId, Token};
 
 /// One member's entry in a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Seat {
+#[serde(rename = "Seat")]
+pub struct GroupMember {
     /// The member's session.
     pub session: SessionId,
     pub member: Member,
@@ -47,7 +48,7 @@ pub struct View {
     /// Identifies the command that produced this view.
     pub epoch: Epoch,
     /// The members, in join order.
-    pub members: Vec<Seat>,
+    pub members: Vec<GroupMember>,
     /// The shard assignment.
     pub spans: Vec<Span>,
 }
@@ -62,7 +63,7 @@ impl View {
     /// Whether `session` is a member.
     #[must_use]
     pub fn has(&self, session: SessionId) -> bool {
-        self.members.iter().any(|seat| seat.session == session)
+        self.members.iter().any(|entry| entry.session == session)
     }
 
     /// The span that contains `shard`. `None` if the group is empty or has no such shard.

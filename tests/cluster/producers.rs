@@ -134,7 +134,7 @@ async fn suspended_producer_detects_lost_lease_and_rejoins() {
 }
 
 /// The members of a group, by session.
-fn seats(status: &Value, group: &str) -> BTreeMap<String, String> {
+fn group_members(status: &Value, group: &str) -> BTreeMap<String, String> {
     let groups = status["groups"].as_array().unwrap();
     let members =
         groups.iter().filter(|one| one["group"] == group).flat_map(|one| one["members"].as_array().unwrap());
@@ -159,14 +159,14 @@ pub(crate) async fn replace_one_by_one(first: String) {
     let (_, mut last) = until(&parts[0], "three producers", |members| members.len() == 3);
     for replaced in 0..3 {
         let asked = (replaced + 1) % 3;
-        let before = seats(&status(&parts[asked]).unwrap(), "producer");
+        let before = group_members(&status(&parts[asked]).unwrap(), "producer");
         parts[replaced].stop();
         parts[replaced].set_program(program());
         parts[replaced].start_again();
         let (_, epoch) = until(&parts[asked], "the replacement to join", |members| members.len() == 3);
         assert!(epoch > last, "fencing tokens did not increase");
         last = epoch;
-        let after = seats(&status(&parts[asked]).unwrap(), "producer");
+        let after = group_members(&status(&parts[asked]).unwrap(), "producer");
         let (stayed, gone): (Vec<_>, Vec<_>) =
             before.iter().partition(|(session, _)| after.contains_key(*session));
         assert!(

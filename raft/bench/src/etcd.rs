@@ -285,7 +285,7 @@ impl Client for Connection {
             Held::Key(key) => key,
             // Revoking the lease deletes the key.
             Held::Granted(id) => return revoke(&self.channel, id).await.expect("the lease is revoked"),
-            Held::Lease(_) | Held::Seat(_) | Held::Session(_) => panic!("not an etcd handle"),
+            Held::Lease(_) | Held::Membership(_) | Held::Session(_) => panic!("not an etcd handle"),
         };
         let request = DeleteRequest { key: key.into_bytes() };
         let done: DeleteResponse =

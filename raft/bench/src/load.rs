@@ -210,10 +210,10 @@ async fn members(clients: &[Arc<dyn Client>], turn: u32) -> Taken {
     for n in 0..MEMBERS / TURNS {
         let member = format!("member-{turn}-{n}");
         let begun = Instant::now();
-        let (seat, ()) = tokio::join!(clients[0].join(group, &member), seen(&mut watch, 1));
+        let (membership, ()) = tokio::join!(clients[0].join(group, &member), seen(&mut watch, 1));
         times.push(begun.elapsed());
         let begun = Instant::now();
-        tokio::join!(clients[0].give(seat), seen(&mut watch, 0));
+        tokio::join!(clients[0].give(membership), seen(&mut watch, 0));
         times.push(begun.elapsed());
     }
     Taken { times, over: since.elapsed() }

@@ -189,7 +189,7 @@ impl Client for Ourselves {
     async fn give(&self, held: Held) {
         match held {
             Held::Lease(lease) => lease.release().await.expect("a release"),
-            Held::Seat(seat) => seat.leave().await.expect("leaving"),
+            Held::Membership(membership) => membership.leave().await.expect("leaving"),
             Held::Key(_) | Held::Granted(_) | Held::Session(_) => panic!("not ours"),
         }
     }
@@ -197,7 +197,7 @@ impl Client for Ourselves {
     async fn join(&self, group: &str, member: &str) -> Held {
         let group = group_of(group);
         let member = Member::new(MemberId::new(member).expect("a name"), "bench");
-        Held::Seat(Box::new(self.0.join(&group, member).await.expect("a membership")))
+        Held::Membership(Box::new(self.0.join(&group, member).await.expect("a membership")))
     }
 
     async fn watch(&self, group: &str) -> watch::Receiver<usize> {

@@ -41,7 +41,7 @@ pub trait Standby: Send {
 #[derive(Debug)]
 pub enum Held {
     Lease(Box<Lease>),
-    Seat(Box<Membership>),
+    Membership(Box<Membership>),
     Key(String),
     /// An etcd lease and its keys.
     Granted(i64),

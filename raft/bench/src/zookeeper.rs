@@ -193,7 +193,7 @@ impl Client for Connection {
         match held {
             Held::Key(path) => self.session.delete(&path).await.expect("the znode still exists"),
             Held::Session(session) => session.end().await.expect("the session is closed"),
-            Held::Lease(_) | Held::Seat(_) | Held::Granted(_) => panic!("not a ZooKeeper handle"),
+            Held::Lease(_) | Held::Membership(_) | Held::Granted(_) => panic!("not a ZooKeeper handle"),
         }
     }
 

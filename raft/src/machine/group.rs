@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Stamp, State, session, shards::Shards};
 use crate::{
-    Epoch, Group, GroupName, Member, Seat, SessionId, View,
+    Epoch, Group, GroupMember, GroupName, Member, SessionId, View,
     command::{Event, Opening, Refusal, Reply},
 };
 
@@ -14,7 +14,8 @@ use crate::{
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct GroupState {
     epoch: Epoch,
-    seats: Vec<Seat>,
+    #[serde(rename = "seats")]
+    members: Vec<GroupMember>,
     shards: Shards,
 }
 
@@ -23,13 +24,13 @@ impl GroupState {
         View {
             group: group.clone(),
             epoch: self.epoch,
-            members: self.seats.clone(),
+            members: self.members.clone(),
             spans: self.shards.spans(),
         }
     }
 
     fn reassign(&mut self, at: Stamp) {
-        let members: Vec<SessionId> = self.seats.iter().map(|seat| seat.session).collect();
+        let members: Vec<SessionId> = self.members.iter().map(|entry| entry.session).collect();
         self.shards.reassign(&members, at.token, at.epoch);
         self.epoch = at.epoch;
     }
@@ -46,15 +47,15 @@ impl State {
     ) -> Result<Reply, Refusal> {
         session::check(opening)?;
         let state = self.groups.entry(group.name().clone()).or_default();
-        if let Some(seat) = state.seats.iter().find(|seat| seat.session == opening.session) {
-            return Ok(Reply::Joined(seat.since));
+        if let Some(entry) = state.members.iter().find(|entry| entry.session == opening.session) {
+            return Ok(Reply::Joined(entry.since));
         }
-        if state.seats.is_empty() {
+        if state.members.is_empty() {
             state.shards = Shards::unowned(group.shards());
         } else if state.shards.count() != usize::from(group.shards()) {
             return Err(Refusal::ShardsDiffer(u16::try_from(state.shards.count()).unwrap_or(u16::MAX)));
         }
-        state.seats.push(Seat { session: opening.session, member: member.clone(), since: at.epoch });
+        state.members.push(GroupMember { session: opening.session, member: member.clone(), since: at.epoch });
         state.reassign(at);
         self.open(at, opening, events).groups.insert(group.name().clone());
         events.push(Event::GroupChanged(group.name().clone()));
@@ -84,7 +85,7 @@ impl State {
     /// Removes a member and immediately reassigns its shards.
     pub(super) fn leave(&mut self, at: Stamp, id: SessionId, group: GroupName, events: &mut Vec<Event>) {
         let Some(state) = self.groups.get_mut(&group) else { return };
-        state.seats.retain(|seat| seat.session != id);
+        state.members.retain(|entry| entry.session != id);
         state.reassign(at);
         events.push(Event::GroupChanged(group));
     }

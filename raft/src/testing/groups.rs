@@ -52,7 +52,7 @@ pub async fn a_single_member_owns_everything(nodes: &Nodes) {
     let alone = nodes.join(0).await;
     let seen = view(&mut watch, "the member", |view| view.has(alone.session())).await;
     assert_eq!(owners(&seen), BTreeMap::from([(alone.session(), usize::from(SHARDS))]));
-    assert_eq!(seen.members.first().map(|seat| &seat.member), Some(alone.member()));
+    assert_eq!(seen.members.first().map(|entry| &entry.member), Some(alone.member()));
     let Ok([Holding { first: 0, last: 4095, token }]) = <[Holding; 1]>::try_from(alone.holdings(now()))
     else {
         panic!("{:?}", alone.holdings(now()));
@@ -199,7 +199,7 @@ pub async fn a_watcher_never_goes_back_and_gets_the_end(nodes: &Nodes) {
             assert!(view.epoch > last);
             owners(&view);
             (last, seen) = (view.epoch, seen + 1);
-            if view.members.iter().any(|seat| seat.member.id.as_str() == "member-99") {
+            if view.members.iter().any(|entry| entry.member.id.as_str() == "member-99") {
                 return (view, seen);
             }
         }

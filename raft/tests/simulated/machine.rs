@@ -81,7 +81,7 @@ struct Model {
     fenced: Index,
     renewed: BTreeMap<SessionId, Index>,
     queues: BTreeMap<LockName, Vec<SessionId>>,
-    seats: BTreeMap<GroupName, Vec<SessionId>>,
+    members: BTreeMap<GroupName, Vec<SessionId>>,
 }
 
 impl Model {
@@ -90,7 +90,7 @@ impl Model {
             _ if matches!(reply, Reply::Refused(_) | Reply::Busy) => {}
             Command::Join { opening, group, .. } => {
                 self.renewed.entry(opening.session).or_insert(index);
-                push_new(self.seats.entry(group.name().clone()).or_default(), opening.session);
+                push_new(self.members.entry(group.name().clone()).or_default(), opening.session);
             }
             Command::Acquire { opening, lock, .. } => {
                 self.renewed.entry(opening.session).or_insert(index);
@@ -108,7 +108,7 @@ impl Model {
                 self.renewed.remove(session);
                 self.queues
                     .values_mut()
-                    .chain(self.seats.values_mut())
+                    .chain(self.members.values_mut())
                     .for_each(|ids| ids.retain(|id| id != session));
             }
             Command::Incarnate { incarnation } if *incarnation > self.incarnation => {
@@ -133,8 +133,8 @@ impl Model {
         }
         for group in &GROUPS {
             let view = state.view(group.name());
-            let members: Vec<_> = view.members.iter().map(|seat| seat.session).collect();
-            assert_eq!(members, self.seats.get(group.name()).cloned().unwrap_or_default());
+            let members: Vec<_> = view.members.iter().map(|entry| entry.session).collect();
+            assert_eq!(members, self.members.get(group.name()).cloned().unwrap_or_default());
             check_shards(&view, SHARDS);
         }
     }
@@ -154,7 +154,7 @@ fn push_new(ids: &mut Vec<SessionId>, id: SessionId) {
 
 /// Checks that every shard has one owner, hand-overs go to members, and the resulting shares are balanced (S4).
 fn check_shards(view: &View, shards: u16) {
-    let mut heirs: BTreeMap<SessionId, usize> = view.members.iter().map(|seat| (seat.session, 0)).collect();
+    let mut heirs: BTreeMap<SessionId, usize> = view.members.iter().map(|entry| (entry.session, 0)).collect();
     let mut next = 0;
     for span in &view.spans {
         assert!(span.first == next && span.last >= span.first && view.has(span.owner), "{span:?}");

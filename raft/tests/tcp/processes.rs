@@ -172,7 +172,7 @@ async fn look(client: Arc<Client>, history: Arc<Recorder>, stop: Arc<AtomicBool>
         }
         let begun = history.begin(None);
         if let Ok(read) = client.read(&GROUP).await {
-            let members = read.view.members.iter().map(|seat| seat.session).collect();
+            let members = read.view.members.iter().map(|entry| entry.session).collect();
             let (group, epoch) = (GROUP.name().clone(), read.view.epoch);
             history.end(begun, Step::Read { group, epoch, members });
         }
@@ -184,19 +184,20 @@ async fn look(client: Arc<Client>, history: Arc<Recorder>, stop: Arc<AtomicBool>
 async fn join(client: Arc<Client>, history: Arc<Recorder>, stop: Arc<AtomicBool>) {
     while !stop.load(SeqCst) {
         let begun = history.begin(None);
-        let Ok(seat) = client.join(&GROUP, Member::new(MemberId::literal("m"), "here").with_ttl(TTL)).await
+        let Ok(membership) =
+            client.join(&GROUP, Member::new(MemberId::literal("m"), "here").with_ttl(TTL)).await
         else {
             continue;
         };
-        let (group, session, epoch) = (GROUP.name().clone(), seat.session(), seat.since());
+        let (group, session, epoch) = (GROUP.name().clone(), membership.session(), membership.since());
         history.end(begun, Step::Join { group: group.clone(), session, epoch });
         sleep(Duration::from_millis(20)).await;
         let (joined_at, left) = (begun, Step::Leave { group, session });
         let begun = history.begin(left.clone());
-        if !seat.is_safe(Instant::now()) {
+        if !membership.is_safe(Instant::now()) {
             history.forget(begun);
             history.perhaps(joined_at, left);
-        } else if seat.leave().await.is_ok() {
+        } else if membership.leave().await.is_ok() {
             history.end(begun, left);
         }
     }

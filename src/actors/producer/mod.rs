@@ -175,10 +175,10 @@ impl ProducerService {
             tasks.push(reconciler(outbox, interval, stop, runtime));
         }
         let tell = tasks.iter().map(|task| task.nudge().clone()).collect();
-        let seat =
+        let membership =
             ownership.maintain_membership(coordinator, me, tell, peers.seat.clone(), stop.clone(), runtime);
         let nudges = tasks.iter().map(|task| (task.name(), task.nudge().clone())).collect();
-        Running { service: Arc::new(Self { tasks: nudges, ownership }), tasks, seat }
+        Running { service: Arc::new(Self { tasks: nudges, ownership }), tasks, seat: membership }
     }
 
     /// Shard statistics for the heartbeat.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use coordinator::{Coordinator, Epoch, Seat};
+use coordinator::{Coordinator, Epoch, GroupMember};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -191,7 +191,7 @@ impl Reconcile for Liveness {
         if view.members.is_empty() {
             return Ok(());
         }
-        let instance = |seat: &Seat| seat.member.id.as_str().rsplit_once(':')?.1.parse().ok();
+        let instance = |entry: &GroupMember| entry.member.id.as_str().rsplit_once(':')?.1.parse().ok();
         let leased = Some(view.members.iter().filter_map(instance).collect());
         let tick = work.tick(Self::NAME);
         let message = SweepServiceStatuses { down_after: None, remove_after: None, leased, token, tick };

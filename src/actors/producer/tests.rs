@@ -203,9 +203,10 @@ fn lost_lease_stops_work_until_rejoin() {
         let whole = |recoveries: &[Ranges]| recoveries.iter().any(|ranges| shards(ranges) == 4096);
         fixture.recovered(whole).await;
         let group = GroupName::literal("producer");
-        let seat = |log: &Log| log.ledger.look(|state| state.view(&group)).members.first().map(|m| m.session);
+        let member_session =
+            |log: &Log| log.ledger.look(|state| state.view(&group)).members.first().map(|m| m.session);
         let token = |log: &Log| log.ledger.look(|state| state.view(&group)).spans.first().map(|s| s.token);
-        let (first, first_token) = (seat(&log), token(&log));
+        let (first, first_token) = (member_session(&log), token(&log));
         let session = |running: &Running| running.service.stats().get("session").cloned();
         assert_eq!(session(&running), first.map(|session: SessionId| session.to_string()));
 
@@ -225,8 +226,8 @@ fn lost_lease_stops_work_until_rejoin() {
         fixture.recoveries.lock().clear();
         log.cut.store(false, Ordering::Relaxed);
         fixture.recovered(whole).await;
-        assert!(seat(&log).is_some() && seat(&log) != first);
-        assert_eq!(session(&running), seat(&log).map(|session| session.to_string()));
+        assert!(member_session(&log).is_some() && member_session(&log) != first);
+        assert_eq!(session(&running), member_session(&log).map(|session| session.to_string()));
         assert!(token(&log) > first_token);
     });
 }

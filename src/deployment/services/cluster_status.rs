@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use coordinator::{Coordinator, Seat, View};
+use coordinator::{Coordinator, GroupMember, View};
 
 use crate::actors::producer::api::RunTask;
 use crate::actors::producer::api::cluster::{ClusterStatus, GetCluster, RaftMember, RaftStatus, ShardOwner};
@@ -37,7 +37,7 @@ impl Handle<GetCluster> for ReportingProducer {
         };
         // The cached view, because this must also answer while there is no quorum.
         let view = self.coordinator.cached(&PRODUCERS).view;
-        Ok(ClusterStatus { raft, producers: view.members.iter().map(|seat| owner(&view, seat)).collect() })
+        Ok(ClusterStatus { raft, producers: view.members.iter().map(|entry| owner(&view, entry)).collect() })
     }
 }
 
@@ -66,13 +66,13 @@ fn raft_status(Overview { status, answering }: &Overview) -> RaftStatus {
     RaftStatus { term: Some(status.term), error, members }
 }
 
-fn owner(view: &View, seat: &Seat) -> ShardOwner {
+fn owner(view: &View, entry: &GroupMember) -> ShardOwner {
     let mut shards: Vec<(u16, u16)> = Vec::new();
-    for span in view.spans.iter().filter(|span| span.owner == seat.session) {
+    for span in view.spans.iter().filter(|span| span.owner == entry.session) {
         match shards.last_mut() {
             Some((_, last)) if last.checked_add(1) == Some(span.first) => *last = span.last,
             _ => shards.push((span.first, span.last)),
         }
     }
-    ShardOwner { id: seat.member.id.to_string(), hostname: seat.member.node.clone(), shards }
+    ShardOwner { id: entry.member.id.to_string(), hostname: entry.member.node.clone(), shards }
 }

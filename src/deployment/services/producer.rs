@@ -17,7 +17,7 @@ use crate::transport::{Service, TransportExt};
 
 impl Assembly {
     pub(super) async fn producer(&self, condition: &Condition) -> Result<(), StartError> {
-        let seat = self.health.condition("coordinator");
+        let membership = self.health.condition("coordinator");
         let coordinator = self.coordinator(condition).await?;
         let operator = match Operator::new(&self.config, None).await {
             Err(OperatorError::Start(error)) => return Err(error),
@@ -34,7 +34,7 @@ impl Assembly {
         let peers = Peers {
             central: self.transport.service_ref(),
             worker: self.transport.service_ref(),
-            seat,
+            seat: membership,
             clock: self.dependencies.clock,
             emission: notifications::open(&self.config),
         };

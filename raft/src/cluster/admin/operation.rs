@@ -163,12 +163,13 @@ pub struct GroupLine {
     pub group: GroupName,
     /// Epoch of the current view.
     pub epoch: Epoch,
-    pub members: Vec<SeatLine>,
+    pub members: Vec<GroupMemberLine>,
 }
 
 /// Status row for a group member and its shards.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SeatLine {
+#[serde(rename = "SeatLine")]
+pub struct GroupMemberLine {
     pub member: MemberId,
     /// Host the member runs on.
     pub node: String,

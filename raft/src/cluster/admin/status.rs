@@ -1,9 +1,9 @@
 //! Builds a node's cluster status report.
 use std::time::Duration;
 
-use super::operation::{GroupLine, LockLine, MemberStatus, SeatLine, Status};
+use super::operation::{GroupLine, GroupMemberLine, LockLine, MemberStatus, Status};
 use crate::cluster::node::Node;
-use crate::{Seat, View, machine::State};
+use crate::{GroupMember, View, machine::State};
 
 impl Node {
     /// Returns the cluster status as known to this node.
@@ -66,13 +66,13 @@ fn groups(state: &State) -> Vec<GroupLine> {
         .map(|view| GroupLine {
             group: view.group.clone(),
             epoch: view.epoch,
-            members: view.members.iter().map(|seat| member_row(&view, seat)).collect(),
+            members: view.members.iter().map(|entry| member_row(&view, entry)).collect(),
         })
         .collect()
 }
 
-fn member_row(view: &View, seat: &Seat) -> SeatLine {
-    let own = || view.spans.iter().filter(|span| span.owner == seat.session);
+fn member_row(view: &View, entry: &GroupMember) -> GroupMemberLine {
+    let own = || view.spans.iter().filter(|span| span.owner == entry.session);
     let count = |first: u16, last: u16| usize::from(last - first) + 1;
     let mut spans: Vec<(u16, u16)> = Vec::new();
     for span in own() {
@@ -81,10 +81,10 @@ fn member_row(view: &View, seat: &Seat) -> SeatLine {
             _ => spans.push((span.first, span.last)),
         }
     }
-    SeatLine {
-        member: seat.member.id.clone(),
-        node: seat.member.node.clone(),
-        session: seat.session,
+    GroupMemberLine {
+        member: entry.member.id.clone(),
+        node: entry.member.node.clone(),
+        session: entry.session,
         shards: own().map(|span| count(span.first, span.last)).sum(),
         spans,
         releasing: own()

@@ -150,51 +150,51 @@ impl Actor {
         let ttl = self.rng.pick(&TTLS, Duration::from_secs(1));
         let id = MemberId::new(format!("m{host_id}")).unwrap_or(MemberId::literal("m"));
         let begun = world.history.begin(None);
-        let seat = match self.client.join(&GROUP, Member::new(id, "sim").with_ttl(ttl)).await {
-            Ok(seat) => Arc::new(seat),
+        let membership = match self.client.join(&GROUP, Member::new(id, "sim").with_ttl(ttl)).await {
+            Ok(membership) => Arc::new(membership),
             Err(error) => {
                 world.trace.note(format_args!("n{host_id} cannot join: {error}"));
                 return sleep(Duration::from_millis(100)).await;
             }
         };
-        let (group, session, epoch) = (GROUP.name().clone(), seat.session(), seat.since());
+        let (group, session, epoch) = (GROUP.name().clone(), membership.session(), membership.since());
         world.history.end(begun, Step::Join { group: group.clone(), session, epoch });
         world.trace.operation(format_args!("n{host_id} sits at {epoch} as {}", short(session)));
-        world.holders.add_seat(host_id, &seat);
+        world.holders.add_membership(host_id, &membership);
         let step = Step::Leave { group, session };
-        let since = (!seat.is_safe(Instant::now())).then_some(begun);
+        let since = (!membership.is_safe(Instant::now())).then_some(begun);
         let mut end_guard = EndGuard { world: &world, since, step: Some(step.clone()) };
         tokio::select! {
             biased;
-            lost = seat.lost() => {
+            lost = membership.lost() => {
                 drop(end_guard);
-                return world.trace.note(format_args!("n{host_id} loses its seat {}: {lost}", short(session)));
+                return world.trace.note(format_args!("n{host_id} loses its membership {}: {lost}", short(session)));
             }
-            () = self.work(&world, &seat) => {}
+            () = self.work(&world, &membership) => {}
         }
-        let Some(seat) = Arc::into_inner(seat) else { return };
+        let Some(membership) = Arc::into_inner(membership) else { return };
         world.trace.operation(format_args!("n{host_id} leaves {}", short(session)));
         if self.rng.percent(30) {
             return;
         }
         let begun = world.history.begin(step.clone());
         end_guard.step = None;
-        if seat.leave().await.is_ok() {
+        if membership.leave().await.is_ok() {
             world.history.end(begun, step);
         }
     }
 
     /// Writes to the owned shards until it is time to leave.
-    async fn work(&mut self, world: &World, seat: &Membership) {
-        let mut watch = seat.watch();
+    async fn work(&mut self, world: &World, membership: &Membership) {
+        let mut watch = membership.watch();
         let (mut last, mut next) = (Epoch::ZERO, Instant::now());
         let leave = Instant::now() + self.rng.millis(1500..=8000);
         loop {
             let view = watch.borrow_and_update().clone();
             world.record_view(self.host_id, &view, &mut last);
             // A failed hand-over is retried after the next view change or write.
-            let must_release = view.must_hand_over(seat.session());
-            if must_release && let Err(error) = seat.hand_over(view.epoch).await {
+            let must_release = view.must_hand_over(membership.session());
+            if must_release && let Err(error) = membership.hand_over(view.epoch).await {
                 world.trace.note(format_args!("n{} cannot hand over: {error}", self.host_id));
             }
             tokio::select! {
@@ -202,7 +202,7 @@ impl Actor {
                 changed = watch.changed() => if changed.is_err() { return },
                 () = sleep_until(leave), if !world.is_closing() => return,
                 () = sleep_until(next) => {
-                    let held = seat.holdings(Instant::now());
+                    let held = membership.holdings(Instant::now());
                     if let Some(held) = held.get(self.rng.below(held.len().max(1))) {
                         self.write(format!("shard {}", held.first), held.token);
                     }
@@ -227,7 +227,7 @@ impl Actor {
         }
         let begun = world.history.begin(None);
         if let Ok(read) = self.client.read(&GROUP).await {
-            let members = read.view.members.iter().map(|seat| seat.session).collect();
+            let members = read.view.members.iter().map(|entry| entry.session).collect();
             let (group, epoch) = (GROUP.name().clone(), read.view.epoch);
             world.trace.operation(format_args!("n{} reads the group at {epoch}", self.host_id));
             world.history.end(begun, Step::Read { group, epoch, members });

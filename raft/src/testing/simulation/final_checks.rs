@@ -111,26 +111,26 @@ async fn timed<T>(limit: Duration, future: impl Future<Output = T>) -> Option<T>
 async fn leave(hosts: &Hosts) {
     const ASIDE: Group = Group::sharded(GroupName::literal("aside"), super::SHARDS);
     let world = &hosts.world;
-    let mut seats = Vec::new();
+    let mut memberships = Vec::new();
     for host_id in 0..hosts.all.len() {
         let Some(client) = hosts.coordinator_of_member(host_id).await else { continue };
         let me = Member::new(MemberId::literal("aside"), "sim");
         match timed(GRANT_LIMIT, client.join(&ASIDE, me)).await {
-            Some(Ok(seat)) => seats.push(seat),
+            Some(Ok(membership)) => memberships.push(membership),
             other => {
                 world
                     .trace
                     .violation("L5", format_args!("n{host_id} cannot join: {:?}", other.map(Result::err)));
             }
         }
-        if seats.len() == 2 {
+        if memberships.len() == 2 {
             break;
         }
     }
     let since = Instant::now();
-    let Some(survivor) = seats.pop() else { return };
-    for seat in seats {
-        if let Err(error) = seat.leave().await {
+    let Some(survivor) = memberships.pop() else { return };
+    for membership in memberships {
+        if let Err(error) = membership.leave().await {
             world.trace.violation("L3", format_args!("cannot leave: {error}"));
         }
     }
@@ -196,7 +196,7 @@ impl Hosts {
         let view = self.world.group(GROUP.name());
         view.members.len() == expected
             && view.spans.iter().all(|span| span.releasing.is_none())
-            && self.world.holders.seats() == expected
+            && self.world.holders.memberships() == expected
     }
 
     /// Whether every replica matches the oracle.

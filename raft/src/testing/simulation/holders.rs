@@ -20,7 +20,7 @@ pub(super) struct Holders(Mutex<BTreeMap<SessionId, (usize, Belief)>>);
 #[derive(Debug)]
 enum Belief {
     Lease(Weak<Lease>),
-    Seat(Weak<Membership>),
+    Membership(Weak<Membership>),
 }
 
 impl Holders {
@@ -28,15 +28,15 @@ impl Holders {
         self.add(host_id, lease.session(), Belief::Lease(Arc::downgrade(lease)));
     }
 
-    pub(super) fn add_seat(&self, host_id: usize, seat: &Arc<Membership>) {
-        self.add(host_id, seat.session(), Belief::Seat(Arc::downgrade(seat)));
+    pub(super) fn add_membership(&self, host_id: usize, membership: &Arc<Membership>) {
+        self.add(host_id, membership.session(), Belief::Membership(Arc::downgrade(membership)));
     }
 
     fn add(&self, host_id: usize, session: SessionId, belief: Belief) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|_, (_, belief)| match belief {
             Belief::Lease(lease) => lease.strong_count() > 0,
-            Belief::Seat(seat) => seat.strong_count() > 0,
+            Belief::Membership(membership) => membership.strong_count() > 0,
         });
         all.insert(session, (host_id, belief));
     }
@@ -47,13 +47,13 @@ impl Holders {
     }
 
     /// Number of memberships that are currently safe.
-    pub(super) fn seats(&self) -> usize {
+    pub(super) fn memberships(&self) -> usize {
         let (now, all) = (Instant::now(), self.0.lock().unwrap_or_else(PoisonError::into_inner));
-        let seats = all.values().filter_map(|(_, belief)| match belief {
+        let memberships = all.values().filter_map(|(_, belief)| match belief {
             Belief::Lease(_) => None,
-            Belief::Seat(seat) => seat.upgrade(),
+            Belief::Membership(membership) => membership.upgrade(),
         });
-        seats.filter(|seat| seat.is_safe(now)).count()
+        memberships.filter(|membership| membership.is_safe(now)).count()
     }
 
     /// Checks a log event against what holders currently believe (S5, S9).
@@ -70,7 +70,9 @@ impl Holders {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let safe = all.get(&session).is_some_and(|(_, belief)| match belief {
             Belief::Lease(lease) => lease.upgrade().is_some_and(|lease| lease.is_safe(now)),
-            Belief::Seat(seat) => seat.upgrade().is_some_and(|seat| seat.is_safe(now)),
+            Belief::Membership(membership) => {
+                membership.upgrade().is_some_and(|membership| membership.is_safe(now))
+            }
         });
         drop(all);
         if safe {
@@ -82,11 +84,13 @@ impl Holders {
         let now = Instant::now();
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for (session, (_, belief)) in &*all {
-            let Belief::Seat(seat) = belief else { continue };
-            let Some(seat) = seat.upgrade().filter(|seat| *seat.group().name() == view.group) else {
+            let Belief::Membership(membership) = belief else { continue };
+            let Some(membership) =
+                membership.upgrade().filter(|membership| *membership.group().name() == view.group)
+            else {
                 continue;
             };
-            for held in seat.holdings(now) {
+            for held in membership.holdings(now) {
                 // A holder may be ahead of the oracle, but must not rely on a superseded token.
                 let overtaken = (held.first..=held.last)
                     .any(|shard| view.span_of(shard).is_some_and(|span| span.token > held.token));
