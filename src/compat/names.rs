@@ -16,6 +16,7 @@ pub use crate::dns::authority::zone_table::ZoneTable as Catalog;
 pub use crate::dns::fake_server::ServerBehaviour as Manner;
 pub use crate::domain::pool::scheduler::ScheduleRequest as Wish;
 pub use crate::domain::rng::RngHandle as Chance;
+pub use crate::domain::zone::changeset::ItemOutcome as Effected;
 pub use crate::remote::policy::PolicyEnforcer as Referee;
 
 // Several former names were used for more than one type, so these are grouped by the module that had them.

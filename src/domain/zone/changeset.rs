@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Zone;
 use super::recordset::Recordset;
+#[doc(hidden)]
+pub use crate::compat::names::Effected;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
@@ -102,7 +104,8 @@ impl Effect {
 
 /// The result of one item.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Effected {
+#[serde(rename = "Effected")]
+pub struct ItemOutcome {
     /// The requested operation.
     pub step: Step,
     pub effect: Effect,
@@ -118,18 +121,18 @@ pub struct Applied {
     /// True if nothing was written.
     pub dry_run: bool,
     /// The result of each item, in request order.
-    pub effects: Vec<Effected>,
+    pub effects: Vec<ItemOutcome>,
 }
 
 impl Applied {
     /// Returns true if the change set must be propagated to the name servers.
     #[must_use]
     pub fn changes_anything(&self) -> bool {
-        self.effects.iter().any(Effected::changes_zone)
+        self.effects.iter().any(ItemOutcome::changes_zone)
     }
 }
 
-impl Effected {
+impl ItemOutcome {
     /// Returns true if the zone's content changed. Creating or deleting an empty recordset does not count.
     #[must_use]
     pub fn changes_zone(&self) -> bool {

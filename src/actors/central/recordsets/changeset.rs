@@ -22,7 +22,7 @@ use crate::domain::time::Timestamp;
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::domain::zone::Zone;
 use crate::domain::zone::alias::{self, AliasError};
-use crate::domain::zone::changeset::{Applied, Effect, Effected, Item, Step, Subject};
+use crate::domain::zone::changeset::{Applied, Effect, Item, ItemOutcome, Step, Subject};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules::PlacementError;
 use crate::store::Tx;
@@ -63,7 +63,7 @@ impl CentralService {
         m: &ApplyChangeset,
         loaded: Option<ChangesetContext>,
         writer: &mut ZoneWriter,
-    ) -> Result<Vec<Effected>, CentralError> {
+    ) -> Result<Vec<ItemOutcome>, CentralError> {
         let zone = writer.zone();
         writable(zone)?;
         self.allow_zone(cx, Rule::CreateChangeset, zone)?;
@@ -117,7 +117,7 @@ impl CentralService {
         tx: &mut dyn Tx,
         writer: &mut ZoneWriter,
         changeset: &Changeset<'_>,
-    ) -> Result<Vec<Effected>, CentralError> {
+    ) -> Result<Vec<ItemOutcome>, CentralError> {
         let Changeset { cx, prepared, source, items, existing } = *changeset;
         // New recordsets and their journal entries must get the same time. If a recordset is older than the first
         // change that a rollback undoes, the rollback assumes that it existed without records, and empties it
@@ -141,7 +141,7 @@ impl CentralService {
                 (Some(old), None) => (Effect::Deleted, change.delete(tx, old).await?),
                 (None, None) => continue,
             };
-            effects.push((at, Effected { step: item.step, effect, recordset }));
+            effects.push((at, ItemOutcome { step: item.step, effect, recordset }));
         }
         effects.sort_by_key(|(at, _)| *at);
         Ok(effects.into_iter().map(|(_, effect)| effect).collect())

@@ -27,7 +27,7 @@ use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::identity::Identity;
 use crate::domain::ids::ZoneId;
 use crate::domain::violation::PathElement;
-use crate::domain::zone::changeset::{Effect, Effected, Item, MAX_SMALL_ITEMS, Subject};
+use crate::domain::zone::changeset::{Effect, Item, ItemOutcome, MAX_SMALL_ITEMS, Subject};
 use crate::domain::zone::update::key::{Grant, UpdateKey};
 use crate::domain::zone::update::{self, Rules, UpdateError};
 use crate::store::repo::recordsets::{self, ChangesetContext, RecordsetKey};
@@ -246,7 +246,7 @@ impl Batch<'_> {
             Err(CentralError::Refused(fault)) => return Ok(Err(refused(fault, &items))),
             Err(CentralError::Store(error)) => return Err(error),
         };
-        for Effected { effect, recordset, .. } in effects {
+        for ItemOutcome { effect, recordset, .. } in effects {
             match effect {
                 Effect::Deleted => self.existing.rows.remove(&RecordsetKey::from(&recordset)),
                 _ => self.existing.rows.insert(RecordsetKey::from(&recordset), recordset),

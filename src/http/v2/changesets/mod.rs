@@ -15,7 +15,7 @@ use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::api::file_changes::ApplyFileChanges;
 use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::zone::changeset::{Applied, Effected};
+use crate::domain::zone::changeset::{Applied, ItemOutcome};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
@@ -177,7 +177,7 @@ struct Changed<'a> {
 impl<'a> View<'a> {
     fn of(applied: &'a Applied, base: &'a str) -> Self {
         let Applied { zone, dry_run, effects } = applied;
-        let changed = |Effected { step, effect, recordset }: &'a Effected| Changed {
+        let changed = |ItemOutcome { step, effect, recordset }: &'a ItemOutcome| Changed {
             op: step.as_str(),
             result: effect.as_str(),
             recordset: RecordsetView::of(recordset, base),
