@@ -18,6 +18,8 @@ pub use crate::domain::pool::scheduler::ScheduleRequest as Wish;
 pub use crate::domain::rng::RngHandle as Chance;
 pub use crate::domain::zone::changeset::ItemOutcome as Effected;
 pub use crate::remote::policy::PolicyEnforcer as Referee;
+#[cfg(feature = "testing")]
+pub use crate::transport::suite::limits::queued_message_times_out as a_parcel_waits_no_longer_than_patience;
 
 // Several former names were used for more than one type, so these are grouped by the module that had them.
 

@@ -93,11 +93,13 @@ async fn paused_clock_waits_for_database() {
 #[tokio::test(start_paused = true)]
 async fn connection_limit_and_timeout_are_enforced() {
     for (readers, mode) in [(1, Mode::Read), (3, Mode::Read), (3, Mode::Write)] {
-        let patience = Duration::from_secs(7);
-        let store =
-            Store::open_with("sqlite::memory:", Connections { readers, patience, ..Connections::default() })
-                .await
-                .unwrap();
+        let acquire_timeout = Duration::from_secs(7);
+        let store = Store::open_with(
+            "sqlite::memory:",
+            Connections { readers, patience: acquire_timeout, ..Connections::default() },
+        )
+        .await
+        .unwrap();
         let most = if mode == Mode::Read { readers } else { 1 };
         let mut taken = Vec::new();
         for _ in 0..most {

@@ -32,7 +32,7 @@ ordain::transport_suite!(@points in_process_late, Rig::paused(|| async { late() 
         an_addressed_call_reaches_that_instance, an_unknown_message_is_answered, an_unknown_schema_is_answered,
         an_unencodable_size_is_answered, services_may_call_from_any_thread;
     casts: a_cast_is_accepted_not_done;
-    limits: work_in_progress_is_bounded, a_parcel_waits_no_longer_than_patience, a_panic_is_an_internal_fault,
+    limits: work_in_progress_is_bounded, queued_message_times_out, a_panic_is_an_internal_fault,
         what_may_be_done_is_retried_only_if_repeatable;
     drain: a_drain_ends_at_its_deadline, dropping_the_mount_closes_at_once;
 );

@@ -132,8 +132,8 @@ async fn request_whose_commit_was_cancelled_is_answered_only_when_the_standby_ha
 
 #[tokio::test]
 async fn abandoned_commits_do_not_pile_up_and_leave_connections_for_reads() {
-    let (pair, patience) = (Pair::start().await, Duration::from_secs(2));
-    let limits = Connections { pool: 4, patience, ..Connections::default() };
+    let (pair, acquire_timeout) = (Pair::start().await, Duration::from_secs(2));
+    let limits = Connections { pool: 4, patience: acquire_timeout, ..Connections::default() };
     let store = Store::open_with(&pair.url, limits).await.unwrap();
     pair.standby.stop();
     let abandoned = ["a.example.", "b.example.", "c.example."].map(zone);
@@ -146,7 +146,7 @@ async fn abandoned_commits_do_not_pile_up_and_leave_connections_for_reads() {
 
     let late = zone("late.example.");
     // The first writer waits for a permit. The next does not.
-    for limit in [patience * 30, patience / 2] {
+    for limit in [acquire_timeout * 30, acquire_timeout / 2] {
         let refused = timeout(limit, ensure(&store, &late)).await.unwrap();
         assert!(matches!(refused, Err(StoreError::Unavailable { .. })), "{refused:?}");
     }

@@ -40,7 +40,7 @@ use super::rabbitmq::{Rabbit, unique_prefix};
 pub(crate) const PRODUCERS: usize = 3;
 const SHARDS: usize = 4096;
 /// Timeout for every wait.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(400);
+pub(crate) const WAIT_LIMIT: Duration = Duration::from_secs(400);
 const PAUSE: Duration = Duration::from_millis(10);
 /// Size of a producer's tmpfs, in MiB.
 const DISK: usize = 32;
@@ -207,7 +207,7 @@ impl Region {
                             if made.as_ref().is_some_and(|made| [202, 409].contains(&made.status)) {
                                 break;
                             }
-                            assert!(begun.elapsed() < PATIENCE, "{made:?}");
+                            assert!(begun.elapsed() < WAIT_LIMIT, "{made:?}");
                             thread::sleep(PAUSE);
                         }
                     }
@@ -294,7 +294,7 @@ impl Region {
     pub(crate) async fn until(&self, what: &str, mut is: impl AsyncFnMut(&Self) -> bool) -> Duration {
         let begun = Instant::now();
         while !is(self).await {
-            assert!(begun.elapsed() < PATIENCE, "timed out waiting for {what}\n{}", self.told().await);
+            assert!(begun.elapsed() < WAIT_LIMIT, "timed out waiting for {what}\n{}", self.told().await);
             tokio::time::sleep(PAUSE).await;
         }
         begun.elapsed()

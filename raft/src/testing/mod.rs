@@ -93,32 +93,32 @@ macro_rules! conformance {
 pub struct Nodes {
     first: Arc<dyn Coordinator>,
     others: Vec<Arc<dyn Coordinator>>,
-    patience: u32,
+    time_factor: u32,
 }
 
 impl Nodes {
     /// A single-process cluster.
     pub fn one(node: impl Coordinator) -> Self {
-        Self { first: Arc::new(node), others: Vec::new(), patience: 1 }
+        Self { first: Arc::new(node), others: Vec::new(), time_factor: 1 }
     }
 
     /// A cluster of several processes.
     pub fn many(first: Arc<dyn Coordinator>, others: Vec<Arc<dyn Coordinator>>) -> Self {
-        Self { first, others, patience: 1 }
+        Self { first, others, time_factor: 1 }
     }
 
-    /// Multiplies the cases' TTLs and time limits by `patience`, for a real clock on a busy machine.
+    /// Multiplies the cases' TTLs and time limits by `time_factor`, for a real clock on a busy machine.
     #[must_use]
-    pub fn patient(self, patience: u32) -> Self {
-        Self { patience, ..self }
+    pub fn patient(self, time_factor: u32) -> Self {
+        Self { time_factor, ..self }
     }
 
     fn short(&self) -> Duration {
-        SHORT_TTL * self.patience
+        SHORT_TTL * self.time_factor
     }
 
     fn prompt(&self) -> Duration {
-        PROMPT_LIMIT * self.patience
+        PROMPT_LIMIT * self.time_factor
     }
 
     /// The node for a case's `n`th client, round-robin.

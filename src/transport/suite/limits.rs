@@ -9,12 +9,14 @@ use tokio::time::Instant;
 
 use super::probe::{Echo, Flaky, Fragile, InLane, Meet, Panic, PassGate};
 use super::{Bench, patient, until};
+#[doc(hidden)]
+pub use crate::compat::names::a_parcel_waits_no_longer_than_patience;
 use crate::transport::{Cx, Fault, FaultCode, HostConfig, QueueLimits, RetryPolicy};
 
 const LONG: Duration = Duration::from_secs(60);
 
-fn limited(permits: usize, capacity: usize, patience: Duration) -> HostConfig {
-    HostConfig { permits, queue: QueueLimits { capacity, patience }, ..HostConfig::default() }
+fn limited(permits: usize, capacity: usize, timeout: Duration) -> HostConfig {
+    HostConfig { permits, queue: QueueLimits { capacity, patience: timeout }, ..HostConfig::default() }
 }
 
 /// Exactly the messages that exceed the permits and the queue are rejected, immediately.
@@ -49,7 +51,7 @@ pub async fn overload_is_answered_at_once(bench: Bench) {
 }
 
 /// A message that exceeds the queue timeout is rejected well before its deadline.
-pub async fn a_parcel_waits_no_longer_than_patience(bench: Bench) {
+pub async fn queued_message_times_out(bench: Bench) {
     let mounted = bench.mount(limited(1, 8, Duration::from_millis(200))).await;
     let probe = bench.probe();
     let first = spawn_local(async move { probe.call(&patient(), PassGate(1)).await });

@@ -138,7 +138,7 @@ macro_rules! transport_suite {
                 services_may_call_from_any_thread;
             casts: a_cast_is_accepted_not_done, a_cast_to_nobody_fails_at_once,
                 a_fanout_reaches_each_instance_once, a_fanout_to_nobody_is_no_failure;
-            limits: overload_is_answered_at_once, a_parcel_waits_no_longer_than_patience,
+            limits: overload_is_answered_at_once, queued_message_times_out,
                 work_in_progress_is_bounded, equal_keys_run_in_order_one_at_a_time, those_of_a_lane_are_handled_together_if_they_can_be,
                 other_lanes_are_not_held_up, a_full_lane_refuses, a_panic_is_an_internal_fault,
                 a_killed_actor_is_replaced, what_may_be_done_is_retried_only_if_repeatable;

@@ -13,7 +13,7 @@ use ordain::domain::dns::host_port::HostPort;
 use ordain::domain::dns::name::Name;
 
 const PAUSE: Duration = Duration::from_millis(10);
-const PATIENCE: Duration = Duration::from_millis(300);
+const POLL_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// A polled name server.
 #[derive(Debug, Clone)]
@@ -50,7 +50,7 @@ impl Serials {
                     names.iter().flat_map(|name| servers.iter().map(move |server| (name, server)))
                 {
                     let (zone, life) = (Name::parse(name).unwrap(), server.life.load(Ordering::SeqCst));
-                    let answer = poll_serial(&exchange, &server.at, &zone, false, PATIENCE).await;
+                    let answer = poll_serial(&exchange, &server.at, &zone, false, POLL_TIMEOUT).await;
                     let PollAnswer::Serial(serial) = answer else { continue };
                     if server.life.load(Ordering::SeqCst) != life {
                         continue;

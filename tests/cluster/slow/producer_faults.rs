@@ -13,7 +13,7 @@
 use std::time::Duration;
 
 use crate::support::netns::{Way, other_time};
-use crate::support::region::{Isolation, PATIENCE, PRODUCERS, Region};
+use crate::support::region::{Isolation, PRODUCERS, Region, WAIT_LIMIT};
 use tokio::time::{Instant, sleep, timeout};
 
 /// Lease TTL, long enough for renewal on a busy machine.
@@ -333,7 +333,7 @@ async fn restarted(region: &mut Region) {
                     return settled;
                 }
             }
-            assert!(begun.elapsed() < PATIENCE);
+            assert!(begun.elapsed() < WAIT_LIMIT);
             sleep(Duration::from_millis(10)).await;
         };
         let after = serving(region).await;
