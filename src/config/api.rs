@@ -10,7 +10,7 @@ use super::parse::network::Network;
 use super::parse::reader::Section;
 use super::parse::section::section;
 use super::parse::setting::choices;
-use crate::domain::service::brakes::Brakes;
+use crate::domain::service::update_limits::UpdateLimits;
 
 choices! {
     /// An extension of the `/admin` API.
@@ -113,7 +113,7 @@ section! {
 
 impl ApiConfig {
     /// The maintenance mode and the rate limit, which mdns also applies to dynamic updates.
-    pub(crate) fn brakes(&self) -> Brakes {
-        Brakes::new(self.maintenance_mode, self.rate_limit, self.rate_burst)
+    pub(crate) fn update_limits(&self) -> UpdateLimits {
+        UpdateLimits::new(self.maintenance_mode, self.rate_limit, self.rate_burst)
     }
 }

@@ -3,7 +3,6 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
 
 mod agreement;
-mod brakes;
 mod convergence;
 mod hangs;
 mod haproxy;
@@ -15,3 +14,4 @@ mod slow;
 mod split;
 #[path = "../support/mod.rs"]
 mod support;
+mod update_limits;

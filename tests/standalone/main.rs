@@ -36,5 +36,5 @@ mod status;
 mod support;
 mod tokens;
 mod traces;
-mod update_brakes;
 mod update_keys;
+mod update_limits;

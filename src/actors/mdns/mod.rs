@@ -8,7 +8,6 @@
 //! - A query for a zone that is not in memory waits for it, or gets SERVFAIL.
 
 pub mod api;
-mod brakes;
 mod build;
 mod catch_up;
 mod change_feed;
@@ -24,6 +23,7 @@ mod on_demand;
 mod pools;
 mod query_counts;
 mod read;
+mod update_limiter;
 mod update_loads;
 mod updates;
 
@@ -45,8 +45,8 @@ use crate::domain::service::query_history::QueryHistory;
 use crate::store::{Store, StoreError};
 use crate::transport::{Cx, Fault, Handle, ServiceRef};
 
-pub(crate) use brakes::UpdateBrakes;
 pub use change_feed::Follower;
+pub(crate) use update_limiter::UpdateLimiter;
 
 use api::ZonePublished;
 use api::lists::ZonesPublished;
@@ -70,7 +70,7 @@ pub struct MdnsService {
     follower: Arc<Follower>,
     responder: Arc<Responder>,
     config: MdnsConfig,
-    pub(crate) brakes: Arc<UpdateBrakes>,
+    pub(crate) limiter: Arc<UpdateLimiter>,
     started: Instant,
     history: Mutex<QueryHistory>,
 }
@@ -88,14 +88,14 @@ impl MdnsService {
     ) -> Self {
         let (config, options) = (settings.mdns.clone(), &settings.mdns_options);
         // The `[api]` section of this process applies until the deployment has found a running API.
-        let brakes = Arc::<UpdateBrakes>::default();
-        brakes.set(settings.api.brakes());
+        let limiter = Arc::<UpdateLimiter>::default();
+        limiter.set(settings.api.update_limits());
         let visibility = Visibility::new(settings.central.default_pool_id, options.pools.clone(), Vec::new());
         let zone_table = Arc::new(ZoneTable::bounded(options.max_memory, visibility));
         let loader = Arc::new(Loader::new(store, Arc::clone(&zone_table), config.answer_queries));
         let updates = central.map(|central| {
             let catch_up = CatchUp::new(Arc::clone(&loader), options.update_wait);
-            Arc::new(UpdateForwarder::new(loader.store().clone(), central, catch_up, Arc::clone(&brakes)))
+            Arc::new(UpdateForwarder::new(loader.store().clone(), central, catch_up, Arc::clone(&limiter)))
                 as _
         });
         let allowed = config.allow_transfer.clone();
@@ -132,7 +132,7 @@ impl MdnsService {
             .with_updates(updates);
         let follower = Arc::new(Follower::new(Arc::clone(&loader), keys, Arc::clone(&responder.beacon)));
         let (started, history) = (Instant::now(), Mutex::default());
-        Self { loader, follower, responder: Arc::new(responder), config, brakes, started, history }
+        Self { loader, follower, responder: Arc::new(responder), config, limiter, started, history }
     }
 
     /// Prepares for queries in constant time. The follower then loads the zones.

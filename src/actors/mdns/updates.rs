@@ -12,8 +12,8 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
-use super::brakes::UpdateBrakes;
 use super::catch_up::CatchUp;
+use super::update_limiter::UpdateLimiter;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::updates::ApplyUpdate;
 use crate::dns::server::{BackingError, Updates, ZoneKey};
@@ -43,7 +43,7 @@ pub(super) struct UpdateForwarder {
     cache: Mutex<Cache>,
     /// By zone name followed by key name, both in wire form. Made-up names add no entry, so they evict none.
     known: Mutex<Bounded<Vec<u8>, Vec<Arc<ZoneKey>>>>,
-    brakes: Arc<UpdateBrakes>,
+    limiter: Arc<UpdateLimiter>,
 }
 
 impl UpdateForwarder {
@@ -51,7 +51,7 @@ impl UpdateForwarder {
         store: Store,
         central: ServiceRef<Central>,
         catch_up: CatchUp,
-        brakes: Arc<UpdateBrakes>,
+        limiter: Arc<UpdateLimiter>,
     ) -> Self {
         Self {
             store,
@@ -59,7 +59,7 @@ impl UpdateForwarder {
             catch_up,
             cache: Mutex::default(),
             known: Mutex::new(Bounded::new(MAX_CACHE_ENTRIES)),
-            brakes,
+            limiter,
         }
     }
 }
@@ -120,7 +120,7 @@ impl Updates for UpdateForwarder {
     }
 
     async fn apply(&self, key: &ZoneKey, update: Update) -> Result<(), Failure> {
-        self.brakes.admit(&key.project).await?;
+        self.limiter.admit(&key.project).await?;
         let message = ApplyUpdate { zone_id: key.zone_id, key: key.id, update };
         match self.central.call(&Cx::system(UPDATE_TIMEOUT), message).await {
             Ok(None) => {
@@ -133,6 +133,6 @@ impl Updates for UpdateForwarder {
     }
 
     async fn large_permit(&self, key: &ZoneKey) -> Result<tokio::sync::OwnedSemaphorePermit, Failure> {
-        self.brakes.large_permit(&key.project).await
+        self.limiter.large_permit(&key.project).await
     }
 }

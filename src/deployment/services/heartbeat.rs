@@ -20,10 +20,10 @@ use crate::actors::producer::api::Producer;
 use crate::config::CoordinatorKind;
 use crate::domain::ids::InstanceId;
 use crate::domain::service::announcements::READS_LISTS;
-use crate::domain::service::brakes::{BRAKES_UPDATES, Brakes};
 use crate::domain::service::query_history::COUNTS_QUERIES;
 use crate::domain::service::setup::{CERTIFICATE, CLOCK, COORDINATOR, POLICY, POOL, PROBLEM, SOLO};
 use crate::domain::service::status::Health;
+use crate::domain::service::update_limits::{APPLIES_UPDATE_LIMITS, UpdateLimits};
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Cx, Endpoint, Service as _, TransportExt};
 
@@ -41,7 +41,7 @@ const WAITING: &str = "";
 #[derive(Debug, Default)]
 pub(super) struct Setup {
     pub(super) policy: String,
-    pub(super) brakes: Brakes,
+    pub(super) update_limits: UpdateLimits,
     /// The digest of each pool in the pool file.
     pub(super) pools: BTreeMap<String, String>,
     /// The problem of each certificate that soon expires, by configuration key.
@@ -63,10 +63,10 @@ impl Setup {
             told.insert(POLICY.to_owned(), self.policy.clone());
         }
         if service == Api::NAME {
-            told.extend(self.brakes.capabilities());
+            told.extend(self.update_limits.capabilities());
         }
         if service == Mdns::NAME {
-            told.insert(BRAKES_UPDATES.to_owned(), true.to_string());
+            told.insert(APPLIES_UPDATE_LIMITS.to_owned(), true.to_string());
             told.insert(COUNTS_QUERIES.to_owned(), true.to_string());
             told.insert(READS_LISTS.to_owned(), true.to_string());
         }

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Assembly;
-use super::brakes::BrakePoller;
+use super::update_limits::UpdateLimitPoller;
 use crate::actors::lifecycle::Tier;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::mdns::{self, MdnsService};
@@ -25,7 +25,7 @@ use crate::transport::{Fault, Service, TransportExt};
 /// A name server that answers queries, but is not mounted and does not follow changes yet.
 pub(super) struct Listening {
     service: Arc<MdnsService>,
-    brakes: Arc<BrakePoller>,
+    limit_poller: Arc<UpdateLimitPoller>,
 }
 
 impl Assembly {
@@ -43,8 +43,8 @@ impl Assembly {
             Some(self.transport.service_ref()),
         ));
         retry_with_backoff(condition, || async { Ok(service.begin().await?) }).await?;
-        let brakes = Arc::new(self.brake_poller(store, &service.brakes, has_api));
-        retry_with_backoff(condition, || async { Ok(brakes.poll().await?) }).await?;
+        let limit_poller = Arc::new(self.update_limit_poller(store, &service.limiter, has_api));
+        retry_with_backoff(condition, || async { Ok(limit_poller.poll().await?) }).await?;
         self.state.lock().responder = Some(Arc::clone(service.responder()));
         let responder = Arc::clone(service.responder());
         self.telemetry.metrics.add_collector(move |samples| {
@@ -61,12 +61,12 @@ impl Assembly {
             });
         }
         self.listen_encrypted(service.responder())?;
-        Ok(Listening { service, brakes })
+        Ok(Listening { service, limit_poller })
     }
 
     pub(super) async fn mount_mdns(
         &self,
-        Listening { service, brakes }: Listening,
+        Listening { service, limit_poller }: Listening,
     ) -> Result<(), StartError> {
         let follower = Arc::clone(service.follower());
         let sampler = MdnsService::sample_queries(Arc::downgrade(&service));
@@ -76,7 +76,7 @@ impl Assembly {
         let cadence = Cadence::every(self.config.mdns.follow_interval);
         let following = Reconciler::start(follower, cadence, &self.draining, self.runtime());
         self.state.lock().lifecycle.reconcile(Tier::Mdns, following);
-        let polling = Reconciler::start(brakes, cadence, &self.draining, self.runtime());
+        let polling = Reconciler::start(limit_poller, cadence, &self.draining, self.runtime());
         self.state.lock().lifecycle.reconcile(Tier::Mdns, polling);
         Ok(())
     }

@@ -7,7 +7,6 @@
 mod agreement;
 mod alarms;
 mod api;
-mod brakes;
 pub(super) mod central;
 mod cluster_status;
 mod first_pool;
@@ -18,6 +17,7 @@ mod producer;
 mod raft_refusals;
 mod secret_keys;
 pub(super) mod sink;
+mod update_limits;
 mod worker;
 
 use std::net::SocketAddr;
@@ -111,7 +111,7 @@ impl Assembly {
         let state = State::default();
         let (policy, digest) = super::policy::load_with_digest(&config)?;
         let policy = PolicyInForce::new(policy);
-        let setup = Setup { policy: digest, brakes: config.api.brakes(), ..Setup::default() };
+        let setup = Setup { policy: digest, update_limits: config.api.update_limits(), ..Setup::default() };
         let executor = Executor::current()?;
         let (ungated, (holds_all, is_closed)) = (Arc::clone(&transport), watch::channel(false));
         // Without a broker, a process that holds back has no central to call.

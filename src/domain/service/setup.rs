@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::finding::Finding;
 use super::status::{Health, ServiceStatus};
-use super::{alarm, brakes};
+use super::{alarm, update_limits};
 use crate::domain::dnssec::newer_copy;
 use crate::domain::time::Timestamp;
 
@@ -48,7 +48,7 @@ pub(crate) const CHECKS: [&str; 10] = [
     "health",
     "policy",
     "pool file",
-    brakes::CHECK,
+    update_limits::CHECK,
     newer_copy::CHECK,
     alarm::NAME_SERVER,
     alarm::BACKUP,
@@ -147,7 +147,7 @@ pub(crate) fn findings(
             "set [coordinator] kind = \"raft\" and the same [coordinator.raft] peers for all of them",
         )
     }));
-    found.extend(brakes::finding(&running));
+    found.extend(update_limits::finding(&running));
     found
 }
 

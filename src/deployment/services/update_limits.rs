@@ -1,15 +1,15 @@
 //! Gives mdns the maintenance mode and the rate limit that the APIs report in their heartbeats.
 //!
-//! Invariant: the brakes stay as they are while the database fails or lists no API.
+//! Invariant: the limits stay as they are while the database fails or lists no API.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::Assembly;
 use crate::actors::api::api::Api;
-use crate::actors::mdns::UpdateBrakes;
+use crate::actors::mdns::UpdateLimiter;
 use crate::actors::reconcile::Reconcile;
-use crate::domain::service::brakes::Brakes;
+use crate::domain::service::update_limits::UpdateLimits;
 use crate::store::repo::admin::statuses;
 use crate::store::{Store, StoreError};
 use crate::transport::{Cx, Fault, Service as _};
@@ -18,41 +18,41 @@ use crate::transport::{Cx, Fault, Service as _};
 const MAX_MISSED_HEARTBEATS: u32 = 3;
 
 #[derive(Debug)]
-pub(super) struct BrakePoller {
+pub(super) struct UpdateLimitPoller {
     store: Store,
-    target: Arc<UpdateBrakes>,
-    /// The brakes of an API in this process.
-    own: Option<Brakes>,
+    target: Arc<UpdateLimiter>,
+    /// The limits of an API in this process.
+    own: Option<UpdateLimits>,
     silence: Duration,
 }
 
 impl Assembly {
-    pub(super) fn brake_poller(
+    pub(super) fn update_limit_poller(
         &self,
         store: &Store,
-        target: &Arc<UpdateBrakes>,
+        target: &Arc<UpdateLimiter>,
         has_api: bool,
-    ) -> BrakePoller {
-        BrakePoller {
+    ) -> UpdateLimitPoller {
+        UpdateLimitPoller {
             store: store.clone(),
             target: Arc::clone(target),
-            own: has_api.then(|| self.config.api.brakes()),
+            own: has_api.then(|| self.config.api.update_limits()),
             silence: self.config.heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS),
         }
     }
 }
 
-impl BrakePoller {
+impl UpdateLimitPoller {
     pub(super) async fn poll(&self) -> Result<(), StoreError> {
         let apis = self.store.read(|tx| Box::pin(statuses::of_service(tx, Api::NAME))).await?;
-        if let Some(brakes) = Brakes::in_force(&apis, self.own, self.silence) {
-            self.target.set(brakes);
+        if let Some(limits) = UpdateLimits::in_force(&apis, self.own, self.silence) {
+            self.target.set(limits);
         }
         Ok(())
     }
 }
 
-impl Reconcile for BrakePoller {
+impl Reconcile for UpdateLimitPoller {
     const NAME: &'static str = "update_brakes";
 
     async fn pass(&self, _: &Cx) -> Result<(), Fault> {

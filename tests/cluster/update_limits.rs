@@ -14,7 +14,7 @@ use crate::support::wait::until_async;
 const SERVFAIL: u8 = 2;
 
 #[tokio::test]
-async fn separate_mdns_follows_the_brakes_of_the_api() {
+async fn separate_mdns_follows_the_limits_of_the_api() {
     let (folder, api, dns) = (tempfile::tempdir().unwrap(), free_port(), free_port());
     let common = format!(
         "transport.kind = \"amqp\"\ntransport.amqp.urls = [\"{}\"]\ntransport.amqp.exchange_prefix = \"{}\"\n\

@@ -1,8 +1,8 @@
 //! The API's maintenance mode and rate limit, which its heartbeats carry to every mdns for dynamic updates.
 //!
 //! Invariants:
-//! - The strictest running API decides, so a brake applies from the first API's restart until the last one's.
-//! - Stopping the APIs, or losing their heartbeats, releases no brake.
+//! - The strictest running API decides, so a limit applies from the first API's restart until the last one's.
+//! - Stopping the APIs, or losing their heartbeats, releases no limit.
 
 use std::time::Duration;
 
@@ -12,13 +12,13 @@ use super::status::{Health, ServiceStatus};
 const MAINTENANCE_MODE: &str = "maintenance_mode";
 const RATE_LIMIT: &str = "rate_limit";
 const RATE_BURST: &str = "rate_burst";
-/// The capability of an mdns that applies the brakes to updates.
-pub(crate) const BRAKES_UPDATES: &str = "brakes_updates";
+/// The capability of an mdns that applies the limits to updates.
+pub(crate) const APPLIES_UPDATE_LIMITS: &str = "brakes_updates";
 /// The check of [`finding`].
 pub(crate) const CHECK: &str = "updates";
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Brakes {
+pub(crate) struct UpdateLimits {
     pub(crate) maintenance: bool,
     pub(crate) rate: Option<Rate>,
 }
@@ -30,13 +30,13 @@ pub(crate) struct Rate {
     pub(crate) burst: u32,
 }
 
-impl Brakes {
+impl UpdateLimits {
     /// A `per_second` of zero is no limit.
     pub(crate) fn new(maintenance: bool, per_second: u32, burst: u32) -> Self {
         Self { maintenance, rate: (per_second > 0).then_some(Rate { per_second, burst }) }
     }
 
-    /// The capabilities that report the brakes that are set.
+    /// The capabilities that report the limits that are set.
     pub(crate) fn capabilities(self) -> Vec<(String, String)> {
         let mut all = Vec::new();
         if self.maintenance {
@@ -59,7 +59,7 @@ impl Brakes {
         Self { maintenance: self.maintenance || other.maintenance, rate }
     }
 
-    /// The brakes of the running `apis`, and of an API in this process, or else those of the last one that ran. An API
+    /// The limits of the running `apis`, and of an API in this process, or else those of the last one that ran. An API
     /// has crashed if its heartbeat is `silence` behind the latest, or if another has since started on its host.
     pub(crate) fn in_force(apis: &[ServiceStatus], own: Option<Self>, silence: Duration) -> Option<Self> {
         let Some(latest) = apis.iter().max_by_key(|api| api.heartbeated_at) else { return own };
@@ -76,18 +76,19 @@ impl Brakes {
     }
 }
 
-/// Names the mdns instances of earlier releases, if a brake is set.
+/// Names the mdns instances of earlier releases, if a limit is set.
 pub(super) fn finding(running: &[&ServiceStatus]) -> Option<Finding> {
     // An mdns that still waits to start is WARNING, and reports no settings.
-    let is_unbraked = |one: &&&ServiceStatus| {
+    let ignores_limits = |one: &&&ServiceStatus| {
         one.service_name == "mdns"
             && one.health == Health::Up
-            && !one.capabilities.contains_key(BRAKES_UPDATES)
+            && !one.capabilities.contains_key(APPLIES_UPDATE_LIMITS)
     };
-    let mut hosts: Vec<&str> = running.iter().filter(is_unbraked).map(|one| one.hostname.as_str()).collect();
+    let mut hosts: Vec<&str> =
+        running.iter().filter(ignores_limits).map(|one| one.hostname.as_str()).collect();
     hosts.sort_unstable();
     hosts.dedup();
-    let is_set = running.iter().any(|one| Brakes::reported_by(one) != Brakes::default());
+    let is_set = running.iter().any(|one| UpdateLimits::reported_by(one) != UpdateLimits::default());
     (is_set && !hosts.is_empty()).then(|| {
         let hosts = hosts.join(", ");
         Finding::new(
@@ -106,11 +107,11 @@ mod tests {
     use crate::domain::ids::{InstanceId, ServiceStatusId};
     use crate::domain::time::Timestamp;
 
-    const OFF: Brakes = Brakes { maintenance: false, rate: None };
-    const PAUSED: Brakes = Brakes { maintenance: true, rate: None };
+    const OFF: UpdateLimits = UpdateLimits { maintenance: false, rate: None };
+    const PAUSED: UpdateLimits = UpdateLimits { maintenance: true, rate: None };
 
     /// An API that has run between two seconds.
-    fn api(host: &str, (from, to): (i64, i64), health: Health, brakes: Brakes) -> ServiceStatus {
+    fn api(host: &str, (from, to): (i64, i64), health: Health, limits: UpdateLimits) -> ServiceStatus {
         ServiceStatus {
             id: ServiceStatusId::random(),
             service_name: String::from("api"),
@@ -118,23 +119,23 @@ mod tests {
             instance: InstanceId::random(),
             health,
             stats: BTreeMap::new(),
-            capabilities: brakes.capabilities().into_iter().collect(),
+            capabilities: limits.capabilities().into_iter().collect(),
             heartbeated_at: Timestamp::from_micros(to * 1_000_000),
             created_at: Timestamp::from_micros(from * 1_000_000),
             updated_at: None,
         }
     }
 
-    fn in_force(apis: &[ServiceStatus], own: Option<Brakes>) -> Option<Brakes> {
-        Brakes::in_force(apis, own, Duration::from_secs(30))
+    fn in_force(apis: &[ServiceStatus], own: Option<UpdateLimits>) -> Option<UpdateLimits> {
+        UpdateLimits::in_force(apis, own, Duration::from_secs(30))
     }
 
     #[test]
     fn strictest_running_api_decides() {
-        let all = [Brakes::new(false, 9, 1), Brakes::new(false, 2, 5), OFF];
-        let apis = all.map(|brakes| api("a", (0, 50), Health::Up, brakes));
-        assert_eq!(in_force(&apis, None), Some(Brakes::new(false, 2, 5)));
-        assert_eq!(in_force(&apis, Some(PAUSED)), Some(Brakes::new(true, 2, 5)));
+        let all = [UpdateLimits::new(false, 9, 1), UpdateLimits::new(false, 2, 5), OFF];
+        let apis = all.map(|limits| api("a", (0, 50), Health::Up, limits));
+        assert_eq!(in_force(&apis, None), Some(UpdateLimits::new(false, 2, 5)));
+        assert_eq!(in_force(&apis, Some(PAUSED)), Some(UpdateLimits::new(true, 2, 5)));
         assert_eq!((in_force(&[], None), in_force(&[], Some(PAUSED))), (None, Some(PAUSED)));
     }
 
@@ -155,11 +156,11 @@ mod tests {
     }
 
     #[test]
-    fn earlier_mdns_is_a_finding_while_a_brake_is_set() {
+    fn earlier_mdns_is_a_finding_while_a_limit_is_set() {
         let old = ServiceStatus { service_name: "mdns".into(), ..api("old", (0, 1), Health::Up, OFF) };
-        let capabilities = BTreeMap::from([(BRAKES_UPDATES.to_owned(), true.to_string())]);
+        let capabilities = BTreeMap::from([(APPLIES_UPDATE_LIMITS.to_owned(), true.to_string())]);
         let new = ServiceStatus { hostname: "new".into(), capabilities, ..old.clone() };
-        let [open, paused] = [OFF, PAUSED].map(|brakes| api("a", (0, 1), Health::Up, brakes));
+        let [open, paused] = [OFF, PAUSED].map(|limits| api("a", (0, 1), Health::Up, limits));
         assert!(finding(&[&old, &new, &paused]).unwrap().problem.starts_with("mdns on old accepts"));
         assert!(finding(&[&old, &open]).is_none() && finding(&[&new, &paused]).is_none());
     }

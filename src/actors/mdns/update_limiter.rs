@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use crate::dns::update::Failure;
 use crate::domain::ids::ProjectId;
-use crate::domain::service::brakes::{Brakes, Rate};
+use crate::domain::service::update_limits::{Rate, UpdateLimits};
 use crate::sync::keyed_semaphore::KeyedSemaphore;
 use crate::sync::token_buckets::TokenBuckets;
 
@@ -21,12 +21,12 @@ const MAX_LARGE: usize = 8;
 const LARGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
-pub(crate) struct UpdateBrakes {
+pub(crate) struct UpdateLimiter {
     state: RwLock<State>,
     large: KeyedSemaphore<ProjectId>,
 }
 
-impl Default for UpdateBrakes {
+impl Default for UpdateLimiter {
     fn default() -> Self {
         Self { state: RwLock::default(), large: KeyedSemaphore::new(MAX_LARGE) }
     }
@@ -34,21 +34,21 @@ impl Default for UpdateBrakes {
 
 #[derive(Debug, Default)]
 struct State {
-    brakes: Brakes,
+    limits: UpdateLimits,
     buckets: Option<TokenBuckets>,
 }
 
-impl UpdateBrakes {
-    /// Puts `brakes` in force. The buckets start full if they differ from the previous ones.
-    pub(crate) fn set(&self, brakes: Brakes) {
-        if self.state.read().brakes == brakes {
+impl UpdateLimiter {
+    /// Puts `limits` in force. The buckets start full if they differ from the previous ones.
+    pub(crate) fn set(&self, limits: UpdateLimits) {
+        if self.state.read().limits == limits {
             return;
         }
-        let buckets = brakes.rate.and_then(|rate| TokenBuckets::new(rate.per_second, rate.burst));
-        *self.state.write() = State { brakes, buckets };
+        let buckets = limits.rate.and_then(|rate| TokenBuckets::new(rate.per_second, rate.burst));
+        *self.state.write() = State { limits, buckets };
         tracing::info!(
-            maintenance_mode = brakes.maintenance,
-            rate_limit = brakes.rate.map_or(0, |rate| rate.per_second),
+            maintenance_mode = limits.maintenance,
+            rate_limit = limits.rate.map_or(0, |rate| rate.per_second),
             "applying the API's limits to dynamic updates"
         );
     }
@@ -58,12 +58,12 @@ impl UpdateBrakes {
     pub(super) async fn admit(&self, project: &ProjectId) -> Result<(), Failure> {
         let delay = {
             let state = self.state.read();
-            if state.brakes.maintenance {
+            if state.limits.maintenance {
                 return Err(Failure::Paused(String::from(
                     "updates are paused for maintenance; try again later",
                 )));
             }
-            let (Some(Rate { per_second, .. }), Some(buckets)) = (state.brakes.rate, &state.buckets) else {
+            let (Some(Rate { per_second, .. }), Some(buckets)) = (state.limits.rate, &state.buckets) else {
                 return Ok(());
             };
             buckets.reserve(project.as_str(), per_second.min(MAX_DELAYED)).map_err(|_| {
