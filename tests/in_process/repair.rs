@@ -229,7 +229,7 @@ fn server_that_stays_ahead_is_shown_unless_the_pool_counts_its_own_serials() {
 }
 
 #[test]
-fn zone_created_after_a_restore_starts_above_a_namesake_of_the_old_database() {
+fn zone_created_after_a_restore_starts_above_the_same_name_in_the_old_database() {
     run(async {
         let (world, _) = start(Spec::all_in_one()).await?;
         let lead = async |name: &str| {

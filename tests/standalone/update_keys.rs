@@ -82,9 +82,9 @@ async fn one_key_serves_nested_zones_in_two_pools() {
     assert!(dig(names[2], "DS").starts_with(names[0]), "the parent answers for the DS record");
 
     // Nothing in a request could choose between two zones of one name.
-    let namesake = zone(&server, names[2], INNER);
-    assert_eq!(admin(&server).post(&namesake, &copy).is(409)["type"], "duplicate_update_key");
-    let own = admin(&server).post(&namesake, json!({"name": "k"})).is(201);
+    let same_name_zone = zone(&server, names[2], INNER);
+    assert_eq!(admin(&server).post(&same_name_zone, &copy).is(409)["type"], "duplicate_update_key");
+    let own = admin(&server).post(&same_name_zone, json!({"name": "k"})).is(201);
     let mut client =
         Updater::connect(server.dns().port, names[2], "k", own["secret"].as_str().unwrap()).await;
     assert_eq!(client.send(&[], &[txt("inner.z.m.example.org.", IN, 60, "inner")]).await, 0);

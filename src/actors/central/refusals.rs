@@ -68,7 +68,7 @@ pub(super) fn update_key_name_differs(name: &str) -> Fault {
     Fault::invalid("bad_request", format!("name must be {name}, as that of the key in same_as"))
 }
 
-pub(super) fn update_key_of_namesake(zone: &Name) -> Fault {
+pub(super) fn update_key_of_same_name_zone(zone: &Name) -> Fault {
     let message = format!(
         "The zone {zone} in another pool has this key, and an update names no pool; create a key without same_as"
     );

@@ -105,9 +105,9 @@ impl Updates for UpdateForwarder {
                 ring,
             }));
         }
-        for namesakes in keys.chunk_by(|one, other| one.zone == other.zone) {
-            let zone = namesakes.first().map_or(&[][..], |key| name.last(key.zone.label_count()));
-            self.known.lock().put([zone, key_name].concat(), namesakes.to_vec());
+        for zone_keys in keys.chunk_by(|one, other| one.zone == other.zone) {
+            let zone = zone_keys.first().map_or(&[][..], |key| name.last(key.zone.label_count()));
+            self.known.lock().put([zone, key_name].concat(), zone_keys.to_vec());
         }
         if !keys.is_empty() {
             let mut cache = self.cache.lock();

@@ -142,8 +142,8 @@ fn with_other_keys<'a>(current: &'a Contents, backup: &Contents) -> Vec<(ZoneId,
     let gone: BTreeMap<_, _> =
         gone.map(|(id, zone)| ((zone.name.to_ascii_lowercase(), &zone.project), (id, zone))).collect();
     let breaks = |(id, zone): (&ZoneId, &'a StoredZone)| {
-        let namesake = || gone.get(&(zone.name.to_ascii_lowercase(), &zone.project)).copied();
-        let (backup_id, restored) = backup.zones.get_key_value(id).or_else(namesake)?;
+        let same_name_zone = || gone.get(&(zone.name.to_ascii_lowercase(), &zone.project)).copied();
+        let (backup_id, restored) = backup.zones.get_key_value(id).or_else(same_name_zone)?;
         // The database may itself be an older backup, whose keys the name servers no longer have.
         let is_older = match backup_id == id {
             true => Serial::new(restored.serial).is_newer_than(Serial::new(zone.serial)),

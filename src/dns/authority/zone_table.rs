@@ -170,10 +170,10 @@ impl ZoneTable {
         let hash = self.hash(key);
         let Some(shard) = self.shard(hash).map(RwLock::read) else { return Ok(None) };
         let mut best = None;
-        for (id, pool, zone) in self.namesakes(&shard, hash) {
+        for (id, pool, zone) in self.same_name_zones(&shard, hash) {
             let Some(rank) = self.filter.rank(scope, id, pool) else { continue };
             let zone = zone.ok_or(id)?;
-            // An unused namesake would be evicted, only to be loaded again by the next query.
+            // An unused zone of the same name would be evicted, only to be loaded again by the next query.
             if !zone.is_used.load(Ordering::Relaxed) {
                 zone.is_used.store(true, Ordering::Relaxed);
             }
@@ -190,7 +190,7 @@ impl ZoneTable {
     }
 
     /// The zones whose name has this hash, with their pools, and their content if it is loaded.
-    fn namesakes<'z>(
+    fn same_name_zones<'z>(
         &'z self,
         zones: &'z Zones,
         hash: u64,
@@ -208,7 +208,7 @@ impl ZoneTable {
         for key in self.suffixes(name, name.labels()) {
             let hash = self.hash(key);
             let Some(shard) = self.shard(hash).map(RwLock::read) else { continue };
-            for (id, pool, zone) in self.namesakes(&shard, hash) {
+            for (id, pool, zone) in self.same_name_zones(&shard, hash) {
                 if !found.iter().any(|(_, other, _)| *other == pool) {
                     found.push((id, pool, zone.is_some()));
                 }
@@ -222,7 +222,7 @@ impl ZoneTable {
         let hash = self.hash(name.key());
         let shard = self.shard(hash)?.read();
         let mut hidden = None;
-        for (id, pool, _) in self.namesakes(&shard, hash) {
+        for (id, pool, _) in self.same_name_zones(&shard, hash) {
             if self.filter.rank(None, id, pool).is_some() {
                 return None;
             }

@@ -15,7 +15,7 @@ use crate::dns::authority::{Need, Outcome, Peer, Subject, causes};
 use crate::dns::wire::{Opcode, QName, Rcode, Request, kind};
 use crate::domain::dns::name::Name;
 
-/// Enough for the longest alias chain, the parent zone and namesakes in many pools.
+/// Enough for the longest alias chain, the parent zone and zones of the same name in many pools.
 const MAX_READS: usize = 64;
 /// For one read and the wait for its turn. Resolvers have tried another server by then.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(4);

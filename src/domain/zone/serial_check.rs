@@ -79,11 +79,11 @@ impl SerialCheck {
         self.skipping(current, u32::try_from(serials).unwrap_or(MAX_STEP))
     }
 
-    /// The state of an undeleted zone. Servers may hold the `namesakes`, which are the serials of other zones of its name.
+    /// The state of an undeleted zone. Servers may hold `other_serials`, which come from other zones of its name.
     /// Like a new zone, it does not wait for the servers' answers.
-    pub(crate) fn undeleted(self, current: Serial, namesakes: impl IntoIterator<Item = Serial>) -> Self {
+    pub(crate) fn undeleted(self, current: Serial, other_serials: impl IntoIterator<Item = Serial>) -> Self {
         let check = if self.is_due { self.answered(current, None) } else { self };
-        let known = namesakes.into_iter().chain(check.floor).map(Answer::Serial);
+        let known = other_serials.into_iter().chain(check.floor).map(Answer::Serial);
         Self { floor: furthest_ahead(current, known), ..check }
     }
 

@@ -139,11 +139,11 @@ fn rule_follows_the_id_of_its_zone() {
         };
 
         remove(&site.world, &site.admin, &zone).await?;
-        let namesake = site.zone("example.org.").await;
-        assert_eq!((challenge(&token, &zone).await, challenge(&token, &namesake).await), (404, 404));
+        let same_name_zone = site.zone("example.org.").await;
+        assert_eq!((challenge(&token, &zone).await, challenge(&token, &same_name_zone).await), (404, 404));
         sees_nothing().await;
 
-        remove(&site.world, &site.admin, &namesake).await?;
+        remove(&site.world, &site.admin, &same_name_zone).await?;
         site.admin.post_empty(&format!("/v2/zones/{zone}/tasks/undelete")).await.is(202);
         assert_eq!(challenge(&token, &zone).await, 202);
 
@@ -191,8 +191,8 @@ fn rule_follows_its_zone_to_another_pool() {
         let other_name = json!({"changes": [upsert("www.example.org.", "TXT", &["x"])]});
         token.post(&format!("{path}/changesets"), &other_name).await.is(403);
         // The name is free again in the first pool.
-        let namesake = site.zone("example.org.").await;
-        assert_eq!(challenge(&token, &namesake).await, 404);
+        let same_name_zone = site.zone("example.org.").await;
+        assert_eq!(challenge(&token, &same_name_zone).await, 404);
         let found = token.get("/v2/zones?name=example.org.").await.is(200);
         assert_eq!(found.column("zones", "id"), [zone.as_str()]);
         Ok(())

@@ -12,7 +12,7 @@ use crate::store::repo::zones;
 use crate::transport::{Cx, FaultCode};
 
 /// The zones of this name that the caller can see, at most one per pool. Includes those being deleted.
-async fn namesakes(tx: &mut dyn Tx, cx: &Cx, name: &Name) -> Result<Vec<Zone>, CentralError> {
+async fn same_name_zones(tx: &mut dyn Tx, cx: &Cx, name: &Name) -> Result<Vec<Zone>, CentralError> {
     let mut found = Vec::new();
     for zone in zones::by_name(tx, name).await?.into_iter().filter(|zone| zone.kind != ZoneKind::Catalog) {
         match visible(tx, cx, zone).await {

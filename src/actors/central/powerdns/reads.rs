@@ -4,7 +4,7 @@
 
 use std::collections::HashSet;
 
-use super::namesakes;
+use super::same_name_zones;
 use crate::actors::central::api::powerdns::{
     ChoosePowerdnsZone, FindPowerdnsZones, GetPowerdnsZone, Rrset, Selection, ZoneContent, ZoneSummary,
 };
@@ -108,7 +108,7 @@ impl CentralService {
         cx: &Cx,
         name: &Name,
     ) -> Result<(Zone, usize), CentralError> {
-        let mut found = namesakes(tx, cx, name).await?;
+        let mut found = same_name_zones(tx, cx, name).await?;
         found.retain(|zone| !zone.progress.is_deleting());
         // A share needs no consent, so it must not take the place of the caller's own zone.
         if found.iter().any(|zone| !is_shared(cx, zone)) {

@@ -2,7 +2,7 @@
 //!
 //! Invariants: each request is one transaction. Recordsets are written as a client's change set, with all its checks.
 
-use super::namesakes;
+use super::same_name_zones;
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::api::powerdns::{
     CreatePowerdnsZone, DELETION_PENDING, PatchRrsets, SetEchoedFields,
@@ -142,7 +142,7 @@ impl CentralService {
         let name = &m.zone.name;
         zones::hold_for_create(tx, Some(&new.project), name).await?;
         // A second zone of the name, in another pool, would take the first one's place in this API.
-        let others = namesakes(tx, cx, name).await?;
+        let others = same_name_zones(tx, cx, name).await?;
         if others.iter().any(|zone| !zone.progress.is_deleting()) {
             return Err(refusals::duplicate_zone().into());
         }

@@ -128,8 +128,8 @@ async fn lock_deleted(tx: &mut dyn Tx, seen: &Zone, now: Timestamp) -> Result<Zo
 
 /// Updates the managed records of an undeleted primary zone, and publishes it unless it must be signed first.
 async fn republish(tx: &mut dyn Tx, zone: Zone, pool: &Pool, now: Timestamp) -> Result<Zone, StoreError> {
-    let namesakes = deleted::serials_of_namesakes(tx, &zone).await?;
-    let check = serial_checks::of_zone(tx, &zone).await?.undeleted(zone.serial, namesakes);
+    let other_serials = deleted::serials_of_same_name_zones(tx, &zone).await?;
+    let check = serial_checks::of_zone(tx, &zone).await?.undeleted(zone.serial, other_serials);
     serial_checks::put(tx, &zone, check).await?;
     let mut writer = ZoneWriter::new(zone);
     writer.change(now).put_pool_ns(tx, pool).await?;

@@ -107,8 +107,8 @@ impl CentralService {
                     return Err(refusals::update_key_name_differs(&source.name).into());
                 }
                 let key = UpdateKey { algorithm: source.algorithm, ..draft };
-                if update_keys::namesake_has(tx, &zone, &key.name, &secret).await? {
-                    return Err(refusals::update_key_of_namesake(&zone.name).into());
+                if update_keys::same_name_zone_has(tx, &zone, &key.name, &secret).await? {
+                    return Err(refusals::update_key_of_same_name_zone(&zone.name).into());
                 }
                 self.store_update_key(tx, cx, &key, &secret, creator).await?;
                 Ok(key)

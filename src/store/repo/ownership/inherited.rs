@@ -37,7 +37,7 @@ pub(crate) async fn current(
     Ok(Inherited { shares, extra_dnskeys, foreign_zones: foreign_zones(tx, zone, new_owner).await? })
 }
 
-/// The zone's children and its namesakes in other pools, except those of `new_owner`.
+/// The zone's children and the zones of its name in other pools, except those of `new_owner`.
 async fn foreign_zones(
     tx: &mut dyn Tx,
     id: ZoneId,
@@ -45,8 +45,9 @@ async fn foreign_zones(
 ) -> Result<Vec<String>, StoreError> {
     let mut found = Vec::new();
     if let Some(zone) = zones::get_any(tx, id).await? {
-        let namesakes = zones::by_name(tx, &zone.name).await?.into_iter().filter(|other| other.id != id);
-        found.extend(namesakes.map(|other| (other.name, other.project_id)));
+        let same_name_zones =
+            zones::by_name(tx, &zone.name).await?.into_iter().filter(|other| other.id != id);
+        found.extend(same_name_zones.map(|other| (other.name, other.project_id)));
     }
     found.extend(occlusion::child_zones(tx, id).await?);
     found.retain(|(_, owner)| new_owner.is_none() || owner.as_ref() != new_owner);

@@ -24,7 +24,7 @@ use crate::store::value::args;
 const OF_A_PROJECT: &str = " AND z.name_key <> '' AND z.kind <> 'CATALOG' AND z.project_id IS NOT NULL";
 const GET: &str = statement!("SELECT ", COLUMNS, " FROM ", FROM, " WHERE z.id = $1", OF_A_PROJECT);
 /// Each new zone starts above the serial of the last deleted one, so the newest few include the highest.
-const MAX_NAMESAKES: u32 = 100;
+const MAX_SAME_NAME_ZONES: u32 = 100;
 
 /// Returns a zone whether or not it is deleted.
 pub(crate) async fn get(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Zone>, StoreError> {
@@ -70,9 +70,12 @@ pub(crate) async fn contents(tx: &mut dyn Tx, zone: ZoneId) -> Result<Contents, 
 }
 
 /// Returns the serials of the newest other zones of this name, live or deleted, in any pool.
-pub(crate) async fn serials_of_namesakes(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<Serial>, StoreError> {
+pub(crate) async fn serials_of_same_name_zones(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+) -> Result<Vec<Serial>, StoreError> {
     let sql = "SELECT serial FROM zones WHERE name_key = $1 AND id <> $2 ORDER BY created_at DESC LIMIT $3";
-    let rows = tx.rows(sql, args![zone.name.key(), zone.id, MAX_NAMESAKES]).await?;
+    let rows = tx.rows(sql, args![zone.name.key(), zone.id, MAX_SAME_NAME_ZONES]).await?;
     rows.into_iter().map(|mut row| row.number("serial").map(Serial::new)).collect()
 }
 

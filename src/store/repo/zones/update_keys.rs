@@ -118,7 +118,7 @@ pub(crate) async fn enclosing(
 }
 
 /// True if another zone with the name of `zone` has a key with this name and secret.
-pub(crate) async fn namesake_has(
+pub(crate) async fn same_name_zone_has(
     tx: &mut dyn Tx,
     zone: &Zone,
     key_name: &str,

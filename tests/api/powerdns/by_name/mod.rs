@@ -1,4 +1,5 @@
-//! The PowerDNS API and plans, which find a zone by its name, when it has another owner, another pool or a namesake.
+//! The PowerDNS API and plans, which find a zone by its name, when it has another owner or another pool, or when
+//! a second zone has the same name.
 
 mod limits;
 
@@ -63,7 +64,7 @@ impl TwoPools {
     }
 
     /// Creates a second zone [`ORIGIN`] in the other pool, and returns its id.
-    async fn namesake(&self) -> String {
+    async fn same_name_zone(&self) -> String {
         let zone =
             json!({"name": ORIGIN, "email": "admin@example.org", "attributes": {"pool_id": OTHER_POOL}});
         self.admin.post("/v2/zones", &zone).await.is(202).id()
@@ -140,7 +141,7 @@ fn moved_zone_keeps_its_tokens_and_has_the_new_pools_name_servers() {
 fn rules_of_a_token_choose_between_pools() {
     run(async {
         let site = TwoPools::with(|_| ()).await?;
-        let other = site.namesake().await;
+        let other = site.same_name_zone().await;
         let (inside, both) = (site.limited_to(&[&other]).await, site.limited_to(&[&other, &site.zone]).await);
         patch(&inside, &[replace(WWW, "A", &["10.0.0.1"])]).await.is(204);
         assert!(site.stored(&site.zone).await.is_empty());
@@ -158,7 +159,7 @@ fn rules_of_a_token_choose_between_pools() {
 fn shared_zone_does_not_take_the_place_of_the_callers_own() {
     run(async {
         let site = TwoPools::with(|_| ()).await?;
-        let (admin, inner) = (&site.admin, site.namesake().await);
+        let (admin, inner) = (&site.admin, site.same_name_zone().await);
         let buyer = holder(&site.world, &site.world.create_token("p2", "member,reader").await?);
         transfer(admin, &buyer, &inner).await.is(201);
         let shares = format!("/v2/zones/{}/shares", site.zone);
@@ -175,7 +176,7 @@ fn shared_zone_does_not_take_the_place_of_the_callers_own() {
 fn name_in_two_pools_is_not_deleted() {
     run(async {
         let site = TwoPools::with(|_| ()).await?;
-        let (admin, other) = (&site.admin, site.namesake().await);
+        let (admin, other) = (&site.admin, site.same_name_zone().await);
         admin.delete(ZONE).await.is(422).says("exists in 2 pools");
         // Rules choose a zone, but never allow its deletion.
         site.limited_to(&[&other]).await.delete(ZONE).await.is(403);
@@ -194,7 +195,7 @@ fn name_in_two_pools_is_not_deleted() {
 fn plan_for_a_name_in_two_pools_needs_the_id_of_the_zone() {
     run(async {
         let site = TwoPools::with(|_| ()).await?;
-        let (admin, other, plans) = (&site.admin, site.namesake().await, "/v2/zones/tasks/plan");
+        let (admin, other, plans) = (&site.admin, site.same_name_zone().await, "/v2/zones/tasks/plan");
         let file = "$ORIGIN example.org.\n@ 300 SOA ns admin 1 3600 600 86400 300\nwww 300 A 10.0.0.1\n";
         let body = json!({ "zonefile": file });
         admin.post(plans, &body).await.is(409).says(&site.zone).says(&other);
