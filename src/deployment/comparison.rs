@@ -9,7 +9,7 @@ use crate::actors::central::api::services::FindServiceStatuses;
 use crate::clock::Clock;
 use crate::config::{Config, DatabaseUrl};
 use crate::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::database::{DatabaseState, DatabaseUser, Mismatch, Timeline};
+use crate::domain::service::database::{DatabaseState, Mismatch, ProcessDatabase, Timeline};
 use crate::domain::service::standing::ComparisonResult;
 use crate::store::repo::admin::{deployment, statuses};
 use crate::store::repo::identity;
@@ -21,13 +21,13 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 const CALLS: usize = 3;
 
 /// Describes this process, without reading its database.
-pub(super) fn own_user(config: &Config) -> DatabaseUser {
+pub(super) fn own_user(config: &Config) -> ProcessDatabase {
     let location = match &config.database.url {
         DatabaseUrl::SqliteFile(path) => format!("sqlite:{}", path.display()),
         DatabaseUrl::SqliteMemory => String::from("sqlite::memory:"),
         DatabaseUrl::Postgres(url) => url.to_string().split('?').next().unwrap_or_default().to_owned(),
     };
-    DatabaseUser { host: config.node.host.clone(), location, ..DatabaseUser::default() }
+    ProcessDatabase { host: config.node.host.clone(), location, ..ProcessDatabase::default() }
 }
 
 #[derive(Debug)]
@@ -53,7 +53,7 @@ impl Comparison {
     }
 
     /// Compares `own`, whose state it reads, with the centrals that answer.
-    pub(super) async fn run(&self, own: &DatabaseUser) -> ComparisonResult {
+    pub(super) async fn run(&self, own: &ProcessDatabase) -> ComparisonResult {
         let mut answers = ComparisonResult::default();
         for answer in futures::future::join_all([(); CALLS].map(|()| self.ask(&self.central))).await {
             let compared = match answer {
@@ -74,8 +74,8 @@ impl Comparison {
     /// A restore or a fail-over between the two reads looks like a mismatch, so each is checked a second time.
     async fn confirmed_mismatch(
         &self,
-        own: &DatabaseUser,
-        central: &DatabaseUser,
+        own: &ProcessDatabase,
+        central: &ProcessDatabase,
     ) -> Result<Option<Mismatch>, String> {
         if self.mismatch(own, central).await?.is_none() {
             return Ok(None);
@@ -94,7 +94,11 @@ impl Comparison {
         Ok(Some(mismatch.with_timelines(self.timeline().await?, theirs)))
     }
 
-    async fn mismatch(&self, own: &DatabaseUser, central: &DatabaseUser) -> Result<Option<Mismatch>, String> {
+    async fn mismatch(
+        &self,
+        own: &ProcessDatabase,
+        central: &ProcessDatabase,
+    ) -> Result<Option<Mismatch>, String> {
         let (now, row) = (self.clock.now(), central.state.heartbeat.map(|(row, _)| row));
         let read = self.store.read(|tx| {
             Box::pin(async move {
@@ -106,11 +110,11 @@ impl Comparison {
             })
         });
         let (state, status) = read.await.map_err(|error| error.to_string())?;
-        let own = DatabaseUser { state, ..own.clone() };
+        let own = ProcessDatabase { state, ..own.clone() };
         Ok(Mismatch::between(&own, central, status.map(|status| status.heartbeated_at)))
     }
 
-    async fn ask(&self, central: &ServiceRef<Central>) -> Result<DatabaseUser, Fault> {
+    async fn ask(&self, central: &ServiceRef<Central>) -> Result<ProcessDatabase, Fault> {
         let cx = Cx::system(CALL_TIMEOUT);
         match central.call(&cx, DescribeDatabase).await {
             Err(fault) if fault.code == FaultCode::UnknownSchema => {}
@@ -126,9 +130,9 @@ impl Comparison {
         };
         let latest = central.call(&cx, FindServiceStatuses { filter, page }).await?;
         let heartbeat = latest.items.first().map(|status| (status.id, status.heartbeated_at));
-        Ok(DatabaseUser {
+        Ok(ProcessDatabase {
             state: DatabaseState { heartbeat, ..DatabaseState::default() },
-            ..DatabaseUser::default()
+            ..ProcessDatabase::default()
         })
     }
 }

@@ -16,7 +16,7 @@ use crate::deployment::comparison::{Comparison, own_user};
 use crate::deployment::original::{Search, shown_masters};
 use crate::deployment::peers::Peers;
 use crate::deployment::startup_retry::retry_with_backoff;
-use crate::domain::service::database::{DatabaseUser, Mismatch, Timeline};
+use crate::domain::service::database::{Mismatch, ProcessDatabase, Timeline};
 use crate::domain::service::finding::Finding;
 use crate::domain::service::setup::{self, DEPLOYMENT};
 use crate::domain::service::standing::{ComparisonResult, Held, Standing};
@@ -59,7 +59,7 @@ impl Agreement {
 }
 
 impl Watch {
-    async fn ask(&mut self, own: &DatabaseUser) -> ComparisonResult {
+    async fn ask(&mut self, own: &ProcessDatabase) -> ComparisonResult {
         let mut answers = self.comparison.run(own).await;
         if !self.peers.is_connected() {
             answers.failure = Some(String::from("the broker is unreachable"));
@@ -180,7 +180,7 @@ impl Assembly {
             loop {
                 let serving_for =
                     central.as_ref().map(|central| central.started.elapsed()).unwrap_or_default();
-                let answers = watch.ask(&DatabaseUser { serving_for, ..own.clone() }).await;
+                let answers = watch.ask(&ProcessDatabase { serving_for, ..own.clone() }).await;
                 let Some(assembly) = assembly.upgrade() else { return };
                 watch.standing = watch.standing.while_running(&answers);
                 assembly.show(&watch.standing);

@@ -17,7 +17,7 @@ use crate::deployment::comparison::own_user;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::deployment::{StartError, open_store, policy};
 use crate::domain::auth::policy::PolicyInForce;
-use crate::domain::service::database::{DatabaseUser, Timeline};
+use crate::domain::service::database::{ProcessDatabase, Timeline};
 use crate::health::Condition;
 use crate::remote::policy::PolicyEnforcer;
 use crate::store::repo::admin::deployment;
@@ -48,7 +48,7 @@ impl Assembly {
         };
         let state = retry_with_backoff(condition, identify).await?;
         let membership = Membership {
-            user: DatabaseUser { instance: Some(at.instance), state, ..own_user(&self.config) },
+            user: ProcessDatabase { instance: Some(at.instance), state, ..own_user(&self.config) },
             first_timeline,
             started: Instant::now(),
             heartbeat_interval: self.config.heartbeat_interval,

@@ -27,7 +27,8 @@ pub(crate) struct DatabaseState {
 
 /// A process and its database. A central of an earlier release is known only by `state.heartbeat`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct DatabaseUser {
+#[serde(rename = "DatabaseUser")]
+pub(crate) struct ProcessDatabase {
     pub(crate) instance: Option<InstanceId>,
     pub(crate) host: String,
     /// The database's URL, without the password.
@@ -36,7 +37,7 @@ pub(crate) struct DatabaseUser {
     pub(crate) state: DatabaseState,
 }
 
-impl DatabaseUser {
+impl ProcessDatabase {
     /// Returns a clause that says which database the process uses. `subject` names the process, as in "this process".
     fn describe(&self, subject: &str) -> String {
         // A central of an earlier release reports neither its host nor its database.
@@ -73,8 +74,8 @@ impl Timeline {
 /// This process and a running central use different databases.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Mismatch {
-    own: DatabaseUser,
-    central: DatabaseUser,
+    own: ProcessDatabase,
+    central: ProcessDatabase,
     /// The timelines of the two, if both are known.
     timelines: Option<(Timeline, Timeline)>,
 }
@@ -83,8 +84,8 @@ impl Mismatch {
     /// Compares the two. `heartbeat_at` is the time of the central's `state.heartbeat` row in this process's
     /// database, read after the central's.
     pub(crate) fn between(
-        own: &DatabaseUser,
-        central: &DatabaseUser,
+        own: &ProcessDatabase,
+        central: &ProcessDatabase,
         heartbeat_at: Option<Timestamp>,
     ) -> Option<Self> {
         let (ours, theirs) = (&own.state, &central.state);
@@ -161,7 +162,8 @@ impl Mismatch {
         if own.serving_for.abs_diff(other.serving_for) > SAME_AGE {
             return own.serving_for < other.serving_for;
         }
-        let rank = |user: &DatabaseUser| (user.state.zones, user.state.id.clone(), user.instance);
+        let rank =
+            |process: &ProcessDatabase| (process.state.zones, process.state.id.clone(), process.instance);
         rank(own) < rank(other)
     }
 
@@ -197,9 +199,9 @@ impl Mismatch {
 mod tests {
     use super::*;
 
-    fn user(id: Option<&str>, zones: u64, seconds: u64) -> DatabaseUser {
+    fn process(id: Option<&str>, zones: u64, seconds: u64) -> ProcessDatabase {
         let heartbeat = Some((ServiceStatusId::random(), Timestamp::from_micros(5)));
-        DatabaseUser {
+        ProcessDatabase {
             instance: Some(InstanceId::random()),
             host: format!("host{zones}"),
             location: String::from("sqlite:x"),
@@ -215,7 +217,7 @@ mod tests {
 
     #[test]
     fn other_ids_and_copies_differ_but_a_lagging_standby_does_not() {
-        let central = user(Some("a"), 1, 0);
+        let central = process(Some("a"), 1, 0);
         for (id, is_standby, heartbeat, differs) in [
             (Some("a"), false, Some(5), false),
             (Some("a"), false, Some(6), false),
@@ -227,7 +229,7 @@ mod tests {
             (None, true, None, false),
             (Some("b"), true, Some(5), true),
         ] {
-            let mut own = user(id, 1, 0);
+            let mut own = process(id, 1, 0);
             own.state.is_standby = is_standby;
             let found = Mismatch::between(&own, &central, heartbeat.map(Timestamp::from_micros));
             assert_eq!(found.is_some(), differs, "{id:?} {is_standby} {heartbeat:?}");
@@ -236,25 +238,25 @@ mod tests {
 
     #[test]
     fn finding_names_both_databases() {
-        let own = user(Some("a"), 1, 0);
+        let own = process(Some("a"), 1, 0);
         let problem =
-            |central: &DatabaseUser| Mismatch::between(&own, central, None).unwrap().finding().problem;
+            |central: &ProcessDatabase| Mismatch::between(&own, central, None).unwrap().finding().problem;
         let start =
             "another database: this process on host1 uses sqlite:x (id a, 1 zone), but the running central";
-        let central = user(Some("b"), 2, 0);
+        let central = process(Some("b"), 2, 0);
         assert_eq!(problem(&central), format!("{start} on host2 uses sqlite:x (id b, 2 zones)"));
-        let earlier = DatabaseUser { host: String::new(), ..central };
+        let earlier = ProcessDatabase { host: String::new(), ..central };
         assert_eq!(problem(&earlier), format!("{start} of an earlier release uses another"));
     }
 
     #[test]
     fn exactly_one_of_two_centrals_gives_way() {
         let gives_way =
-            |a: &DatabaseUser, b: &DatabaseUser| Mismatch::between(a, b, None).unwrap().must_give_way();
+            |a: &ProcessDatabase, b: &ProcessDatabase| Mismatch::between(a, b, None).unwrap().must_give_way();
         for (stays, goes) in [
-            (user(Some("a"), 9, 0), user(Some("b"), 0, 5)),
-            (user(Some("a"), 0, 60), user(Some("b"), 9, 0)),
-            (user(Some("b"), 0, 0), user(Some("a"), 0, 0)),
+            (process(Some("a"), 9, 0), process(Some("b"), 0, 5)),
+            (process(Some("a"), 0, 60), process(Some("b"), 9, 0)),
+            (process(Some("b"), 0, 0), process(Some("a"), 0, 0)),
         ] {
             assert!(gives_way(&goes, &stays) && !gives_way(&stays, &goes), "{stays:?}");
         }
@@ -263,7 +265,7 @@ mod tests {
     #[test]
     fn only_the_likelier_database_takes_over() {
         let takes_over = |id, own, theirs| {
-            Mismatch::between(&user(Some(id), own, 0), &user(Some("a"), theirs, 0), None)
+            Mismatch::between(&process(Some(id), own, 0), &process(Some("a"), theirs, 0), None)
                 .unwrap()
                 .may_take_over()
         };

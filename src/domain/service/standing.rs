@@ -125,7 +125,7 @@ mod tests {
 
     use super::*;
     use crate::domain::ids::{InstanceId, ServiceStatusId};
-    use crate::domain::service::database::{DatabaseState, DatabaseUser};
+    use crate::domain::service::database::{DatabaseState, ProcessDatabase};
     use crate::domain::time::Timestamp;
 
     const SHARED: &str = "postgresql://ordain@db1,db2/ordain";
@@ -137,7 +137,7 @@ mod tests {
 
     /// An older central with as many zones, on the database `id` at `location`. This process has the database `a`.
     fn other(id: &str, location: &str, timelines: Option<(u32, u32)>) -> ComparisonResult {
-        let user = |id: &str, location: &str, seconds| DatabaseUser {
+        let process = |id: &str, location: &str, seconds| ProcessDatabase {
             instance: Some(InstanceId::random()),
             host: String::from("host"),
             location: location.to_owned(),
@@ -150,8 +150,8 @@ mod tests {
             },
         };
         let mismatch = Mismatch::between(
-            &user("a", if location == LOCAL { LOCAL } else { SHARED }, 0),
-            &user(id, location, 60),
+            &process("a", if location == LOCAL { LOCAL } else { SHARED }, 0),
+            &process(id, location, 60),
             None,
         )
         .unwrap();

@@ -10,7 +10,7 @@ use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
-use crate::domain::service::database::{DatabaseState, DatabaseUser, Timeline};
+use crate::domain::service::database::{DatabaseState, ProcessDatabase, Timeline};
 use crate::domain::service::finding::Finding;
 use crate::domain::service::setup;
 use crate::domain::time::Timestamp;
@@ -30,7 +30,7 @@ const MAX_HELD_ZONES: u32 = 20;
 #[derive(Debug, Clone)]
 pub(crate) struct Membership {
     /// The process and its database, as of the start.
-    pub(crate) user: DatabaseUser,
+    pub(crate) user: ProcessDatabase,
     pub(crate) first_timeline: Option<Timeline>,
     pub(crate) started: Instant,
     pub(crate) heartbeat_interval: Duration,
@@ -53,7 +53,7 @@ pub(crate) async fn read_findings(
 }
 
 impl Handle<DescribeDatabase> for CentralService {
-    async fn handle(&self, cx: &Cx, _: DescribeDatabase) -> Result<DatabaseUser, Fault> {
+    async fn handle(&self, cx: &Cx, _: DescribeDatabase) -> Result<ProcessDatabase, Fault> {
         expect_worker(cx)?;
         let known = self.membership.as_deref();
         let user = known.map(|known| known.user.clone()).unwrap_or_default();
@@ -65,7 +65,7 @@ impl Handle<DescribeDatabase> for CentralService {
             Ok(Err(_)) | Err(_) => DatabaseState { heartbeat: None, now: None, ..user.state.clone() },
         };
         let serving_for = known.map(|known| known.started.elapsed()).unwrap_or_default();
-        Ok(DatabaseUser { serving_for, state, ..user })
+        Ok(ProcessDatabase { serving_for, state, ..user })
     }
 }
 

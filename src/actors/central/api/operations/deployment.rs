@@ -3,13 +3,13 @@
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::service::database::{DatabaseUser, Timeline};
+use crate::domain::service::database::{ProcessDatabase, Timeline};
 use crate::domain::service::finding::Finding;
 use crate::rpcs;
 use crate::transport::Open;
 
 rpcs! { @visibility pub(crate), Central;
-    "describe_database" DescribeDatabase => DatabaseUser, repeatable;
+    "describe_database" DescribeDatabase => ProcessDatabase, repeatable;
     "get_timeline"      GetTimeline      => Open<Option<Timeline>>, repeatable;
     "get_findings"      GetFindings      => Vec<Finding>, repeatable;
 }
