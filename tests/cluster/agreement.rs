@@ -57,7 +57,7 @@ impl Plan {
         self.start_on(&self.database, name, services, more)
     }
 
-    fn stray_database(&self, name: &str) -> String {
+    fn wrong_database(&self, name: &str) -> String {
         format!("sqlite:{}/{name}.db", self.folder.path().display())
     }
 
@@ -142,7 +142,7 @@ fn assert_doctor_names(part: &Part, services: &str, cause: &str) {
 }
 
 #[tokio::test]
-async fn processes_on_a_stray_database_or_a_copy_wait_even_while_the_right_central_restarts() {
+async fn processes_on_a_wrong_database_or_a_copy_wait_even_while_the_right_central_restarts() {
     let SplitServices { front: _front, mut central, mut mdns, plan } = SplitServices::start("").await;
     central.stop();
     mdns.stop();
@@ -155,23 +155,23 @@ async fn processes_on_a_stray_database_or_a_copy_wait_even_while_the_right_centr
     }
 
     let listen = format!("mdns.listen = [\"{}\"]", free_port());
-    let mut strays = [
-        (plan.start_on(&plan.stray_database("a"), "stray", "central", ""), "another database"),
-        (plan.start_on(&plan.stray_database("b"), "stray-mdns", "mdns", &listen), "another database"),
+    let mut misconfigured = [
+        (plan.start_on(&plan.wrong_database("a"), "stray", "central", ""), "another database"),
+        (plan.start_on(&plan.wrong_database("b"), "stray-mdns", "mdns", &listen), "another database"),
         (
             plan.start_on(&Postgres::shared().url(&format!("{name}_copy")), "copy", "central", ""),
             "a separate copy",
         ),
     ];
-    for (part, cause) in &mut strays {
+    for (part, cause) in &mut misconfigured {
         let health = part.until_health(|health| health.contains(*cause));
         assert!(health.contains("central on central1") && health.contains("[database] url"), "{health}");
         assert!(part.log().contains(*cause) && !part.log().contains("mounted"), "{}", part.log());
     }
     plan.assert_lists_are_right();
     plan.until_finding("health", "central on stray reports");
-    assert_doctor_names(&strays[0].0, "central", "another database");
-    assert_doctor_names(&strays[2].0, "central", "a separate copy");
+    assert_doctor_names(&misconfigured[0].0, "central", "another database");
+    assert_doctor_names(&misconfigured[2].0, "central", "a separate copy");
 
     central.stop();
     mdns.until_health(|health| health.contains("central"));
@@ -180,25 +180,25 @@ async fn processes_on_a_stray_database_or_a_copy_wait_even_while_the_right_centr
     central.until_ready();
     until("the API to find central", || plan.api.get("/v2/zones")["zones"].is_array());
     plan.assert_lists_are_right();
-    drop(strays);
+    drop(misconfigured);
     plan.until_no_findings().await;
 }
 
 #[tokio::test]
-async fn stray_central_that_started_first_is_named_and_replaced_by_stopping_it() {
+async fn misconfigured_central_that_started_first_is_named_and_replaced_by_stopping_it() {
     let SplitServices { front: _front, mut central, mut mdns, plan } = SplitServices::start("").await;
     central.stop();
-    let mut stray = plan.start_on(&plan.stray_database("a"), "stray", "central", "");
-    stray.until_ready();
+    let mut misconfigured = plan.start_on(&plan.wrong_database("a"), "stray", "central", "");
+    misconfigured.until_ready();
     central.start_again();
     for part in [&mut central, &mut mdns] {
         let health = part.until_health(|health| health.contains("stop the central on stray"));
         assert!(health.contains(", 1 zone)") && health.contains("a.db"), "{health}");
     }
-    assert!(ns_set(plan.dns).await.is_ok(), "a stray central must not take DNS down");
+    assert!(ns_set(plan.dns).await.is_ok(), "a misconfigured central must not take DNS down");
     plan.until_finding("health", "stop the central on stray");
 
-    stray.stop();
+    misconfigured.stop();
     central.until_ready();
     mdns.until_ready();
     until("the API to find central", || plan.api.get("/v2/zones")["zones"].is_array());
@@ -206,30 +206,30 @@ async fn stray_central_that_started_first_is_named_and_replaced_by_stopping_it()
 }
 
 #[tokio::test]
-async fn strays_that_started_without_the_broker_stop_serving_once_they_reach_it() {
+async fn misconfigured_processes_that_started_without_the_broker_stop_serving_once_they_reach_it() {
     let site = SplitServices::start("").await;
     let (plan, wire) = (&site.plan, Wire::to(Rabbit::shared().address()));
     wire.cut();
     let broker = format!("amqp://guest:guest@{}/%2f", wire.address());
     let start = |name: &str, services: &str, more: &str| {
-        let settings = plan.settings(name, &broker, &plan.stray_database(name), more);
+        let settings = plan.settings(name, &broker, &plan.wrong_database(name), more);
         let part = Part::start(plan.folder.path(), name, services, &settings);
-        until("the stray to start", || part.log().contains("mounted"));
+        until("the misconfigured process to start", || part.log().contains("mounted"));
         part
     };
     let dns = free_port();
-    let mut strays = [
+    let mut misconfigured = [
         start("a", "central", "transport.local = true"),
         start("b", "mdns", &format!("mdns.listen = [\"{dns}\"]")),
     ];
     assert_eq!(ns_set(dns).await, Err(ResponseCode::Refused));
 
     wire.mend();
-    for part in &mut strays {
+    for part in &mut misconfigured {
         part.until_health(|health| health.contains("another database"));
     }
     assert_eq!(ns_set(dns).await, Err(ResponseCode::ServFail));
-    until("the stray to be listed", || {
+    until("the misconfigured process to be listed", || {
         plan.api.get("/v2/service_statuses?hostname=a")["service_statuses"][0]["status"] == "WARNING"
     });
     plan.assert_lists_are_right();
@@ -237,13 +237,14 @@ async fn strays_that_started_without_the_broker_stop_serving_once_they_reach_it(
 }
 
 #[tokio::test]
-async fn stray_process_holds_back_its_api_too() {
+async fn misconfigured_process_holds_back_its_api_too() {
     let site = SplitServices::start("").await;
     let (plan, api) = (&site.plan, free_port());
     let listen = format!("api.listen = [\"{api}\"]");
-    let mut stray = plan.start_on(&plan.stray_database("a"), "stray", "api,central,worker,producer", &listen);
-    stray.until_health(|health| health.contains("another database"));
-    until("the stray's API", || std::net::TcpStream::connect(api).is_ok());
+    let mut misconfigured =
+        plan.start_on(&plan.wrong_database("a"), "stray", "api,central,worker,producer", &listen);
+    misconfigured.until_health(|health| health.contains("another database"));
+    until("the misconfigured process's API", || std::net::TcpStream::connect(api).is_ok());
     api.get("/v2/zones").is(503);
     api.post("/v2/zones", json!({"name": "stray.example.", "email": "admin@example.org"})).is(503);
     plan.assert_lists_are_right();

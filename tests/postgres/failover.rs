@@ -144,10 +144,13 @@ async fn former_primary_is_refused_but_another_system_is_not() {
 #[tokio::test]
 async fn slow_statement_is_not_ended_by_a_promotion_while_the_primary_answers() {
     let primary = Postgres::start(&["fsync=off"]);
-    let stray = primary.replica();
-    stray.promote().await;
-    let url =
-        format!("postgresql://ordain@{},{}/postgres?sslmode=disable", address(&primary), address(&stray));
+    let second_primary = primary.replica();
+    second_primary.promote().await;
+    let url = format!(
+        "postgresql://ordain@{},{}/postgres?sslmode=disable",
+        address(&primary),
+        address(&second_primary)
+    );
     let store = Store::open(&url).await.unwrap();
     let sql = "SELECT current_setting('port') AS port FROM pg_sleep(3)";
     let mut row = store.read(|tx| tx.query(sql.into(), Vec::new())).await.unwrap().remove(0);

@@ -208,7 +208,8 @@ impl Assembly {
         self.state.lock().lifecycle.task(Tier::Hearts, "database comparison", stop, task);
     }
 
-    /// Reports the standing in the health check. A stray also stops answering DNS requests and sending messages.
+    /// Reports the standing in the health check. A process on the wrong database also stops answering DNS
+    /// requests and sending messages.
     fn show(&self, standing: &Standing) {
         self.hold_all(standing.held == Held::All, standing.mismatch.as_ref().map(Mismatch::finding));
     }

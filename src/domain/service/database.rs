@@ -1,4 +1,4 @@
-//! Decides whether two processes use the same database, and which of them gives way if they do not.
+//! Decides whether two processes use the same database, and which of them stops serving if they do not.
 //!
 //! An id tells deployments apart. A copy has the same id, but lacks the latest heartbeat of the original.
 
@@ -139,19 +139,19 @@ impl Mismatch {
     }
 
     /// True if the running central is probably the one in error: it has another deployment's database, with fewer zones.
-    pub(crate) fn central_looks_stray(&self) -> bool {
+    pub(crate) fn central_looks_misconfigured(&self) -> bool {
         let zones = self.own.state.zones.zip(self.central.state.zones);
         !self.is_copy() && zones.is_some_and(|(own, theirs)| own > theirs)
     }
 
-    /// True if a waiting central may start once the other has stopped. Otherwise a stray central would take over during
-    /// every restart of the right ones.
+    /// True if a waiting central may start once the other has stopped. Otherwise a central on the wrong database
+    /// would take over during every restart of the right ones.
     pub(crate) fn may_take_over(&self) -> bool {
-        self.central_looks_stray() || self.central.state.zones == Some(0)
+        self.central_looks_misconfigured() || self.central.state.zones == Some(0)
     }
 
     /// True if this central must stop although it serves already. Of two centrals, exactly one must.
-    pub(crate) fn must_give_way(&self) -> bool {
+    pub(crate) fn must_stop_serving(&self) -> bool {
         let (own, other) = (&self.own, &self.central);
         if other.instance.is_none() {
             return true;
@@ -170,7 +170,7 @@ impl Mismatch {
     pub(crate) fn finding(&self) -> Finding {
         let Self { own, central, .. } = self;
         let kind = if self.is_copy() { "a separate copy of the database" } else { "another database" };
-        let fix = if self.central_looks_stray() {
+        let fix = if self.central_looks_misconfigured() {
             format!(
                 "if this is the right one, stop the central on {} and correct its [database] url",
                 central.host
@@ -250,15 +250,16 @@ mod tests {
     }
 
     #[test]
-    fn exactly_one_of_two_centrals_gives_way() {
-        let gives_way =
-            |a: &ProcessDatabase, b: &ProcessDatabase| Mismatch::between(a, b, None).unwrap().must_give_way();
+    fn exactly_one_of_two_centrals_stops_serving() {
+        let stops_serving = |a: &ProcessDatabase, b: &ProcessDatabase| {
+            Mismatch::between(a, b, None).unwrap().must_stop_serving()
+        };
         for (stays, goes) in [
             (process(Some("a"), 9, 0), process(Some("b"), 0, 5)),
             (process(Some("a"), 0, 60), process(Some("b"), 9, 0)),
             (process(Some("b"), 0, 0), process(Some("a"), 0, 0)),
         ] {
-            assert!(gives_way(&goes, &stays) && !gives_way(&stays, &goes), "{stays:?}");
+            assert!(stops_serving(&goes, &stays) && !stops_serving(&stays, &goes), "{stays:?}");
         }
     }
 

@@ -33,7 +33,7 @@ pub(crate) enum Held {
     #[default]
     Nothing,
     Central,
-    /// The process is a stray.
+    /// The process uses the wrong database.
     All,
 }
 
@@ -56,7 +56,7 @@ impl Standing {
     /// The standing of a process that has not started its services. [`Self::may_start`] decides when it does.
     pub(crate) fn before_start(self, answers: &ComparisonResult) -> Self {
         let bars = |one: &&Mismatch| {
-            one.is_on_promoted() != Some(true) && (self.has_central || !one.central_looks_stray())
+            one.is_on_promoted() != Some(true) && (self.has_central || !one.central_looks_misconfigured())
         };
         match answers.mismatches.iter().find(bars) {
             Some(mismatch) => Self { mismatch: Some(mismatch.clone()), held: Held::All, ..self },
@@ -78,13 +78,14 @@ impl Standing {
     /// The standing of a process whose services have started.
     pub(crate) fn while_running(self, answers: &ComparisonResult) -> Self {
         let loses = |one: &&Mismatch| match (self.has_central, self.held) {
-            (true, Held::Nothing) => one.must_give_way(),
+            (true, Held::Nothing) => one.must_stop_serving(),
             _ => one.is_on_promoted() != Some(true),
         };
         // An mdns follows whichever central agrees with it.
         let lost = answers.mismatches.iter().find(loses).filter(|_| self.has_central || !answers.agreement);
         if let Some(mismatch) = lost {
-            let keeps_answering = mismatch.central_looks_stray() || mismatch.is_copy() && self.is_established;
+            let keeps_answering =
+                mismatch.central_looks_misconfigured() || mismatch.is_copy() && self.is_established;
             let held = match (keeps_answering, self.has_central) {
                 (true, true) => Held::Central,
                 (true, false) => Held::Nothing,
@@ -103,7 +104,8 @@ impl Standing {
         }
     }
 
-    /// Without another central, only some may go on. Otherwise a stray would take over during every restart.
+    /// Without another central, only some may go on. Otherwise a process on the wrong database would take
+    /// over during every restart.
     fn may_resume(&self, answers: &ComparisonResult) -> bool {
         let is_over = |last: &Mismatch| {
             last.may_take_over()

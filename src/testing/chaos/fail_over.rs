@@ -35,7 +35,7 @@ pub(super) async fn run(region: &Region, rng: &mut ScheduleRng) -> Result<(), Fa
         sleep(POLL_INTERVAL).await;
         if let Some(at) = first.iter().find(|at| region.holds_back(**at)) {
             let name = &region.nodes[*at].name;
-            region.trace.violation("H1", format_args!("{name} gives way to the old primary"));
+            region.trace.violation("H1", format_args!("{name} stops serving in favour of the old primary"));
         }
     }
     region.trace.note("the old primary is fenced");

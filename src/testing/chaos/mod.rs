@@ -17,7 +17,7 @@
 //! | R | An alias follows its target, and no transfer lacks addresses while a name switches between A and ALIAS. |
 //! | F, C | A foreign zone stays as it is, and the second deployment touches no name server. |
 //! | D | A zone that validates does not stop, unless its owner confirms that. |
-//! | H | No process gives way to an old primary, and none holds back after healing. |
+//! | H | No process stops serving in favour of an old primary, and none holds back after healing. |
 //!
 //! All randomness derives from the seed, so runs are reproducible ([`Report::hash`]).
 #![expect(

@@ -44,7 +44,7 @@ fn rollback_restores_the_alias_or_the_users_records_but_no_old_addresses() {
             site.set(APEX, "A").await["description"].is_null() && site.set(APEX, "ALIAS").await.is_null()
         );
 
-        // An empty recordset is in no journal entry, and gives way.
+        // An empty recordset is in no journal entry, and is replaced.
         site.change(&[upsert(APEX, "AAAA", &[])]).await;
         site.world.resolver().behave(ServerBehaviour::Failing);
         site.roll_back(aliased).await;

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{MAIN, NEW, SECRET, STRAY, SealedDatabase, assert_has, signed_zone, tsig_key};
+use super::{MAIN, NEW, SECRET, SealedDatabase, WRONG, assert_has, signed_zone, tsig_key};
 use crate::support::client::Client as _;
 use crate::support::dnssec::{transfer, verify};
 use crate::support::server::Server;
@@ -23,7 +23,7 @@ async fn stranded_keys_are_recovered(site: SealedDatabase) {
     server.until(&deleted, |status, _| status == 404);
     drop(server);
     for zone in ["example.net.", "example.com."] {
-        site.strand(zone, STRAY).await;
+        site.strand(zone, WRONG).await;
     }
     site.make_earlier().await;
 
@@ -42,7 +42,7 @@ async fn stranded_keys_are_recovered(site: SealedDatabase) {
                 UNION ALL SELECT secret FROM update_keys WHERE secret LIKE 'sealed:1:new:%'";
     assert_eq!(site.texts(rest).await.len(), 2);
 
-    assert_eq!(site.run(&[MAIN, NEW, ("stray", STRAY.1)], "db seal").unwrap(), "4 secrets encrypted\n");
+    assert_eq!(site.run(&[MAIN, NEW, ("stray", WRONG.1)], "db seal").unwrap(), "4 secrets encrypted\n");
     assert_eq!(site.run(&[MAIN], "db seal").unwrap(), "0 secrets encrypted\n");
     let server = site.serve(&[MAIN]);
     add_record(&server, &stranded, "mail.example.net.");
@@ -76,7 +76,7 @@ async fn pool_update_never_replaces_an_encrypted_secret_with_plain_text() {
         if is_earlier {
             site.make_earlier().await;
         }
-        for keys in [&[][..], &[STRAY], &[NEW]] {
+        for keys in [&[][..], &[WRONG], &[NEW]] {
             assert_has(&site.run(keys, &update).unwrap_err(), &["[secrets] keys", "main"]);
             assert_eq!(stored().await, before);
         }

@@ -22,7 +22,7 @@ type Keys<'a> = &'a [(&'a str, u8)];
 
 const MAIN: (&str, u8) = ("main", 1);
 /// Another key of the same name.
-const STRAY: (&str, u8) = ("main", 2);
+const WRONG: (&str, u8) = ("main", 2);
 const NEW: (&str, u8) = ("new", 3);
 const SECRET: &str = "aHVudGVyMg==";
 

@@ -4,11 +4,11 @@ use futures::future::join_all;
 use ordain::store::Store;
 use ordain::store::repo::admin::secrets::seal_all;
 
-use super::{MAIN, NEW, STRAY, SealedDatabase, vault};
+use super::{MAIN, NEW, SealedDatabase, WRONG, vault};
 
 async fn race(site: SealedDatabase) {
     let mut stores = Vec::new();
-    for key in [MAIN, STRAY, NEW] {
+    for key in [MAIN, WRONG, NEW] {
         stores.push(Store::open(&site.url).await.unwrap().with_vault(vault(&[key])));
     }
     stores[0].migrate().await.unwrap();

@@ -2,7 +2,7 @@
 
 use hickory_proto::rr::RecordType;
 
-use super::{MAIN, NEW, SECRET, STRAY, SealedDatabase, assert_has, signed_zone, tsig_key};
+use super::{MAIN, NEW, SECRET, SealedDatabase, WRONG, assert_has, signed_zone, tsig_key};
 use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::update::create_zone;
@@ -11,7 +11,7 @@ use crate::support::update::create_zone;
 fn central_with_other_keys_waits_even_before_the_first_secret() {
     let site = SealedDatabase::new(None);
     let _server = site.serve(&[MAIN]);
-    assert_has(&site.held_back("central", &[STRAY]), &["the key main in [secrets] keys is not"]);
+    assert_has(&site.held_back("central", &[WRONG]), &["the key main in [secrets] keys is not"]);
     assert_has(&site.held_back("central", &[NEW]), &["has none of the keys", "(main)"]);
     assert_has(&site.held_back("central", &[]), &["has none of the keys", "(main)"]);
 }
@@ -21,7 +21,7 @@ async fn wrong_key_is_not_recorded_for_the_secrets_of_an_earlier_release() {
     let site = SealedDatabase::new(None);
     signed_zone(&site.serve(&[MAIN]), "example.org.");
     site.make_earlier().await;
-    assert_has(&site.held_back("central", &[STRAY]), &["the key main in [secrets] keys opens none"]);
+    assert_has(&site.held_back("central", &[WRONG]), &["the key main in [secrets] keys opens none"]);
     for keys in [&[NEW][..], &[]] {
         assert_has(&site.held_back("central", keys), &["has none of the keys", "(main)"]);
         assert!(site.run(keys, "db seal").is_err());
@@ -55,7 +55,7 @@ async fn mdns_needs_keys_only_for_tsig_secrets() {
     crate::support::wait::until("mdns", || mdns.log().contains("mounted"));
     assert_eq!(answer(&dns, "example.org.", RecordType::SOA, false).await.unwrap().len(), 1);
     drop(mdns);
-    assert_has(&site.held_back("mdns", &[STRAY]), &["the key main in [secrets] keys is not"]);
+    assert_has(&site.held_back("mdns", &[WRONG]), &["the key main in [secrets] keys is not"]);
 
     tsig_key(&site.serve(&[MAIN]), &zone, SECRET);
     assert_has(&site.held_back("mdns", &[]), &["has none of the keys", "(main)"]);

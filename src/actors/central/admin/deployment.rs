@@ -61,7 +61,8 @@ impl Handle<DescribeDatabase> for CentralService {
         let read = self.store.read(|tx| Box::pin(deployment::state(tx, now)));
         let state = match tokio::time::timeout(READ_TIMEOUT, read).await {
             Ok(Ok(state)) => state,
-            // A stray process must not get in during an outage. One on a restored database has the same id, and may.
+            // A process on the wrong database must not get in during an outage. One on a restored database has
+            // the same id, and may.
             Ok(Err(_)) | Err(_) => DatabaseState { heartbeat: None, now: None, ..user.state.clone() },
         };
         let serving_for = known.map(|known| known.started.elapsed()).unwrap_or_default();

@@ -79,7 +79,7 @@ impl CentralService {
         let names = differences.iter().map(|entry| &entry.name);
         let existing =
             recordsets::load_changeset_context(tx, &zone, names, &[], self.config.quota_rules()).await?;
-        // An alias's addresses give way to the records that the ALIAS replaced.
+        // An alias's addresses are deleted in favour of the records that the ALIAS replaced.
         let stored = |entry: &JournalEntry| {
             existing
                 .rows

@@ -279,7 +279,7 @@ impl Scanner {
     }
 }
 
-/// The warning for a record whose TTL gives way to that of its recordset.
+/// The warning for a record whose TTL is replaced by that of its recordset.
 pub(super) fn mixed_ttls(name: &Name, rtype: RecordType, own: Ttl, shared: Ttl) -> String {
     format!("TTL {own} becomes {shared}, because all {rtype} records of {name} share one TTL")
 }

@@ -144,8 +144,8 @@ impl Delegation {
             }
             None => {}
         }
-        let stray = |at| format!("{parent} has DS records at {at}, which is no zone. Delete them");
-        let mut warnings = Vec::from_iter(self.ds_above.as_ref().filter(|_| is_signed).map(stray));
+        let misplaced = |at| format!("{parent} has DS records at {at}, which is no zone. Delete them");
+        let mut warnings = Vec::from_iter(self.ds_above.as_ref().filter(|_| is_signed).map(misplaced));
         let servers = child.servers.join(" ");
         match self.served(RecordType::Ns) {
             _ if !is_signed => {}

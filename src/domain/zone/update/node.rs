@@ -151,12 +151,13 @@ impl<'a> Node<'a> {
     pub(super) fn into_items(self, rules: &Rules<'_>, name: &Name) -> Result<Vec<Item>, UpdateError> {
         let mut items = Vec::new();
         for (kind, mut set) in self.sets {
-            // A recordset without records does not exist for DNS, so it gives way in a CNAME conflict.
-            let gives_way = set.stored.is_some_and(|stored| stored.records.is_empty() && !stored.managed)
-                && set.records.is_empty()
-                && conflicts(kind, &self.filled)
-                && rules.grant.covers_type(kind);
-            let step = match gives_way {
+            // A recordset without records does not exist for DNS, so it is deleted in a CNAME conflict.
+            let is_replaceable =
+                set.stored.is_some_and(|stored| stored.records.is_empty() && !stored.managed)
+                    && set.records.is_empty()
+                    && conflicts(kind, &self.filled)
+                    && rules.grant.covers_type(kind);
+            let step = match is_replaceable {
                 true => Some(Step::Delete),
                 false => {
                     set.step(rules, rules.is_protected(name, kind)).map_err(|why| refused(name, kind, why))?

@@ -102,8 +102,12 @@ fn database_mistakes(site: &ExampleCluster) {
     with("central", &reader).finds("database", "the role reader lacks privileges", "GRANT SELECT, INSERT");
     with("central", &reader.replace("/ordain?", "/postgres?")).finds("database", "may not create", "owner");
 
-    let stray = site.path("stray/ordain.db");
-    with("central", &format!("sqlite:{}", stray.display())).finds("layout", "is SQLite", "[database] url");
+    let wrong_file = site.path("stray/ordain.db");
+    with("central", &format!("sqlite:{}", wrong_file.display())).finds(
+        "layout",
+        "is SQLite",
+        "[database] url",
+    );
     assert!(!site.path("stray").exists());
 }
 
