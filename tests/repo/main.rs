@@ -1,7 +1,8 @@
-//! Checks of the repository itself: import layers, file sizes, dependencies, and the tests that the docs name.
+//! Checks of the repository itself: import layers, file sizes, dependencies, and the code that the docs name.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "tests may panic")]
 
 mod dependencies;
 mod layers;
 mod manual;
+mod tour;
 mod validation_table;
