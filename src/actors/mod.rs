@@ -1,4 +1,5 @@
-//! The services. Each is a plain struct to which a generic host delivers messages.
+//! The services. Each is a plain struct, to which the actix actor `transport::Host` delivers messages. The handler of a
+//! message `M` is its service's `impl Handle<M>`; `docs/internals/tour.md` follows one request through them.
 //!
 //! Invariants: a service depends on another only through its `api` module.
 

@@ -1,5 +1,9 @@
 //! A client of an OpenID Connect provider: the authorization code flow with PKCE (RFC 7636).
 //!
+//! No library is used, because without a signature to verify, what remains is three kinds of request and a few
+//! comparisons of claims. The crate `openidconnect` (4.1) would add a second set of cryptographic crates beside `ring`,
+//! among them `rsa` 0.9, which has the advisory RUSTSEC-2023-0071.
+//!
 //! Invariants:
 //! - Nothing is stored between calls. Any process can finish a sign-in, and none needs the provider to start.
 //! - An ID token is taken only from the token endpoint, whose TLS certificate stands in for the token's signature

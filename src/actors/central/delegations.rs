@@ -1,6 +1,9 @@
 //! Keeps the NS and DS records of hosted child zones in their signed parents, by the rules of
 //! [`crate::domain::zone::delegation`].
 //!
+//! A delegation is compared when its child is published, and when the parent's recordsets at its name change. All of a
+//! zone's delegations are compared when it changes its pool or project, and in each of its DNSSEC steps.
+//!
 //! Invariants:
 //! - Every function compares what is stored with the state of the zones, so calling one again changes nothing.
 //! - Recordsets that a tenant wrote are never changed.

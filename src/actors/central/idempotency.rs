@@ -1,5 +1,8 @@
 //! Executes a request at most once per idempotency key.
 //!
+//! Results are stored in the table `inbox`, from which the task `inbox_trim` removes them after minutes. They are JSON,
+//! except that the result of a change set is in the message encoding, which is much smaller.
+//!
 //! Invariants: the result is stored in the transaction that does the work, so a retry gets the original result.
 //! Rejections change nothing and are not stored.
 

@@ -1,4 +1,4 @@
-//! The central service, which owns the business rules, quotas and all writes.
+//! The central service, which owns the business rules and quotas, and makes the writes of all services.
 //!
 //! Invariants:
 //! - Every change commits in one transaction before any other service is notified.

@@ -1,5 +1,8 @@
 //! Publishes notifications from the outbox to AMQP or the log.
 //!
+//! The producer that holds the first shard does this. It has central read and delete the notifications under that
+//! shard's fencing token.
+//!
 //! Invariants: delivery is at least once, because a notification is deleted only after it was sent. A zone's
 //! notifications are sent in order.
 

@@ -1,5 +1,9 @@
 //! The sink service, which turns notifications of Nova, Neutron and other services into managed records.
 //!
+//! A handler maps an event to the complete state of one resource. The sink sends the states of up to 32 events to
+//! central, which applies them under the zone's lock. The rules for ordering and sharing are in `domain::sink`, and the
+//! queues are consumed in `transport::amqp::listener`.
+//!
 //! Invariants:
 //! - A notification is acknowledged only after central has committed its changes, or once it is dead-lettered.
 //! - An unavailable central never causes a dead letter: the notification waits.

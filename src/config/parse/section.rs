@@ -1,5 +1,10 @@
 //! The `section!` macro, which declares a configuration struct and its reader with one row per key.
 //!
+//! A row gives the struct's field and its documentation, the reader, the check for unknown keys, and the lines of
+//! `config sample` and `config show`. The reader records an error and goes on with the default, so one run reports
+//! every error; serde's derive would stop at the first. The few keys that do not map to one field, or whose defaults
+//! depend on their section, call the same reader from plain code.
+//!
 //! Invariant: keys are read, checked and printed in the order of their rows.
 
 /// Declares a struct and `fn read(&mut Section)`, which fills it.

@@ -3,6 +3,9 @@
 //! The directory knows a zone only by its id and a keyed 64-bit hash of its name. A hash collision costs one needless
 //! load, because a loaded zone's name is compared.
 //!
+//! The cache evicts by the clock algorithm. A lookup skips the zones outside the request's TSIG scope or, if the
+//! request is unsigned, outside the visible pools (`domain::pool::visibility`).
+//!
 //! Invariants:
 //! - A reader sees a zone before or after a change, never in between. An evicted zone stays in the directory, so its
 //!   parent never answers for it.

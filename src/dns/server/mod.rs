@@ -1,5 +1,12 @@
 //! The UDP, TCP and TLS listeners in front of a [`Responder`].
 //!
+//! UDP queries that memory can answer are answered on threads of their own (`threads`), each with its own counters and
+//! sockets. The threads share the cookie secrets, the rate limit and the waiting room. They hand the requests that need
+//! the database to the main runtime, which also serves the other protocols.
+//!
+//! Such a request is classified by its lane, its client and its topic, which is the kind of work and the zone
+//! (`shares`). The rate limit and the `waiting_room` judge it by those before anything is read.
+//!
 //! Invariants: malformed packets and slow clients cannot stop a listener or starve other clients. Work in flight is
 //! bounded. TCP_NODELAY is set, so a transfer never waits for an ACK.
 

@@ -1,5 +1,7 @@
 //! Verifies signed requests, against the operator's TSIG keys and the update keys of zones, and answers updates.
 //!
+//! mdns reads update keys on demand, and caches them for a second. Central evaluates an update under the zone's lock.
+//!
 //! Invariants:
 //! - Only an update key may update, and only its own zone. In queries and transfers it opens that zone and no other.
 //! - If nested zones have the same key, a request is for the closest one, except that a DS query is for the parent.

@@ -1,5 +1,8 @@
 //! One published version of a zone in memory.
 //!
+//! A zone of up to 64 names and 512 records is one block of bytes (`packed`). A larger one is a sharded hash table,
+//! with an ordered index of its NSEC and NSEC3 owners (`chain`). Queries read both forms through `view`.
+//!
 //! Invariants: a version is immutable and shares unchanged data with its predecessor, so small changes to large zones
 //! are cheap. All ancestors of a name exist, up to the apex (RFC 4592, section 2.2.2).
 

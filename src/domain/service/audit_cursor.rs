@@ -2,6 +2,8 @@
 //!
 //! Each shard has a fixed time in the interval, so a producer that starts or takes over shards needs no stored state.
 //!
+//! The price is that a restart of a producer can skip shards for one round.
+//!
 //! Invariant: the cursor skips nothing. If it falls behind, it catches up by at most one round.
 
 use std::time::Duration;

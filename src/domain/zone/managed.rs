@@ -1,7 +1,8 @@
 //! Managed recordsets: the writes that turn what is stored into what a source wants.
 //!
-//! A source is whatever the service derives records from: a pool, a hosted child zone, a catalog's members, a floating
-//! IP or a resource that the sink reports.
+//! A source is whatever the service derives records from: a pool with its name servers' addresses, a zone's extra name
+//! servers, a hosted child zone, a catalog's members, an alias, a floating IP or a resource that the sink reports. A
+//! source only states what it wants, and `reconcile` of central's writer makes the difference.
 //!
 //! Invariants: a managed recordset exists only while it has records. A user's recordset is never deleted, and is
 //! replaced only if the source's [`Mode`] says so.

@@ -1,5 +1,9 @@
 //! The web console: its embedded files, its sign-in, and the guard that keeps other sites' pages away from the API.
 //!
+//! The console is plain ES modules in `assets/`, embedded by the list in `files.rs`. There is no build step and no
+//! third-party code. `lib/dom.js` builds every element, `lib/live.js` loads and polls each region of a page, and
+//! `types.js` has the JSDoc types.
+//!
 //! Invariants: the console has no privileges and no server-side session. It calls `/v2` with the user's own token.
 
 mod files;

@@ -1,5 +1,7 @@
 //! The zone checker's warnings: `/v2/zones/{zone_id}/warnings`, and those in the responses to writes.
 //!
+//! After a write, the API asks central for the warnings in a second call, unless the recordset can be judged by itself.
+//!
 //! Invariant: a write that was made is never reported as failed because of its check.
 
 use std::time::Duration;

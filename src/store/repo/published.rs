@@ -75,7 +75,8 @@ pub struct Transfer {
     after_signed: Option<String>,
 }
 
-/// SQL condition for a `zones` row that must not be served.
+/// SQL condition for a `zones` row that must not be served: the zone is being deleted, has no published version, or is
+/// a secondary zone that never arrived or has expired.
 pub(super) const WITHHELD: &str = "(action = 'DELETE' OR published_generation = 0 \
      OR (kind = 'SECONDARY' AND (transferred_at IS NULL \
      OR EXISTS (SELECT 1 FROM zone_refreshes w WHERE w.zone_id = zones.id AND w.expired))))";

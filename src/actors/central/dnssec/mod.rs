@@ -1,5 +1,13 @@
 //! DNSSEC: the owner's commands, the producer's steps, and signing.
 //!
+//! Central signs a zone when it publishes it, and stores the signatures, so every mdns serves the same octets for a
+//! serial. The table `dnssec_owners` has one row for each name, keyed in canonical order, so a change reads only its
+//! names, their ancestors and their predecessors in the chain. `store::repo::published` appends these rows and their
+//! journal to the zone's recordsets, and mdns treats them like any others.
+//!
+//! Keys follow the state machine in `domain::dnssec::lifecycle`. The producer has a worker fetch the zones that are
+//! due, compare the name servers' answers with what central expects, and pass the findings to central.
+//!
 //! Invariants:
 //! - Every change to the keys in use is a new generation of the zone, so a generation fixes what is signed and how.
 //! - A signed zone is published only by [`signer::Signer`], together with its signatures.

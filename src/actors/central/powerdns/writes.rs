@@ -1,5 +1,7 @@
 //! Creates zones with their recordsets, and applies a PATCH.
 //!
+//! `domain::zone::powerdns::patch` turns a PATCH into a change set, under the zone's lock.
+//!
 //! Invariants: each request is one transaction. Recordsets are written as a client's change set, with all its checks.
 
 use super::same_name_zones;

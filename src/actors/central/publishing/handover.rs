@@ -1,6 +1,9 @@
 //! Publishes a lone change in its own transaction, and hands the zone to a worker. That saves the worker's request and
 //! its commit. The worker is the one that asked this central last, because a claim needs a name.
 //!
+//! A lone change is a new zone, or the first recordset change of a quiet one. It takes the ordinary way if the zone or
+//! its parent is signed, if its pool has a catalog, or if the change is traced.
+//!
 //! Invariants:
 //! - The zone is published and claimed by the code that serves a worker's request, so the same rules apply.
 //! - The worker learns of the version only after the commit.

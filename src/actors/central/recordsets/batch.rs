@@ -3,6 +3,9 @@
 //! A change first enters the shared queue, whose batches skip locked zones. If it does not succeed there, it moves to
 //! its zone's queue, which waits for the lock and tries a batch, then each change individually.
 //!
+//! A batch has up to 32 changes, of any zones. On SQLite, which has one write connection, it takes no further change
+//! after 200 ms.
+//!
 //! Invariants:
 //! - Each change sees the effects of those before it, and its result is stored under its own idempotency key.
 //! - A rejected change writes nothing and does not affect the rest of the batch.

@@ -1,5 +1,8 @@
 //! The part of a write that comes before its transaction, so that other writers do not wait for it.
 //!
+//! That is where the content of a PowerDNS request is parsed, and names are matched against the rules of a token or an
+//! update key.
+//!
 //! Invariants:
 //! - Preparing refuses only an expired request and one too many, so the order of a write's other errors stays that of
 //!   its transaction.

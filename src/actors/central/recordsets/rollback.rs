@@ -1,5 +1,7 @@
 //! Rolls a zone back to an earlier serial.
 //!
+//! Each journal entry says whether its recordset was managed, so a rollback reads only the others.
+//!
 //! Invariants:
 //! - A rollback is an ordinary change set with a new generation and serial.
 //! - It undoes only the changes of users' recordsets. Managed ones belong to their source, so it never restores, changes

@@ -1,4 +1,20 @@
 //! Brings name servers back to the database when they have lost a zone or hold versions that the database has lost.
+//!
+//! Three rules decide every repair. Each is a pure function in `domain`:
+//! - Ordain overwrites or removes on a name server only what it can show to be its own. `pool::ownership` decides that
+//!   for a zone, and `service::beacon` for a whole deployment.
+//! - Ordain replaces nothing that it cannot rebuild, unless a person says so (`dnssec::newer_copy`).
+//! - A process that holds back keeps checking, and resumes by itself when the reason is gone (`service::standing`).
+//!
+//! Publishing and the recovery task compare the database's identity with the stored one. A difference, or `ordain pool
+//! recheck`, starts a round of checks. A round is one row for each pool, so it applies to all zones immediately.
+//!
+//! A zone that is due for its check is claimed with the version that it has published. The worker's ordinary report
+//! carries the servers' answers, from which central stores a floor for the next serial (`domain::zone::serial_check`).
+//! Central also examines every other report for serials that are ahead.
+//!
+//! Running processes may hold lost state under numbers that will be used again. A round therefore skips pool versions
+//! and makes mdns distrust its cache, and central ignores a success whose serials do not fit its generation.
 
 mod handlers;
 pub(crate) mod newer_copies;

@@ -1,5 +1,7 @@
 //! Compares a transferred zone with its stored recordsets.
 //!
+//! Records for which the API has no form are stored in the syntax of zone files.
+//!
 //! Invariant: a recordset with the same records in a different order is unchanged.
 
 use std::collections::HashMap;

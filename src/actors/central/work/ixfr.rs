@@ -1,5 +1,7 @@
 //! Applies an incremental transfer to the stored recordsets of a secondary zone.
 //!
+//! The SOA row must have the zone's generation, which shows that nothing was edited since the last transfer.
+//!
 //! Invariants:
 //! - Changes apply only to the very version that the last transfer stored, so local edits never survive a new serial.
 //! - A series of small changes cannot grow a zone beyond the limits of a full transfer.

@@ -1,6 +1,8 @@
 //! Writes the recordsets of a locked zone, together with its counters, generation, journal and notifications.
 //!
-//! The writer applies no rule that can refuse a write: callers validate first.
+//! The writer applies no rule that can refuse a write: callers validate first. It counts, and makes journal entries, by
+//! the rules in `domain::zone::edit`. New zones, imports, transfers from masters and the SOA record are written without
+//! it.
 //!
 //! Invariants:
 //! - The writes of one [`ChangeWriter`] share a generation, which the first one that must be published starts.

@@ -1,5 +1,8 @@
 //! Compares a zone file with a zone, and plans the changes that make the zone equal to the file.
 //!
+//! A plan is no durable job. The API reads the zone through the ordinary lists, and returns the plan with a change set,
+//! which `ordain zone apply` or the console then sends.
+//!
 //! Invariants:
 //! - Records are compared as sets of wire data, and TTLs as they are served, so spelling is never a difference.
 //! - After a plan is applied, the same file has no differences. Neither has a zone's own export.
