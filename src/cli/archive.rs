@@ -28,7 +28,7 @@ pub(super) struct Entry {
 
 pub(super) struct Archive {
     entries: Vec<Entry>,
-    /// Why files are missing from it. They must not prevent the backup of the database.
+    /// Why files could not be added. These are not errors, because they must not prevent the backup of the database.
     pub(super) problems: Vec<String>,
 }
 
@@ -66,7 +66,8 @@ impl Archive {
         Ok(archive)
     }
 
-    /// A file that this server lacks is not needed on a new one either.
+    /// Returns what was read, and records a failure as a problem. A file that does not exist only gets a warning,
+    /// because a new server does not need what this one lacks.
     fn readable<T>(&mut self, path: &Path, read: std::io::Result<T>) -> Option<T> {
         match &read {
             Err(error) if error.kind() == ErrorKind::NotFound => {

@@ -77,7 +77,8 @@ impl Restore {
 
 impl Drill {
     pub(super) fn run(self) -> anyhow::Result<()> {
-        // Not `load`, which would name a database that a drill does not open.
+        // This does not call `load`, which would print the name of the configured database although a drill does not
+        // open it.
         let config = self.from.settings(Needs::DATABASE)?.config;
         match self.backup.contains("://") {
             true => database_name::print_argument("backup", &self.backup),

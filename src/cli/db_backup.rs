@@ -104,20 +104,22 @@ fn expect_complete(archive: Option<&Archive>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A closed pipe is a failure here, unlike for other output.
+/// Writes a backup to standard output. Unlike for other output, a closed pipe is a failure, because the backup is then
+/// incomplete.
 fn to_stdout(database: &Path, archive: Option<&Archive>) -> io::Result<()> {
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("backup.db");
     snapshot(database, &file, archive)?;
     let mut backup = File::open(&file)?;
-    // An interrupted copy leaves nothing behind.
+    // The file is deleted now and read through its open handle, so that an interrupted copy leaves nothing behind.
     folder.close()?;
     let mut output = io::stdout().lock();
     io::copy(&mut backup, &mut output)?;
     output.flush()
 }
 
-/// Has the database's id, so that neither another server nor an empty new database displaces these backups.
+/// The start of the names of this database's backups. It contains the database's id, so that rotation by another
+/// server, or by a new and empty database, does not delete them.
 fn name_prefix(database: &Path) -> anyhow::Result<String> {
     let sql = "SELECT coalesce((SELECT database_id FROM deployment), 'unused')";
     let id: String = open(database)?.query_row(sql, [], |row| row.get(0))?;
@@ -130,7 +132,7 @@ fn rotate(folder: &Path, prefix: &str, new: &Path, keep: usize) -> anyhow::Resul
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let has_our_name = entry.file_name().to_str().is_some_and(|name| is_backup_name(name, prefix));
-        // After the clock went back, the new backup does not have the latest name.
+        // The new backup is excluded by its path, because its name does not sort last if the clock has gone back.
         if has_our_name && entry.file_type()?.is_file() && entry.path() != new {
             old.push(entry.path());
         }

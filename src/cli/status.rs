@@ -19,7 +19,8 @@ pub(super) struct StatusCommand {
 
 impl StatusCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        // The usual exit codes of failures would mean a warning, or critical.
+        // A failure becomes the status unknown. The usual exit codes of a failed command, 1 and 2, would mean warning
+        // and critical to Nagios.
         let found = self.read().unwrap_or_else(|error| Status::unknown(super::format_error_chain(&error)));
         match self.json {
             true => super::print_stdout(format_args!("{}\n", serde_json::to_string_pretty(&found)?))?,

@@ -19,7 +19,8 @@ use crate::store::repo::admin::deployment;
 use crate::store::repo::{former_sources, identity, pools, zones};
 use crate::store::{Store, StoreError, Tx};
 
-/// The queries for each address and the time for each: at an ordinary start, which must stay quick, and otherwise.
+/// The number of queries for each address, and the timeout of each. An ordinary start uses `QUICK`, so that it is not
+/// delayed. `THOROUGH` is for a search that expects another deployment.
 const QUICK: (u32, Duration) = (1, Duration::from_millis(300));
 const THOROUGH: (u32, Duration) = (3, Duration::from_secs(1));
 /// The zones of each pool whose masters are looked up. Some may have been deleted since the backup.

@@ -7,7 +7,8 @@ use crate::transport::{Amqp, Transport};
 
 #[derive(Debug, Clone)]
 pub(super) struct Peers {
-    /// It does not prefer the services of this process.
+    /// The transport for messages that must reach other processes too. Unlike `Mixed`, it does not prefer the services
+    /// of this process.
     pub(super) transport: Arc<dyn Transport>,
     /// `None` in a simulation, whose transport needs no connection.
     pub(super) broker: Option<Amqp>,

@@ -107,7 +107,8 @@ impl Ctx {
         }
     }
 
-    /// Returns a retryable 503 for a timeout while central is known to be down, and for a token that it is too old for.
+    /// Turns two faults into a 503 that the client can retry: a timeout while central is known to be down, and the
+    /// refusal of a central that is too old for the caller's token.
     fn map_timeout(&self, fault: Fault) -> Fault {
         if fault.kind == UNREADABLE_FRAME && !fault.maybe_done && self.cx.caller.is_restricted() {
             return Fault::unavailable(

@@ -66,9 +66,9 @@ impl dyn Tx + '_ {
     }
 }
 
-/// A text, with the positions and the arguments of the queries that have it.
+/// The text of a statement, with the positions and the arguments of the queries that have this text.
 type Group = (Cow<'static, str>, Vec<usize>, Vec<Vec<Value>>);
-/// A statement, after the positions of the queries that it answers.
+/// The positions of some queries, and the one statement that answers them all.
 type Merged = (Vec<usize>, (Cow<'static, str>, Vec<Value>));
 
 fn merge_queries(queries: Vec<(Cow<'static, str>, Vec<Value>)>) -> Vec<Merged> {

@@ -98,7 +98,8 @@ impl Unused {
         if exists {
             fs::hard_link(&self.path, &aside)?;
         }
-        // SQLite would apply what is left in these to the new database. Those of a damaged one may help to recover it.
+        // The side files must not stay, or SQLite would apply their contents to the new database. Those of a damaged
+        // database are kept beside it, because they may help to recover it.
         for side in SIDE_FILES {
             let file = with_suffix(&self.path, side);
             match if is_whole { fs::remove_file(file) } else { fs::rename(file, with_suffix(&aside, side)) } {

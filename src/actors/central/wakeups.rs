@@ -49,7 +49,8 @@ impl Wakeups {
     }
 }
 
-/// The context of a wake-up. It leaves out a token's restrictions, which a worker of an earlier release cannot decode.
+/// Returns the context of a wake-up. A caller whose token has restrictions is replaced by the system, because a worker
+/// of an earlier release cannot decode them.
 pub(super) fn context(cx: &Cx) -> Cx {
     let cx = cx.detached(TIMEOUT);
     if cx.caller.is_restricted() { cx.as_system() } else { cx }

@@ -32,7 +32,7 @@ use crate::store::repo::published::{self, PublishedZone, Renewal};
 use crate::store::{Store, StoreError, Tx};
 
 const MAX_CONCURRENT_LOADS: usize = 4;
-/// Leaves permits for the zones that queries wait for.
+/// Background loads take fewer than all permits, so that some are left for the zones that queries wait for.
 const MAX_BACKGROUND_LOADS: usize = 2;
 /// Number of striped zone locks.
 const LOCK_STRIPES: usize = 256;
@@ -174,7 +174,7 @@ impl Loader {
         {
             let mut loads = zone_lock.lock().await;
             if self.zone_table.is_evicted(zone.id) {
-                // The count makes a batch that was read earlier discard the zone.
+                // Raising the count makes a batch that was read earlier discard its older version of this zone.
                 *loads += 1;
                 self.zone_table.list(zone.id, zone.pool_id, &zone.name);
                 return Ok(());
@@ -271,7 +271,8 @@ impl Loader {
         match seen {
             Comparison::Unchanged => {}
             Comparison::NotServed(zone) => {
-                // Before the removal, or a parent zone would briefly return NXDOMAIN for its names.
+                // The zone is marked as missing before it is removed. Otherwise a parent zone would briefly return
+                // NXDOMAIN for its names.
                 if let Some(zone) = zone {
                     self.zone_table.missing().set(id, zone.pool_id, &zone.name, zone.missing);
                 }
@@ -319,7 +320,8 @@ impl Loader {
 
     /// Loads zones with one read. Returns those that must be loaded individually.
     pub(super) async fn load_batch(&self, ids: Vec<ZoneId>) -> Result<Vec<ZoneId>, StoreError> {
-        // If a newer version were loaded and evicted meanwhile, this read would replace it unnoticed.
+        // The zones are pinned against eviction. Otherwise a newer version could be loaded and evicted during this
+        // read, and the older one would then take its place unnoticed.
         let _pinned = self.zone_table.pin(ids.clone());
         let mut before = HashMap::with_capacity(ids.len());
         for id in &ids {

@@ -39,7 +39,8 @@ impl UpdateLoads {
 /// Processes batches until the queue is empty.
 async fn update_all(loader: Arc<Loader>, mut runner: Runner<(), Request>) {
     while let Some(mut batch) = runner.next_batch(MAX_BATCH_SIZE) {
-        // An announcement and a poll often ask for the same version. The individual load of such a request reads nothing.
+        // An announcement and a poll often ask for the same version, so memory may have it by now. Such a request is
+        // dropped from the batch. Its caller then finds the version, and reads nothing.
         batch.retain(|(id, wanted, _)| !loader.has(*id, wanted));
         let ids: BTreeSet<ZoneId> = batch.iter().map(|(id, ..)| *id).collect();
         let updated = loader.update_batch(ids).await.unwrap_or_else(|error| {

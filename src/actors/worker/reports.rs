@@ -1,8 +1,8 @@
 //! Sends the results of propagations to central. Under load, one message carries many.
 //!
 //! Invariants:
-//! - A report that a list did not get stored is sent by itself. That covers a zone that is locked, which so delays no other
-//!   zone's task, and a central of an earlier release.
+//! - If central does not store a report of a list, that report is sent again by itself. This happens if its zone is
+//!   locked, so that the list waits for no lock, and if central is of an earlier release.
 //! - A zone's task waits for the answer, so the reports on one zone stay in order.
 
 use futures::FutureExt as _;
@@ -16,7 +16,7 @@ use crate::sync::gather::send_lists;
 use crate::sync::spawn::spawn_boxed;
 use crate::transport::{Cx, Fault, ServiceRef};
 
-/// Central locks the zones of a list together, and their writers wait for that.
+/// The most reports in one list. Central locks all zones of a list together, so a longer one would delay their writers.
 const MAX_LIST: usize = 64;
 const MAX_QUEUED: usize = 16_384;
 

@@ -76,13 +76,16 @@ pub(super) struct ZoneTask {
     problem_check: Option<(Generation, Instant)>,
     /// The name and the published serial of the zone in flight, unless it is being deleted.
     published: Option<(Name, Serial)>,
-    /// Central may be waiting to learn what all servers have: the zone has unpublished changes, or is in ERROR.
+    /// The zone has unpublished changes or is in ERROR, so central may be holding it back until it learns which
+    /// versions all servers have.
     owes_survey: bool,
-    /// The version of the pool for which this task has told central that. A restore changes the version.
+    /// The version of the pool for which this task has last reported all servers' versions. A restore changes the
+    /// pool's version, so the task then reports them again.
     surveyed: Option<PoolVersion>,
     /// The problems that this task reported last.
     problems: Vec<Problem>,
-    /// Central holds changes back, possibly until it has the servers' answers.
+    /// The claimed zone has unpublished changes. Central may hold them back until it has the servers' answers, so those
+    /// are reported even if the problems have not changed.
     owes_answers: bool,
     /// The spans of traced changes that are published and wait for a propagation.
     spans: Vec<Span>,
@@ -291,7 +294,7 @@ impl ZoneTask {
             self.spans.push(span);
         }
         self.spans.truncate(MAX_TRACES);
-        // The message of a batch carries no trace.
+        // A traced zone is announced by itself even if its batch was, because the batch's message carries no trace.
         if !is_announced || !self.spans.is_empty() {
             announce(&self.core, &context_within(&self.spans), &work.zone).await;
         }
@@ -417,16 +420,18 @@ impl ZoneTask {
             self.core.throttle.record_latency(took);
         }
         let spans = self.observe(report, took);
-        // Without a report, recovery repeats the propagation.
+        // The outcome must not reach central before the newer copies do. If those cannot be reported, nothing is, and
+        // the recovery task repeats the propagation.
         if !self.report_newer_copies().await {
             return;
         }
-        // First, so that a zone is never in ERROR without its reason.
+        // The problems are reported before the outcome, so that a zone is never in ERROR without its reason.
         self.report_problems(generation, outcome != Outcome::Propagated).await;
         let zone_id = self.guard.zone();
         let message = ReportZone { zone_id, generation, outcome, answers: self.answers() };
         let (central, cx) = (&self.core.central, context_within(&spans));
-        // A list carries no trace, and central ends a deletion in a transaction of its own.
+        // A report joins a list of reports unless it is traced or is about a deletion. A list carries no trace, and
+        // central ends a deletion in a transaction of its own.
         let stored = match spans.is_empty() && self.published.is_some() {
             true => self.core.reports.send(central, &cx, message).await,
             false => central.call(&cx, message).await,

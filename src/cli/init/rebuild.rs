@@ -22,7 +22,8 @@ pub(super) fn run(init: &Init, backup: &Path) -> anyhow::Result<String> {
         archive::read(backup).with_context(|| format!("cannot use the backup {}", backup.display()))?;
     ensure!(own.path == init.config, "the backup's configuration is {:?}; pass that as --config", own.path);
     let is_inside = |path: &Path| init.config.parent().is_some_and(|folder| path.starts_with(folder));
-    // Such as a certificate that was issued again on this machine.
+    // A file outside the configuration's folder is skipped if it already exists, such as a certificate that was issued
+    // again on this machine.
     others.retain(|entry| is_inside(&entry.path) || entry.path.symlink_metadata().is_err());
     let outside: Vec<&PathBuf> =
         others.iter().map(|entry| &entry.path).filter(|path| !is_inside(path)).collect();
@@ -51,7 +52,7 @@ pub(super) fn run(init: &Init, backup: &Path) -> anyhow::Result<String> {
     for entry in others {
         files.add(entry.path, entry.content, Access::ServiceReads);
     }
-    // Last, so that the service cannot start without the others.
+    // The configuration is written last, so that the service cannot start without the other files.
     files.add(own.path, text, Access::ServiceReads);
     let written: String = files.paths().map(|path| format!("  {}\n", path.display())).collect();
     let local = LocalAddresses::read()?;
@@ -105,7 +106,7 @@ fn restored(
         (folder.path().join("draft.db"), config.clone(), RestoreOptions::default());
     config.database.url = DatabaseUrl::SqliteFile(draft.clone());
     options.ignores_secrets = ignores_secrets;
-    // The other lines compare the backup with a database that does not exist here.
+    // Only problems are printed. The restore's other lines compare the backup with a database that does not exist here.
     let print = |line: &str| {
         if let Some(problem) = line.strip_prefix("problem: ") {
             warn(problem);

@@ -102,7 +102,8 @@ pub fn restore<'a>(
             print("the backup can be restored; nothing was changed");
             return Ok(());
         }
-        // One more copy is a single file that is durable and marked as a backup, whatever its schema version was.
+        // The private copy is backed up once more. That gives a single file which is durable and marked as a backup,
+        // whatever schema version the original had.
         let ready = copy.folder.path().join("ready.db");
         backup_sqlite(&copied, &ready).map_err(failed("write", &ready))?;
         let suffix = format!(".before-restore-{}", Clock::system().now().millis());
@@ -132,8 +133,8 @@ fn lock(database: &Path, backup: &Path) -> Result<Unused, BackupError> {
     })
 }
 
-/// The zones of both databases that would fail validation with the backup's keys, as they are now but with
-/// the backup's ids.
+/// The zones that are in both databases and would fail validation with the backup's keys. Each is returned as the
+/// current database has it, together with its id in the backup.
 fn with_other_keys<'a>(current: &'a Contents, backup: &Contents) -> Vec<(ZoneId, &'a StoredZone)> {
     let keys =
         |zone: &StoredZone| zone.signing.as_ref().map(|state| state.lifecycle.dnskeys()).unwrap_or_default();
@@ -144,7 +145,8 @@ fn with_other_keys<'a>(current: &'a Contents, backup: &Contents) -> Vec<(ZoneId,
     let breaks = |(id, zone): (&ZoneId, &'a StoredZone)| {
         let same_name_zone = || gone.get(&(zone.name.to_ascii_lowercase(), &zone.project)).copied();
         let (backup_id, restored) = backup.zones.get_key_value(id).or_else(same_name_zone)?;
-        // The database may itself be an older backup, whose keys the name servers no longer have.
+        // If the current database is older than the backup, its keys are not taken over: it may itself be an earlier
+        // backup, whose keys the name servers no longer have.
         let is_older = match backup_id == id {
             true => Serial::new(restored.serial).is_newer_than(Serial::new(zone.serial)),
             false => restored.created_at > zone.created_at,

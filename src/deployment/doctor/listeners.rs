@@ -28,7 +28,8 @@ struct Listener {
     key: &'static str,
     protocol: Protocol,
     at: SocketAddr,
-    /// It is the IPv6 wildcard, and its key has no IPv4 address with that port.
+    /// The listener also takes IPv4: its address is the IPv6 wildcard, and its configuration key has no IPv4 address
+    /// with that port.
     includes_v4: bool,
 }
 

@@ -31,7 +31,7 @@ pub fn become_service_user(settings: &Settings, services: &[ServiceName], file: 
         Some((place, _)) => return skipped(&format!("root owns {}", place.display())),
         None => return skipped("no data directory shows the service's user"),
     };
-    // A pipe cannot be opened again.
+    // The configuration is checked only if it is a regular file, because a pipe cannot be opened again.
     let file = file.filter(|file| file.is_file());
     let name = name(owner.uid());
     if let Err(error) = switch_to(&owner) {

@@ -20,7 +20,8 @@ impl Assembly {
         let (store, clock, interval) = (store.clone(), self.dependencies.clock, self.check_interval());
         self.run_until_drain("backup check", async move {
             loop {
-                // The health check reports an unavailable database.
+                // A failure raises no alarm of its own, because the health check already reports an unavailable
+                // database.
                 if let Err(error) = check_backup(&store, max_age, interval, clock.now()).await {
                     tracing::debug!(%error, "failed to check the age of the last backup");
                 }

@@ -94,7 +94,8 @@ async fn open(settings: &Settings) -> anyhow::Result<Store> {
         DatabaseUrl::SqliteFile(path) => {
             let advice = "run this as root or as the service's user, with the server's configuration";
             let failed = || format!("cannot read {} ({advice})", path.display());
-            // SQLite's error would not name the cause.
+            // The file is opened directly first, because SQLite's error would not name the cause, such as a missing
+            // permission.
             drop(std::fs::File::open(path).with_context(failed)?);
             let driver = SqliteDriver::open_read_only(path).await.with_context(failed)?;
             let keys = settings.secrets.keys.iter().map(|key| (key.name.clone(), key.octets));

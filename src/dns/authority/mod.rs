@@ -355,7 +355,8 @@ impl Authority {
         let (name, labels) = (&question.name, question.name.labels());
         let zone = search.enclosing(name, labels)?.ok_or(refused(causes::NO_ZONE))?;
         if question.kind == kind::DS && zone.view().origin_labels() == labels && labels > 0 {
-            // The DS set is the parent's (RFC 4035, section 3.1.4.1). With a zone cut between, that is not hosted here.
+            // The parent zone answers for the DS set (RFC 4035, section 3.1.4.1). If the closest hosted zone above
+            // delegates a name in between, the real parent is not hosted here, and the child answers.
             let is_parent = |above: &Arc<Cached>| {
                 above.view().is_complete()
                     && !matches!(find(above.view(), name), (Found::Cut(_), cut) if cut < labels)

@@ -26,7 +26,8 @@ pub(super) struct Reply<'z, 'w, 'o> {
     zone: ZoneView<'z>,
     writer: &'w mut Writer<'o, NAME_SLOTS>,
     is_signed: bool,
-    /// Collected while aliases are followed, because the answer section must be complete first.
+    /// The proofs of denial. They are collected while aliases are followed and written later, because the answer
+    /// section must be complete first.
     proofs: Option<Proofs<'z>>,
     /// The address of each DNAME's node that was applied, with the key of the name that it redirected.
     redirects: Vec<(usize, Box<[u8]>)>,

@@ -14,8 +14,8 @@ use crate::domain::service::beacon::{Beacon, Sighting};
 
 /// The EDNS option of extended errors (RFC 8914).
 const EXTENDED_ERROR: u16 = 15;
-/// The extended error "not supported" without a text. An mdns since release 0.3.0 refuses `version.bind` so, which other
-/// name servers answer or prohibit.
+/// The extended error "not supported", without a text. Since release 0.3.0, mdns refuses a query for `version.bind`
+/// with it. That identifies an mdns, because other name servers answer that query or call it prohibited.
 const MDNS_REFUSAL: [u8; 2] = [0, 21];
 
 /// Asks `server` for the beacon `name`. Returns `None` if it does not answer.

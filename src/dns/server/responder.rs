@@ -45,18 +45,18 @@ pub enum Reply {
 pub struct Responder {
     authority: Authority,
     pub(super) backing: Arc<dyn Backing>,
-    /// Without it, updates get NOTIMP.
+    /// Receives dynamic updates. If it is `None`, they get NOTIMP.
     pub(super) updates: Option<Arc<dyn Updates>>,
-    /// Without them, all zones must be in memory.
+    /// Load the zones that are not in memory. If this is `None`, all zones must be in memory.
     pub(super) sources: Option<PerLane<Box<dyn ZoneSource>>>,
-    /// Without it, all zones count as primary.
+    /// Reads when a secondary zone expires. If it is `None`, all zones count as primary.
     pub(super) expiries: Option<Arc<dyn ExpirySource>>,
     pub(super) cookies: Option<Cookies>,
     pub(super) nsid: Option<Box<[u8]>>,
     pub(super) limiter: Option<RateLimiter>,
     /// The networks of workers and secondaries.
     pub(super) listed: Vec<Network>,
-    /// For the requests of [`Self::respond`]. The UDP listeners have their own.
+    /// The waiting room for the requests of [`Self::respond`]. The UDP listeners have their own.
     room: Arc<WaitingRoom>,
     pub(super) turns: Turns,
     pub(super) max_transfers: usize,

@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - A request is classified from memory, and meets the rate limit before it waits or reads.
-//! - A key's name alone earns nothing: only a correct signature leads into the lane of signed requests.
+//! - A request enters the lane of signed requests only once its signature is verified, because any sender can name a
+//!   key.
 //! - Each lane runs a bounded number of reads, and a client or a topic queues behind its own earlier requests.
 
 use std::net::IpAddr;

@@ -14,7 +14,8 @@ use std::thread::{self, JoinHandle};
 use tokio::runtime::{Builder, Handle};
 use tokio_util::sync::CancellationToken;
 
-/// Each thread has a few descriptors of its own, and a socket and buffers for each address.
+/// The number of threads is limited because each has a few file descriptors of its own, and a socket and buffers for
+/// each address.
 pub(super) const MAX_THREADS: usize = 32;
 
 #[derive(Debug, Default)]

@@ -156,7 +156,8 @@ impl ImportedKeys {
         if used.len() > MAX_KEYS {
             return Err(format!("keys has more than {MAX_KEYS} keys that are in use"));
         }
-        // Resolvers have the key of the parent's DS record, so its signatures validate in any case.
+        // A zone-signing key that resolvers may lack need not sign if there is a key-signing key. Resolvers have the
+        // key that the parent's DS record names, so that key's signatures validate in any case.
         let spares_unproven =
             wanted != Some(Scheme::Split) && used.iter().any(|(_, _, key, _)| key.flags != ZONE_KEY_FLAG);
         let (mut common, mut pairs, mut idle) = (None, Vec::<(Dnskey, Secret)>::new(), Vec::new());

@@ -65,7 +65,7 @@ pub(crate) struct KeyHold {
 /// Zone-signing keys do not count: they roll by themselves, and caches drop the old set within its TTL.
 pub(crate) fn breaks_validation(served: &[Vec<u8>], own: &[Vec<u8>]) -> bool {
     let is_entry_point = |key: &&Vec<u8>| key.get(1).is_some_and(|flags| flags & 1 == 1);
-    // The flag is only a hint, so a set can have no key with it.
+    // The SEP flag is only a hint, so a set can have no key with it. A DS record may then name any of the keys.
     let has_entry_point = served.iter().any(|key| is_entry_point(&key));
     served.iter().filter(|key| !has_entry_point || is_entry_point(key)).any(|key| !own.contains(key))
 }
@@ -141,7 +141,8 @@ impl KeyHold {
         !self.copy.must_stay(own) || !is_shown && (all_answered || self.expires_at <= now)
     }
 
-    /// True if `copy`, which is no reason for a hold, shows that this one has none left either.
+    /// True if `copy` ends this hold. The caller has found that `copy` itself needs no hold. It must come from the
+    /// server that caused this one, and either show that server's keys or no longer be ahead.
     pub(crate) fn is_lifted_by(&self, copy: &NewerCopy) -> bool {
         let is_ahead = ahead_of(self.serial, Answer::Serial(copy.serial)).is_some();
         copy.server == self.copy.server && (copy.keys.is_some() || !is_ahead)

@@ -95,7 +95,8 @@ impl Sighting {
                 (own.is_restored || Some(heartbeat) > own.heartbeat)
                     && age < own.heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS).max(MIN_SILENCE)
             }
-            // Otherwise it is more likely our own, during a rolling upgrade.
+            // An mdns without a beacon counts only if the database was restored and the address is a master. Otherwise
+            // it is more likely our own mdns of an earlier release, during a rolling upgrade.
             Self::OtherMdns => own.is_restored && own.is_master,
         }
     }

@@ -43,7 +43,7 @@ pub(crate) struct Standing {
     has_central: bool,
     /// The process has found that its database was the deployment's.
     is_established: bool,
-    /// What it reports.
+    /// The mismatch that the process reports in its health check.
     pub(crate) mismatch: Option<Mismatch>,
     pub(crate) held: Held,
 }
@@ -81,7 +81,7 @@ impl Standing {
             (true, Held::Nothing) => one.must_stop_serving(),
             _ => one.is_on_promoted() != Some(true),
         };
-        // An mdns follows whichever central agrees with it.
+        // A process without a central, such as an mdns, ignores mismatches as long as some central uses its database.
         let lost = answers.mismatches.iter().find(loses).filter(|_| self.has_central || !answers.agreement);
         if let Some(mismatch) = lost {
             let keeps_answering =
@@ -104,8 +104,9 @@ impl Standing {
         }
     }
 
-    /// Without another central, only some may go on. Otherwise a process on the wrong database would take
-    /// over during every restart.
+    /// Whether a process that holds back may resume. It may if a central proves that its database is the deployment's.
+    /// That no central answers is not enough by itself, or a process on the wrong database would take over whenever the
+    /// centrals restart: the last mismatch must also be one that is known to be over.
     fn may_resume(&self, answers: &ComparisonResult) -> bool {
         let is_over = |last: &Mismatch| {
             last.may_take_over()

@@ -134,13 +134,15 @@ async fn backup_state(tx: &mut dyn Tx, max_age: Duration, own: Timestamp) -> Res
     let Some(expected) = backups::expected_since(tx).await? else {
         return Ok(BackupState::NewlyExpected(now));
     };
-    // A restored database knows only of backups before the one that it came from.
+    // The age counts from the last restore at the earliest, because a restored database knows only of the backups
+    // before the one that it came from.
     let expected = identity::get(tx).await?.latest_restore(now).map_or(expected, |at| at.max(expected));
     let last = backups::last(tx).await?;
     if let Some(reason) = alarm::overdue_backup(last.as_ref(), expected, max_age, now) {
         return Ok(BackupState::Overdue(reason));
     }
-    // An alarm that has not expired is that of a central with a shorter max_age.
+    // The alarm is cleared only once it has expired. Until then, another central with a shorter `max_age` may still be
+    // renewing it.
     let has_expired = alarms::recorded(tx).await?.get(BACKUP).is_some_and(|at| *at <= now);
     Ok(if has_expired { BackupState::Recovered } else { BackupState::Unchanged })
 }

@@ -51,12 +51,13 @@ const WITHIN_RULES: &[&str] = &[
     GetPowerdnsZone::NAME,
     ChoosePowerdnsZone::NAME,
     PatchRrsets::NAME,
-    // These two concern only the request that sends them.
+    // The next two messages need no check of a zone, because they concern only the request that sends them.
     CancelSearch::NAME,
     EmitFault::NAME,
 ];
 
-/// Refuses a caller with rules any other message, and any request flag.
+/// Refuses a caller with rules if the message is not in [`WITHIN_RULES`], or if the request sets a flag such as
+/// `all_projects`.
 pub(super) fn admit(cx: &Cx, message: &str) -> Result<(), Fault> {
     let caller = &cx.caller;
     let is_plain =

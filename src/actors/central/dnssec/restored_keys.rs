@@ -18,8 +18,9 @@ use crate::store::repo::dnssec::{self, Signed, State};
 use crate::store::repo::{key_holds, serial_checks, zones};
 use crate::store::{Store, StoreError, Tx};
 
-/// `zones` are as the database that is being replaced has them. Returns what owners must correct in hosted parents, such as
-/// DS records that they wrote themselves. An error names the zone and the cause.
+/// Gives each zone its keys from `zones`, which were read from the database that is being replaced. Returns what owners
+/// must correct in hosted parents, such as DS records that they wrote themselves. An error names the zone and the
+/// cause.
 pub(crate) async fn take_over_keys(
     store: &Store,
     clock: Clock,
@@ -68,12 +69,13 @@ async fn put_keys(
     let check = check.answered(zone.serial, ahead);
     serials::republish(tx, &mut zone, check, now).await?;
     let mut lifecycle = state.lifecycle.clone();
-    // The generations of the lost history may never be reached, or have other contents.
+    // A rollover that waits for a generation now waits for the current one. The generation that it named belongs to the
+    // lost history, so it may never be reached, or have other contents.
     if let Wait::Servers { zone: awaited, .. } = lifecycle.wait {
         let awaited = zones::get_any(tx, awaited).await?.unwrap_or_else(|| zone.clone());
         lifecycle.begin(Wait::Servers { zone: awaited.id, generation: awaited.progress.generation }, now);
     }
-    // With another basis, the whole zone is signed again.
+    // Clearing the basis of the stored signatures makes the signer sign the whole zone again.
     let signed = state.signed.clone().map(|signed| Signed { basis: String::new(), ..signed });
     dnssec::put(tx, id, &State { signed, ..State::new(lifecycle) }, Some(now)).await?;
     dnssec::put_stored_secrets(tx, id, &current.secrets).await?;

@@ -77,7 +77,8 @@ impl Handle<FindOfferedAccess> for CentralService {
         for (request, mut offered) in found.map_err(CentralError::Store)? {
             let allows = |rule| self.is_allowed(cx, rule, &target(&request));
             if !is_party(cx, &request) && !allows(Rule::GetZoneTransferRequestDetailed)? {
-                // Anyone who has its id may read a request without a target.
+                // A request without a target project can be read by anyone who has its id. Such a reader sees the offer
+                // without the ids of other projects.
                 if !allows(Rule::GetZoneTransferRequest)? {
                     continue;
                 }

@@ -21,7 +21,8 @@ async fn look_up(tx: &mut dyn Tx, caller: &Identity, name: Option<String>) -> Re
     let mut creator = Creator { id: caller.user.clone(), name, token_created_by: None };
     let project = caller.original_project.as_ref().or(caller.project.as_ref());
     if let Some(id) = caller.token_id() {
-        // An API accepts a revoked token for some seconds. A key that it made then could not be traced to a user.
+        // The API accepts a revoked token for some seconds, from its cache. Such a token is refused here, because its
+        // row is gone, and a credential that it made could not be traced to a user.
         let revoked = || refusals::forbidden().with_message("This token has been revoked");
         let id = id.parse().map_err(|_| revoked())?;
         creator.token_created_by = api_tokens::get(tx, id).await?.ok_or_else(revoked)?.created_by;

@@ -1,5 +1,5 @@
 //! Publishes a lone change in its own transaction, and hands the zone to a worker. That saves the worker's request and
-//! its commit. The worker is the one that asked this central last, because a claim needs a name.
+//! its commit. A claim must name a worker, so central chooses the one that last asked it to publish.
 //!
 //! A lone change is a new zone, or the first recordset change of a quiet one. It takes the ordinary way if the zone or
 //! its parent is signed, if its pool has a catalog, or if the change is traced.
@@ -8,7 +8,8 @@
 //! - The zone is published and claimed by the code that serves a worker's request, so the same rules apply.
 //! - The worker learns of the version only after the commit.
 //! - If the worker does not take the zone, its claim is released and any worker is woken.
-//! - Hand-overs pause when the worker is busy, because they pass by its throttle and its batches.
+//! - Hand-overs pause when the worker is busy, because they bypass the throttle and the batches that it needs under
+//!   load.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,8 +30,8 @@ use crate::store::{StoreError, Tx};
 use crate::sync::spawn::spawn_boxed;
 use crate::transport::{Cx, RetryPolicy};
 
-/// How long central waits for the worker before it wakes any. A frozen worker may also take that wake-up from the queue,
-/// and the change then waits for recovery.
+/// How long central waits for the chosen worker before it sends an ordinary wake-up, which any worker can take. If the
+/// chosen worker hangs, it may take that wake-up from the queue too, and the change then waits for the recovery task.
 const TIMEOUT: Duration = Duration::from_secs(1);
 /// How long no zone is handed over after a worker was busy or did not answer.
 const PAUSE: Duration = Duration::from_secs(10);
@@ -41,7 +42,7 @@ pub(super) struct Recipient(Arc<Mutex<RecipientState>>);
 
 #[derive(Debug, Default)]
 struct RecipientState {
-    /// It has the worker's id and settings.
+    /// The latest request to publish. A hand-over copies the worker's id and settings from it.
     last_request: Option<PublishZones>,
     paused_until: Option<Instant>,
 }
@@ -59,12 +60,12 @@ impl Recipient {
     }
 }
 
-/// A zone that is claimed for a worker which does not know yet.
+/// A zone that is claimed for a worker, which has not been told of that yet.
 #[derive(Debug, Clone)]
 pub(crate) struct Handover {
     worker: InstanceId,
     message: TakeZone,
-    /// Is paused if the worker turns out to be busy.
+    /// The sender pauses hand-overs through this if the worker turns out to be busy.
     recipient: Recipient,
 }
 
@@ -78,14 +79,15 @@ impl Publishing {
         zone: &Zone,
     ) -> Result<Option<Handover>, StoreError> {
         let (last, now) = (self.recipient.0.lock().last_request.clone(), self.clock.now());
-        // Only a wake-up carries a trace.
+        // A traced change is not handed over, because only a wake-up carries its trace to the worker.
         let qualifies = |last: &PublishZones| {
             cx.trace.sampled().is_none() && is_lone_change(zone, last.batch_window, now)
         };
         let Some(last) = last.filter(qualifies) else { return Ok(None) };
         let m = PublishZones { selection: Selection::One(zone.id), ..last };
         let loaded = publishing::load(tx, &[zone.id], false, now).await?;
-        // Signing, delegating and joining a catalog need further transactions or locks.
+        // A zone that must be signed, delegated or added to a catalog is not handed over, because that needs further
+        // transactions or locks. Nor is one whose serial must be checked after a restore.
         let version = match loaded.zones.as_slice() {
             [(context, signing, check)] if !signing.own && !signing.parent && !check.is_due => context.pool,
             _ => return Ok(None),

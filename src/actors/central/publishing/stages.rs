@@ -123,7 +123,8 @@ impl Run<'_> {
         }
         let is_among = |names: &[Name], state: &ZoneState| matches!(state, ZoneState::Claimed(zone) if names.contains(&zone.name));
         let Ok(skipped) = timeout(PARENT_WAIT, update).await else {
-            // The worker asks again for each zone that the reply leaves out, and that request has no limit.
+            // The delegations took too long, so the children are removed from the reply. The worker then asks for each
+            // of them by itself, and such a request waits for its parent without a time limit.
             self.reply.zones.retain(|(_, state)| !is_among(children, state));
             return Ok(());
         };

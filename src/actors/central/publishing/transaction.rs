@@ -36,7 +36,7 @@ use crate::store::{StoreError, Tx};
 pub(super) struct Remaining {
     /// Signed zones with changes to publish.
     pub(super) to_sign: Vec<ZoneId>,
-    /// Claimed zones that may be delegated in a signed zone.
+    /// The claimed zones that may have a signed parent, whose delegations a later stage updates.
     pub(super) children: Vec<Name>,
     /// Nothing was done, because a restore must be recorded first.
     pub(super) is_restored: bool,
@@ -48,7 +48,7 @@ struct Claim {
     pool: Arc<CachedPool>,
     /// The text of a secondary zone's SOA record, which is its master's.
     masters_soa: Option<String>,
-    /// The number of changes that waited.
+    /// The number of changes that were not published when the zone was locked.
     changes: u64,
     since_last_publish: Option<Duration>,
     /// Set if the waiting changes get a serial.
@@ -175,7 +175,8 @@ impl Publishing {
                 }
                 (Decision::SignFirst, _) => remaining.to_sign.push(id),
                 (decision, Some(pool)) => {
-                    // A deleted zone may also be delegated further up, from before its parent was created.
+                    // A zone that is being deleted counts as a child even if its parent is unsigned. A signed zone
+                    // further up may still delegate it, from the time before that parent was created.
                     let is_child =
                         signing.parent || (zone.parent_id.is_some() && zone.progress.is_deleting());
                     remaining.children.extend(is_child.then(|| zone.name.clone()));
@@ -196,7 +197,8 @@ impl Claim {
         Self {
             masters_soa: masters_soa.and_then(|set| set.records.first().cloned()),
             changes: zone.progress.generation.number().saturating_sub(zone.progress.published.number()),
-            // A new zone is published on creation, so it says nothing about the change rate.
+            // The worker estimates the change rate from this time. It is left out if this transaction publishes
+            // nothing, as for a new zone, which was published when it was created.
             since_last_publish: zone.published_at.filter(|_| publishes).map(|at| now.since(at)),
             next: publishes.then_some(next),
             zone,

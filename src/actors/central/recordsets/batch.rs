@@ -122,7 +122,7 @@ impl CentralService {
         let mut done = self.run_batch(&jobs, false, guard).await.into_iter();
         for (job, reply) in batch {
             if let Some(outcome) = done.next().flatten() {
-                // The caller may have been cancelled.
+                // Sending fails only if the caller was cancelled, and then no reply is needed.
                 drop(reply.send(outcome));
             } else {
                 self.spawn_batched(ChangeQueue::Zone(job.request.zone()), (job, reply));
@@ -253,14 +253,16 @@ impl CentralService {
             recordsets::load_contexts(tx, &subjects, wait_for_locks, self.config.quota_rules()).await?;
         let new = |(change, has_dname)| Context { change, has_dname, rows: None };
         let mut contexts: Vec<_> = loaded.into_iter().map(|found| found.map(new)).collect();
-        // Reading ahead saves only round trips, and would hold the recordsets of all jobs at once.
+        // The rest reads the recordsets of all change sets ahead, which saves round trips to PostgreSQL. SQLite has no
+        // round trips, so there it would only hold the recordsets of all jobs in memory together.
         if !self.store.is_remote() {
             return Ok(contexts);
         }
         let mut names = Vec::new();
         let mut waiting = Vec::new();
         for (job, context) in jobs.iter().zip(&mut contexts) {
-            // With child zones, a change set also needs their names and delegations.
+            // A zone with child zones is left out, because its change sets also need the children's names and
+            // delegations, which this read does not return.
             if let Some(context) = context.as_mut().filter(|context| !context.change.has_children)
                 && let Some(keys) = job.request.changeset_name_keys()
             {
@@ -319,7 +321,8 @@ impl CentralService {
         }
     }
 
-    /// Locks the zone. Loads what a change is validated against, and whether there is a DNAME. `None` without the zone.
+    /// Locks the zone, and returns what a change is validated against and whether the zone has a DNAME. Returns `None`
+    /// if the zone does not exist.
     async fn load_context(
         &self,
         tx: &mut dyn Tx,
@@ -347,7 +350,8 @@ impl CentralService {
 struct Context {
     change: ChangeContext,
     has_dname: bool,
-    /// The recordsets at the names of a change set, if those are all that it needs.
+    /// The recordsets at the names of a change set, if they were read ahead. That is done only for a change set whose
+    /// validation needs no other recordsets.
     rows: Option<HashMap<RecordsetKey, Recordset>>,
 }
 

@@ -4,8 +4,8 @@
 //! update key.
 //!
 //! Invariants:
-//! - Preparing refuses only an expired request and one too many, so the order of a write's other errors stays that of
-//!   its transaction.
+//! - Preparing refuses a write only if its deadline has passed or its project has too many large writes. All other
+//!   errors come from the transaction, so preparing does not change their order.
 //! - Only a few large writes of a project run at a time. The others wait here, and not ahead of other projects in the
 //!   queue for SQLite's write connection.
 //! - A transaction can ask for more preparation, a [scan](super::scan) or [lookups](super::targets), each at most once.
@@ -32,10 +32,11 @@ use crate::store::repo::recordsets;
 use crate::sync::keyed_semaphore::KeyedSemaphore;
 use crate::transport::{Cx, Fault, FaultCode};
 
-/// A write is also large if it has more bytes than this to parse and to match.
+/// A write is large if it has more than [`MAX_SMALL_ITEMS`] recordsets, or more bytes than this to parse and to match.
 const MAX_SMALL_BYTES: usize = 64 << 10;
 
-/// Large writes of one project that run or wait. Each holds one of the transport's permits, which all projects share.
+/// The most large writes of one project that run or wait. The limit exists because each holds one of the transport's
+/// permits, which all projects share.
 const MAX_LARGE_WRITES: usize = 16;
 
 const MORE_NEEDED: &str = "preparation_needed";
@@ -60,7 +61,7 @@ pub(crate) struct LargeWrites {
 pub(super) type LargePermit = [OwnedSemaphorePermit; 2];
 
 impl LargeWrites {
-    /// On SQLite, one write can work while the other waits for its sync.
+    /// A project runs two large writes at a time on SQLite, so that one can work while the other waits for the disk.
     pub(crate) fn new(store: &Store) -> Self {
         let running = if store.is_remote() { 8 } else { 2 };
         Self { admitted: KeyedSemaphore::new(MAX_LARGE_WRITES), running: KeyedSemaphore::new(running) }
@@ -93,7 +94,8 @@ impl Prepared {
         }
     }
 
-    /// For a write of the service itself, whose handler cannot try again.
+    /// Prepares a write that the service makes itself. Its handler cannot try again, so the write never asks for a
+    /// scan.
     pub(super) fn for_service(cx: &Cx, zone: ZoneId) -> Self {
         Self { scan: Scan::under_lock(), ..Self::new(cx.caller.write_access(zone), None) }
     }
@@ -177,7 +179,7 @@ impl CentralService {
         })
     }
 
-    /// The permit of a large write, for one that has none yet.
+    /// Waits for the permit of a large write. Returns `None` if `prepared` is large, and so has one already.
     pub(super) async fn permit_unless_large(
         &self,
         cx: &Cx,

@@ -25,7 +25,8 @@ use crate::store::repo::{journal, occlusion, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault};
 
-/// A zone of up to this many recordsets is scanned under its lock. So many names are also read by key.
+/// A zone of up to this many recordsets is scanned under its lock. The same number limits the names that a second
+/// attempt takes from the scan and from the journal.
 const MAX_UNDER_LOCK: usize = 1000;
 
 /// The scan of one write.
@@ -50,12 +51,12 @@ struct Scanned {
     generation: Option<Generation>,
     /// The name of each recordset at and below the cuts.
     found: Vec<Name>,
-    /// False if there may be more.
+    /// False if the scan stopped at its limit, so that `found` may lack names.
     is_complete: bool,
 }
 
 impl Scan {
-    /// For a write whose handler cannot try again. It never asks for a scan.
+    /// Returns the state for a write whose handler cannot try again. Such a write always scans under the zone's lock.
     pub(super) fn under_lock() -> Self {
         Self { wanted: Mutex::default(), done: OnceLock::from(Scanned::default()) }
     }
@@ -75,7 +76,8 @@ impl Scan {
     ) -> Result<Vec<(usize, Conflict)>, CentralError> {
         let (zone, cuts) = (writer.zone(), additions.new_cuts());
         let select = |set: &Served| additions.conflict_with(set);
-        // A transfer from a master need not write the journal.
+        // Only a primary zone is scanned on a snapshot. A transfer from a master need not write the journal, so the
+        // journal of a secondary zone may lack the changes since the scan.
         if !cuts.is_empty() && zone.kind == ZoneKind::Primary && zone.recordset_count > MAX_UNDER_LOCK as u64
         {
             let Some(scanned) = self.done.get() else {
@@ -115,7 +117,8 @@ async fn changed_since(
     }
     let first_unsaved = writer.unsaved_entries().next().map(|entry| (entry.generation.number(), 0));
     let oldest = journal::oldest(tx, zone.id).await?.or(first_unsaved);
-    // Trimming removes the oldest entries first.
+    // Trimming removes the oldest entries first, so the journal is complete if it still starts at or before the first
+    // entry after `generation`.
     if oldest.is_none_or(|oldest| oldest > (generation.number() + 1, 0)) {
         return Ok(None);
     }

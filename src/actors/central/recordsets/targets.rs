@@ -41,11 +41,13 @@ const REPLY_TIME: Duration = Duration::from_millis(500);
 
 /// The CNAME and ALIAS records that are followed within a zone.
 const MAX_CHAIN: usize = 8;
-/// The targets of one write that are followed, which happens under the zone's lock. A resolver is asked for the others.
+/// The most targets of one write that are followed within the zone. They are limited because that happens under the
+/// zone's lock. A resolver is asked for the others.
 const MAX_FOLLOWED: usize = 32;
 /// Writes of one project that wait for lookups. Further ones go on without addresses.
 const MAX_WAITING: usize = 64;
-/// Those of them with several targets whose lookups run, so that one project's dead targets leave room at the worker.
+/// How many of a project's waiting writes with several targets have their lookups run at a time. The limit keeps one
+/// project's unresponsive targets from taking all of a worker's lookups.
 const MAX_LOOKING_UP: usize = 4;
 
 /// Limits the writes of each project that wait for lookups.

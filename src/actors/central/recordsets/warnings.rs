@@ -29,7 +29,8 @@ const PAGE_WARNINGS: usize = 200;
 const MAX_ROUNDS: usize = 20;
 /// Lookups of names in one round, which holds a thread of the runtime. An ordinary recordset needs fewer than ten.
 const MAX_ROUND_LOOKUPS: usize = 10_000;
-/// Lookups after which a request checks only the recordsets before the first unfinished one, or else that one.
+/// After this many lookups, a request checks only the recordsets before the first one that is unfinished. If there are
+/// none, it checks that one alone.
 const MAX_LOOKUPS: usize = 50_000;
 
 impl Handle<CheckZone> for CentralService {
@@ -52,7 +53,8 @@ impl Handle<CheckChanges> for CentralService {
     async fn handle(&self, cx: &Cx, m: CheckChanges) -> Result<Open<Vec<Warning>>, Fault> {
         let zone = self.visible_zone(cx, m.zone_id).await?;
         let changes: Vec<Set> = m.changes.iter().take(MAX_CHANGES).map(Changed::parse).collect();
-        // The other warnings would show recordsets to a caller who may only write.
+        // A caller who may not list recordsets gets only the warnings about its own changes by themselves. The others
+        // would reveal the zone's other recordsets.
         if !self.is_allowed(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))? {
             let site = Site::new(zone.name, Some(zone.ttl));
             let warnings = changes.iter().flat_map(|set| check::by_itself(&site, set));
@@ -69,7 +71,8 @@ async fn page(tx: &mut dyn Tx, zone: &Zone, after: Option<&RecordsetKey>) -> Res
         .last()
         .filter(|_| stored.len() == usize::from(PAGE_SIZE))
         .map(|set| (set.name.clone(), set.kind));
-    // The owner cannot correct a managed recordset, but can give the name servers their addresses.
+    // Managed recordsets are not checked, because the owner cannot correct them. The apex NS recordset is the
+    // exception: the owner can add the missing addresses of its name servers.
     stored.retain(|set| !set.managed || edit::is_pool_ns(zone, set));
     let sets: Vec<Set> = stored.iter().map(|set| Changed::of(set, false).parse()).collect();
     let site = site(tx, zone, &sets).await?;

@@ -37,7 +37,8 @@ impl Handle<ReportNewerCopies> for CentralService {
     }
 }
 
-/// Returns true if the zone has a new generation.
+/// Acts on the copies that were found on a zone's servers: holds the zone back, lifts its hold, or publishes it above
+/// them. Returns true if the zone has a new generation.
 pub(crate) async fn record(
     tx: &mut dyn Tx,
     id: ZoneId,
@@ -55,7 +56,8 @@ pub(crate) async fn record(
         serial: zone.serial,
         check,
         own: own_keys(tx, id).await?,
-        // A parent that is due may still turn out to be held.
+        // A parent that still awaits its own check does not count, because it may be held back too and would then
+        // publish no new DS records.
         follows_parent: parent.is_some_and(|(_, check)| !check.is_due),
         has_secondaries: pools::get(tx, zone.pool_id)
             .await?
@@ -83,7 +85,8 @@ pub(crate) async fn record(
         Some(_) => return Ok(false),
         None => {}
     }
-    // The report that follows has the answers of the pool's own servers.
+    // Only secondaries outside the pool are considered here. The serials of the pool's own servers arrive with the
+    // worker's next report.
     let outside = copies.iter().filter(|copy| copy.is_outside && copy.treatment(&facts) != Treatment::Ignore);
     let outside = outside.map(|copy| Answer::Serial(copy.serial));
     match furthest_ahead(zone.serial, outside) {
@@ -144,7 +147,8 @@ async fn delegating_parent(
     Ok(Some((parent.id, serial_checks::of_zone(tx, &parent).await?)))
 }
 
-/// Has a parent that is due either published or held. One that equals its servers would stay due, and its child held.
+/// Makes sure that a parent which awaits its check is either published or held back. A parent that equals its servers
+/// would otherwise never be checked, and its child would stay held back.
 async fn settle_parent(tx: &mut dyn Tx, id: ZoneId, now: Timestamp) -> Result<(), StoreError> {
     match serial_checks::lock(tx, id).await? {
         Some((mut parent, check)) if check.is_due && !check.is_held && !parent.progress.is_unpublished() => {

@@ -5,10 +5,11 @@
 //! it.
 //!
 //! Invariants:
-//! - The writes of one [`ChangeWriter`] share a generation, which the first one that must be published starts.
+//! - The writes of one [`ChangeWriter`] share a generation. The first of them that must be published starts it.
 //! - Queries do not see new recordsets before [`ZoneWriter::flush`], nor the journal and the zone row before saving.
 //! - Writing or deleting an ALIAS recordset also writes its managed recordsets, which get no notifications.
-//! - Saving gives the pool's addresses to a name server that the writes have left without one.
+//! - If the writes have left a name server of the pool without an address in the zone, saving restores the addresses
+//!   that the pool has for it.
 
 mod aliases;
 mod name_servers;
@@ -32,7 +33,8 @@ use crate::store::repo::{recordsets, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::Cx;
 
-/// More new recordsets than this are inserted in bulk, which is faster per row but costs a round trip.
+/// If a transaction has more new recordsets than this, they are inserted in bulk. That is faster per row, but costs a
+/// round trip to the database.
 const MAX_DEFERRED_INSERTS: usize = 100;
 
 /// A locked zone, with the changes of this transaction so far.
@@ -75,7 +77,7 @@ impl ZoneWriter {
         Self { may_have_dname: has_dname, ..self }
     }
 
-    /// Like [`Self::with_dname`], for what was read after a flush.
+    /// Says whether the zone has a DNAME recordset now. The caller must have flushed the writer before it read that.
     pub(crate) const fn set_has_dname(&mut self, has_dname: bool) {
         self.may_have_dname = has_dname;
     }

@@ -231,7 +231,8 @@ fn shows_serial(answer: Answer, zone: &Zone) -> bool {
 /// True for a report on a version that the database has lost. A later version can have the same generation.
 fn is_of_lost_version(report: &ReportZone, zone: &Zone) -> bool {
     let mut answers = report.answers.iter().map(|(_, answer)| *answer);
-    // Its worker has compared the answers with a lost serial, and so has not reported the servers that are ahead.
+    // The worker has compared the answers with a serial that the database has lost, and so has not reported the servers
+    // that are ahead.
     if report.generation > zone.progress.generation {
         return true;
     }

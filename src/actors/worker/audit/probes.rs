@@ -45,7 +45,8 @@ async fn run(ctx: Arc<PropagationContext>, interval: Duration) {
                     found.into_iter().map(|one| probe(Arc::clone(&ctx), one, interval)).collect();
                 stream::iter(probes).buffer_unordered(MAX_CONCURRENT_SERVERS).collect::<Vec<()>>().await;
             }
-            // The health check reports a missing central, and one of an earlier release lacks the message.
+            // This is only logged for debugging: the health check already reports an unreachable central, and a central
+            // of an earlier release lacks the message.
             Err(fault) => tracing::debug!(%fault, "failed to list the name servers to probe"),
         }
     }

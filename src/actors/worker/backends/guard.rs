@@ -64,7 +64,8 @@ impl Guard {
             match addresses(slice::from_ref(&master)).await {
                 Ok(known) if known.iter().any(|address| found.contains(address)) => return Ok(true),
                 Err(error) if self.own.contains(source) => return Err(error),
-                // The name of a former master may be gone for good.
+                // A failed lookup of any other source is ignored, because the name of a former master may no longer
+                // exist.
                 _ => {}
             }
         }

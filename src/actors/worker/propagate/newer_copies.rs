@@ -81,7 +81,8 @@ impl PropagationContext {
     async fn keys_of(&self, server: &HostPort, key: Option<TsigKeyId>, zone: &Name) -> Option<ServedKeys> {
         let by = self.signers.get(key).await.ok()?;
         let timeout = self.config.poll_timeout.min(MAX_CHECK_TIMEOUT);
-        // Without an answer the zone is held, so a lost datagram gets a second attempt.
+        // A second attempt uses TCP, because central holds the zone back if the keys are unknown, and one lost datagram
+        // should not cause that.
         for tcp in [self.config.all_tcp, true] {
             if let Some(keys) =
                 served_keys(self.exchange.as_ref(), (server, by.clone()), zone, tcp, timeout).await
@@ -92,7 +93,8 @@ impl PropagationContext {
         None
     }
 
-    /// After an error, the servers' answers must not be reported.
+    /// Sends the newer copies to central. If this fails, the caller must not report the servers' answers, because
+    /// central would then replace copies whose keys it has not seen.
     pub(crate) async fn report_newer_copies(
         &self,
         mut zones: Vec<(ZoneId, Vec<NewerCopy>)>,
@@ -102,7 +104,8 @@ impl PropagationContext {
             return Ok(());
         }
         match self.central.call(ReportNewerCopies(zones)).await {
-            // A central of an earlier release holds no zone back.
+            // A central of an earlier release lacks this message. It holds no zone back, so it does not need the
+            // copies.
             Err(fault) if fault.code == FaultCode::UnknownSchema => Ok(()),
             result => result,
         }

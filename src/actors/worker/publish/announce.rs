@@ -34,7 +34,8 @@ pub(crate) async fn announce(core: &WorkerContext, cx: &Cx, zone: &ClaimedZone) 
     send(core, cx, announcement(zone)).await;
 }
 
-/// Announces the claimed zones of a batch and marks them, unless each needs a message of its own.
+/// Announces the claimed zones of a batch in one message, and marks them as announced. Does nothing if there is only
+/// one, or if some mdns cannot read a list: each zone's task then announces its own.
 pub(super) async fn announce_all(core: &WorkerContext, found: &mut HashMap<ZoneId, Evaluation>) {
     let mut claimed = Vec::new();
     for evaluation in found.values_mut() {
@@ -43,7 +44,8 @@ pub(super) async fn announce_all(core: &WorkerContext, found: &mut HashMap<ZoneI
         }
     }
     if claimed.len() > 1 && reads_lists(core).await {
-        // The order of a hash map would make two runs of one test seed differ.
+        // The zones are sorted because the order of a hash map is random, which would make two runs of one test seed
+        // differ.
         claimed.sort_unstable_by_key(|(message, _)| message.zone);
         let messages = claimed.iter().map(|(message, _)| *message).collect();
         send(core, &Cx::system(TIMEOUT), ZonesPublished(messages)).await;
@@ -64,7 +66,8 @@ async fn send<M: Message<To = Mdns, Reply = ()>>(core: &WorkerContext, cx: &Cx, 
     }
 }
 
-/// A central of an earlier release refuses the question, which counts as no. If none answers, the last answer stands.
+/// Asks central whether every mdns reads lists. A central of an earlier release refuses the request, which counts as
+/// no. If no central answers, the previous answer is used.
 async fn reads_lists(core: &WorkerContext) -> bool {
     let (answer, asked_at) = *core.list_support.0.lock();
     if asked_at.is_some_and(|at| at.elapsed() < ANSWER_LIFETIME) {

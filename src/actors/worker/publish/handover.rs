@@ -16,9 +16,10 @@ use crate::domain::ids::ZoneId;
 use crate::domain::zone::generation::Generation;
 use crate::transport::{Cx, Fault, Handle};
 
-/// With this many zone tasks, batches gain more than hand-overs.
+/// A worker with this many zone tasks counts as busy and declines hand-overs, because its batches then save more.
 const BUSY_TASKS: usize = 2;
-/// A message expires after a second, in which a worker that is not busy claims far fewer zones.
+/// The number of claims that are remembered in order to recognise a late hand-over. A hand-over expires after a second,
+/// in which a worker that is not busy claims far fewer zones.
 const MAX_RECENT_CLAIMS: usize = 256;
 
 /// The generations that this worker has claimed last.

@@ -56,7 +56,8 @@ pub(super) fn check(site: &Site, set: &Set, found: &mut Vec<Warning>) {
         } else if has_label("_domainkey") && (start.starts_with("v=DKIM1") || tag(text, "p").is_some()) {
             odd_character(text, start).or_else(|| dkim_flaw(text))
         } else {
-            // Elsewhere, a policy may be the target of a CNAME at _dmarc.
+            // A DMARC policy gets a warning only at the apex. At any other name, it may be the target of a CNAME at
+            // _dmarc.
             let harm = "receivers look for a DMARC policy only under _dmarc";
             (set.name == site.apex && is_dmarc(text))
                 .then(|| (Code::MisplacedDmarc, harm.to_owned(), "move it there"))

@@ -70,7 +70,7 @@ impl Timeline {
     pub(super) async fn superseded(self, own: oneshot::Receiver<u32>) {
         let Ok(own) = own.await else { return pending().await };
         let mut latest = self.0.subscribe();
-        // `self` keeps the channel open.
+        // The wait cannot fail, because `self` holds the sender and so keeps the channel open.
         let _is_later = latest.wait_for(move |primary| primary.timeline > own).await.is_ok();
     }
 }

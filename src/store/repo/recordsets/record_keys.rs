@@ -11,7 +11,8 @@ use crate::store::sql::Query;
 /// The characters of a record that `record_keys` holds.
 const KEY_LENGTH: usize = 100;
 
-/// Selects the `recordset_id` of the keys that may match `data`, among NULLs. `None` if it begins with a wildcard.
+/// Returns a query for the `recordset_id` of each key that may match `data`. Its result can also contain NULLs. Returns
+/// `None` if `data` begins with a wildcard, because the keys are found by their prefix.
 pub(super) fn matching(dialect: Dialect, data: &str) -> Option<Query> {
     let literal = data.split_once('*').map_or(data, |(prefix, _)| prefix);
     let key: String = literal.chars().take(KEY_LENGTH).collect();

@@ -32,7 +32,7 @@ use crate::transport::{Cx, Fault};
 /// Checks one write without regard to the zone's other recordsets.
 type OwnRule = fn(&Judge<'_>, &Write<'_>) -> Result<(), Fault>;
 
-/// The rules for a caller's write by itself.
+/// The rules that judge each write of a caller without regard to the other recordsets.
 const OWN_RULES: [OwnRule; 10] = [
     own::token_rules,
     own::precondition,
@@ -48,7 +48,7 @@ const OWN_RULES: [OwnRule; 10] = [
 
 /// Checks the state after all writes.
 enum ResultRule {
-    /// Its error belongs to the change as a whole.
+    /// Checks the change as a whole, so its error names no single write.
     Whole(fn(&Resulting<'_>) -> Result<(), Fault>),
     /// Checks the recordset that one write leaves.
     Each(fn(&Resulting<'_>, &Write<'_>, &Recordset) -> Result<(), Fault>),
@@ -91,7 +91,8 @@ pub(crate) struct Write<'a> {
     pub(crate) given: &'a [String],
     /// Why the request does not fit what is stored, such as a wrong version. Such a write has no `after`.
     pub(crate) unmet: Option<Fault>,
-    /// The request creates a recordset that exists. The caller learns that only if it may create one.
+    /// The request creates a recordset that already exists. The policy is checked first, so that only a caller who may
+    /// create recordsets learns of it.
     pub(crate) is_second_creation: bool,
     /// The name and type in the request, for a recordset that does not exist.
     pub(crate) named: Option<(&'a Name, RecordType)>,

@@ -17,7 +17,7 @@ use crate::transport::{Cx, Fault};
 
 pub(super) fn token_rules(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
     let set = write.before.as_ref().or(write.after.as_ref());
-    // An unknown id has no name, and fails its precondition.
+    // A write to an unknown id has no name to match. It passes here, and the rule `precondition` refuses it.
     let Some((name, kind)) = set.map(|set| (&set.name, set.kind)).or(write.named) else { return Ok(()) };
     check_write(&judge.request.prepared.access, name, kind)
 }
@@ -38,7 +38,8 @@ pub(super) fn protected_recordset(judge: &Judge<'_>, write: &Write<'_>) -> Resul
 }
 
 pub(super) fn writable_zone(judge: &Judge<'_>, _: &Write<'_>) -> Result<(), Fault> {
-    // A change set is refused as a whole before it gets here.
+    // Only single calls are checked here. A change set for a zone that is not writable was refused as a whole before
+    // validation.
     if judge.request.source == Source::Call { writable(judge.zone) } else { Ok(()) }
 }
 
@@ -76,7 +77,8 @@ pub(super) fn minimum_ttl(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fa
     Ok(judge.central.recordset_ttl(judge.request.cx, new.ttl, old.and_then(|old| old.ttl))?)
 }
 
-/// A change set has this error before those of its records. A single call has it later, as in Designate.
+/// Protects the apex NS recordset in a change set, before its records are checked. A single call gets the same check
+/// among the result rules, because Designate reports the error at that later rank.
 pub(super) fn pool_ns(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
     if judge.request.source == Source::Call { Ok(()) } else { judge.check_pool_ns(write) }
 }

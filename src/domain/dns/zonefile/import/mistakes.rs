@@ -24,7 +24,8 @@ struct File<'a> {
     /// The apex NS records, which are not in the index.
     servers: &'a [Name],
     children: HashSet<&'a Name>,
-    /// Many records may refer to one whose line is very long.
+    /// The recordsets that were parsed so far. They are cached because many records may refer to one whose line is very
+    /// long.
     parsed: RefCell<HashMap<(Name, RecordType), Vec<RData>>>,
 }
 
