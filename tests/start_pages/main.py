@@ -30,7 +30,8 @@ ON_REQUEST = ("cluster", "downloaded_package", "downloaded_tarball")
 
 
 def check_coverage() -> None:
-    blocks = [block for page in pages.PAGES for block in pages.blocks(page)]
+    # A mermaid block is a picture, and has no commands to run.
+    blocks = [block for page in pages.PAGES for block in pages.blocks(page) if block.info != "mermaid"]
     here = {place for _, places in SCENARIOS.values() for place in places}
     problems = [problem for block in blocks if block.place not in here and (problem := problem_with(block))]
     problems += [f"{place} does not exist" for place in (here | set(ELSEWHERE)) - {block.place for block in blocks}]
