@@ -281,3 +281,59 @@ fn managed_ptrs_respect_tlds_and_existing_records() {
         Ok(())
     });
 }
+
+async fn until_served(world: &World, name: &str, host: &str) -> Result<(), Failure> {
+    world.until("the PTR record to be served", async || Ok(in_dns(world, name).await?.concat() == host)).await
+}
+
+#[test]
+fn ptr_joins_the_records_of_a_wider_zone_unless_it_is_another_projects() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (one, neutron) = (Caller::member(&world, "p1"), world.api().clone().member_of(MANAGED));
+        let zone = neutron.create_zone("18.198.in-addr.arpa.").await?;
+        neutron.create_recordset(&zone.id, "7.1.18.198.in-addr.arpa.", "PTR", &["old.example.org."]).await?;
+        let mine = ip("R1", 1, "198.18.1.9");
+        assert_eq!(one.set(&mine, "www.example.org.").await.unwrap().zone_id.to_string(), zone.id);
+        neutron.create_recordset(&zone.id, "8.1.18.198.in-addr.arpa.", "PTR", &["new.example.org."]).await?;
+        for (last, host) in [(7, "old.example.org."), (8, "new.example.org."), (9, "www.example.org.")] {
+            until_served(&world, &format!("{last}.1.18.198.in-addr.arpa."), host).await?;
+        }
+        assert_eq!(one.names(std::slice::from_ref(&mine), &[]).await, [Some("www.example.org.".to_owned())]);
+        one.unset(&mine).await.unwrap();
+        until_served(&world, "9.1.18.198.in-addr.arpa.", "").await?;
+        // The wider zone does not answer for a network that it delegates.
+        neutron.create_recordset(&zone.id, "2.18.198.in-addr.arpa.", "NS", &["ns.example.net."]).await?;
+        let delegated = one.set(&ip("R1", 2, "198.18.2.9"), "www.example.org.").await.unwrap();
+        assert_ne!(delegated.zone_id.to_string(), zone.id);
+
+        let other = world.api().clone().member_of("p2");
+        other.create_zone("19.198.in-addr.arpa.").await?;
+        let refused = one.set(&ip("R1", 3, "198.19.1.9"), "www.example.org.").await.unwrap_err();
+        assert_eq!(refused.kind, "illegal_child");
+        Ok(())
+    });
+}
+
+#[test]
+fn ptr_moves_to_a_closer_zone_unless_it_is_another_projects() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (one, neutron) = (Caller::member(&world, "p1"), world.api().clone().member_of(MANAGED));
+        let zone_of_120_bits =
+            |subnet: u8| format!("{}{subnet}.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.arpa.", "0.".repeat(14));
+        let mine = ip("R1", 1, "2001:db8:0:1::1");
+        one.set(&mine, "old.example.org.").await.unwrap();
+        let zone = neutron.create_zone(&zone_of_120_bits(1)).await?;
+        assert_eq!(one.set(&mine, "new.example.org.").await.unwrap().zone_id.to_string(), zone.id);
+        until_served(&world, &format!("1.0.{}", zone_of_120_bits(1)), "new.example.org.").await?;
+        one.unset(&mine).await.unwrap();
+        assert_eq!(one.names(&[mine], &[]).await, [None], "the record in the /64 must be gone too");
+
+        let other = world.api().clone().member_of("p2");
+        other.create_zone(&zone_of_120_bits(2)).await?;
+        let refused = one.set(&ip("R1", 2, "2001:db8:0:2::1"), "www.example.org.").await.unwrap_err();
+        assert_eq!(refused.kind, "illegal_parent");
+        Ok(())
+    });
+}

@@ -1,7 +1,7 @@
 //! Neutron floating IPs and their PTR records.
 //!
-//! Invariants: each address has one reverse name, in a managed zone that covers a /24 for IPv4 or a /64 for IPv6 (RFC
-//! 1035, section 3.5; RFC 3596, section 2.5).
+//! Invariants: each address has one reverse name, and a zone that is created for it covers a /24 for IPv4 or a /64
+//! for IPv6 (RFC 1035, section 3.5; RFC 3596, section 2.5).
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -76,7 +76,7 @@ impl Address {
         Name::parse(&self.name_without(0))
     }
 
-    /// Returns the name of the reverse zone that holds the PTR record.
+    /// Returns the name of the reverse zone of the address's /24 or /64.
     ///
     /// # Errors
     /// Does not fail in practice: reverse names are always valid.

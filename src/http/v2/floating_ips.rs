@@ -109,11 +109,15 @@ async fn update(ctx: Ctx, request: HttpRequest, object: Object) -> HandlerResult
     }
 }
 
-/// Sets the record. If another is in the way, tries again with the service project, in which Neutron keeps its records.
-/// So only a conflict needs Keystone and a central that knows the second message.
+/// Sets the record. If another project's record or zone is in the way, tries again with the service project, in which
+/// Neutron keeps its own. So only a conflict needs Keystone and a central that knows the second message.
 async fn set_ptr(ctx: &Ctx, message: SetPtr, started: Instant) -> Result<Ptr, ApiError> {
     let conflict = match ctx.central(message.clone()).await {
-        Err(error) if error.is("duplicate_recordset") => error,
+        Err(error)
+            if error.is("duplicate_recordset") || error.is("illegal_child") || error.is("illegal_parent") =>
+        {
+            error
+        }
         result => return result,
     };
     let Some(service_project) = ctx.api.auth.service_project().await? else { return Err(conflict) };

@@ -1,12 +1,14 @@
 //! Handlers for [`crate::actors::central::api::floating_ips`].
 //!
 //! Invariants:
+//! - A record is written to the zone that answers for its name, so it neither hides other records nor is hidden.
 //! - A missing reverse zone is created with its first record, in one transaction, in the service's own project.
 //! - A record is visible only to the project, and for the floating IP, that it was created for.
 //! - A record is removed when a lookup proves that its project released the floating IP.
 //! - Records that other projects created at the same name remain theirs. Those of the cloud's own projects, such as
 //!   Neutron's, are replaced.
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -169,7 +171,7 @@ impl CentralService {
         self.recordset_ttl(cx, m.ttl, None)?;
         let name = ptr_name(&m.ip)?;
         let mut touched = Vec::new();
-        let zone_id = self.reverse_zone(tx, cx, &m.ip, &mut touched).await?;
+        let zone_id = self.reverse_zone(tx, cx, &m.ip, service_project, &mut touched).await?;
         let context =
             recordsets::load_change_context(tx, zone_id, Subject::New(&name), self.config.quota_rules())
                 .await?;
@@ -203,6 +205,15 @@ impl CentralService {
         let zone_ttl = writer.save(tx, now).await?.ttl;
         managed::assign(tx, &set, project, &m.ip, now).await?;
         touched.push(zone_id);
+        // A closer zone may have been created since the last write. Lookups must not find the record that it hides.
+        for earlier in &record {
+            if earlier.set.zone_id != zone_id
+                && earlier.is_of(project, &m.ip)
+                && self.remove_in(tx, cx, earlier).await?
+            {
+                touched.push(earlier.set.zone_id);
+            }
+        }
         let record = ManagedPtr {
             zone_ttl,
             tenant: Some(project.clone()),
@@ -239,22 +250,56 @@ impl CentralService {
         if free { Ok(()) } else { Err(refusals::duplicate_recordset().into()) }
     }
 
+    /// Returns the closest zone that encloses the address, or `None` if a new zone for its /24 or /64 would hide nothing.
+    /// The zone of that /24 or /64 may have any owner. One of another size must be the caller's or the cloud's own.
+    async fn existing_zone(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        ip: &FloatingIp,
+        service_project: Option<&ProjectId>,
+    ) -> Result<Option<ZoneId>, CentralError> {
+        let name = ptr_name(ip)?;
+        let usual = ip.address.zone_name().map_err(|error| name_fault(&error))?;
+        let managed_project = &self.config.managed_resource_tenant_id;
+        let mut enclosing = zones::by_name(tx, &name).await?;
+        enclosing.extend(zones::ancestors(tx, &name).await?);
+        let Some(zone) = closest_zone(&enclosing, managed_project) else { return Ok(None) };
+        // A wider zone that delegates the network does not answer for it.
+        for cut in name.ancestors() {
+            if usual.is_within(&cut)
+                && cut.is_below(&zone.name)
+                && recordsets::by_name_type(tx, zone.id, &cut, RecordType::Ns).await?.is_some()
+            {
+                return Ok(None);
+            }
+        }
+        let owners = [cx.caller.project.as_ref(), Some(managed_project), service_project];
+        let is_open = zone.project_id.is_some() && owners.contains(&zone.project_id.as_ref());
+        match zone.name.label_count().cmp(&usual.label_count()) {
+            Ordering::Less if !is_open => Err(refusals::illegal_child().into()),
+            Ordering::Greater if !is_open => Err(refusals::illegal_parent().into()),
+            _ => Ok(Some(zone.id)),
+        }
+    }
+
     /// Returns the reverse zone for the address, creating it if needed.
     async fn reverse_zone(
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
         ip: &FloatingIp,
+        service_project: Option<&ProjectId>,
         touched: &mut Vec<ZoneId>,
     ) -> Result<ZoneId, CentralError> {
         let name = ip.address.zone_name().map_err(|error| name_fault(&error))?;
         let project = &self.config.managed_resource_tenant_id;
-        if let Some(zone) = preferred_zone(&zones::by_name(tx, &name).await?, project) {
+        if let Some(zone) = self.existing_zone(tx, cx, ip, service_project).await? {
             return Ok(zone);
         }
         // Another request may be creating it concurrently.
         zones::hold_for_create(tx, None, &name).await?;
-        if let Some(zone) = preferred_zone(&zones::by_name(tx, &name).await?, project) {
+        if let Some(zone) = self.existing_zone(tx, cx, ip, service_project).await? {
             return Ok(zone);
         }
         let mut limits = self.limits();
@@ -349,10 +394,11 @@ fn own_project(cx: &Cx) -> Result<ProjectId, Fault> {
     cx.caller.project.clone().ok_or_else(refusals::missing_project)
 }
 
-/// Picks the service's own zone among zones of the same name, or else the oldest.
-fn preferred_zone(zones: &[Zone], project: &ProjectId) -> Option<ZoneId> {
-    let own = zones.iter().find(|zone| zone.project_id.as_ref() == Some(project));
-    own.or(zones.first()).map(|zone| zone.id)
+/// Picks from zones that are sorted closest first. Among those of the same name, it prefers the service's own to the oldest.
+fn closest_zone<'z>(zones: &'z [Zone], project: &ProjectId) -> Option<&'z Zone> {
+    let first = zones.first()?;
+    let own = zones.iter().find(|zone| zone.name == first.name && zone.project_id.as_ref() == Some(project));
+    Some(own.unwrap_or(first))
 }
 
 fn ptr_name(ip: &FloatingIp) -> Result<Name, Fault> {

@@ -18,6 +18,7 @@ const NAME: &str = "40.113.0.203.in-addr.arpa.";
 const NAMED: &str = "5f1e9c54-8f0a-4e65-8a6f-0b9d8d7c6b5a";
 const IN_OTHER_ZONE: &str = "6f1e9c54-8f0a-4e65-8a6f-0b9d8d7c6b5a";
 const OF_GUEST: &str = "7f1e9c54-8f0a-4e65-8a6f-0b9d8d7c6b5a";
+const IN_WIDE_ZONE: &str = "8f1e9c54-8f0a-4e65-8a6f-0b9d8d7c6b5a";
 const MAIL: &str = "mail.example.org.";
 
 /// Neutron's client for reverse zones, which logs in as the service user.
@@ -78,7 +79,12 @@ fn project_replaces_neutrons_ptr_and_no_other_projects() {
     keystone.make_user("ada", &one, &["member", "reader"]);
     keystone.make_user("ben", &two, &["member", "reader"]);
     let mut neutron = Neutron::start(folder.path());
-    let ips = [(NAMED, "203.0.113.40"), (IN_OTHER_ZONE, "198.51.100.9"), (OF_GUEST, "203.0.113.41")];
+    let ips = [
+        (NAMED, "203.0.113.40"),
+        (IN_OTHER_ZONE, "198.51.100.9"),
+        (OF_GUEST, "203.0.113.41"),
+        (IN_WIDE_ZONE, "198.18.1.9"),
+    ];
     neutron.has(&[("one", &ips.map(|(id, address)| (id, address, one.as_str())))]);
     let settings = format!(
         "auth.strategy = \"keystone\"\nauth.keystone.auth_url = \"{}\"\nauth.keystone.password = \"secret\"\n\
@@ -121,6 +127,12 @@ fn project_replaces_neutrons_ptr_and_no_other_projects() {
     until_served(&server, NAME, MAIL);
     assert!(driver.delete());
     until_served(&server, NAME, "");
+
+    // Neutron's zone covers a /16.
+    let wide = json!({"name": "18.198.in-addr.arpa.", "email": "admin@example.org"});
+    driver.send("POST", "/v2/zones", Some(&wide)).is(202);
+    ada.patch(&path(IN_WIDE_ZONE), &set).is(202);
+    until_served(&server, "9.1.18.198.in-addr.arpa.", MAIL);
 
     // Another project's record stays, both in its own zone and in a zone that the service project shares with it.
     let theirs = json!({"name": "100.51.198.in-addr.arpa.", "email": "ben@example.org"});

@@ -13,7 +13,7 @@ rpcs! { @visibility pub(crate), Central;
     "replace_neutron_ptr" ReplaceNeutronPtr => Open<Ptr>, once;
 }
 
-/// Like [`SetPtr`], and may also replace a record that the service project has in a zone of its own.
+/// Like [`SetPtr`], and may also use the service project's zones of any size, and replace its records there.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ReplaceNeutronPtr {
     pub ptr: SetPtr,
