@@ -28,7 +28,7 @@ struct Reading {
 impl BeaconState {
     pub(crate) fn update(&self, database_id: Option<&str>, heartbeat: Option<Timestamp>) {
         let name = database_id.and_then(beacon::name).map(|name| name.to_wire());
-        let heartbeat = heartbeat.unwrap_or(Timestamp::from_micros(0));
+        let heartbeat = heartbeat.unwrap_or(beacon::NO_HEARTBEAT);
         let mut known = self.0.write();
         let since = known
             .as_ref()

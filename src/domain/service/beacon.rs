@@ -20,6 +20,9 @@ const MAX_MISSED_HEARTBEATS: u32 = 3;
 /// The least time for those. An mdns reads heartbeats only once a second.
 const MIN_SILENCE: Duration = Duration::from_secs(5);
 
+/// What an mdns announces while its database has no heartbeat.
+pub(crate) const NO_HEARTBEAT: Timestamp = Timestamp::from_micros(0);
+
 /// The heartbeat intervals for which the original must be gone before a copy takes over. A restart takes fewer.
 const QUIET_HEARTBEATS: u32 = 60;
 
@@ -92,7 +95,7 @@ impl Sighting {
         match self {
             Self::Nothing => false,
             Self::Beacon(Beacon { heartbeat, age }) => {
-                (own.is_restored || Some(heartbeat) > own.heartbeat)
+                (own.is_restored || heartbeat > own.heartbeat.unwrap_or(NO_HEARTBEAT))
                     && age < own.heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS).max(MIN_SILENCE)
             }
             // An mdns without a beacon counts only if the database was restored and the address is a master. Otherwise
@@ -106,7 +109,7 @@ pub(crate) fn finding(at: &HostPort, is_confirmed: bool) -> Finding {
     if !is_confirmed {
         let problem =
             format!("the mdns at {at} may belong to another running deployment, so this process is waiting");
-        return Finding::new("copy", problem, "none; it knows within three heartbeat intervals");
+        return Finding::new("copy", problem, "it finds out by itself within three heartbeat intervals");
     }
     Finding::new(
         "copy",
@@ -152,6 +155,20 @@ mod tests {
             };
             assert_eq!(sighting.is_other_deployment(own), expected, "{sighting:?} {is_restored}");
         }
+    }
+
+    #[test]
+    fn mdns_on_a_database_without_heartbeats_is_our_own() {
+        let own = Own {
+            heartbeat: None,
+            heartbeat_interval: Duration::from_secs(10),
+            is_restored: false,
+            is_master: true,
+        };
+        let fresh = Sighting::Beacon(beacon(NO_HEARTBEAT.micros(), 0));
+        assert!(!fresh.is_other_deployment(own));
+        assert!(fresh.is_other_deployment(Own { is_restored: true, ..own }));
+        assert!(Sighting::Beacon(beacon(6, 0)).is_other_deployment(own));
     }
 
     #[test]
