@@ -16,10 +16,10 @@ use crate::domain::dns::ttl::Ttl;
 use crate::domain::dns::zonefile::{parse_zone_file_rdata, read_stored};
 use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
 use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::status::{Action, Status};
+use crate::domain::zone::{Zone, ZoneKind};
 use crate::migration::MigrationError;
 use crate::migration::findings::Findings;
 use crate::migration::source::SourceRow;
@@ -204,6 +204,13 @@ impl SourceSet {
                     continue;
                 }
             };
+            if zone.kind == ZoneKind::Primary
+                && let Err(rule) = data.check_loadable()
+            {
+                findings.error(subject(), format!("BIND refuses a zone with {text}: {rule}"));
+                converted.differs = true;
+                continue;
+            }
             if let Some(before) = served_before(kind, text, &data) {
                 findings.warn(subject(), format!("is served as {data}; Designate served {before}"));
                 converted.differs = true;

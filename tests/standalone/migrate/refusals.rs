@@ -78,6 +78,20 @@ async fn errors_are_listed_and_stop_the_migration_unless_forced() {
 }
 
 #[tokio::test]
+async fn record_that_bind_refuses_is_an_error() {
+    let moved = Move::new().await;
+    let rows = "SET @naptr = RPAD('01', 32, '1');
+        INSERT INTO recordsets (id, zone_id, name, type) VALUES (@naptr, RPAD('a1', 32, '0'), 'n.example.org.', 'NAPTR');
+        INSERT INTO records (recordset_id, data) VALUES (@naptr, '1 1 S SIP+D2U !unfinished sip.example.org.')";
+    moved.source.run(rows).await;
+    let expected = [
+        "error: zone Example.org.: n.example.org. NAPTR: BIND refuses a zone with 1 1 S SIP+D2U !unfinished",
+    ];
+    assert_lines(&moved.migrate(1, &[]), &expected);
+    assert_lines(&moved.migrate(0, &["--force"]), &expected);
+}
+
+#[tokio::test]
 async fn cname_conflicts_are_errors_that_name_the_recordset() {
     let moved = Move::new().await;
     let sets: [(&str, &str, &[&str]); 9] = [
