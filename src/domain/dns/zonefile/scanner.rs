@@ -229,12 +229,9 @@ impl Scanner {
         if self.is_import && is_skipped(&head) {
             self.ttls.resolve(own, None);
             if head.rtype == DNSKEY {
-                let fields = head.values.iter().map(|field| field.text.to_owned());
-                return Ok(Event::Key(entry.line, name, fields.collect()));
+                return Ok(Event::Key(entry.line, name, key_fields(&head)));
             }
-            // The tag is the seventh field (RFC 4034, section 3.2).
-            let tag = head.values.get(6).filter(|_| head.rtype.mnemonic() == Some("RRSIG"));
-            return Ok(match tag.and_then(|field| field.text.parse().ok()) {
+            return Ok(match signer_tag(&head) {
                 Some(tag) => Event::Signature(entry.line, head.rtype, tag),
                 None => Event::Skipped(entry.line, head.rtype),
             });
@@ -285,8 +282,34 @@ pub(super) fn mixed_ttls(name: &Name, rtype: RecordType, own: Ttl, shared: Ttl) 
 }
 
 fn is_skipped(head: &Head<'_, '_>) -> bool {
-    let is_generic = head.values.first().is_some_and(|first| first.text == "\\#");
-    head.rtype.is_signing_data() || head.rtype == TSIG || head.rtype == WINS && !is_generic
+    head.rtype.is_signing_data() || head.rtype == TSIG || head.rtype == WINS && !is_generic(head)
+}
+
+/// True for data in the form `\# length hex` (RFC 3597), which the export of a secondary zone has for its signatures.
+fn is_generic(head: &Head<'_, '_>) -> bool {
+    head.values.first().is_some_and(|first| first.text == "\\#")
+}
+
+/// The fields of a DNSKEY record in the presentation format, even if it is written in the generic form.
+fn key_fields(head: &Head<'_, '_>) -> Vec<String> {
+    if is_generic(head)
+        && let Ok(data) = RData::from_fields(head.rtype, head.values, None)
+    {
+        return data.to_string().split_whitespace().map(str::to_owned).collect();
+    }
+    head.values.iter().map(|field| field.text.to_owned()).collect()
+}
+
+/// The key tag of an RRSIG record. It is the seventh field, and follows 16 octets (RFC 4034, section 3).
+fn signer_tag(head: &Head<'_, '_>) -> Option<u16> {
+    if head.rtype.mnemonic() != Some("RRSIG") {
+        return None;
+    }
+    if !is_generic(head) {
+        return head.values.get(6)?.text.parse().ok();
+    }
+    let wire = RData::from_fields(head.rtype, head.values, None).ok()?.to_wire();
+    Some(u16::from_be_bytes([*wire.get(16)?, *wire.get(17)?]))
 }
 
 /// Imports are limited to less than 4 GiB, so offsets fit.

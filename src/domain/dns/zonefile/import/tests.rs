@@ -117,6 +117,27 @@ fn whatever_is_dropped_or_changed_has_a_warning() {
 }
 
 #[test]
+fn signing_data_is_the_same_in_the_generic_form() {
+    let signature = "\\# 22 00060d02 0000012c 6b3ed580 6b232600 d197 00 010203";
+    let (key, parameters) = ("\\# 7 0101030d 010203", "\\# 5 0100000000");
+    for records in [
+        "@ RRSIG SOA 13 2 300 20270107000000 20261217000000 53655 . AQID\n@ DNSKEY 257 3 13 AQID\n\
+         @ NSEC3PARAM 1 0 0 -\n"
+            .to_owned(),
+        format!("@ RRSIG {signature}\n@ DNSKEY {key}\n@ NSEC3PARAM {parameters}\n"),
+        format!("@ TYPE46 {signature}\n@ TYPE48 {key}\n@ TYPE51 {parameters}\n"),
+    ] {
+        let (text, rules) = (format!("{HEAD}{records}"), Rules { is_signed: true, ..Rules::default() });
+        let apex = Apex::find(&text, None).unwrap();
+        let import = Import::check(text, &apex, &rules, &AtomicBool::new(false)).0.unwrap();
+        let SigningData { dnskeys, signers, has_nsec3 } = import.signing_data();
+        assert_eq!(*signers, BTreeSet::from([53655]), "{records}");
+        assert_eq!(dnskeys[0].1, ["257", "3", "13", "AQID"], "{records}");
+        assert!(*has_nsec3, "{records}");
+    }
+}
+
+#[test]
 fn every_error_is_reported_with_its_line() {
     let (lines, report) = body(
         "a A 192.0.2.999\nb TXT \"open\nc MX ( 10 \"open\n host )\nd BOGUS 1\n$INCLUDE x\ne CNAME a\ne TXT x\nf CNAME a\n\
