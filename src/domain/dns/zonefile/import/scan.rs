@@ -28,6 +28,13 @@ const SPARE_RECORDS: usize = 100_000;
 const MAX_SERVERS: usize = 16;
 /// Bounds the DNSKEY records that given keys are compared with.
 const MAX_DNSKEYS: usize = 32;
+/// The starts of the comments with which dig reports that a transfer has failed.
+const DIG_FAILURES: [&str; 4] = [
+    ";; communications error",
+    ";; connection timed out",
+    ";; no servers could be reached",
+    "; Transfer failed.",
+];
 
 struct Scan<'r> {
     zone: &'r Name,
@@ -36,6 +43,8 @@ struct Scan<'r> {
     report: Report,
     /// The SOA record, its TTL and its line.
     soa: Option<(Soa, Option<Ttl>, u32)>,
+    /// The line of the last SOA record, since a transfer can repeat it.
+    last_soa_line: Option<u32>,
     /// The apex NS records, with their TTLs and lines.
     servers: Vec<(Name, Option<Ttl>, u32)>,
     /// The first line and the count per type of the DNSSEC records.
@@ -72,6 +81,7 @@ pub(super) fn check(
         signing: SigningData::default(),
         report: Report::listing_all(rules.lists_all),
         soa: None,
+        last_soa_line: None,
         servers: Vec::new(),
         signed: None,
         glue: Vec::new(),
@@ -86,6 +96,10 @@ pub(super) fn check(
     report.warnings.merge(scanner.warnings);
     if !is_complete {
         return (None, report);
+    }
+    if let Some(line) = scan.last_soa_line.and_then(|soa_line| failed_transfer(&index.text, soa_line)) {
+        let message = "dig reports here that the transfer broke off, so records may be missing; transfer the zone again";
+        report.errors.add(Some(line), message);
     }
     let cuts = hidden::cuts(&index, zone, rules);
     let site = Site::new(zone.clone(), scan.soa.as_ref().and_then(|(_, ttl, _)| *ttl));
@@ -111,6 +125,14 @@ pub(super) fn check(
         signing,
     };
     (scan.soa.map(checked), report)
+}
+
+/// The first line after `soa_line` in which dig reports a failure. Each try of a transfer starts with the SOA record,
+/// so a failure before that line belongs to an earlier try.
+fn failed_transfer(text: &str, soa_line: u32) -> Option<u32> {
+    let is_failure = |content: &str| DIG_FAILURES.iter().any(|start| content.starts_with(start));
+    let mut lines = (1..=u32::MAX).zip(text.lines());
+    lines.find(|(line, content)| *line > soa_line && is_failure(content)).map(|(line, _)| line)
 }
 
 /// The number of records that certainly fit in the zone's quotas, after `size`.
@@ -204,6 +226,9 @@ impl Scan<'_> {
                 line,
                 format!("{name} is outside the zone {zone}; its {kind} record was not imported"),
             );
+        }
+        if kind == RecordType::Soa {
+            self.last_soa_line = Some(line);
         }
         match data {
             RData::Soa(_) if !is_apex => {

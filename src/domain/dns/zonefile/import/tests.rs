@@ -167,6 +167,20 @@ fn every_error_is_reported_with_its_line() {
 }
 
 #[test]
+fn transfer_that_broke_off_is_refused_unless_a_later_try_succeeded() {
+    let (record, rules) = ("www A 192.0.2.1\n", Rules::default());
+    for failure in [";; communications error to 192.0.2.53#53: end of file\n", "; Transfer failed.\n"] {
+        let (lines, report) = body(&format!("{record}{failure};; no servers could be reached\n"));
+        assert!(lines.is_empty());
+        assert_found(&report.errors, &[(5, "the transfer broke off")]);
+        for first_try in [failure.to_owned(), format!("{HEAD}{record}{failure}")] {
+            let (lines, report) = check(&format!("{first_try}{HEAD}{record}"), None, &rules);
+            assert_eq!(lines, ["www.example.net. 600 A 192.0.2.1"], "{report:?}");
+        }
+    }
+}
+
+#[test]
 fn limits_end_the_scan_early() {
     let rules = Rules { quotas: Quotas::default(), ..Rules::default() };
     let limited = |text: &str| check(&format!("{HEAD}{text}\nlast A x\n"), None, &rules).1.errors;
