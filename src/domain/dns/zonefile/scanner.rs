@@ -208,6 +208,11 @@ impl Scanner {
                     entry,
                     "\\052 is the digit 4 in a zone file; if this is a wildcard from Route 53, write *",
                 );
+            } else if owner.text.ends_with(".@") {
+                self.warn(
+                    entry,
+                    "@ means the zone only if it stands alone; if this name is from GoDaddy, remove the final .@",
+                );
             }
             self.ttls.enter(&name);
             (self.owner, fields) = (Some(Ok((name, owner_offset(entry)))), rest);

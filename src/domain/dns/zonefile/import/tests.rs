@@ -117,6 +117,12 @@ fn whatever_is_dropped_or_changed_has_a_warning() {
 }
 
 #[test]
+fn at_sign_as_the_last_label_has_a_warning() {
+    let (_, report) = body("a.@ TXT x\nb.\\@ TXT x\n@ TXT x\n");
+    assert_found(&report.warnings, &[(4, "GoDaddy")]);
+}
+
+#[test]
 fn signing_data_is_the_same_in_the_generic_form() {
     let signature = "\\# 22 00060d02 0000012c 6b3ed580 6b232600 d197 00 010203";
     let (key, parameters) = ("\\# 7 0101030d 010203", "\\# 5 0100000000");
