@@ -38,7 +38,7 @@ struct BackedUp {
 impl BackedUp {
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let server = Server::serve_natively(folder.path(), SETTINGS);
+        let server = Server::serve_natively(folder.path(), &format!("{SETTINGS}dnssec.margin = \"0s\"\n"));
         let this = Self { zone: fill(&server), server, folder };
         this.db("backup", "backup.db", &[]).unwrap();
         add(&this.server, &this.zone, "lost");
@@ -179,6 +179,30 @@ async fn drill_serves_the_backup_beside_the_running_server() {
     assert_eq!(answer(&drill, "www.example.org.", RecordType::A, false).await.unwrap(), ["192.0.2.1"]);
     assert!(answer(&drill, "lost.example.org.", RecordType::A, false).await.is_err());
     assert!(host.has_lost_record().await && fs::read(host.path("backup.db")).unwrap() == before);
+}
+
+#[tokio::test]
+async fn zone_signing_key_that_rolled_after_the_backup_is_kept() {
+    let mut host = BackedUp::new();
+    let zone = create_zone(&host.server, "split.example.");
+    let dnssec = format!("{zone}/dnssec");
+    host.server.patch(&zone, json!({"ttl": 1})).is(202);
+    host.server.until_status(&zone, "ACTIVE");
+    host.server.put(&dnssec, json!({"enabled": true, "key_scheme": "split"})).is(200);
+    host.server.until(&dnssec, |_, status| status["ds"][0].is_string());
+    host.db("backup", "signed.db", &[]).unwrap();
+    host.server.post(&format!("{dnssec}/rollover"), json!({"role": "zsk"})).is(200);
+    host.server.until(&dnssec, |_, status| status["keys"][2].is_null());
+    host.server.until_status(&zone, "ACTIVE");
+    let dns = host.server.dns();
+    let in_use = answer(&dns, "split.example.", RecordType::DNSKEY, true).await.unwrap();
+    host.server.kill();
+
+    assert!(host.db("restore", "signed.db", &[]).unwrap_err().contains("--dnssec-keys current"));
+    host.db("restore", "signed.db", &["--dnssec-keys", "current"]).unwrap();
+    host.server.start_again();
+    let restored = answer(&dns, "split.example.", RecordType::DNSKEY, true).await.unwrap();
+    assert!(!restored.is_empty() && restored.iter().all(|key| in_use.contains(key)), "{restored:?}");
 }
 
 #[test]

@@ -151,7 +151,10 @@ fn with_other_keys<'a>(current: &'a Contents, backup: &Contents) -> Vec<(ZoneId,
             true => Serial::new(restored.serial).is_newer_than(Serial::new(zone.serial)),
             false => restored.created_at > zone.created_at,
         };
-        (!is_older && breaks_validation(&keys(zone), &keys(restored))).then_some((*backup_id, zone))
+        let states = zone.signing.as_ref().zip(restored.signing.as_ref());
+        let fails = breaks_validation(&keys(zone), &keys(restored))
+            || states.is_some_and(|(now, then)| now.lifecycle.conflicts_in_caches(&then.lifecycle));
+        (!is_older && fails).then_some((*backup_id, zone))
     };
     let has_keys_in_use = |zone: &StoredZone| {
         !zone.is_held && zone.signing.as_ref().is_some_and(|state| state.signed.is_some())
