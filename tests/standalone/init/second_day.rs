@@ -7,6 +7,7 @@ use hickory_proto::rr::RecordType;
 
 use super::{Host, ask};
 use crate::support::part::program;
+use crate::support::ports::free_port;
 use crate::support::server::Server;
 use crate::support::wait::until_async;
 
@@ -181,6 +182,29 @@ async fn rebuilt_second_server_replaces_the_lost_one() {
         ns2.kill();
         ["etc", "data"].into_iter().for_each(|folder| std::fs::remove_dir_all(host.path(folder)).unwrap());
     }
+}
+
+#[tokio::test]
+async fn lost_zone_of_a_former_master_is_removed_from_the_second_server() {
+    let (first, second) = (Host::new(), Host::new());
+    first.init(0, "--ns ns1.example.org=127.0.0.1");
+    second.init(0, &format!("--ns ns2.example.org=127.0.0.1 --secondary-of {}", first.dns));
+    let ns2 = second.start();
+    first.run(0, "pool add-server", &second.read("etc/join-code"));
+    let mut ns1 = first.start();
+    first.as_admin("zone create example.org --wait");
+    ns1.kill();
+    rusqlite::Connection::open(first.path("data/ordain.db"))
+        .unwrap()
+        .execute_batch("PRAGMA foreign_keys = ON; DELETE FROM zones WHERE name = 'example.org.'")
+        .unwrap();
+
+    let (old, new) = (format!("port: {} ", first.dns.port()), format!("port: {} ", free_port().port()));
+    write(&first, "etc/pools.yaml", &first.read("etc/pools.yaml").replace(&old, &new));
+    first.run(0, "pool update", "");
+    let text = first.run(0, "pool verify --remove-unknown", "");
+    assert!(text.contains("has example.org., which the database lacks; removed"), "{text}");
+    until_async("the removal", async || ask(&ns2, "example.org.", RecordType::SOA).await.is_empty()).await;
 }
 
 #[test]

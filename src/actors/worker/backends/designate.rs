@@ -189,7 +189,9 @@ impl Backend for Designate {
                 return Err(BackendError::unreachable("the list of zones does not advance"));
             }
             marker = next;
-            let ours = zones.iter().filter(|zone| zone.action != "DELETE" && self.has_our_masters(zone));
+            // A zone that the database lacks keeps the masters that it had when it was lost.
+            let ours =
+                zones.iter().filter(|zone| zone.action != "DELETE" && self.guard.knows_all(&zone.masters));
             names.extend(ours.filter_map(|zone| Name::parse(&zone.name).ok()));
         }
     }

@@ -34,13 +34,23 @@ impl Guard {
         !self.is_on || self.adopted.iter().any(|source| source == ANY_SOURCE)
     }
 
+    fn is_known(&self, source: &str) -> bool {
+        let address = source.parse::<HostPort>().ok();
+        let is_same = |known: &String| {
+            known == source || address.is_some() && known.parse::<HostPort>().ok() == address
+        };
+        self.own.iter().chain(&self.adopted).any(is_same)
+    }
+
+    /// True if the target has, had or adopts from each of a zone's sources. [`ANY_SOURCE`] does not count, because the
+    /// zone would be offered for removal whoever it belongs to.
+    pub(super) fn knows_all(&self, found: &[String]) -> bool {
+        !found.is_empty() && found.iter().all(|source| self.is_known(source))
+    }
+
     /// Checks a zone whose sources the server shows as the target has them, such as the name of a pattern.
     pub(crate) fn check_sources(&self, zone: &ZoneSpec, found: &[String]) -> Result<(), BackendError> {
-        let is_same = |known: &String, source: &String| {
-            known == source || known.parse::<HostPort>().is_ok_and(|known| source.parse().ok() == Some(known))
-        };
-        let is_known = |source| self.own.iter().chain(&self.adopted).any(|known| is_same(known, source));
-        let has_known_source = self.adopts_any() || found.iter().any(is_known);
+        let has_known_source = self.adopts_any() || found.iter().any(|source| self.is_known(source));
         verdict(zone, Evidence { has_known_source, ..Evidence::default() }, found)
     }
 
@@ -93,4 +103,25 @@ fn verdict(zone: &ZoneSpec, evidence: Evidence, sources: &[impl Display]) -> Res
         }
     };
     Err(BackendError::Conflict { name: zone.name.clone(), reason })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::actors::worker::backends::target;
+
+    #[test]
+    fn zone_with_any_other_master_is_not_known() {
+        let guard = Guard::new(&target("designate", &[(ADOPT_OPTION, "192.0.2.9,any")]));
+        for (masters, expected) in [
+            ("192.0.2.1:5354 [2001:db8::1]:53", true),
+            ("192.0.2.9:53", true),
+            ("192.0.2.9:53 198.51.100.1:53", false),
+            ("198.51.100.1:53", false),
+            ("", false),
+        ] {
+            let found: Vec<String> = masters.split_whitespace().map(String::from).collect();
+            assert_eq!(guard.knows_all(&found), expected, "{masters}");
+        }
+    }
 }
