@@ -147,6 +147,39 @@ async fn first_server_is_rebuilt_from_an_archive_and_its_key() {
     assert_eq!(ask(&server, "example.org.", RecordType::DNSKEY).await, dnskeys);
 }
 
+/// Makes an archive, loses the server, and sets it up again.
+fn lose_and_rebuild(host: &Host, mut server: Server) {
+    host.run(0, "db backup archive.db --archive", "");
+    let config = host.read("etc/ordain.toml");
+    let key = format!("{}\n", config.lines().find(|line| line.starts_with("keys")).unwrap());
+    server.kill();
+    drop(server);
+    ["etc", "data"].into_iter().for_each(|folder| std::fs::remove_dir_all(host.path(folder)).unwrap());
+    host.run(0, "init --data-dir data --from-backup archive.db", &key);
+}
+
+#[tokio::test]
+async fn server_rebuilt_under_another_host_name_goes_back_to_an_earlier_address() {
+    let serves = async |server: &Server, address: &str| {
+        until_async(address, async || ask(server, "ns1.example.org.", RecordType::A).await == [address])
+            .await;
+    };
+    let host = Host::new();
+    host.init(0, "--ns ns1.example.org=192.0.2.5");
+    let mut server = host.start();
+    host.as_admin("zone create example.org --wait");
+    host.run(0, "pool change-address 192.0.2.5 192.0.2.9", "");
+    server.kill();
+    server.set("ORDAIN__NODE__HOST", String::from("lost"));
+    server.start_again();
+    serves(&server, "192.0.2.9").await;
+
+    lose_and_rebuild(&host, server);
+    host.run(0, "pool change-address 192.0.2.9 192.0.2.5", "");
+    let server = host.start();
+    serves(&server, "192.0.2.5").await;
+}
+
 #[tokio::test]
 async fn rebuilt_second_server_replaces_the_lost_one() {
     let ((first, mut ns1), second, moved) = (first_server(), Host::new(), Host::new());
