@@ -22,6 +22,9 @@ use crate::cli::{archive, run_in_system, warn};
 const FORGET_REPLACED_POOLS: &str = "DELETE FROM pool_definitions WHERE place < \
     (SELECT CASE WHEN latest.host <> '' THEN latest.place END FROM pool_definitions latest \
     WHERE latest.pool = pool_definitions.pool ORDER BY latest.place DESC LIMIT 1)";
+/// Keeps the lost host's services from showing as DOWN for days. The rows stay, because the time of their last
+/// heartbeat sets the gap in the serials and is compared with that of a running original.
+const STOP_LOST_SERVICES: &str = "UPDATE service_statuses SET status = 'STOPPED'";
 
 /// Creates the files. Returns the text for the operator.
 pub(super) fn run(init: &Init, backup: &Path) -> anyhow::Result<String> {
@@ -120,7 +123,8 @@ fn restored(
         }
     };
     run_in_system(async { Ok(restore(&config, backup, options, &print).await?) })?;
-    rusqlite::Connection::open(&draft)?.execute_batch(FORGET_REPLACED_POOLS)?;
+    rusqlite::Connection::open(&draft)?
+        .execute_batch(&[FORGET_REPLACED_POOLS, STOP_LOST_SERVICES].join(";"))?;
     let name = format!("admin-{:08x}", rand::random::<u32>());
     database::with_token(&draft, &name, "admin", token)
 }

@@ -181,6 +181,20 @@ async fn server_rebuilt_under_another_host_name_goes_back_to_an_earlier_address(
 }
 
 #[tokio::test]
+async fn rebuild_keeps_the_heartbeats_of_the_lost_services_and_marks_them_stopped() {
+    let (host, server) = first_server();
+    let count = |condition: &str| -> i64 {
+        let database = rusqlite::Connection::open(host.path("data/ordain.db")).unwrap();
+        let sql = format!("SELECT COUNT(*) FROM service_statuses WHERE {condition}");
+        database.query_row(&sql, [], |row| row.get(0)).unwrap()
+    };
+    until_async("a heartbeat", async || count("status = 'UP'") > 0).await;
+    lose_and_rebuild(&host, server);
+    assert_eq!(count("status <> 'STOPPED'"), 0);
+    assert!(count("status = 'STOPPED'") > 0);
+}
+
+#[tokio::test]
 async fn rebuilt_second_server_replaces_the_lost_one() {
     let ((first, mut ns1), second, moved) = (first_server(), Host::new(), Host::new());
     let arguments = format!("--ns ns2.example.org=127.0.0.1 --secondary-of {}", first.dns);
