@@ -84,6 +84,9 @@ impl ChangeAddress {
         } else {
             print_stdout("Restart this server.\n")?;
         }
+        if !is_secondary {
+            print_stdout("Make a new backup once the server runs: earlier ones have the old address.\n")?;
+        }
         own_records::expect_current(&config_file, &pool_file)
     }
 }

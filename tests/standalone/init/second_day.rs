@@ -263,7 +263,7 @@ fn address_changes_in_both_files_or_in_none() {
     host.refuses("neither", || change(1, "192.0.2.6 192.0.2.7"));
     host.refuses("does not have 192.0.2.7", || change(1, "127.0.0.1 192.0.2.7"));
     for _ in 0..2 {
-        change(0, "192.0.2.5 192.0.2.9");
+        assert!(change(0, "192.0.2.5 192.0.2.9").contains("Make a new backup"));
         assert!(host.read("etc/pools.yaml").contains("\"ns1.example.org. 192.0.2.9 192.0.2.53\""));
         assert_eq!(host.read("etc/ordain.toml").matches("\"192.0.2.9/32\", \"192.0.2.53/32\"").count(), 2);
     }
