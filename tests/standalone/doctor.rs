@@ -71,7 +71,10 @@ fn no_file_is_created_or_changed() {
 
     assert!(ordain(folder, "db migrate --config ordain.toml").output().unwrap().status.success());
     let before = contents(folder);
-    doctor(folder, "--config ordain.toml").expect_clean().passes("database", "has schema version");
+    doctor(folder, "--config ordain.toml")
+        .expect_clean()
+        .passes("database", "has schema version")
+        .skips("deployment", "`ordain status` shows its findings");
     assert!(contents(folder) == before);
 
     std::fs::write(folder.join("ordain.db"), "not a database, but long enough to be read as one").unwrap();

@@ -118,7 +118,10 @@ async fn pool_file(process: &Process<'_>) -> Report {
 }
 
 async fn findings(central: Option<&ServiceRef<Central>>) -> Report {
-    let Some(central) = central else { return Report::skipped(DEPLOYMENT, "no central can be asked") };
+    let Some(central) = central else {
+        let reason = "no central can be asked, so the running server is not checked; `ordain status` shows its findings";
+        return Report::skipped(DEPLOYMENT, reason);
+    };
     match central.call(&Cx::system(PROBE_TIMEOUT), GetFindings).await {
         Ok(found) => {
             let report: Report = found.into_iter().map(Report::from).collect();
