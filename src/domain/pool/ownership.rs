@@ -7,6 +7,8 @@ use super::Target;
 
 /// The option of a target that lists further [`sources`], whose zones may be taken over.
 pub(crate) const ADOPT_OPTION: &str = "adopt_from";
+/// The option in which a driver gets the sources that its pool had earlier. It is never stored.
+pub(crate) const FORMER_OPTION: &str = "former_sources";
 /// The value of [`ADOPT_OPTION`] that stands for every source.
 pub(crate) const ANY_SOURCE: &str = "any";
 /// The pattern of an NSD target without that option.
@@ -66,7 +68,16 @@ pub(crate) fn sources(target: &Target) -> Vec<String> {
 
 /// The sources in the target's [`ADOPT_OPTION`].
 pub(crate) fn adopted_sources(target: &Target) -> impl Iterator<Item = &str> {
-    let listed = target.options.get(ADOPT_OPTION).into_iter().flat_map(|text| text.split(','));
+    listed_in(target, ADOPT_OPTION)
+}
+
+/// The sources in the target's [`FORMER_OPTION`].
+pub(crate) fn former_sources(target: &Target) -> impl Iterator<Item = &str> {
+    listed_in(target, FORMER_OPTION)
+}
+
+fn listed_in<'t>(target: &'t Target, option: &'static str) -> impl Iterator<Item = &'t str> {
+    let listed = target.options.get(option).into_iter().flat_map(|text| text.split(','));
     listed.map(str::trim).filter(|source| !source.is_empty())
 }
 

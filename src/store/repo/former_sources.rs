@@ -31,7 +31,11 @@ pub(crate) async fn adopted_by(tx: &mut dyn Tx, mut pool: Pool) -> Result<Pool, 
     for target in &mut pool.targets {
         let driver = target.driver.clone();
         let of_driver = former.iter().filter(|(known, _)| *known == driver);
-        ownership::adopt(target, of_driver.map(|(_, source)| source.as_str()));
+        let sources: Vec<&str> = of_driver.map(|(_, source)| source.as_str()).collect();
+        if !sources.is_empty() {
+            target.options.insert(ownership::FORMER_OPTION.to_owned(), sources.join(","));
+        }
+        ownership::adopt(target, sources);
     }
     Ok(pool)
 }

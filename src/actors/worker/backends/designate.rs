@@ -191,7 +191,7 @@ impl Backend for Designate {
             marker = next;
             // A zone that the database lacks keeps the masters that it had when it was lost.
             let ours =
-                zones.iter().filter(|zone| zone.action != "DELETE" && self.guard.knows_all(&zone.masters));
+                zones.iter().filter(|zone| zone.action != "DELETE" && self.guard.had_all(&zone.masters));
             names.extend(ours.filter_map(|zone| Name::parse(&zone.name).ok()));
         }
     }

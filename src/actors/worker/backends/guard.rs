@@ -18,6 +18,7 @@ pub(crate) const GUARD_OPTION: &str = "guards_other_zones";
 pub(crate) struct Guard {
     pub(super) is_on: bool,
     own: Vec<String>,
+    former: Vec<String>,
     adopted: Vec<String>,
 }
 
@@ -26,6 +27,7 @@ impl Guard {
         Self {
             is_on: target.options.contains_key(GUARD_OPTION),
             own: ownership::sources(target),
+            former: ownership::former_sources(target).map(str::to_owned).collect(),
             adopted: ownership::adopted_sources(target).map(str::to_owned).collect(),
         }
     }
@@ -34,23 +36,18 @@ impl Guard {
         !self.is_on || self.adopted.iter().any(|source| source == ANY_SOURCE)
     }
 
-    fn is_known(&self, source: &str) -> bool {
-        let address = source.parse::<HostPort>().ok();
-        let is_same = |known: &String| {
-            known == source || address.is_some() && known.parse::<HostPort>().ok() == address
-        };
-        self.own.iter().chain(&self.adopted).any(is_same)
-    }
-
-    /// True if the target has, had or adopts from each of a zone's sources. [`ANY_SOURCE`] does not count, because the
-    /// zone would be offered for removal whoever it belongs to.
-    pub(super) fn knows_all(&self, found: &[String]) -> bool {
-        !found.is_empty() && found.iter().all(|source| self.is_known(source))
+    /// True if each of a zone's sources is or was one of the target's own. Those of [`ADOPT_OPTION`] do not count: the
+    /// zones of an old primary that have not moved yet would be offered for removal.
+    pub(super) fn had_all(&self, found: &[String]) -> bool {
+        let had = |source: &String| self.own.iter().chain(&self.former).any(|known| is_same(known, source));
+        !found.is_empty() && found.iter().all(had)
     }
 
     /// Checks a zone whose sources the server shows as the target has them, such as the name of a pattern.
     pub(crate) fn check_sources(&self, zone: &ZoneSpec, found: &[String]) -> Result<(), BackendError> {
-        let has_known_source = self.adopts_any() || found.iter().any(|source| self.is_known(source));
+        let is_known =
+            |source: &String| self.own.iter().chain(&self.adopted).any(|known| is_same(known, source));
+        let has_known_source = self.adopts_any() || found.iter().any(is_known);
         verdict(zone, Evidence { has_known_source, ..Evidence::default() }, found)
     }
 
@@ -105,6 +102,10 @@ fn verdict(zone: &ZoneSpec, evidence: Evidence, sources: &[impl Display]) -> Res
     Err(BackendError::Conflict { name: zone.name.clone(), reason })
 }
 
+fn is_same(known: &str, source: &str) -> bool {
+    known == source || known.parse::<HostPort>().is_ok_and(|known| source.parse().ok() == Some(known))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -112,16 +113,18 @@ mod tests {
 
     #[test]
     fn zone_with_any_other_master_is_not_known() {
-        let guard = Guard::new(&target("designate", &[(ADOPT_OPTION, "192.0.2.9,any")]));
+        let options = [(ownership::FORMER_OPTION, "192.0.2.9"), (ADOPT_OPTION, "192.0.2.9,192.0.2.8,any")];
+        let guard = Guard::new(&target("designate", &options));
         for (masters, expected) in [
             ("192.0.2.1:5354 [2001:db8::1]:53", true),
             ("192.0.2.9:53", true),
             ("192.0.2.9:53 198.51.100.1:53", false),
             ("198.51.100.1:53", false),
+            ("192.0.2.8:53", false),
             ("", false),
         ] {
             let found: Vec<String> = masters.split_whitespace().map(String::from).collect();
-            assert_eq!(guard.knows_all(&found), expected, "{masters}");
+            assert_eq!(guard.had_all(&found), expected, "{masters}");
         }
     }
 }
