@@ -13,6 +13,7 @@ on_every_wire!(
     offer_and_accept_name_the_shares,
     share_added_after_the_offer_stops_the_accept,
     subzone_that_stays_behind_is_named_and_cannot_be_added_late,
+    subzone_in_another_pool_is_named_and_cannot_be_added_late,
     request_is_updated_and_deleted,
     invalid_transfer_requests_are_rejected,
     invalid_accepts_are_rejected,
@@ -198,6 +199,33 @@ fn subzone_that_stays_behind_is_named_and_cannot_be_added_late(wire: &Wire) {
         let accepted = two.post(ACCEPTS, accepting(&second)).await;
         for body in [&second, &shown.body, &accepted.body] {
             assert_eq!(body["foreign_zones"], json!(["login.a.example."]), "{body}");
+        }
+    });
+}
+
+fn subzone_in_another_pool_is_named_and_cannot_be_added_late(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let (admin, one, two) = (rig.admin(), rig.member(), rig.of("p2", "member,reader"));
+        let pool = json!({"name": "other", "ns_records": [{"hostname": "ns1.other.net.", "priority": 10}]});
+        let pool = admin.post("/v2/pools", pool).await.id();
+        let key = json!({"name": "k", "algorithm": "hmac-sha256", "secret": "c2VjcmV0", "scope": "POOL", "resource_id": pool});
+        admin.post("/v2/tsigkeys", key).await.is(201);
+        let zone = one.zone("a.example.").await;
+        one.zone("same.a.example.").await;
+        let first = offer(&one, &zone, json!({})).await;
+        // Only the first is directly below the offered zone.
+        for name in ["pay.a.example.", "deep.pay.a.example.", "deep.same.a.example."] {
+            let path = format!("/v2/zones/{}/tasks/pool_move", one.zone(name).await);
+            admin.post(&path, json!({"pool_id": pool})).await.is(202);
+        }
+        two.post(ACCEPTS, accepting(&first)).await.refused(409, "zone_transfer_request_outdated");
+
+        one.delete(&format!("{REQUESTS}/{}", first["id"].as_str().unwrap())).await;
+        let second = offer(&one, &zone, json!({})).await;
+        let accepted = two.post(ACCEPTS, accepting(&second)).await;
+        for body in [&second, &accepted.body] {
+            assert_eq!(body["foreign_zones"], json!(["pay.a.example.", "same.a.example."]), "{body}");
         }
     });
 }

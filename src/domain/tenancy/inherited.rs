@@ -15,7 +15,7 @@ pub(crate) struct Inherited {
     pub shares: Vec<InheritedShare>,
     /// The data of the DNSKEY records of another signer.
     pub extra_dnskeys: Vec<String>,
-    /// The names of other projects' zones: those directly below the zone, and those of its name in another pool.
+    /// The names of other projects' zones: those directly below the zone and those of its name, in any pool.
     pub foreign_zones: Vec<String>,
 }
 

@@ -1,13 +1,17 @@
 //! The shares, extra DNSKEYs and other projects' zones that go with a zone: as they are, as offered and as accepted.
 
+use std::collections::{BTreeSet, HashSet};
+
 use super::transfer_accepts;
+use crate::domain::dns::name::Name;
 use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
 use crate::domain::page::Scope;
 use crate::domain::tenancy::inherited::{Inherited, InheritedShare, MAX_SHARES};
 use crate::domain::tenancy::ownership_transfer::TransferRequest;
+use crate::domain::zone::Zone;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
-use crate::store::repo::{dnssec, occlusion, zones};
+use crate::store::repo::{dnssec, zones};
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::table::{Column, Table};
@@ -37,23 +41,25 @@ pub(crate) async fn current(
     Ok(Inherited { shares, extra_dnskeys, foreign_zones: foreign_zones(tx, zone, new_owner).await? })
 }
 
-/// The zone's children and the zones of its name in other pools, except those of `new_owner`.
+/// The zones directly below the zone and those of its name, except those of `new_owner`. All pools count, because one
+/// mdns may serve several.
 async fn foreign_zones(
     tx: &mut dyn Tx,
     id: ZoneId,
     new_owner: Option<&ProjectId>,
 ) -> Result<Vec<String>, StoreError> {
-    let mut found = Vec::new();
-    if let Some(zone) = zones::get_any(tx, id).await? {
-        let same_name_zones =
-            zones::by_name(tx, &zone.name).await?.into_iter().filter(|other| other.id != id);
-        found.extend(same_name_zones.map(|other| (other.name, other.project_id)));
-    }
-    found.extend(occlusion::child_zones(tx, id).await?);
-    found.retain(|(_, owner)| new_owner.is_none() || owner.as_ref() != new_owner);
-    let mut names: Vec<String> = found.into_iter().map(|(name, _)| name.key()).collect();
-    names.dedup();
-    Ok(names)
+    let Some(zone) = zones::get_any(tx, id).await? else { return Ok(Vec::new()) };
+    let same = zones::by_name(tx, &zone.name).await?;
+    let below = zones::descendants(tx, &zone.name, usize::MAX).await?;
+    let names_below: HashSet<&Name> = below.iter().map(|other| &other.name).collect();
+    // A zone of another pool has no link to this one, so its name decides whether another zone is between them.
+    let is_child = |other: &&Zone| {
+        other.parent_id == Some(id) || !other.name.ancestors().any(|above| names_below.contains(&above))
+    };
+    let found = same.iter().filter(|other| other.id != id).chain(below.iter().filter(is_child));
+    let foreign = found.filter(|other| new_owner.is_none() || other.project_id.as_ref() != new_owner);
+    let names: BTreeSet<String> = foreign.map(|other| other.name.key()).collect();
+    Ok(Vec::from_iter(names))
 }
 
 pub(crate) async fn set_offered(
