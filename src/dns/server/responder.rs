@@ -276,6 +276,9 @@ impl Responder {
                     }
                     Outcome::Transfer(mut transfer) => {
                         transfer.set_options(self.transfer_options(&client, peer));
+                        if let Some(key) = &update_key {
+                            transfer.set_project(key.project.clone());
+                        }
                         Outcome::Transfer(transfer)
                     }
                     outcome => outcome,

@@ -18,6 +18,7 @@ use crate::config::Network;
 use crate::dns::authority::{Peer, TransportProtocol, causes};
 use crate::dns::tsig::Scope;
 use crate::dns::wire::{Opcode, Rcode, Request, kind};
+use crate::dns::xfr::Tenant;
 use crate::domain::ids::ZoneId;
 use crate::sync::turns::Turn;
 
@@ -198,12 +199,24 @@ impl Responder {
         ]
     }
 
-    /// Waits for one of `slots` concurrent transfers. Neither a client nor a lane can take all of them.
-    pub(super) async fn transfer_turn(&self, claim: Claim, slots: usize) -> [Turn<'_>; 3] {
-        [
-            self.turns.take(("client's transfer", claim.lane, claim.client), slots - slots / 4).await,
-            self.turns.take(("lane's transfer", claim.lane), slots - slots / 8).await,
-            self.turns.take("transfer", slots).await,
-        ]
+    /// Waits for one of `slots` concurrent transfers. Neither a client nor a lane can take all of them. Tenants get
+    /// half of them, and one tenant a quarter.
+    pub(super) async fn transfer_turn(
+        &self,
+        claim: Claim,
+        tenant: Option<&Tenant>,
+        slots: usize,
+    ) -> Vec<Turn<'_>> {
+        let mut turns = Vec::new();
+        if let Some(tenant) = tenant {
+            turns.push(self.turns.take(("tenant's transfer", tenant), slots.div_ceil(4)).await);
+            turns.push(self.turns.take("all tenants' transfer", slots.div_ceil(2)).await);
+        }
+        // Tenants count as the public, so that the two together still leave slots for the operator's name servers.
+        let lane = if tenant.is_some() { Lane::Public } else { claim.lane };
+        turns.push(self.turns.take(("client's transfer", lane, claim.client), slots - slots / 4).await);
+        turns.push(self.turns.take(("lane's transfer", lane), slots - slots / 8).await);
+        turns.push(self.turns.take("transfer", slots).await);
+        turns
     }
 }

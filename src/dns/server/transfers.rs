@@ -38,7 +38,7 @@ impl Responder {
         let zone = &request.zone().version().origin;
         let topic = Topic { work: Work::Transfer, zone: Some(request.zone().version().id) };
         let claim = self.claim(request.peer(), request.is_signed(), topic);
-        let turn = self.transfer_turn(claim, self.max_transfers);
+        let turn = self.transfer_turn(claim, request.tenant(), self.max_transfers);
         let Ok(_turn) = tokio::time::timeout(TRANSFER_SLOT_TIMEOUT, turn).await else {
             tracing::warn!(%zone, "transfer refused: too many concurrent transfers");
             self.counters.transfers(request.known().is_some()).failed();

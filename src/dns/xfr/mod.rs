@@ -12,11 +12,12 @@ use thiserror::Error;
 
 use self::ixfr::Difference;
 use super::authority::{Peer, TransportProtocol};
-use super::tsig::ReplySigner;
+use super::tsig::{ReplySigner, Scope};
 use super::wire::options::{ExtendedError, Options};
 use super::wire::{Edns, Names, Rcode, Request, append_record, flag, head, kind, opt, put, rrsig};
 use super::zone::{Node, Part, ZoneData};
 use crate::domain::dns::serial::Serial;
+use crate::domain::ids::{ProjectId, ZoneId};
 
 /// The largest message that TCP carries.
 const MAX_MESSAGE: usize = u16::MAX as usize;
@@ -27,6 +28,15 @@ const HEADER: usize = 12;
 const OPT_SIZE: usize = 11;
 /// Octets for the options of the first message: EXPIRE and the longest NSID, or an error.
 const MAX_OPTIONS: usize = 140;
+
+/// The holder of a key that opens only one zone. The operator's name servers have the key of their pool instead.
+#[derive(Debug, Hash)]
+pub(crate) enum Tenant {
+    /// The project of an update key.
+    Project(ProjectId),
+    /// The zone of a TSIG key, whose project mdns does not know.
+    Zone(ZoneId),
+}
 
 /// An authorized transfer request.
 #[derive(Debug)]
@@ -42,6 +52,7 @@ pub struct TransferRequest {
     peer: Peer,
     udp_limit: u16,
     signer: Option<ReplySigner>,
+    tenant: Option<Tenant>,
 }
 
 impl TransferRequest {
@@ -58,6 +69,10 @@ impl TransferRequest {
             peer,
             udp_limit,
             signer: None,
+            tenant: match request.scope {
+                Some(Scope::Zone(id)) => Some(Tenant::Zone(id)),
+                Some(Scope::Pool(_)) | None => None,
+            },
         }
     }
 
@@ -66,6 +81,15 @@ impl TransferRequest {
     pub fn signed_by(mut self, signer: Option<ReplySigner>) -> Self {
         self.signer = signer;
         self
+    }
+
+    /// Notes the project whose update key signed the request.
+    pub(crate) fn set_project(&mut self, project: ProjectId) {
+        self.tenant = Some(Tenant::Project(project));
+    }
+
+    pub(crate) const fn tenant(&self) -> Option<&Tenant> {
+        self.tenant.as_ref()
     }
 
     /// Sets the EDNS options of the first message.

@@ -1,6 +1,12 @@
 //! TSIG between our client and server.
 
+use futures::FutureExt as _;
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
+
 use super::*;
+use crate::dns::update::Failure;
+use crate::domain::ids::{ProjectId, UpdateKeyId};
+use crate::domain::zone::update::Update;
 
 /// A backing with fixed keys.
 struct Ring(Arc<Keyring>);
@@ -60,5 +66,75 @@ async fn signed_requests_get_signed_responses() {
         }
         let refused = sockets.transfer(&at, &origin, &limits, Some(&wrong)).await.unwrap_err();
         assert!(matches!(refused, TransferError::BadSignature { .. }), "{refused}");
+    }
+}
+
+/// Fixed update keys, with which no update succeeds.
+struct UpdateKeys(Vec<Arc<ZoneKey>>);
+
+#[async_trait]
+impl Updates for UpdateKeys {
+    fn cached_keys(&self, _key_name: &[u8], _name: &QName) -> Vec<Arc<ZoneKey>> {
+        self.0.clone()
+    }
+
+    fn known_keys(&self, _key_name: &[u8], _name: &QName) -> Vec<Arc<ZoneKey>> {
+        self.0.clone()
+    }
+
+    async fn load_keys(&self, _key_name: &[u8], _name: &QName) -> Result<Vec<Arc<ZoneKey>>, BackingError> {
+        Ok(self.0.clone())
+    }
+
+    async fn apply(&self, _key: &ZoneKey, _update: Update) -> Result<(), Failure> {
+        Err(Failure::NoUpdateKey)
+    }
+
+    async fn large_permit(&self, _key: &ZoneKey) -> Result<OwnedSemaphorePermit, Failure> {
+        Err(Failure::NoUpdateKey)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn tenants_leave_transfer_slots_to_each_other_and_to_the_pool() {
+    const SECRET: &str = "c2VjcmV0";
+    let data = large();
+    let zone_id = data.version().id;
+    let update_keys = [("one", "p1"), ("again", "p1"), ("two", "p2")].map(|(key_name, project)| {
+        let ring = Keyring::new([(key(key_name, SECRET), Scope::Zone(zone_id))]);
+        let (id, project) = (UpdateKeyId::random(), ProjectId::new(project));
+        Arc::new(ZoneKey { id, zone_id, zone: name("large."), project, ring })
+    });
+    let ring = Keyring::new([
+        (key("pool", SECRET), Scope::Pool(PoolId::DEFAULT)),
+        (key("zone", SECRET), Scope::Zone(zone_id)),
+    ]);
+    let responder = &Responder::new(authority([data]), Arc::new(Ring(Arc::new(ring))), 8, 2048)
+        .with_updates(Some(Arc::new(UpdateKeys(Vec::from(update_keys)))));
+    // Each client has an address of its own, asks ten times, and reads nothing. This many of its transfers begin.
+    let clients = [
+        (Some("one"), 2),
+        (Some("again"), 0),
+        (Some("zone"), 2),
+        (Some("two"), 0),
+        (None, 3),
+        (Some("pool"), 1),
+    ];
+    let mut stuck = Vec::new();
+    for (host, (key_name, expected)) in (1_u8..).zip(clients) {
+        let (peer, mut begun) = (Peer { address: ([192, 0, 2, host], 5300).into(), ..TCP }, 0);
+        let mut message = question("large.", "AXFR").to_vec().unwrap();
+        if let Some(key_name) = key_name {
+            drop(SignedBy::new(Arc::new(key(key_name, SECRET)), Clock::system()).sign(&mut message, 0));
+        }
+        for _ in 0..10 {
+            let Reply::Transfer(request) = responder.respond(&message, &peer, 0).await else { panic!() };
+            let (sink, frames) = mpsc::channel(1);
+            let mut sending = Box::pin(async move { responder.transfer(&request, &sink).await });
+            assert!(tokio::task::unconstrained(&mut sending).now_or_never().is_none());
+            begun += frames.len();
+            stuck.push((sending, frames));
+        }
+        assert_eq!(begun, expected, "{key_name:?}");
     }
 }
