@@ -21,6 +21,9 @@ pub(in crate::cli) enum TransferKeyRequest {
         zone: String,
         /// The key's name in TSIG records.
         name: String,
+        /// Look for the zone in all projects.
+        #[arg(long)]
+        all_projects: bool,
         #[command(flatten)]
         api: Connection,
     },
@@ -30,6 +33,9 @@ pub(in crate::cli) enum TransferKeyRequest {
         zone: String,
         /// The key's name.
         name: String,
+        /// Look for the zone in all projects.
+        #[arg(long)]
+        all_projects: bool,
         #[command(flatten)]
         api: Connection,
     },
@@ -47,7 +53,7 @@ struct TsigKey {
 impl TransferKeyRequest {
     pub(super) fn run(self) -> anyhow::Result<()> {
         match self {
-            Self::Create { zone, name, api } => api.run(async |client| {
+            Self::Create { zone, name, all_projects, api } => api.covering(all_projects).run(async |client| {
                 // The client checks the name, because the API accepts any, and mdns would then ignore the key.
                 let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
                 ensure!(
@@ -69,7 +75,7 @@ impl TransferKeyRequest {
                 let key = client.call::<KeyWithSecret>(Method::POST, "/tsigkeys", Some(body)).await?;
                 client.print(&key, || key.file())
             }),
-            Self::Delete { zone, name, api } => api.run(async |client| {
+            Self::Delete { zone, name, all_projects, api } => api.covering(all_projects).run(async |client| {
                 let id = Some(client.zone(&zone).await?.id.clone());
                 let is_meant = |key: &TsigKey| {
                     key.resource_id == id

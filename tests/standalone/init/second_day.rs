@@ -285,6 +285,18 @@ fn transfer_key_belongs_to_one_zone() {
     assert!(fails("delete example.org xfr").contains("has no transfer key"));
 }
 
+#[test]
+fn transfer_key_reaches_the_zone_of_another_project() {
+    let (host, _server) = first_server();
+    let token = host.run(0, "token create tenant --project other --config etc/ordain.toml", "");
+    let token = token.lines().next().unwrap();
+    host.run(0, &format!("zone create example.net --token {token}"), "");
+    let refusal = host.run(1, "zone transfer-key create example.net xfr --token-file etc/admin.token", "");
+    assert!(refusal.contains("there is no zone"), "{refusal}");
+    host.as_admin("zone transfer-key create example.net xfr --all-projects");
+    host.as_admin("zone transfer-key delete example.net xfr --all-projects");
+}
+
 #[tokio::test]
 async fn imported_address_of_a_moved_server_is_reported_until_it_is_corrected() {
     let (first, second) = (Host::new(), Host::new());
