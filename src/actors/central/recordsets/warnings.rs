@@ -15,6 +15,7 @@ use crate::domain::pool::ns_addresses;
 use crate::domain::zone::alias::ADDRESS_TYPES;
 use crate::domain::zone::check::changes::{Changed, MAX_CHANGES, MAX_WARNINGS, Vacated};
 use crate::domain::zone::check::{self, Excerpt, Set, Site, Warning};
+use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind, edit};
 use crate::store::repo::pools;
 use crate::store::repo::recordsets::{self, RecordsetKey, checked};
@@ -25,6 +26,8 @@ use crate::transport::{Cx, Fault, Handle, Open};
 const PAGE_SIZE: u16 = 1000;
 /// A page ends with the recordset that reaches this number of warnings.
 const PAGE_WARNINGS: usize = 200;
+/// Recordsets of a page that are parsed or checked before other tasks get the thread, which also answers DNS queries.
+const SETS_PER_YIELD: usize = 8;
 /// Statements that load names. A chain of CNAME records needs one or two for each link.
 const MAX_ROUNDS: usize = 20;
 /// Lookups of names in one round, which holds a thread of the runtime. An ordinary recordset needs fewer than ten.
@@ -74,17 +77,29 @@ async fn page(tx: &mut dyn Tx, zone: &Zone, after: Option<&RecordsetKey>) -> Res
     // Managed recordsets are not checked, because the owner cannot correct them. The apex NS recordset is the
     // exception: the owner can add the missing addresses of its name servers.
     stored.retain(|set| !set.managed || edit::is_pool_ns(zone, set));
-    let sets: Vec<Set> = stored.iter().map(|set| Changed::of(set, false).parse()).collect();
+    let sets = parse_all(&stored).await;
     let site = site(tx, zone, &sets).await?;
     let (mut warnings, found) = (Vec::new(), in_zone(tx, zone, &site, &sets, Excerpt::default()).await?);
     let checked = found.len();
-    for (count, (set, related)) in (1..).zip(sets.iter().zip(found)) {
+    for (count, (set, related)) in (1_usize..).zip(sets.iter().zip(found)) {
         warnings.extend(check::by_itself(&site, set).into_iter().chain(related));
         if warnings.len() >= PAGE_WARNINGS || count == checked && checked < sets.len() {
             return Ok(CheckedPage { warnings, next: Some((set.name.clone(), set.kind)) });
         }
+        if count.is_multiple_of(SETS_PER_YIELD) {
+            tokio::task::yield_now().await;
+        }
     }
     Ok(CheckedPage { warnings, next })
+}
+
+async fn parse_all(stored: &[Recordset]) -> Vec<Set> {
+    let mut sets = Vec::with_capacity(stored.len());
+    for chunk in stored.chunks(SETS_PER_YIELD) {
+        sets.extend(chunk.iter().map(|set| Changed::of(set, false).parse()));
+        tokio::task::yield_now().await;
+    }
+    sets
 }
 
 async fn of_changes(tx: &mut dyn Tx, zone: &Zone, changes: &[Set]) -> Result<Vec<Warning>, StoreError> {
@@ -165,4 +180,20 @@ async fn in_zone(
         excerpt.add(names, stored, children);
     }
     Ok(found.into_iter().map(Option::unwrap_or_default).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+
+    use super::*;
+    use crate::store::suite::fixtures;
+
+    #[tokio::test]
+    async fn parsing_a_page_lets_other_tasks_run() {
+        let zone = fixtures::zone("example.org.");
+        let stored = vec![fixtures::set(&zone, "www.example.org.", RecordType::A, &["192.0.2.1"]); 20];
+        assert!(parse_all(&stored).now_or_never().is_none());
+        assert_eq!(parse_all(&stored).await.len(), 20);
+    }
 }
