@@ -172,6 +172,53 @@ async fn mdns_alone_serves_from_a_standby() {
     central.until_health(|report| report.contains("does not allow writes"));
 }
 
+/// The store has the URL of an mdns that runs alone.
+#[tokio::test]
+async fn standby_is_used_only_if_it_has_all_that_was_read() {
+    let primary = Postgres::start(&["fsync=off"]);
+    let (lagging, current) = (primary.replica(), primary.replica());
+    let run_sql = async |server: &Postgres, sql: &str| {
+        server.client("postgres").await.batch_execute(sql).await.unwrap();
+    };
+    let hosts = format!("{},{},{}", address(&primary), address(&lagging), address(&current));
+    let url = format!("postgresql://ordain@{hosts}/postgres?sslmode=disable&target_session_attrs=any");
+    let store = Store::open(&url).await.unwrap();
+    let has_table = async |name: &str| -> Result<bool, StoreError> {
+        let sql = format!("SELECT tablename::text FROM pg_tables WHERE tablename = '{name}'");
+        Ok(!store.read(|tx| tx.query(sql.into(), Vec::new())).await?.is_empty())
+    };
+    // The standby has all that the primary had when the store connected.
+    assert_eq!(has_table("newer").await, Ok(false));
+    run_sql(&primary, "CREATE TABLE older ()").await;
+    lagging.until("to_regclass('older') IS NOT NULL").await;
+    run_sql(&lagging, "SELECT pg_wal_replay_pause()").await;
+    lagging.until("pg_get_wal_replay_pause_state() = 'paused'").await;
+    run_sql(&primary, "CREATE TABLE newer ()").await;
+    current.until("to_regclass('newer') IS NOT NULL").await;
+    assert_eq!(has_table("newer").await, Ok(true));
+
+    primary.stop();
+    until_async("a standby to be used", async || has_table("newer").await.is_ok()).await;
+    assert_eq!(has_table("newer").await, Ok(true));
+
+    // A deletion that only a standby has shown counts too.
+    primary.start_again();
+    run_sql(&primary, "DROP TABLE older").await;
+    current.until("to_regclass('older') IS NULL").await;
+    primary.stop();
+    until_async("the deletion", async || has_table("older").await == Ok(false)).await;
+
+    current.stop();
+    until_async("the lagging standby to be refused", async || {
+        has_table("newer").await.unwrap_err().to_string().contains("this standby is behind")
+    })
+    .await;
+
+    // It lacks the deletion, but a primary may take the database back.
+    lagging.promote().await;
+    until_async("the new primary to be used", async || has_table("older").await == Ok(true)).await;
+}
+
 #[tokio::test]
 async fn silent_first_host_is_passed_over_and_not_tried_again() {
     let postgres = Postgres::shared();

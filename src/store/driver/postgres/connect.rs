@@ -25,6 +25,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::expiry::Expiry;
 use super::host_order::HostOrder;
+use super::progress::Progress;
 use super::timeline::Timeline;
 use super::url::Target;
 use super::{failure, io_task, tls};
@@ -48,6 +49,8 @@ pub(super) struct Connector {
     accepts_standby: bool,
     pub(super) expiry: Arc<Expiry>,
     timeline: Timeline,
+    /// `None` if only a primary is used.
+    pub(super) progress: Option<Arc<Progress>>,
     probing: Arc<Mutex<()>>,
     tls: Option<MakeRustlsConnect>,
     limits: Connections,
@@ -81,12 +84,16 @@ impl Connector {
         let order = Arc::new(HostOrder::new(is_random));
         let (expiry, accepts_standby) = (Arc::default(), target.accepts_standby);
         let (timeline, probing) = (Timeline::new(), Arc::default());
+        let wants_standby =
+            hosts.iter().any(|host| host.get_target_session_attrs() == TargetSessionAttrs::ReadOnly);
+        let progress = (accepts_standby || wants_standby).then(Arc::default);
         Ok(Self {
             hosts: hosts.into(),
             order,
             accepts_standby,
             expiry,
             timeline,
+            progress,
             probing,
             tls,
             limits,
@@ -149,7 +156,10 @@ impl Connector {
             let finished = timeout(SLOW, attempts.next()).await;
             match finished {
                 Ok(None) => break,
-                Ok(Some((_, Some(Ok(opened))))) => return Ok(opened),
+                Ok(Some((_, Some(Ok(opened))))) => {
+                    self.expiry.opened(None);
+                    return Ok(opened);
+                }
                 Ok(Some((at, Some(Err(error))))) => {
                     // The server's own error, such as a wrong password, says more than a refused connection.
                     failure = failure.filter(|earlier| earlier.as_db_error().is_some()).or(Some(error));
@@ -165,12 +175,18 @@ impl Connector {
         if !self.accepts_standby {
             answering.clear();
         }
-        for (_, config) in answering {
+        // In a fixed order, so that all connections go to the same standby.
+        answering.make_contiguous().sort_by_key(|(at, _)| *at);
+        for (at, config) in answering {
             let mut config = config.clone();
             config.target_session_attrs(TargetSessionAttrs::Any);
-            if let Ok(Ok(opened)) = timeout(self.timeout(), self.start_at(config)).await {
-                self.expiry.expire_soon();
-                return Ok(opened);
+            match timeout(self.timeout(), self.start_at(config)).await {
+                Ok(Ok(opened)) => {
+                    self.expiry.opened(Some(at));
+                    return Ok(opened);
+                }
+                Ok(Err(error)) if error.as_db_error().is_some() => failure = Some(error),
+                Ok(Err(_)) | Err(_) => {}
             }
         }
         match failure {
@@ -196,7 +212,7 @@ impl Connector {
 
     async fn start_at(&self, config: Config) -> Result<Opened, Error> {
         let (tls, limits, runtime) = (self.tls.clone(), self.limits, self.runtime.clone());
-        let timeline = self.timeline.clone();
+        let (timeline, progress) = (self.timeline.clone(), self.progress.clone());
         let opening = runtime.clone().spawn_boxed(async move {
             let (own, own_receiver) = oneshot::channel();
             let superseded = timeline.clone().superseded(own_receiver);
@@ -214,6 +230,9 @@ impl Connector {
             let (configured, recorded) =
                 join(client.batch_execute(&settings), timeline.record(&client, own)).await;
             configured.and(recorded)?;
+            if let Some(progress) = progress {
+                progress.record(&client).await?;
+            }
             Ok((client, task))
         });
         match AbortOnDropHandle::new(opening).await {

@@ -19,6 +19,8 @@ pub(super) struct Expiry(Mutex<Times>);
 struct Times {
     passed: Option<Instant>,
     next: Option<Instant>,
+    /// The host of the latest connection, if that is a standby.
+    standby: Option<usize>,
 }
 
 impl Expiry {
@@ -27,9 +29,16 @@ impl Expiry {
         self.0.lock().passed = Some(Instant::now());
     }
 
-    /// Notes that a connection to a standby was just opened.
-    pub(super) fn expire_soon(&self) {
-        self.0.lock().next.get_or_insert_with(|| Instant::now() + STANDBY_LIFETIME);
+    /// Notes that a connection was just opened: to the standby at this position in the URL, or else to the primary.
+    /// Those to another server expire, because reads must not alternate between an older and a newer state.
+    pub(super) fn opened(&self, standby: Option<usize>) {
+        let mut times = self.0.lock();
+        if std::mem::replace(&mut times.standby, standby) != standby {
+            times.passed = Some(Instant::now());
+        }
+        if standby.is_some() {
+            times.next.get_or_insert_with(|| Instant::now() + STANDBY_LIFETIME);
+        }
     }
 
     pub(super) fn has_expired(&self, opened: Instant) -> bool {

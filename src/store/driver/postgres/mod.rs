@@ -17,6 +17,7 @@ mod host_order;
 mod io_task;
 mod passfile;
 mod pooler;
+mod progress;
 mod readers;
 mod statistics;
 mod timeline;

@@ -76,7 +76,7 @@ impl Timeline {
 }
 
 /// The only value of a query, or `None` if it is NULL or the query fails.
-async fn value_of(client: &Client, sql: &str) -> Option<String> {
+pub(super) async fn value_of(client: &Client, sql: &str) -> Option<String> {
     client.simple_query(sql).await.ok()?.iter().find_map(|message| match message {
         SimpleQueryMessage::Row(row) => row.get(0).map(str::to_owned),
         _ => None,

@@ -21,8 +21,8 @@ use tokio_postgres::Error;
 
 use super::batch::{self, Failed, StatementResult, Step};
 use super::connect::{Connector, by_keys};
-use super::copy;
 use super::readers::Readers;
+use super::{copy, progress};
 use crate::store::driver::{Dialect, Mode, Must, Tx};
 use crate::store::error::StoreError;
 use crate::store::row::Row;
@@ -103,9 +103,21 @@ impl PostgresTx {
     }
 
     /// Sends the deferred statements followed by `steps`, and returns the results of `steps`.
-    async fn run(&mut self, steps: Vec<Step>) -> Result<Vec<StatementResult>, StoreError> {
+    async fn run(&mut self, mut steps: Vec<Step>) -> Result<Vec<StatementResult>, StoreError> {
         let connector = Arc::clone(&self.connector);
-        connector.watch(self.exchange(steps)).await
+        // The first statements of a reader fix all that it sees.
+        let takes_snapshot = self.mode == Mode::Read && !self.begun && !steps.is_empty();
+        let tracked = connector.progress.as_ref().filter(|tracked| takes_snapshot && tracked.is_known());
+        if tracked.is_some() {
+            steps.push(Step::query(progress::LSN.into(), Vec::new()));
+        }
+        let mut results = connector.watch(self.exchange(steps)).await?;
+        if let Some(tracked) = tracked
+            && let Some(lsn) = results.pop().and_then(lsn_of)
+        {
+            tracked.advance(lsn);
+        }
+        Ok(results)
     }
 
     async fn exchange(&mut self, steps: Vec<Step>) -> Result<Vec<StatementResult>, StoreError> {
@@ -227,6 +239,11 @@ impl PostgresTx {
 async fn run_shared(connection: &Object, steps: &[Step]) -> Result<Vec<StatementResult>, StoreError> {
     let run = async { batch::run(connection, batch::prepare(connection, steps).await?).await };
     run.await.map_err(|failed| failed.into_store_error(steps, Mode::Read))
+}
+
+/// The answer to [`progress::LSN`].
+fn lsn_of(result: StatementResult) -> Option<u64> {
+    result.rows().ok()?.pop()?.text("lsn").ok()?.parse().ok()
 }
 
 fn cancelled() -> StoreError {
