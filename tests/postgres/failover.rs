@@ -104,9 +104,9 @@ async fn frozen_primary_is_left_when_a_standby_is_promoted() {
 
     wire.hold();
     let promote = async {
-        // By then both standbys have been tried in vain.
+        // By then both standbys have been tried in vain, not counting the question at the first connection.
         let sessions = "(SELECT sessions FROM pg_stat_database WHERE datname = 'postgres')";
-        new.until(&format!("{sessions} > 3")).await;
+        new.until(&format!("{sessions} > 4")).await;
         new.promote().await;
     };
     let fail_over = async { tokio::join!(committing.commit(), store.check(), promote) };
@@ -142,16 +142,40 @@ async fn former_primary_is_refused_but_another_system_is_not() {
 }
 
 #[tokio::test]
+async fn new_process_takes_the_later_of_two_primaries() {
+    let (old, unrelated) = (Postgres::start(&["fsync=off"]), Postgres::shared());
+    let new = old.replica();
+    new.promote().await;
+    let port_used = async |first: &Postgres, second: &Postgres| -> u16 {
+        let hosts = format!("{},{}", address(first), address(second));
+        let url = format!("postgresql://ordain@{hosts}/postgres?sslmode=disable");
+        let store = Store::open(&url).await.unwrap();
+        let sql = "SELECT current_setting('port') AS port";
+        let mut row = store.read(|tx| tx.query(sql.into(), Vec::new())).await.unwrap().remove(0);
+        row.text("port").unwrap().parse().unwrap()
+    };
+    // On a busy machine, the second host can miss the time that it has to answer.
+    until_async("the later primary to be used", async || port_used(&old, &new).await == new.port()).await;
+    until_async("another system to be kept", async || port_used(unrelated, &new).await == unrelated.port())
+        .await;
+
+    // The way back to the earlier timeline.
+    new.stop();
+    assert_eq!(port_used(&old, &new).await, old.port());
+}
+
+#[tokio::test]
 async fn slow_statement_is_not_ended_by_a_promotion_while_the_primary_answers() {
     let primary = Postgres::start(&["fsync=off"]);
     let second_primary = primary.replica();
-    second_primary.promote().await;
     let url = format!(
         "postgresql://ordain@{},{}/postgres?sslmode=disable",
         address(&primary),
         address(&second_primary)
     );
     let store = Store::open(&url).await.unwrap();
+    store.check().await.unwrap();
+    second_primary.promote().await;
     let sql = "SELECT current_setting('port') AS port FROM pg_sleep(3)";
     let mut row = store.read(|tx| tx.query(sql.into(), Vec::new())).await.unwrap().remove(0);
     assert_eq!(row.text("port"), Ok(primary.port().to_string()));

@@ -4,21 +4,23 @@
 //! - Connections run on the runtime that created the connector, because a caller's runtime may shut down earlier.
 //! - Session timeouts are set before a connection is used.
 //! - Each host has its own timeout. A silent host delays the next one by a second.
+//! - The first connection waits up to a second for the other hosts, in case one of them is a later primary.
 
 use std::collections::VecDeque;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use deadpool_postgres::Connect;
 use futures::StreamExt as _;
-use futures::future::{BoxFuture, join};
+use futures::future::{BoxFuture, join, join_all};
 use futures::stream::FuturesUnordered;
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
-use tokio_postgres::config::{LoadBalanceHosts, TargetSessionAttrs};
+use tokio_postgres::config::{Host, LoadBalanceHosts, TargetSessionAttrs};
 use tokio_postgres::{Client, Config, Error, NoTls};
 use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::task::AbortOnDropHandle;
@@ -26,7 +28,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::expiry::Expiry;
 use super::host_order::HostOrder;
 use super::progress::Progress;
-use super::timeline::Timeline;
+use super::timeline::{Primary, Timeline};
 use super::url::Target;
 use super::{failure, io_task, tls};
 use crate::store::connections::Connections;
@@ -49,6 +51,8 @@ pub(super) struct Connector {
     accepts_standby: bool,
     pub(super) expiry: Arc<Expiry>,
     timeline: Timeline,
+    /// Set once a connection has been compared with the other hosts.
+    has_compared: Arc<AtomicBool>,
     /// `None` if only a primary is used.
     pub(super) progress: Option<Arc<Progress>>,
     probing: Arc<Mutex<()>>,
@@ -93,6 +97,7 @@ impl Connector {
             accepts_standby,
             expiry,
             timeline,
+            has_compared: Arc::default(),
             progress,
             probing,
             tls,
@@ -145,6 +150,7 @@ impl Connector {
     /// Tries the hosts in turn. Never returns if all of them time out, so the caller must apply `total_timeout`.
     async fn start(&self) -> Result<Opened, Error> {
         let started = Instant::now();
+        let must_compare = !self.has_compared.load(Ordering::Acquire);
         let mut untried = VecDeque::from(self.order.arrange(&self.hosts));
         let mut answering: VecDeque<(usize, &Config)> = VecDeque::new();
         let mut attempts = FuturesUnordered::new();
@@ -156,9 +162,13 @@ impl Connector {
             let finished = timeout(SLOW, attempts.next()).await;
             match finished {
                 Ok(None) => break,
-                Ok(Some((_, Some(Ok(opened))))) => {
-                    self.expiry.opened(None);
-                    return Ok(opened);
+                Ok(Some((at, Some(Ok(opened))))) => {
+                    let is_former = must_compare && self.find_later_primary(at, &opened.0, &untried).await;
+                    if !is_former {
+                        self.has_compared.store(true, Ordering::Release);
+                        self.expiry.opened(None);
+                        return Ok(opened);
+                    }
                 }
                 Ok(Some((at, Some(Err(error))))) => {
                     // The server's own error, such as a wrong password, says more than a refused connection.
@@ -193,6 +203,55 @@ impl Connector {
             Some(error) => Err(error),
             None => std::future::pending().await,
         }
+    }
+
+    /// Asks the `others` whether they have succeeded the host at `at`, to which `client` is connected. If one has,
+    /// returns true, and former primaries are refused from then on.
+    async fn find_later_primary(
+        &self,
+        at: usize,
+        client: &Client,
+        others: &VecDeque<(usize, &Config)>,
+    ) -> bool {
+        if others.is_empty() {
+            return false;
+        }
+        // A concurrent first connection may have found the later primary, which closes this one.
+        let Some(own) = Primary::of(client).await else { return client.is_closed() };
+        let mut questions = Vec::new();
+        for (other, config) in others {
+            questions.push(timeout(SLOW, self.primary_at(*other, Config::clone(config))));
+        }
+        let mut is_former = false;
+        for answer in join_all(questions).await {
+            let Ok(Some((other, primary))) = answer else { continue };
+            if own.precedes(&primary) {
+                self.warn_of_two_primaries(at, other);
+                self.timeline.accept(primary);
+                is_former = true;
+            } else if primary.precedes(&own) {
+                self.warn_of_two_primaries(other, at);
+            }
+        }
+        is_former
+    }
+
+    /// Asks the host at position `at`, which it returns, without any effect on the open connections.
+    async fn primary_at(&self, at: usize, config: Config) -> Option<(usize, Primary)> {
+        let apart = Self { timeline: Timeline::new(), progress: None, ..self.clone() };
+        let (client, task) = apart.attempt(at, config).await.1?.ok()?;
+        let _task = AbortOnDropHandle::new(task);
+        let primary = Primary::of(&client).await?;
+        Some((at, primary))
+    }
+
+    fn warn_of_two_primaries(&self, former: usize, later: usize) {
+        let address = |at: usize| self.hosts.get(at).map(address_of).unwrap_or_default();
+        tracing::warn!(
+            former = %address(former),
+            later = %address(later),
+            "two database hosts are primaries; using the later one. Stop the former one, or make it a standby"
+        );
     }
 
     /// Tries the host at position `at`, which it returns. The outcome is `None` after a timeout.
@@ -241,6 +300,16 @@ impl Connector {
             Err(_) => std::future::pending().await,
         }
     }
+}
+
+/// The host and port of a configuration with one host, for the log.
+fn address_of(config: &Config) -> String {
+    let host = match config.get_hosts().first() {
+        Some(Host::Tcp(name)) => name.clone(),
+        Some(Host::Unix(folder)) => folder.display().to_string(),
+        None => config.get_hostaddrs().first().map(ToString::to_string).unwrap_or_default(),
+    };
+    format!("{host}:{}", config.get_ports().first().copied().unwrap_or_default())
 }
 
 /// When dropped, makes later connections start with another host.

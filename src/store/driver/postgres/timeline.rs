@@ -5,6 +5,7 @@
 //! - A connection is superseded only when another one reaches a primary on a later timeline. A slow server, a second
 //!   route to the same server, and a former primary that returns supersede nothing.
 //! - A former primary is refused from then on, because it lacks the changes since the promotion.
+//!   A new process learns of the promotion by asking all hosts at its first connection.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -20,7 +21,8 @@ const TIMELINE: &str =
 const SYSTEM_ID: &str = "SELECT system_identifier FROM pg_control_system()";
 /// The server raises this error for us, because the pool takes only errors of the driver, which has no constructor.
 const REFUSAL: &str = "DO $$ BEGIN RAISE cannot_connect_now USING MESSAGE = 'this server is a former primary: Ordain \
-    has already used a later timeline. Make it a standby, or restart Ordain if you went back to it on purpose'; END $$";
+    has already used a later timeline. Make it a standby. To go back to it on purpose, stop the newer primary and \
+    restart Ordain'; END $$";
 
 /// The primary of the latest connection. Its timeline goes back only with another system, as after a restore from a
 /// dump.
@@ -28,10 +30,23 @@ const REFUSAL: &str = "DO $$ BEGIN RAISE cannot_connect_now USING MESSAGE = 'thi
 pub(super) struct Timeline(Arc<watch::Sender<Primary>>);
 
 #[derive(Debug, Default)]
-struct Primary {
+pub(super) struct Primary {
     /// `None` if the server denies the function.
     system_id: Option<String>,
     timeline: u32,
+}
+
+impl Primary {
+    /// `None` for a standby, and for a server that denies the functions.
+    pub(super) async fn of(client: &Client) -> Option<Self> {
+        let (timeline, system_id) = join(value_of(client, TIMELINE), value_of(client, SYSTEM_ID)).await;
+        Some(Self { system_id, timeline: u32::from_str_radix(&timeline?, 16).ok()? })
+    }
+
+    /// Returns true if `other` is the same system on a later timeline.
+    pub(super) fn precedes(&self, other: &Self) -> bool {
+        self.timeline < other.timeline && self.system_id.is_some() && self.system_id == other.system_id
+    }
 }
 
 impl Timeline {
@@ -42,28 +57,30 @@ impl Timeline {
     /// Reads the timeline of a new connection, and sends it to `own`. A standby has none, nor has a server that denies
     /// the functions. Fails if the server is a former primary.
     pub(super) async fn record(&self, client: &Client, own: oneshot::Sender<u32>) -> Result<(), Error> {
-        let (timeline, system_id) = join(value_of(client, TIMELINE), value_of(client, SYSTEM_ID)).await;
-        let Some(timeline) = timeline.and_then(|hex| u32::from_str_radix(&hex, 16).ok()) else {
-            return Ok(());
-        };
-        let is_accepted = self.0.send_if_modified(|latest| {
-            if timeline < latest.timeline && system_id.is_some() && system_id == latest.system_id {
-                return false;
-            }
-            if (1..timeline).contains(&latest.timeline) {
-                tracing::info!(
-                    timeline,
-                    "the database has a new primary; closing the connections to the former one"
-                );
-            }
-            *latest = Primary { system_id, timeline };
-            true
-        });
-        if !is_accepted {
+        let Some(primary) = Primary::of(client).await else { return Ok(()) };
+        let timeline = primary.timeline;
+        if !self.accept(primary) {
             return client.batch_execute(REFUSAL).await;
         }
         let _is_closed = own.send(timeline);
         Ok(())
+    }
+
+    /// Makes `primary` the latest one. Returns false instead if it is a former primary.
+    pub(super) fn accept(&self, primary: Primary) -> bool {
+        self.0.send_if_modified(|latest| {
+            if primary.precedes(latest) {
+                return false;
+            }
+            if (1..primary.timeline).contains(&latest.timeline) {
+                tracing::info!(
+                    timeline = primary.timeline,
+                    "the database has a new primary; closing the connections to the former one"
+                );
+            }
+            *latest = primary;
+            true
+        })
     }
 
     /// Returns when the connection whose timeline `own` receives is superseded.
