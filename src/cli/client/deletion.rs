@@ -41,6 +41,7 @@ struct Metadata {
 
 #[derive(Debug, Deserialize)]
 struct Delegation {
+    /// Release 0.2.0 does not send this. It is required all the same, so that the command then asks.
     ds_was_offered: bool,
 }
 
