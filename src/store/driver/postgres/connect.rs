@@ -138,6 +138,10 @@ impl Connector {
 
     /// Opens and closes one connection in the background, unless that is in progress or was just done.
     fn probe(&self) {
+        // Until the first connection is open there is none to end, and that attempt is asking every host already.
+        if !self.has_compared.load(Ordering::Acquire) {
+            return;
+        }
         let Ok(guard) = Arc::clone(&self.probing).try_lock_owned() else { return };
         let connector = self.clone();
         self.runtime.spawn_boxed(async move {
