@@ -63,7 +63,7 @@ pub(crate) struct KeyHold {
 /// True if a DS record that works with the DNSKEY set `served` may not work with the set `own`.
 ///
 /// Zone-signing keys do not count. Losing one breaks validation only until caches drop the old set, whereas a hold
-/// for a key that nobody can bring back would last until the owner acts.
+/// for a lost key would last until the owner gives that key up.
 pub(crate) fn breaks_validation(served: &[Vec<u8>], own: &[Vec<u8>]) -> bool {
     let is_entry_point = |key: &&Vec<u8>| key.get(1).is_some_and(|flags| flags & 1 == 1);
     // The SEP flag is only a hint, so a set can have no key with it. A DS record may then name any of the keys.
