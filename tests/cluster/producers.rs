@@ -121,7 +121,9 @@ async fn suspended_producer_detects_lost_lease_and_rejoins() {
     let postgres = Postgres::shared();
     let database = postgres.database().await;
     let folder = tempfile::tempdir().unwrap();
-    let parts = start(folder.path(), &database);
+    // If the suspended process leads the Raft cluster, the others cannot renew their leases until they have elected a
+    // new leader. On a busy machine that takes longer than `TTL` allows.
+    let parts = start_with(folder.path(), &database, "15s", &Surroundings::default());
     let (all, _) = until(&parts[0], "three producers", |members| members.len() == 3);
     parts[1].signal("-STOP");
     let (left, _) = until(&parts[0], "the others to serve its shards", |members| members.len() == 2);
