@@ -32,7 +32,8 @@ pub(super) struct Restore {
 enum Keys {
     /// Take them over from the database that is replaced, so that the zones stay valid.
     Current,
-    /// Lose them. The zones fail validation until their parents' DS records are changed.
+    /// Lose them. A zone fails validation until its parent's DS records are changed, or for one TTL if only its ZSK
+    /// is lost.
     Backup,
 }
 
