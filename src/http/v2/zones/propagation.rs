@@ -39,7 +39,8 @@ struct PropagationView<'a> {
     serial: u32,
     /// Why the zone is not ACTIVE. Null if nothing is wrong.
     reason: Option<&'a str>,
-    /// The first 100 recordsets that are not served because of a DNAME conflict. Present only if there are any.
+    /// The first 100 recordsets that are not served because of a DNAME conflict, and the name servers whose address the
+    /// zone lacks. Present only if there are any.
     #[serde(skip_serializing_if = "Option::is_none")]
     warnings: Option<Vec<String>>,
     nameservers: Vec<ServerView<'a>>,
