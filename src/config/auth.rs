@@ -31,7 +31,7 @@ section! {
     #[derive(Debug, Clone, PartialEq, Eq)]
     pub struct AuthConfig using (options: &mut KeystoneOptions) {
         /// Authentication strategy. none: trust the project, user and roles in request headers; keystone:
-        /// validate Keystone tokens; token: accept static tokens from `ordain token create`.
+        /// validate Keystone tokens; token: accept the tokens that Ordain itself issues (`ordain token create`).
         pub strategy: AuthStrategy = get(AuthStrategy::None);
         /// How long a valid token is cached before it is validated again. A revoked token may be accepted for
         /// this long. At most 1h.
