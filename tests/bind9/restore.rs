@@ -8,8 +8,9 @@ use serde_json::json;
 use crate::nameservers::deployment::Deployment;
 use crate::support::client::Client as _;
 use crate::support::dnssec::transfer;
-use crate::support::nameserver::{NameServer, Product};
+use crate::support::nameserver::{CATALOG, NameServer, Product};
 use crate::support::update::create_zone;
+use crate::support::wait::until;
 
 /// A zone, with the number of changes that it loses and of those that follow.
 #[derive(Debug)]
@@ -127,6 +128,28 @@ fn bind_equals_a_restored_database() {
         verified.contains("8 zones show no difference") && !verified.contains("only the serial"),
         "{verified}"
     );
+}
+
+#[test]
+fn knot_keeps_its_zones_after_a_start_on_an_empty_database() {
+    let mut cloud = Deployment::start(|mdns| vec![NameServer::start(Product::Knot, mdns)]);
+    cloud.settle(&create_zone(&cloud.ordain, "example.org."), false);
+    let (mdns, knot) = (cloud.ordain.dns().port, cloud.servers[0].dns().port);
+    let serial = || transfer(mdns, CATALOG)[0].split(' ').nth(6).unwrap().parse::<u32>().unwrap();
+    let (held, records) = (serial(), transfer(knot, "example.org."));
+    cloud.ordain.kill();
+    for file in ["ordain.db", "ordain.db-wal", "ordain.db-shm"] {
+        fs::remove_file(cloud.folder().join(file)).unwrap();
+    }
+    cloud.command(&["db", "migrate"]);
+    cloud.command(&["pool", "update", "--file", cloud.folder().join("pools.yaml").to_str().unwrap()]);
+    cloud.ordain.start_again();
+    until("the empty catalog", || transfer(mdns, CATALOG).iter().any(|line| line.contains(" SOA ")));
+    assert!(serial() < held);
+    // The refresh counts as failed, because the master is behind.
+    cloud.servers[0].shell(&format!("knotc -c /etc/knot/knot.conf -b zone-refresh {CATALOG} || true"));
+    assert_eq!(transfer(knot, "example.org."), records);
+    cloud.settle(&create_zone(&cloud.ordain, "first.example."), false);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::pools::apply::{Change, Options, apply};
-use ordain::actors::central::pools::catalog;
+use ordain::actors::central::pools::{catalog, recheck};
 use ordain::config::files::pool_file;
 use ordain::domain::ids::PoolId;
 use ordain::testing::{ApiClient, Failure, Spec, World, run};
@@ -61,6 +61,41 @@ fn members_follow_the_zones_of_the_pool() {
         admin(&world).delete(&path).await.is(403);
         let transfer = format!("{path}/tasks/transfer_requests");
         admin(&world).post(&transfer, json!({})).await.is(403);
+        Ok(())
+    });
+}
+
+/// The seconds by which the catalog's serial is ahead of the time, once pending work is done.
+async fn serial_lead(world: &World) -> i64 {
+    let before = world.clock().now().seconds();
+    world.advance(Duration::from_secs(60)).await;
+    admin(world).read("/v2/zones?type=CATALOG").await["zones"][0]["serial"].as_i64().unwrap() - before
+}
+
+#[test]
+fn empty_catalog_has_an_old_serial_until_its_first_member() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        for text in [POOL, POOL, "[{ name: default, description: changed }]"] {
+            update(&world, text, false).await?;
+            assert!(serial_lead(&world).await < -100_000_000, "{text}");
+        }
+        let zone = world.api().create_zone("first.example.").await?;
+        assert!(serial_lead(&world).await.abs() < 100);
+        assert_eq!(member(&world, &zone.id).await?, ["first.example."]);
+        Ok(())
+    });
+}
+
+#[test]
+fn empty_catalog_passes_the_serials_that_a_restore_may_have_lost() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        update(&world, POOL, false).await?;
+        world.advance(Duration::from_secs(60)).await;
+        recheck::recheck(world.store(), PoolId::DEFAULT).await?;
+        world.advance(Duration::from_secs(120)).await;
+        assert!(serial_lead(&world).await > 500);
         Ok(())
     });
 }

@@ -4,7 +4,9 @@
 //! from Designate to Ordain, and resets a zone that was deleted and created again.
 
 use crate::domain::dns::name::{Name, NameError};
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
+use crate::domain::time::Timestamp;
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
 
 /// The placeholder NS target of every catalog zone (RFC 9432, section 4).
@@ -13,6 +15,14 @@ pub(crate) const NAME_SERVER: &str = "invalid.";
 pub(crate) const VERSION: &str = "\"2\"";
 pub(crate) const TTL: u32 = 3600;
 const DEFAULT_REFRESH: u32 = 60;
+/// How far [`backdated_serial`] is behind the time: 17 years.
+pub(crate) const BACKDATING: u32 = 1 << 29;
+
+/// The first serial of a catalog without members. The database may be an empty one in place of a lost one, so a server
+/// that holds a catalog of this name must ignore it. A constant would not do, because serials wrap around.
+pub(crate) fn backdated_serial(created_at: Timestamp) -> Serial {
+    Serial::new(Serial::at(created_at.seconds()).number().wrapping_sub(BACKDATING))
+}
 
 /// SOA timers for a catalog. It practically never expires, because a server would stop following it.
 pub(crate) fn timers(refresh: Option<u32>) -> SoaTimers {

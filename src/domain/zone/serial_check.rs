@@ -10,9 +10,10 @@
 use std::time::Duration;
 
 use crate::domain::dns::serial::Serial;
-use crate::domain::pool::Pool;
 use crate::domain::pool::threshold::Answer;
+use crate::domain::pool::{Pool, catalog};
 use crate::domain::time::Timestamp;
+use crate::domain::zone::Zone;
 
 /// The pool attribute that declares servers which count their own serials, as an inline signer does.
 pub(crate) const OWN_SERIALS_ATTRIBUTE: &str = "own_serials";
@@ -73,10 +74,13 @@ impl SerialCheck {
     }
 
     /// The state of a catalog after a restore. Servers refuse queries for it, so all serials are skipped that can have
-    /// been published in the time since `current` was.
-    pub(crate) fn catalog_restored(self, current: Serial, elapsed: Duration) -> Self {
+    /// been published in the time since its own was.
+    pub(crate) fn catalog_restored(self, zone: &Zone, elapsed: Duration) -> Self {
         let serials = elapsed.as_secs().saturating_add(1).saturating_mul(SERIALS_PER_SECOND);
-        self.skipping(current, u32::try_from(serials).unwrap_or(MAX_STEP))
+        // The versions that followed a backdated serial were counted from the time.
+        let is_backdated = zone.serial == catalog::backdated_serial(zone.created_at);
+        let behind = if is_backdated { catalog::BACKDATING } else { 0 };
+        self.skipping(zone.serial, u32::try_from(serials).unwrap_or(MAX_STEP).saturating_add(behind))
     }
 
     /// The state of an undeleted zone. Servers may hold `other_serials`, which come from other zones of its name.

@@ -2,6 +2,7 @@
 //!
 //! Invariants:
 //! - A new catalog lists all zones of its pool from its first serial, because a server drops the zones that are missing.
+//! - A first catalog without members does not replace one that a server holds, until it changes.
 //! - Creating or removing a catalog changes the pool's version, so that workers see it.
 //! - Its TSIG key has the catalog's name and the pool as its scope, so that one key opens the catalog and its members.
 
@@ -161,6 +162,10 @@ async fn create(
         published_at: Some(now),
     };
     put_key(tx, &mut zone, wanted, now).await?;
+    let members = catalogs::first_members(tx, &zone, now).await?;
+    if members.is_empty() && last.is_none() {
+        zone.serial = catalog::backdated_serial(now);
+    }
     let generation = zone.progress.generation;
     let apex = |kind, text: &str| recordsets::generated(&zone, kind, vec![text.to_owned()], generation, now);
     let version = catalog::version_name(&zone.name).map_err(|_| unusable())?;
@@ -169,7 +174,7 @@ async fn create(
         apex(RecordType::Ns, catalog::NAME_SERVER),
         Recordset { name: version, ..apex(RecordType::Txt, catalog::VERSION) },
     ];
-    sets.extend(catalogs::first_members(tx, &zone, now).await?);
+    sets.extend(members);
     zone.recordset_count = sets.len() as u64;
     zones::insert(tx, &zone, now).await?;
     recordsets::insert_many(tx, &sets).await?;

@@ -201,7 +201,7 @@ async fn renew(tx: &mut dyn Tx, m: &RenewSerial, now: Timestamp) -> Result<bool,
             let grace = CATALOG_GRACE + CATALOG_GRACE_PER_MEMBER.saturating_mul(members);
             let is_recent = zone.published_at <= Some(now) && quiet_time(&zone, now) < grace;
             if check.is_due {
-                Some(check.catalog_restored(zone.serial, quiet_time(&zone, now)))
+                Some(check.catalog_restored(&zone, quiet_time(&zone, now)))
             } else if ahead.is_some() {
                 check.raised(zone.serial, ahead, now)
             } else {

@@ -123,7 +123,7 @@ pub(crate) async fn renew_restored_catalog(
     check: SerialCheck,
     now: Timestamp,
 ) -> Result<SerialCheck, StoreError> {
-    let check = check.catalog_restored(catalog.serial, quiet_time(catalog, now));
+    let check = check.catalog_restored(catalog, quiet_time(catalog, now));
     republish(tx, catalog, check, now).await?;
     Ok(check)
 }
