@@ -16,11 +16,11 @@ use crate::domain::dns::name::Name;
 use crate::domain::pool::ownership;
 use crate::domain::service::beacon::{self, Own, Sighting};
 use crate::store::repo::admin::deployment;
-use crate::store::repo::{former_sources, identity, pools, zones};
+use crate::store::repo::{catalogs, former_sources, identity, pools, zones};
 use crate::store::{Store, StoreError, Tx};
 
 /// The number of queries for each address, and the timeout of each. An ordinary start uses `QUICK`, so that it is not
-/// delayed. `THOROUGH` is for a search that expects another deployment.
+/// delayed. `THOROUGH` is for a search that expects another deployment, and for a shown master that no pool lists.
 const QUICK: (u32, Duration) = (1, Duration::from_millis(300));
 const THOROUGH: (u32, Duration) = (3, Duration::from_secs(1));
 /// The zones of each pool whose masters are looked up. Some may have been deleted since the backup.
@@ -55,8 +55,12 @@ impl Search<'_> {
             addresses.entry(at.clone()).or_insert(false);
         }
         let Some(name) = beacon::name(id.as_deref().unwrap_or_default()) else { return Ok(None) };
-        let effort = if self.is_expected || identity.is_restored() { THOROUGH } else { QUICK };
-        let sightings = join_all(addresses.keys().map(|at| self.ask(at, &name, effort))).await;
+        let is_expected = self.is_expected || identity.is_restored();
+        let asked = addresses.iter().map(|(at, is_master)| {
+            let is_unlisted = !*is_master && self.shown.contains(at);
+            self.ask(at, &name, if is_expected || is_unlisted { THOROUGH } else { QUICK })
+        });
+        let sightings = join_all(asked).await;
         let (_, heartbeat) = self.store.read(|tx| Box::pin(deployment::beacon(tx))).await?;
         let own = |is_master: bool| Own {
             heartbeat,
@@ -80,24 +84,32 @@ impl Search<'_> {
     }
 }
 
-/// The masters that the name servers have for some zones of a restored database. The original may have moved there after
-/// the backup. A server that cannot be asked adds none.
+/// The masters that the name servers have for some zones. The original may have moved there after the backup, or a
+/// restored backup may have replaced this deployment while it was down. A server that cannot be asked adds none.
 pub(super) async fn shown_masters(store: &Store, backends: &Backends) -> Result<Vec<HostPort>, StoreError> {
     let samples = store.read(|tx| {
         Box::pin(async {
             let mut samples = Vec::new();
-            if identity::get(tx).await?.is_restored() {
-                for pool in pools::list(tx).await? {
-                    let ids = zones::in_pool(tx, pool.id, None, SAMPLED_ZONES).await?;
-                    samples.push((pool, zones::get_all(tx, &ids).await?));
-                }
+            let is_restored = identity::get(tx).await?.is_restored();
+            for pool in pools::list(tx).await? {
+                let ids = zones::in_pool(tx, pool.id, None, SAMPLED_ZONES).await?;
+                let sample = match zones::get_all(tx, &ids).await {
+                    // One unreadable zone must not prevent a start.
+                    Err(StoreError::Corrupt { .. }) => Vec::new(),
+                    found => found?,
+                };
+                // An ordinary start sends no command to a server that follows a catalog.
+                let spares_followers = !is_restored && catalogs::of_pool(tx, pool.id).await?.is_some();
+                samples.push((pool, sample, spares_followers));
             }
             Ok::<_, StoreError>(samples)
         })
     });
     let mut asked = Vec::new();
-    for (pool, zones) in samples.await? {
-        for backend in pool.targets.iter().filter_map(|target| backends.build(target).ok()) {
+    for (pool, zones, spares_followers) in samples.await? {
+        for backend in
+            pool.targets.iter().filter_map(|target| backends.build_in_pool(target, spares_followers).ok())
+        {
             for zone in &zones {
                 let (backend, zone) =
                     (Arc::clone(&backend), ZoneSpec { id: zone.id, name: zone.name.clone() });

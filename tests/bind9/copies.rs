@@ -120,3 +120,14 @@ async fn copy_finds_production_at_masters_that_it_does_not_know() {
         Production::with_copy(true, "UPDATE pool_targets SET masters = json_set(masters, '$[0].port', 9)");
     assert!(!has_shop(&production.cloud.servers[0]).await);
 }
+
+/// Here the unmarked copy is the old instance, and production its replacement at another address.
+#[tokio::test]
+async fn replaced_instance_does_not_take_the_name_server_back() {
+    let edit =
+        "UPDATE pool_targets SET masters = json_set(masters, '$[0].port', 9); DELETE FROM former_sources";
+    let mut production = Production::with_copy(false, edit);
+    production.cloud.ordain.kill();
+    production.cloud.ordain.start_again();
+    assert!(!has_shop(&production.cloud.servers[0]).await);
+}
