@@ -1,7 +1,9 @@
 //! What a zone is switched on with: its options, and any keys from a previous signer.
 
-use super::key::{Dnskey, Secret};
+use super::key::{Dnskey, Key, Secret};
 use super::{Algorithm, Denial, Options, Role, Scheme};
+use crate::domain::dns::name::Name;
+use crate::domain::time::Timestamp;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Start {
@@ -13,6 +15,20 @@ pub(crate) struct Start {
 impl Start {
     pub(crate) fn with(denial: Denial) -> Self {
         Self { options: Options { denial, ..Options::default() }, ..Self::default() }
+    }
+
+    /// Whether the zone gets new keys, and publishes those of another signer beside them.
+    pub(crate) fn is_key_exchange(&self) -> bool {
+        self.imported.is_none() && !self.extra.is_empty()
+    }
+
+    /// Whether the data of a DS record names an imported key that will sign the zone's DNSKEY set.
+    pub(crate) fn has_key_for(&self, ds: &[u8], apex: &Name, now: Timestamp) -> bool {
+        let Some(keys) = &self.imported else { return false };
+        keys.pairs.iter().any(|(record, role, _)| {
+            role.signs_keys()
+                && Key::imported(record.clone(), *role, keys.algorithm, now).is_named_by(ds, apex)
+        })
     }
 
     /// Whether the zone's DNSKEY set will have this key.

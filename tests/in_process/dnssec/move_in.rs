@@ -3,16 +3,20 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use hickory_proto::rr::RecordType;
-use ordain::testing::{Spec, World, run};
+use ordain::testing::{Failure, Spec, World, run};
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde_json::{Value, json};
 
 use super::{HOUR, SETTLE, later, status, switch};
+use crate::support::changes::{delete, upsert};
 use crate::support::client::{Client as _, Scope as _};
 use crate::support::reply::Reply;
 use crate::support::zones::{IMPORTS, accept};
 
 const ZONE: &str = "example.org.";
+const CHILD: &str = "c.example.org.";
+/// The DS record of `public(1, 257)` as a key of [`CHILD`].
+const CHILD_DS: &str = "60795 15 2 51e39dc5fc6818d24f00b4cc1bbdd612689eaa468a1de8b2aa9a2d1eeb3de74a";
 
 /// The data of the DNSKEY record for the Ed25519 key that `seed` makes.
 fn public(seed: u8, flags: u16) -> String {
@@ -316,6 +320,58 @@ fn zsk_without_times_signs_only_on_request() {
                 assert_eq!(json!(found), roles);
                 assert_eq!(shown["extra_dnskeys"].as_array().unwrap().len(), extra);
             }
+            Ok(())
+        });
+    }
+}
+
+/// Creates a signed zone that delegates [`CHILD`] to another signer, and returns its id.
+async fn parent_with_ds(world: &World) -> Result<String, Failure> {
+    let parent = world.api().create_zone(ZONE).await?.id;
+    switch(world, &parent, true).await.is(200);
+    let changes = [upsert(CHILD, "NS", &["ns.example.net."]), upsert(CHILD, "DS", &[CHILD_DS])];
+    world.api().in_zone(&parent).post("/changesets", json!({ "changes": changes })).await.is(202);
+    Ok(parent)
+}
+
+/// Imports [`CHILD`], and returns the finished task.
+async fn import_child(world: &World, mut body: Value) -> Value {
+    body["zonefile"] =
+        format!("$ORIGIN {CHILD}\n$TTL 300\n@ SOA ns1.world.test. admin 7 3600 600 86400 300\n").into();
+    finished(world, world.api().post(IMPORTS, body).await.is(202)).await
+}
+
+#[test]
+fn key_exchange_is_refused_while_a_hosted_parent_has_ds_records() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let parent = parent_with_ds(&world).await?;
+        let body = json!({"dnssec": {"extra_dnskeys": [public(1, 257)]}});
+        let task = import_child(&world, body.clone()).await;
+        assert!(task["status"] == "ERROR" && task["message"].to_string().contains("remove the DS"), "{task}");
+        assert_eq!(world.api().get("/v2/zones").await.column("zones", "name"), [ZONE]);
+
+        let changes = json!({"changes": [delete(CHILD, "DS")]});
+        world.api().in_zone(&parent).post("/changesets", changes).await.is(202);
+        let task = import_child(&world, body).await;
+        assert!(task["status"] == "COMPLETE" && !task.to_string().contains("DS records"), "{task}");
+        Ok(())
+    });
+}
+
+#[test]
+fn import_warns_unless_the_ds_of_a_hosted_parent_names_its_key() {
+    let with_key =
+        |seed| json!({"dnssec": {"keys": [{"dnskey": public(seed, 257), "private": private(seed)}]}});
+    let with_new_keys = json!({"dnssec": {"denial": "nsec"}});
+    for (body, warns) in [(json!({}), true), (with_new_keys, true), (with_key(2), true), (with_key(1), false)]
+    {
+        run(async {
+            let world = World::start(Spec::all_in_one()).await?;
+            parent_with_ds(&world).await?;
+            let task = import_child(&world, body).await;
+            assert_eq!(task["status"], "COMPLETE", "{task}");
+            assert_eq!(task["message"].to_string().contains("fails validation"), warns, "{task}");
             Ok(())
         });
     }

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
 use super::claim::{CLAIM_TTL, taken_over};
+use super::parent_ds;
 use crate::actors::central::api::tasks::CreateImport;
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::error::CentralError;
@@ -338,6 +339,9 @@ impl CentralService {
                             .add_last(None, format!("the serial {own} becomes {}, {reason}", zone.serial));
                     }
                     for warning in ns_addresses::warnings(tx, zone).await? {
+                        report.warnings.add_first(warning);
+                    }
+                    if let Some(warning) = parent_ds::check(tx, new, zone).await? {
                         report.warnings.add_first(warning);
                     }
                     imports::set_report(tx, held.task.id, &report).await?;
