@@ -19,6 +19,7 @@ mod floating_ips;
 mod full_disk;
 mod init;
 mod journal;
+mod make_primary;
 mod metrics;
 mod migrate;
 mod mistakes;
