@@ -11,6 +11,7 @@ use ordain::testing::{ApiClient, Failure, Spec, World, run};
 use serde_json::json;
 
 use crate::support::client::Client as _;
+use crate::support::zones::import;
 
 const POOL: &str = "[{ name: default, catalog_zone: { catalog_zone_fqdn: cat.example.org. } }]";
 
@@ -158,4 +159,25 @@ fn catalog_and_key_are_updated_replaced_and_removed() {
         assert_eq!(admin(&world).read("/v2/zones").await["zones"], json!([]));
         Ok(())
     });
+}
+
+#[test]
+fn import_starts_above_the_files_serial_only_in_a_pool_with_a_catalog_or_adoption() {
+    const ADOPTING: &str = "[{ name: default, targets: [{ type: native, options: { adopt_from: any } }] }]";
+    const FILE: &str = "$ORIGIN moved.example.\n$TTL 300\n@ SOA ns1.world.test. admin 2026122601 3600 600 86400 300\n@ NS ns1.world.test.\n";
+    for (pool, serial) in
+        [(None, 2_026_122_601), (Some(POOL), 2_026_123_602), (Some(ADOPTING), 2_026_123_602)]
+    {
+        run(async move {
+            let world = World::start(Spec::all_in_one()).await?;
+            if let Some(pool) = pool {
+                update(&world, pool, false).await?;
+            }
+            let task = import(&world, world.api(), FILE).await?;
+            assert_eq!(task.to_string().contains("the serial 2026122601 becomes"), pool.is_some(), "{task}");
+            let id = task["zone_id"].as_str().ok_or("no zone")?;
+            assert_eq!(world.api().read(&format!("/v2/zones/{id}")).await["serial"], serial);
+            Ok(())
+        });
+    }
 }

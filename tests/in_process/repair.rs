@@ -194,6 +194,24 @@ fn new_zone_replaces_one_of_the_same_serial_that_the_backup_lacks() {
 }
 
 #[test]
+fn import_replaces_a_copy_of_the_same_serial_that_the_servers_had_already() {
+    run(async {
+        let (world, _) = start(Spec::all_in_one()).await?;
+        sql(&world, "DELETE FROM zones").await?;
+        world.advance(HOUR).await;
+        let id = import(&world, "other").await?;
+        world.zone_becomes(&id, "ACTIVE").await?;
+        assert_eq!([hosts(&world, 1), hosts(&world, 2)], [["other"], ["other"]]);
+        assert_eq!(
+            world.api().read(&format!("/v2/zones/{id}")).await["serial"],
+            2_026_123_602,
+            "raised once"
+        );
+        Ok(())
+    });
+}
+
+#[test]
 fn server_that_stays_ahead_is_shown_unless_the_pool_counts_its_own_serials() {
     run(async {
         let (world, id) = start(Spec::all_in_one()).await?;

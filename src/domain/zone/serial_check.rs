@@ -131,6 +131,13 @@ pub(crate) fn first_serial(
     floor.map(Serial::at).filter(|floor| floor.is_newer_than(usual)).unwrap_or(usual)
 }
 
+/// The newest serial that a name server is assumed to hold for a zone that is imported with the serial `imported`. The old
+/// primary can have changed the zone since the file was written. `deleted` is as for [`first_serial`].
+pub(crate) fn last_of_old_primary(imported: Serial, deleted: Option<Serial>) -> Serial {
+    let assumed = Serial::new(imported.number().wrapping_add(GAP));
+    deleted.filter(|last| last.is_newer_than(assumed)).unwrap_or(assumed)
+}
+
 fn distance(from: Serial, to: Serial) -> u32 {
     to.number().wrapping_sub(from.number())
 }

@@ -17,6 +17,7 @@ use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::dns::name::Name;
 use crate::domain::dnssec::served::{Expected, Obstacle};
 use crate::domain::ids::ZoneId;
+use crate::domain::page::Scope;
 use crate::domain::pool::threshold::Answer;
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
@@ -24,11 +25,12 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::serial_check::furthest_ahead;
 use crate::domain::zone::status::Status;
+use crate::domain::zone::task::TaskKind;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::admin::migrated;
 use crate::store::repo::dnssec::{self, State};
 use crate::store::repo::nameserver_states;
-use crate::store::repo::{catalogs, fences, former_sources, pools, published, serial_checks, zones};
+use crate::store::repo::{catalogs, fences, former_sources, pools, published, serial_checks, tasks, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
@@ -208,12 +210,14 @@ async fn renew(tx: &mut dyn Tx, m: &RenewSerial, now: Timestamp) -> Result<bool,
                 (!is_recent && !zone.progress.is_unpublished()).then_some(check)
             }
         }
-        // Only a restore leaves zones on the servers that the database does not know, unless they are adopted.
-        ZoneKind::Primary
-            if (check.round.is_some() || m.answers.contains(&Answer::Serial(zone.serial)))
-                && zone.progress.propagated == Generation::NEVER =>
-        {
-            check.raised(zone.serial, ahead, now).filter(|_| !check.is_due && !zone.progress.is_deleting())
+        ZoneKind::Primary if zone.progress.propagated == Generation::NEVER => {
+            // A server can have other data under the zone's serial only after a restore, or from an old primary. Each
+            // target reports its copy, and one new serial passes them all.
+            let may_differ = check.round.is_some()
+                || m.answers.contains(&Answer::Serial(zone.serial))
+                || m.answers.is_empty() && check.raises.0 == 0 && is_imported(tx, zone.id).await?;
+            let renews = may_differ && !check.is_due && !zone.progress.is_deleting();
+            check.raised(zone.serial, ahead, now).filter(|_| renews)
         }
         _ => None,
     };
@@ -221,4 +225,9 @@ async fn renew(tx: &mut dyn Tx, m: &RenewSerial, now: Timestamp) -> Result<bool,
     tracing::info!(zone = %zone.name, "a name server may have other data for the zone; publishing it again");
     republish(tx, &mut zone, check, now).await?;
     Ok(true)
+}
+
+/// True if the zone comes from an import whose job still exists. Such a zone has the ID of its job.
+async fn is_imported(tx: &mut dyn Tx, zone: ZoneId) -> Result<bool, StoreError> {
+    Ok(tasks::get(tx, TaskKind::Import, zone.uuid().into(), &Scope::AllProjects).await?.is_some())
 }

@@ -333,7 +333,7 @@ impl CentralService {
                     if let Some(own) =
                         new.imported.as_ref().map(|file| file.serial).filter(|own| *own != zone.serial)
                     {
-                        let reason = "because a deleted zone of this name had a serial at least as high";
+                        let reason = "because a name server may still have an earlier copy of the zone";
                         report
                             .warnings
                             .add_last(None, format!("the serial {own} becomes {}, {reason}", zone.serial));

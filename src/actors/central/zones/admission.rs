@@ -72,7 +72,7 @@ pub(crate) struct Admitted {
     pub(crate) parent: Option<ZoneId>,
     /// Existing zones that become its direct children.
     pub(crate) children: Vec<Zone>,
-    /// Final serial of the last deleted zone of this name.
+    /// Final serial of the last deleted zone of this name. An import may raise it for the old primary's zone.
     pub(crate) last: Option<Serial>,
     /// Tells whether the database was just restored or failed over.
     pub(crate) database: Identity,

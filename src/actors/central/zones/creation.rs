@@ -24,13 +24,13 @@ use crate::domain::dns::ttl::Ttl;
 use crate::domain::dns::zonefile::import::Size;
 use crate::domain::dnssec::start::Start;
 use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::pool::Pool;
+use crate::domain::pool::{Pool, ownership};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::status::{Action, Progress, Status};
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind, serial_check};
-use crate::store::repo::{recordsets, versions, zones};
+use crate::store::repo::{catalogs, recordsets, versions, zones};
 use crate::store::{StoreError, Tx};
 
 /// The inputs for creating a zone.
@@ -63,7 +63,7 @@ pub(crate) struct Imported {
 }
 
 impl NewZone {
-    /// The imported serial or the current time, advanced past the last serial of a deleted zone of this name, which a
+    /// The imported serial or the current time, advanced past the last serial of an earlier zone of this name, which a
     /// name server may still hold. The time is also advanced after a restore; see [`serial_check::first_serial`]. A
     /// secondary zone uses 1 until its first transfer.
     fn first_serial(&self, admitted: &Admitted) -> Serial {
@@ -153,8 +153,13 @@ impl Draft {
 
 /// Admits and inserts a zone.
 pub(crate) async fn create(tx: &mut dyn Tx, new: &NewZone) -> Result<Created, CentralError> {
-    let admitted =
+    let mut admitted =
         admission::admit(tx, &new.limits, new.privileges, &new.project, &new.request, true).await?;
+    if let Some(imported) = &new.imported
+        && may_hide_old_copies(tx, &admitted.pool).await?
+    {
+        admitted.last = Some(serial_check::last_of_old_primary(imported.serial, admitted.last));
+    }
     let mut draft = Draft::new(new, &admitted);
     if let Some(imported) = &new.imported {
         if imported.signing.is_some() {
@@ -165,6 +170,13 @@ pub(crate) async fn create(tx: &mut dyn Tx, new: &NewZone) -> Result<Created, Ce
     draft.add_ns_addresses(tx, &admitted.pool).await?;
     write(tx, &[&draft], new.now).await?;
     Ok(draft.created)
+}
+
+/// True if a server of the pool can have an old primary's copy of a new zone without a worker noticing. One that follows
+/// a catalog loads its old file only when the member appears, and a driver does not say that it has adopted a zone.
+async fn may_hide_old_copies(tx: &mut dyn Tx, pool: &Pool) -> Result<bool, StoreError> {
+    let adopts = pool.targets.iter().any(|target| ownership::adopted_sources(target).next().is_some());
+    Ok(adopts || catalogs::of_pool(tx, pool.id).await?.is_some())
 }
 
 /// Inserts zones admitted under locks in this transaction. They must be distinct and not nested.
