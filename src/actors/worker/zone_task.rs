@@ -335,9 +335,10 @@ impl ZoneTask {
         self.problem_check = Some((zone.progress.generation, check_at));
         self.published = (!zone.progress.is_deleting()).then(|| (zone.name.clone(), zone.serial));
         if zone.progress.is_deleting() {
-            let generation = zone.progress.generation;
+            let (generation, hard) = (zone.progress.generation, zone.hard_delete);
+            let was_served = zone.progress.propagated != Generation::NEVER;
             let started =
-                Propagation::for_deletion(ctx, Arc::clone(&bound_pool), spec, generation, zone.hard_delete);
+                Propagation::for_deletion(ctx, Arc::clone(&bound_pool), spec, generation, hard, was_served);
             self.replace_propagation(bound_pool, started);
             return self.hand_over_spans(generation);
         }

@@ -75,7 +75,7 @@ async fn remove_if_deleted(
         bound,
         (zone, None),
         pool,
-        PushAction::Remove { hard: false },
+        PushAction::Remove { hard: false, was_served: false },
         Arc::clone(&ctx),
         true,
         Arc::default(),

@@ -137,8 +137,9 @@ impl Propagation {
         zone: ZoneSpec,
         generation: Generation,
         hard: bool,
+        was_served: bool,
     ) -> Self {
-        let action = PushAction::Remove { hard };
+        let action = PushAction::Remove { hard, was_served };
         let mut this = Self::new(ctx, bound_pool, zone, action, generation, Wanted::Absence);
         this.push_all(true);
         this

@@ -44,6 +44,8 @@ pub(crate) enum PushAction {
     Remove {
         /// Also delete the zone files.
         hard: bool,
+        /// The zone has propagated at some time. If not, one of its name with an old primary's address is left alone.
+        was_served: bool,
     },
 }
 
@@ -65,6 +67,9 @@ pub(crate) async fn push(
         tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "pool target is misconfigured");
         error.clone()
     })?;
+    if matches!(action, PushAction::Remove { was_served: false, .. }) {
+        backend = bound.without_adoption().unwrap_or(backend);
+    }
     let adds = !matches!(action, PushAction::Remove { .. });
     // The other drivers change nothing, so they cannot tell whether the server had the zone.
     let can_tell = bound.takes_notify() && !bound.follows_catalog;
@@ -78,7 +83,7 @@ pub(crate) async fn push(
     let before = if may_adopt { served(&ctx, &bound, &zone).await } else { Answer::Unknown };
     let before = Some(before).filter(|answer| matches!(answer, Answer::Serial(_)));
     let mut removal = match action {
-        PushAction::Remove { hard } => Some(Removal::new(zone.clone(), pool, hard)),
+        PushAction::Remove { hard, .. } => Some(Removal::new(zone.clone(), pool, hard)),
         _ => None,
     };
     let config = &ctx.config;

@@ -1,5 +1,6 @@
 //! Tests of propagation, with in-memory name servers and a paused clock.
 
+mod adoption;
 mod failover;
 mod nsd;
 
@@ -140,7 +141,7 @@ impl Fixture {
         let (ctx, zone, generation) = (Arc::clone(&self.ctx), self.zone.clone(), Generation::new(generation));
         self.set_action("DELETE").await;
         let reports =
-            all(&mut Propagation::for_deletion(ctx, self.bound_pool(), zone, generation, false)).await;
+            all(&mut Propagation::for_deletion(ctx, self.bound_pool(), zone, generation, false, true)).await;
         self.set_action("CREATE").await;
         reports
     }
