@@ -68,7 +68,8 @@ impl Keys {
         Ok(keys)
     }
 
-    /// Reports the keys whose pool or zone is not migrated. They are copied nevertheless.
+    /// Reports the keys whose pool or zone is not migrated, and those of secondary zones, whose masters may not know
+    /// them. They are copied nevertheless.
     pub(super) fn check_resources(&self, pools: &Pools, index: &ZoneIndex, findings: &Findings<'_>) {
         for TsigKey { name, scope, resource_id: id, .. } in &self.all {
             let (kind, exists) = match scope {
@@ -77,6 +78,16 @@ impl Keys {
             };
             if !exists {
                 findings.warn(format!("TSIG key {name}"), format!("its {kind} {id} does not exist"));
+            }
+            if *scope == TsigScope::Zone
+                && let Some(zone) = index.secondary_name((*id).into())
+            {
+                let message = format!(
+                    "unlike Designate, Ordain signs its requests to the masters with the zone's TSIG key, and the \
+                     zone expires if they refuse it; give the masters the key {name}, or replace it by a key of \
+                     scope POOL"
+                );
+                findings.warn(format!("zone {zone}"), message);
             }
         }
     }

@@ -14,6 +14,8 @@ use crate::migration::source::Source;
 pub(in crate::migration) struct ZoneIndex {
     by_name: HashMap<(PoolId, String), ZoneId>,
     migrated: HashSet<ZoneId>,
+    /// The names of the migrated secondary zones.
+    secondaries: HashMap<ZoneId, Name>,
     /// Deleted and refused zones, and catalogs.
     others: HashSet<ZoneId>,
 }
@@ -45,7 +47,7 @@ impl ZoneIndex {
     }
 
     fn add(&mut self, id: ZoneId, name: &str, kind: &str, pool: Option<PoolId>) -> Result<(), String> {
-        ZoneKind::from_text(kind).ok_or_else(|| format!("unknown type {kind}"))?;
+        let kind = ZoneKind::from_text(kind).ok_or_else(|| format!("unknown type {kind}"))?;
         let name = Name::parse(name).map_err(|error| error.to_string())?;
         let pool = pool.ok_or("its pool does not exist or is refused")?;
         let first = *self.by_name.entry((pool, name.key())).or_insert(id);
@@ -53,6 +55,9 @@ impl ZoneIndex {
             return Err(format!("zone {first} has the same name and pool"));
         }
         self.migrated.insert(id);
+        if kind == ZoneKind::Secondary {
+            self.secondaries.insert(id, name);
+        }
         Ok(())
     }
 
@@ -63,6 +68,11 @@ impl ZoneIndex {
     /// True if the zone is migrated.
     pub(in crate::migration) fn contains(&self, id: ZoneId) -> bool {
         self.migrated.contains(&id)
+    }
+
+    /// The zone's name, if it is a migrated secondary zone.
+    pub(in crate::migration) fn secondary_name(&self, id: ZoneId) -> Option<&Name> {
+        self.secondaries.get(&id)
     }
 
     pub(in crate::migration) fn was_in_source(&self, id: ZoneId) -> bool {

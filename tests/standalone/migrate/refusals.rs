@@ -78,6 +78,23 @@ async fn errors_are_listed_and_stop_the_migration_unless_forced() {
 }
 
 #[tokio::test]
+async fn key_of_a_secondary_zone_is_a_warning() {
+    let moved = Move::new().await;
+    let rows = "INSERT INTO tsigkeys (name, algorithm, secret, scope, resource_id) VALUES
+        ('partner', 'hmac-sha256', 'aHVudGVyMg==', 'ZONE', RPAD('a5', 32, '0')),
+        ('of-primary', 'hmac-sha256', 'aHVudGVyMg==', 'ZONE', RPAD('a1', 32, '0'))";
+    moved.source.run(rows).await;
+    let expected = [
+        "warning: zone secondary.example.: unlike Designate, Ordain signs its requests to the masters",
+        "give the masters the key partner, or replace it by a key of scope POOL",
+    ];
+    for output in [moved.migrate(0, &["--dry-run"]), moved.migrate(0, &[])] {
+        assert_lines(&output, &expected);
+        assert!(!output.contains("the key of-primary"), "{output}");
+    }
+}
+
+#[tokio::test]
 async fn record_that_bind_refuses_is_an_error() {
     let moved = Move::new().await;
     let rows = "SET @naptr = RPAD('01', 32, '1');
