@@ -72,9 +72,12 @@ impl Catalog {
         if let Some(&SourceCatalog { id, serial, created_at, .. }) = original {
             (zone.id, zone.serial, zone.created_at) = (id, serial, created_at);
             sets.iter_mut().for_each(|set| set.zone_id = id);
-            if let Some(key) =
-                keys.all.iter().find(|key| (key.scope, key.resource_id) == (TsigScope::Zone, id.uuid()))
-            {
+            // Designate gives the key of a pool file the catalog's name, with the final dot.
+            let from_file = keys.all.iter().find(|key| {
+                (key.scope, key.resource_id) == (TsigScope::Zone, id.uuid())
+                    && key.name.eq_ignore_ascii_case(zone.name.as_str())
+            });
+            if let Some(key) = from_file {
                 zone.attributes.entry(KEY_ATTRIBUTE.to_owned()).or_insert_with(|| key.id.to_string());
             }
         }

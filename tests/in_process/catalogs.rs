@@ -181,3 +181,29 @@ fn import_starts_above_the_files_serial_only_in_a_pool_with_a_catalog_or_adoptio
         });
     }
 }
+
+#[test]
+fn file_without_a_key_deletes_only_the_key_that_a_file_created() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let signed = POOL.replace("org. }", "org., catalog_zone_tsig_key: c2VjcmV0 }");
+        update(&world, &signed, false).await?;
+        assert_eq!(update(&world, POOL, false).await?.len(), 1);
+        assert_eq!(admin(&world).read("/v2/tsigkeys").await["tsigkeys"], json!([]));
+
+        // After a migration, the catalog may refer to a key of scope ZONE.
+        update(&world, &signed, false).await?;
+        let key = admin(&world).read("/v2/tsigkeys").await["tsigkeys"][0]["id"].take();
+        let zone = admin(&world).read("/v2/zones?type=CATALOG").await["zones"][0]["id"].take();
+        let path = format!("/v2/tsigkeys/{}", key.as_str().unwrap());
+        admin(&world).patch(&path, json!({"scope": "ZONE", "resource_id": zone})).await.is(200);
+        let faster = POOL.replace("org. }", "org., catalog_zone_refresh: 30 }");
+        for (text, changes) in [(POOL, 0), (faster.as_str(), 1), (faster.as_str(), 0), (signed.as_str(), 1)] {
+            for dry_run in [true, false] {
+                assert_eq!(update(&world, text, dry_run).await?.len(), changes, "{text}");
+            }
+            assert_eq!(admin(&world).read(&path).await["scope"], "ZONE", "{text}");
+        }
+        Ok(())
+    });
+}

@@ -5,6 +5,7 @@
 //! - A first catalog without members does not replace one that a server holds, until it changes.
 //! - Creating or removing a catalog changes the pool's version, so that workers see it.
 //! - Its TSIG key has the catalog's name and the pool as its scope, so that one key opens the catalog and its members.
+//! - A pool file without a key deletes no key but that one, because Designate keeps a catalog's key in that case.
 
 use std::collections::BTreeMap;
 
@@ -34,15 +35,18 @@ const CONTACT: &str = "hostmaster@catalog.invalid";
 /// # Errors
 /// If the database fails.
 pub async fn spec_of(tx: &mut dyn Tx, pool: PoolId) -> Result<Option<CatalogSpec>, StoreError> {
-    let Some((id, _)) = catalogs::of_pool(tx, pool).await? else { return Ok(None) };
-    let Some(zone) = zones::get_any(tx, id).await? else { return Ok(None) };
+    let Some(zone) = get(tx, pool).await? else { return Ok(None) };
     let key = key_of(tx, &zone).await?;
-    Ok(Some(CatalogSpec {
+    Ok(Some(to_spec(zone, key)))
+}
+
+fn to_spec(zone: Zone, key: Option<TsigKey>) -> CatalogSpec {
+    CatalogSpec {
         fqdn: zone.name,
         refresh: Some(zone.timers.refresh),
         tsig_key: key.as_ref().map(|key| key.secret.reveal().to_owned()),
         tsig_algorithm: key.map(|key| key.algorithm.as_str().to_owned()),
-    }))
+    }
 }
 
 /// Removes a pool's catalog zone and its key, after which the targets' drivers manage the zones. Returns false if the
@@ -75,7 +79,9 @@ pub(super) async fn is_current(
         tsig_algorithm: wanted.tsig_key.as_ref().map(|_| algorithm(wanted).as_str().to_owned()),
         ..wanted.clone()
     };
-    Ok(spec_of(tx, pool).await? == Some(complete))
+    let Some(zone) = get(tx, pool).await? else { return Ok(false) };
+    let key = key_of(tx, &zone).await?.filter(|key| wanted.tsig_key.is_some() || is_own_key(key, &zone));
+    Ok(to_spec(zone, key) == complete)
 }
 
 /// Gives the pool this catalog, replacing one of another name.
@@ -116,6 +122,13 @@ pub(super) async fn delete(tx: &mut dyn Tx, pool: PoolId, now: Timestamp) -> Res
     }
     zones::mark_gone(tx, &zone, now).await?;
     Ok(true)
+}
+
+async fn get(tx: &mut dyn Tx, pool: PoolId) -> Result<Option<Zone>, StoreError> {
+    match catalogs::of_pool(tx, pool).await? {
+        Some((id, _)) => zones::get_any(tx, id).await,
+        None => Ok(None),
+    }
 }
 
 async fn lock(tx: &mut dyn Tx, pool: PoolId) -> Result<Option<Zone>, StoreError> {
@@ -188,6 +201,16 @@ async fn key_of(tx: &mut dyn Tx, zone: &Zone) -> Result<Option<TsigKey>, StoreEr
     }
 }
 
+/// True if the key has the name and scope that [`put_key`] gives it. A key from Designate has the scope ZONE, and an
+/// operator may have created it through the API.
+fn is_own_key(key: &TsigKey, zone: &Zone) -> bool {
+    key.scope == TsigScope::Pool && key.name.eq_ignore_ascii_case(key_name(zone))
+}
+
+fn key_name(zone: &Zone) -> &str {
+    zone.name.as_str().trim_end_matches('.')
+}
+
 /// Creates, changes or deletes the catalog's key, and notes its id in `zone`.
 async fn put_key(
     tx: &mut dyn Tx,
@@ -197,18 +220,18 @@ async fn put_key(
 ) -> Result<(), PoolUpdateError> {
     let (old, algorithm) = (key_of(tx, zone).await?, algorithm(wanted));
     match (old, wanted.tsig_key.as_deref().map(TsigSecret::new)) {
-        (None, None) => {}
-        (Some(old), None) => {
+        (Some(old), None) if is_own_key(&old, zone) => {
             tsig_keys::delete(tx, old.id).await?;
             zone.attributes.remove(KEY_ATTRIBUTE);
         }
+        (_, None) => {}
         (Some(old), Some(secret)) => {
             tsig_keys::update(tx, &mut TsigKey { algorithm, secret, ..old }, now).await?;
         }
         (None, Some(secret)) => {
             let key = TsigKey {
                 id: TsigKeyId::random(),
-                name: zone.name.as_str().trim_end_matches('.').to_owned(),
+                name: key_name(zone).to_owned(),
                 algorithm,
                 secret,
                 scope: TsigScope::Pool,
