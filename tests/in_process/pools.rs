@@ -233,6 +233,18 @@ fn dry_run_reports_without_applying() {
 }
 
 #[test]
+fn dry_run_ignores_an_order_that_is_not_stored() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let unsorted = TWO_SERVERS.replace("priority: 1", "priority: 9");
+        update(&world, &unsorted, Options::default()).await?;
+        let options = Options { dry_run: true, ..Options::default() };
+        assert_eq!(update(&world, &unsorted, options).await?, []);
+        Ok(())
+    });
+}
+
+#[test]
 fn only_empty_pools_are_deleted() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;

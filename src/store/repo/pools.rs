@@ -211,7 +211,7 @@ fn adopt_ids(new: &mut Pool, old: &Pool) {
 }
 
 /// Sorts a pool's parts into their canonical order.
-fn in_order(mut pool: Pool) -> Pool {
+pub(crate) fn in_order(mut pool: Pool) -> Pool {
     pool.ns_records.sort_by_key(|r| (r.priority, r.hostname.key()));
     pool.nameservers.sort_by(|a, b| a.at.cmp(&b.at));
     pool.also_notifies.sort_by(|a, b| a.at.cmp(&b.at));

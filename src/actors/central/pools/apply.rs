@@ -351,7 +351,7 @@ pub(crate) fn merge(spec: &PoolSpec, old: Option<&Pool>, new_id: PoolId, now: Ti
     }
 }
 
-/// Whether two pools are equal apart from IDs, versions and timestamps.
+/// Whether two pools are equal apart from IDs, versions, timestamps and any order that is not stored.
 pub(crate) fn same(old: &Pool, wanted: &Pool) -> bool {
     let spec = |pool: &Pool| {
         let parts = Pool {
@@ -361,7 +361,7 @@ pub(crate) fn same(old: &Pool, wanted: &Pool) -> bool {
             updated_at: None,
             ..pool.clone()
         };
-        crate::config::files::pool_text::print(&[parts])
+        crate::config::files::pool_text::print(&[pools::in_order(parts)])
     };
     spec(old) == spec(wanted)
 }
