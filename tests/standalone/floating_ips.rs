@@ -337,3 +337,34 @@ fn ptr_moves_to_a_closer_zone_unless_it_is_another_projects() {
         Ok(())
     });
 }
+
+#[test]
+fn new_reverse_zones_take_over_the_ptrs_that_they_would_hide() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (one, neutron) = (Caller::member(&world, "p1"), world.api().clone().member_of(MANAGED));
+        let wide = neutron.create_zone("18.198.in-addr.arpa.").await?;
+        let ips = [ip("R1", 1, "198.18.2.9"), ip("R1", 2, "198.18.3.9"), ip("R1", 3, "198.18.12.9")];
+        for ip in &ips {
+            one.set(ip, "www.example.org.").await.unwrap();
+        }
+        let (second, third) = tokio::join!(
+            neutron.create_zone("2.18.198.in-addr.arpa."),
+            neutron.create_zone("3.18.198.in-addr.arpa.")
+        );
+        for (zone, network) in [(second?, 2), (third?, 3), (wide, 12)] {
+            let name = format!("9.{network}.18.198.in-addr.arpa.");
+            active(&world, zone.id.parse().unwrap()).await?;
+            until_served(&world, &name, "www.example.org.").await?;
+            let path = format!("/v2/zones/{}/recordsets?type=PTR", zone.id);
+            let (_, listed) = neutron.json(Method::GET, &path, None).await?;
+            let names: Vec<_> =
+                listed["recordsets"].as_array().unwrap().iter().map(|set| &set["name"]).collect();
+            assert_eq!(names, [&json!(name)]);
+        }
+        assert_eq!(one.names(&ips, &[]).await, vec![Some("www.example.org.".to_owned()); 3]);
+        one.unset(&ips[0]).await.unwrap();
+        assert_eq!(one.names(&ips[..1], &[]).await, [None]);
+        until_served(&world, "9.2.18.198.in-addr.arpa.", "").await
+    });
+}

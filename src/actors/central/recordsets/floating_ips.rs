@@ -176,6 +176,10 @@ impl CentralService {
             recordsets::load_change_context(tx, zone_id, Subject::New(&name), self.config.quota_rules())
                 .await?;
         let mut context = context.ok_or_else(refusals::zone_not_found)?;
+        // A closer zone may have been created while this request waited for the lock.
+        if enclosing_zones(tx, &name).await?.iter().any(|other| other.parent_id == Some(zone_id)) {
+            return Err(tx.stale("reverse zone").into());
+        }
         let zone = &context.zone;
         writable(zone)?;
         if zone.kind != ZoneKind::Primary {
@@ -205,7 +209,7 @@ impl CentralService {
         let zone_ttl = writer.save(tx, now).await?.ttl;
         managed::assign(tx, &set, project, &m.ip, now).await?;
         touched.push(zone_id);
-        // A closer zone may have been created since the last write. Lookups must not find the record that it hides.
+        // The last write may have gone to another zone. Lookups must not find the record that it left there.
         for earlier in &record {
             if earlier.set.zone_id != zone_id
                 && earlier.is_of(project, &m.ip)
@@ -262,8 +266,7 @@ impl CentralService {
         let name = ptr_name(ip)?;
         let usual = ip.address.zone_name().map_err(|error| name_fault(&error))?;
         let managed_project = &self.config.managed_resource_tenant_id;
-        let mut enclosing = zones::by_name(tx, &name).await?;
-        enclosing.extend(zones::ancestors(tx, &name).await?);
+        let enclosing = enclosing_zones(tx, &name).await?;
         let Some(zone) = closest_zone(&enclosing, managed_project) else { return Ok(None) };
         // A wider zone that delegates the network does not answer for it.
         for cut in name.ancestors() {
@@ -392,6 +395,13 @@ fn age(set: &Recordset, now: Timestamp) -> Duration {
 
 fn own_project(cx: &Cx) -> Result<ProjectId, Fault> {
     cx.caller.project.clone().ok_or_else(refusals::missing_project)
+}
+
+/// Returns the zones at and above a name, in all pools, closest first.
+async fn enclosing_zones(tx: &mut dyn Tx, name: &Name) -> Result<Vec<Zone>, CentralError> {
+    let mut enclosing = zones::by_name(tx, name).await?;
+    enclosing.extend(zones::ancestors(tx, name).await?);
+    Ok(enclosing)
 }
 
 /// Picks from zones that are sorted closest first. Among those of the same name, it prefers the service's own to the oldest.

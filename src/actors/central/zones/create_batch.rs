@@ -158,6 +158,7 @@ impl CentralService {
                     admitted_count += 1;
                     let mut draft = Draft::new(new, &admitted);
                     draft.add_ns_addresses(tx, &admitted.pool).await?;
+                    draft.add_parents_ptrs(tx).await?;
                     drafts.push(Some(draft));
                 }
                 Err(CentralError::Refused(_)) => drafts.push(None),

@@ -5,6 +5,7 @@
 //! - A new zone's first generation is already published and holds its SOA and, for a primary, its NS set.
 //! - In a pool that signs new zones, the second generation is the signed one.
 //! - Existing zones directly below it become its children.
+//! - A reverse zone takes over the PTR records of floating IPs that it would hide in its parent.
 
 use std::collections::BTreeSet;
 
@@ -12,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::admission::{self, Admitted, Limits, Privileges};
 use super::imported::add_to_counts;
+use super::moved_ptrs::{self, MovedPtr};
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::dnssec;
 use crate::actors::central::error::CentralError;
@@ -91,8 +93,9 @@ pub(crate) struct Created {
 #[derive(Debug)]
 pub(crate) struct Draft {
     pub(crate) created: Created,
-    /// The generated recordsets: SOA, NS and the addresses of name servers.
+    /// The generated recordsets: SOA, NS, the addresses of name servers, and moved PTR records.
     sets: Vec<Recordset>,
+    moved_ptrs: Vec<MovedPtr>,
     /// An import has already written the zone row, hidden.
     is_hidden: bool,
     /// How the zone is signed, and the reason for its history.
@@ -123,6 +126,7 @@ impl Draft {
         let set = |(kind, records)| recordsets::generated(&zone, kind, records, Generation::FIRST, new.now);
         Self {
             sets: sets.into_iter().map(set).collect(),
+            moved_ptrs: Vec::new(),
             is_hidden: new.imported.is_some(),
             signing,
             created: Created {
@@ -146,8 +150,23 @@ impl Draft {
         Ok(())
     }
 
+    /// Adds the PTR records of floating IPs that the zone would hide in its parent.
+    pub(crate) async fn add_parents_ptrs(&mut self, tx: &mut dyn Tx) -> Result<(), StoreError> {
+        let children = Vec::from_iter(self.children());
+        self.moved_ptrs = moved_ptrs::find(tx, &self.created.zone, &children, self.is_hidden).await?;
+        for moved in &self.moved_ptrs {
+            self.created.zone.recordset_count += 1;
+            self.sets.push(moved.new.clone());
+        }
+        if !self.moved_ptrs.is_empty() {
+            self.created.touched.extend(self.created.zone.parent_id);
+        }
+        Ok(())
+    }
+
     fn children(&self) -> impl Iterator<Item = ZoneId> {
-        self.created.touched.iter().copied().filter(|id| *id != self.created.zone.id)
+        let Created { zone, touched } = &self.created;
+        touched.iter().copied().filter(move |id| *id != zone.id && Some(*id) != zone.parent_id)
     }
 }
 
@@ -168,6 +187,7 @@ pub(crate) async fn create(tx: &mut dyn Tx, new: &NewZone) -> Result<Created, Ce
         add_to_counts(tx, new, imported, &mut draft.created.zone, &admitted).await?;
     }
     draft.add_ns_addresses(tx, &admitted.pool).await?;
+    draft.add_parents_ptrs(tx).await?;
     write(tx, &[&draft], new.now).await?;
     Ok(draft.created)
 }
@@ -206,6 +226,7 @@ pub(crate) async fn write(tx: &mut dyn Tx, drafts: &[&Draft], now: Timestamp) ->
     let shown: Vec<_> = zones().map(|zone| (zone.id, zone.serial, Generation::FIRST)).collect();
     versions::record_all(tx, &shown, now).await?;
     for draft in drafts {
+        moved_ptrs::finish(tx, &draft.moved_ptrs, now).await?;
         if let Some((start, event)) = draft.signing.clone() {
             dnssec::start_new_zone(tx, &draft.created.zone, start, event, now).await?;
         }

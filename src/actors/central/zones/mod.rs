@@ -8,6 +8,7 @@ pub(crate) mod handlers;
 pub(crate) mod imported;
 mod journal_trim;
 pub(crate) mod lag;
+mod moved_ptrs;
 pub(crate) mod propagation;
 pub(crate) mod relocate;
 pub(crate) mod secondary;

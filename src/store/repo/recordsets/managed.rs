@@ -7,7 +7,7 @@
 use super::row::{self, COLUMNS, FROM};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{FloatingIpId, ProjectId, RecordsetId};
+use crate::domain::ids::{FloatingIpId, ProjectId, RecordsetId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::floating_ip::{Address, FloatingIp};
 use crate::domain::zone::recordset::Recordset;
@@ -82,6 +82,29 @@ pub async fn of(tx: &mut dyn Tx, project: &ProjectId) -> Result<Vec<ManagedPtr>,
     let mut query = select();
     query.push(" AND m.tenant = ").bind(project).push(" AND m.resource_type = ").bind(FLOATING_IP);
     tx.rows(query.sql, query.args).await?.into_iter().map(read).collect()
+}
+
+/// Returns the floating IP PTR recordsets that a zone has at or below `name`.
+pub(crate) async fn within(tx: &mut dyn Tx, zone: ZoneId, name: &Name) -> Result<Vec<Recordset>, StoreError> {
+    // The pattern also matches names that only end in the same characters.
+    let pattern = format!("%{}", name.key());
+    let mut query = select();
+    query.push(" AND m.resource_type || '' = ").bind(FLOATING_IP);
+    query.push(" AND r.zone_id = ").bind(zone).push(" AND r.name_key LIKE ").bind(pattern.as_str());
+    query.push(" ORDER BY r.name_key");
+    let mut found: Vec<Recordset> = Vec::new();
+    for row in tx.rows(query.sql, query.args).await? {
+        found.push(read(row)?.set);
+    }
+    found.retain(|set| set.name.is_within(name));
+    // A recordset with several links has a row for each.
+    found.dedup_by_key(|set| set.id);
+    Ok(found)
+}
+
+/// Gives the link of one recordset to another.
+pub(crate) async fn relink(tx: &mut dyn Tx, from: RecordsetId, to: RecordsetId) -> Result<(), StoreError> {
+    tx.defer("UPDATE managed_records SET recordset_id = $1 WHERE recordset_id = $2", args![to, from]).await
 }
 
 /// Links a recordset to a project's floating IP, replacing any earlier link.
