@@ -368,3 +368,16 @@ fn new_reverse_zones_take_over_the_ptrs_that_they_would_hide() {
         until_served(&world, "9.2.18.198.in-addr.arpa.", "").await
     });
 }
+
+#[test]
+fn ptr_below_a_secondary_zone_gets_its_own_zone() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (one, neutron) = (Caller::member(&world, "p1"), world.api().clone().member_of(MANAGED));
+        let wide = json!({"name": "20.198.in-addr.arpa.", "type": "SECONDARY", "masters": ["192.0.2.1"]});
+        assert_eq!(neutron.json(Method::POST, "/v2/zones", Some(&wide)).await?.0, 202);
+        let made = one.set(&ip("R1", 1, "198.20.1.1"), "www.example.org.").await.unwrap();
+        assert_eq!(neutron.zone(&made.zone_id.to_string()).await?.name, "1.20.198.in-addr.arpa.");
+        until_served(&world, "1.1.20.198.in-addr.arpa.", "www.example.org.").await
+    });
+}

@@ -254,7 +254,7 @@ impl CentralService {
         if free { Ok(()) } else { Err(refusals::duplicate_recordset().into()) }
     }
 
-    /// Returns the closest zone that encloses the address, or `None` if a new zone for its /24 or /64 would hide nothing.
+    /// Returns the closest zone that encloses the address, or `None` if a zone for its /24 or /64 must be created.
     /// The zone of that /24 or /64 may have any owner. One of another size must be the caller's or the cloud's own.
     async fn existing_zone(
         &self,
@@ -268,6 +268,10 @@ impl CentralService {
         let managed_project = &self.config.managed_resource_tenant_id;
         let enclosing = enclosing_zones(tx, &name).await?;
         let Some(zone) = closest_zone(&enclosing, managed_project) else { return Ok(None) };
+        // A wider zone that cannot take the record must not keep it from being set.
+        if usual.is_below(&zone.name) && (zone.kind != ZoneKind::Primary || zone.progress.is_deleting()) {
+            return Ok(None);
+        }
         // A wider zone that delegates the network does not answer for it.
         for cut in name.ancestors() {
             if usual.is_within(&cut)
