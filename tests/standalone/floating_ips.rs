@@ -7,8 +7,9 @@ use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::floating_ips::{FindPtrs, Gone, SetPtr, UnsetPtr};
+use ordain::config::{Config, SchedulerFilter};
 use ordain::domain::auth::identity::Identity;
-use ordain::domain::ids::{FloatingIpId, ProjectId, ZoneId};
+use ordain::domain::ids::{FloatingIpId, PoolId, ProjectId, ZoneId};
 use ordain::domain::zone::floating_ip::{FloatingIp, Ptr};
 use ordain::testing::{Failure, Spec, World, run};
 use ordain::transport::{Cx, Fault, OnceKey};
@@ -233,7 +234,7 @@ fn same_address_in_another_region_cannot_take_over_ptr() {
 #[test]
 fn ipv4_and_ipv6_reverse_zones_ignore_quotas() {
     run(async {
-        let small = |config: &mut ordain::config::Config| {
+        let small = |config: &mut Config| {
             config.central.quotas.zones = 1;
             config.central.quotas.zone_recordsets = 2;
         };
@@ -379,5 +380,39 @@ fn ptr_below_a_secondary_zone_gets_its_own_zone() {
         let made = one.set(&ip("R1", 1, "198.20.1.1"), "www.example.org.").await.unwrap();
         assert_eq!(neutron.zone(&made.zone_id.to_string()).await?.name, "1.20.198.in-addr.arpa.");
         until_served(&world, "1.1.20.198.in-addr.arpa.", "www.example.org.").await
+    });
+}
+
+#[test]
+fn ptr_prefers_the_pool_of_new_zones() {
+    run(async {
+        let by_id = |config: &mut Config| {
+            config.central.scheduler_filters =
+                vec![SchedulerFilter::PoolIdAttribute, SchedulerFilter::InDoubtDefaultPool];
+        };
+        let world = World::start(Spec::all_in_one().configured(by_id)).await?;
+        let (one, admin) =
+            (Caller::member(&world, "p1"), world.api().clone().caller(MANAGED, "admin,member,reader"));
+        let pool = json!({"name": "inner", "ns_records": [{"priority": 1, "hostname": "ns.inner.example."}]});
+        let (status, pool) = admin.json(Method::POST, "/v2/pools", Some(&pool)).await?;
+        assert_eq!(status, 201, "{pool}");
+        let key = json!({"name": "inner", "algorithm": "hmac-sha256", "secret": "c2VjcmV0IG9mIDE2IG9jdA==",
+            "scope": "POOL", "resource_id": pool["id"]});
+        assert_eq!(admin.json(Method::POST, "/v2/tsigkeys", Some(&key)).await?.0, 201);
+        for name in ["113.0.203.in-addr.arpa.", "18.198.in-addr.arpa.", "100.51.198.in-addr.arpa."] {
+            let zone = json!({"name": name, "email": "a@example.org", "attributes": {"pool_id": pool["id"]}});
+            assert_eq!(admin.json(Method::POST, "/v2/zones", Some(&zone)).await?.0, 202);
+        }
+        world.advance(Duration::from_secs(1)).await;
+        admin.create_zone("113.0.203.in-addr.arpa.").await?;
+        let default = json!(PoolId::DEFAULT.to_string());
+        // The /24 is in both pools; only a /16 is in the other pool; the /24 is only in the other pool.
+        for (number, address, wanted) in
+            [(1, "203.0.113.9", &default), (2, "198.18.1.9", &default), (3, "198.51.100.9", &pool["id"])]
+        {
+            let made = one.set(&ip("R1", number, address), "www.example.org.").await.unwrap();
+            assert_eq!(admin.zone(&made.zone_id.to_string()).await?.rest["pool_id"], *wanted, "{address}");
+        }
+        Ok(())
     });
 }

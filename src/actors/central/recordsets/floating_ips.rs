@@ -9,7 +9,7 @@
 //!   Neutron's, are replaced.
 
 use std::cmp::Ordering;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -21,13 +21,15 @@ use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::zone_access::writable;
+use crate::actors::central::zones::admission::{self, Privileges};
 use crate::actors::central::zones::creation::{self, NewZone};
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{ProjectId, ZoneId};
+use crate::domain::ids::{PoolId, ProjectId, ZoneId};
+use crate::domain::pool::scheduler::Filter;
 use crate::domain::tenancy::quota::QuotaRules;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::floating_ip::{FloatingIp, Ptr};
@@ -267,7 +269,8 @@ impl CentralService {
         let usual = ip.address.zone_name().map_err(|error| name_fault(&error))?;
         let managed_project = &self.config.managed_resource_tenant_id;
         let enclosing = enclosing_zones(tx, &name).await?;
-        let Some(zone) = closest_zone(&enclosing, managed_project) else { return Ok(None) };
+        let pool = self.pool_of_new_zones(tx).await?;
+        let Some(zone) = closest_zone(&enclosing, &usual, pool, managed_project) else { return Ok(None) };
         // A wider zone that cannot take the record must not keep it from being set.
         if usual.is_below(&zone.name) && (zone.kind != ZoneKind::Primary || zone.progress.is_deleting()) {
             return Ok(None);
@@ -287,6 +290,18 @@ impl CentralService {
             Ordering::Less if !is_open => Err(refusals::illegal_child().into()),
             Ordering::Greater if !is_open => Err(refusals::illegal_parent().into()),
             _ => Ok(Some(zone.id)),
+        }
+    }
+
+    /// Returns the pool in which a reverse zone would be created, or `None` if the scheduler has no certain choice.
+    async fn pool_of_new_zones(&self, tx: &mut dyn Tx) -> Result<Option<PoolId>, CentralError> {
+        let mut limits = self.limits();
+        limits.scheduler =
+            limits.scheduler.iter().copied().filter(|filter| *filter != Filter::Random).collect();
+        match admission::pool_for(tx, &limits, Privileges::default(), &BTreeMap::new()).await {
+            Ok(pool) => Ok(Some(pool.id)),
+            Err(CentralError::Refused(_)) => Ok(None),
+            Err(error) => Err(error),
         }
     }
 
@@ -321,7 +336,7 @@ impl CentralService {
             default_ttl: self.config.default_ttl,
             timers: self.timers(),
             limits,
-            privileges: crate::actors::central::zones::admission::Privileges::default(),
+            privileges: Privileges::default(),
             now,
             request: CreateZone {
                 name,
@@ -408,11 +423,19 @@ async fn enclosing_zones(tx: &mut dyn Tx, name: &Name) -> Result<Vec<Zone>, Cent
     Ok(enclosing)
 }
 
-/// Picks from zones that are sorted closest first. Among those of the same name, it prefers the service's own to the oldest.
-fn closest_zone<'z>(zones: &'z [Zone], project: &ProjectId) -> Option<&'z Zone> {
-    let first = zones.first()?;
-    let own = zones.iter().find(|zone| zone.name == first.name && zone.project_id.as_ref() == Some(project));
-    Some(own.unwrap_or(first))
+/// Picks the closest zone of one pool from zones that are sorted closest first, then oldest first. That pool is `pool`,
+/// unless the zone named `usual` exists only in others: then the service's own zone of that name decides, or the oldest.
+fn closest_zone<'z>(
+    zones: &'z [Zone],
+    usual: &Name,
+    pool: Option<PoolId>,
+    project: &ProjectId,
+) -> Option<&'z Zone> {
+    let named = zones.iter().filter(|zone| zone.name == *usual);
+    let best =
+        named.min_by_key(|zone| (Some(zone.pool_id) != pool, zone.project_id.as_ref() != Some(project)));
+    let pool = best.map(|zone| zone.pool_id).or(pool);
+    zones.iter().find(|zone| pool.is_none_or(|pool| zone.pool_id == pool))
 }
 
 fn ptr_name(ip: &FloatingIp) -> Result<Name, Fault> {
