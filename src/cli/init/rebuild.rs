@@ -16,16 +16,6 @@ use super::name_server::LocalAddresses;
 use super::{Init, database, edit, prompt};
 use crate::cli::{archive, run_in_system, warn};
 
-/// Forgets the replaced definitions of each pool whose definition in force came from the server's own pool file. They
-/// guard against the stale files of other hosts, and a rebuilt server has none. Under another host name, they would
-/// keep its file from going back to an earlier definition, such as an earlier address.
-const FORGET_REPLACED_POOLS: &str = "DELETE FROM pool_definitions WHERE place < \
-    (SELECT CASE WHEN latest.host <> '' THEN latest.place END FROM pool_definitions latest \
-    WHERE latest.pool = pool_definitions.pool ORDER BY latest.place DESC LIMIT 1)";
-/// Keeps the lost host's services from showing as DOWN for days. The rows stay, because the time of their last
-/// heartbeat sets the gap in the serials and is compared with that of a running original.
-const STOP_LOST_SERVICES: &str = "UPDATE service_statuses SET status = 'STOPPED'";
-
 /// Creates the files. Returns the text for the operator.
 pub(super) fn run(init: &Init, backup: &Path) -> anyhow::Result<String> {
     let (own, mut others) =
@@ -123,8 +113,6 @@ fn restored(
         }
     };
     run_in_system(async { Ok(restore(&config, backup, options, &print).await?) })?;
-    rusqlite::Connection::open(&draft)?
-        .execute_batch(&[FORGET_REPLACED_POOLS, STOP_LOST_SERVICES].join(";"))?;
     let name = format!("admin-{:08x}", rand::random::<u32>());
     database::with_token(&draft, &name, "admin", token)
 }

@@ -16,6 +16,7 @@ use crate::domain::dns::serial::Serial;
 use crate::domain::dnssec::newer_copy::breaks_validation;
 use crate::domain::ids::ZoneId;
 use crate::store::contents::{Contents, StoredZone};
+use crate::store::repo::admin::deployment;
 use crate::store::sqlite_file::Unused;
 use crate::store::{backup_sqlite, key_check};
 
@@ -102,6 +103,7 @@ pub fn restore<'a>(
             print("the backup can be restored; nothing was changed");
             return Ok(());
         }
+        copy.store.transact(|tx| Box::pin(deployment::forget_hosts(tx))).await?;
         // The private copy is backed up once more. That gives a single file which is durable and marked as a backup,
         // whatever schema version the original had.
         let ready = copy.folder.path().join("ready.db");

@@ -176,7 +176,17 @@ async fn server_rebuilt_under_another_host_name_goes_back_to_an_earlier_address(
 
     lose_and_rebuild(&host, server);
     host.run(0, "pool change-address 192.0.2.9 192.0.2.5", "");
-    let server = host.start();
+    let mut server = host.start();
+    serves(&server, "192.0.2.5").await;
+
+    // The archive has the other address, and services of the lost host.
+    server.kill();
+    host.run(0, "db restore archive.db", "");
+    let sql = "SELECT COUNT(*) FROM service_statuses WHERE status <> 'STOPPED'";
+    let database = rusqlite::Connection::open(host.path("data/ordain.db")).unwrap();
+    assert_eq!(database.query_row(sql, [], |row| row.get::<_, i64>(0)).unwrap(), 0);
+    drop(database);
+    server.start_again();
     serves(&server, "192.0.2.5").await;
 }
 

@@ -29,6 +29,20 @@ pub(crate) async fn detach(tx: &mut dyn Tx) -> Result<(), StoreError> {
     ensure_id(tx).await
 }
 
+/// Prepares a backup for the one server that will use it, whose host name may differ from that in the backup.
+pub(crate) async fn forget_hosts(tx: &mut dyn Tx) -> Result<(), StoreError> {
+    // Replaced definitions guard against the stale pool files of other hosts, and this server has no others. They would
+    // keep its file from going back to an earlier definition, such as an earlier address. They stay if the definition
+    // in force did not come from a configured file, because the configured one is then the stale one.
+    let sql = "DELETE FROM pool_definitions WHERE place < \
+               (SELECT CASE WHEN latest.host <> '' THEN latest.place END FROM pool_definitions latest \
+               WHERE latest.pool = pool_definitions.pool ORDER BY latest.place DESC LIMIT 1)";
+    tx.run(sql, args![]).await?;
+    // The backup's services would show as running, and then as DOWN for days. The rows stay, because the time of their
+    // last heartbeat sets the gap in the serials and is compared with that of a running original.
+    tx.run("UPDATE service_statuses SET status = 'STOPPED'", args![]).await.map(drop)
+}
+
 /// Returns the database's id and the time of its latest heartbeat, if it has them.
 pub(crate) async fn beacon(tx: &mut dyn Tx) -> Result<(Option<String>, Option<Timestamp>), StoreError> {
     tx.expect_one();
