@@ -1,7 +1,7 @@
 //! `ordain pool add-server`: adds a secondary server to the pool of the first one.
 //!
 //! Invariants: no file changes unless the new server answers and accepts its token. Running the command again with
-//! the same code changes nothing more, and completes a run that was interrupted.
+//! the same code changes no file, and completes a run that was interrupted. No zone is deleted from the new server.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -9,10 +9,14 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Args;
+use ordain::actors::central::pools::recheck;
+use ordain::clock::Clock;
 use ordain::config::Config;
-use ordain::deployment::open_store;
+use ordain::deployment::verify::Verifier;
+use ordain::deployment::{Dependencies, open_store};
 use ordain::dns::client::{PollAnswer, SocketExchange, poll_serial};
 use ordain::domain::dns::host_port::HostPort;
+use ordain::domain::pool::Pool;
 use ordain::domain::zone::status::Status;
 use ordain::domain::zone::{Zone, ZoneKind};
 use ordain::remote::http::{HttpClient, HttpRequest, Token};
@@ -28,6 +32,7 @@ use crate::cli::{print_stdout, read, run_in_system};
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const PAGE_SIZE: u32 = 500;
+const NOT_APPLIED: &str = "the service has not applied the pool file";
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct AddServer {
@@ -74,7 +79,12 @@ impl AddServer {
             "{} holds another certificate; pass --replace if its server is gone",
             certificate.display()
         );
-        run_in_system(probe(&server, &code)).context("nothing was changed")?;
+        let mut has_copies = false;
+        run_in_system(async {
+            has_copies = probe(&server, &code).await?;
+            Ok(())
+        })
+        .context("nothing was changed")?;
 
         // In this order, the files are usable after each step.
         files::write_like(&certificate, &code.certificate, &pool_file)?;
@@ -86,18 +96,44 @@ impl AddServer {
         }
         // After an interrupted run, the service may have an older configuration than the file.
         let needs_restart = new_config.is_some() || new_pools.is_none();
+        let (host, dns) = (server.host(), host_port(code.dns));
+        let mut problems = 0;
         if config_file == Path::new(PACKAGE_CONFIG) {
             systemd::run(&[if needs_restart { "restart" } else { "reload-or-restart" }])?;
             crate::cli::database_name::print(&config.database.url);
-            run_in_system(await_zones(&config, &server, code.dns, Duration::from_secs(self.timeout.into())))?;
+            run_in_system(async {
+                let (store, limit) = (open_store(&config).await?, Duration::from_secs(self.timeout.into()));
+                await_zones(&store, &config, &server, &dns, has_copies, limit).await?;
+                if has_copies {
+                    problems = report_unknown_zones(store, &config).await?;
+                }
+                Ok(())
+            })?;
+        } else if has_copies {
+            run_in_system(async {
+                let store = open_store(&config).await?;
+                if new_pools.is_some() || !renew_copies(&store, &config, &server, &dns).await? {
+                    return print_stdout(format_args!(
+                        "{host} already has zones, which may be outdated. Restart this server, and then run this \
+                         command again to replace them.\n"
+                    ));
+                }
+                problems = report_unknown_zones(store, &config).await?;
+                Ok(())
+            })?;
         } else {
-            print_stdout(format_args!("Restart this server. {} then gets every zone.\n", server.host()))?;
+            print_stdout(format_args!("Restart this server. {host} then gets every zone.\n"))?;
         }
         print_stdout(format_args!(
             "At the registrar, add this name server:\n{}",
             summary::registrar_line(&server)
         ))?;
-        own_records::expect_current(&config_file, &pool_file)
+        own_records::expect_current(&config_file, &pool_file)?;
+        ensure!(
+            problems == 0,
+            "{host} is in the pool, but may give wrong answers until the problems above are solved"
+        );
+        Ok(())
     }
 }
 
@@ -112,14 +148,15 @@ fn expect_own_address(primary: SocketAddr, pool_text: &str) -> anyhow::Result<()
     Ok(())
 }
 
-/// Checks that the new server's API accepts the token, and that its name server answers.
-async fn probe(server: &NameServer, code: &JoinCode) -> anyhow::Result<()> {
+/// Checks that the new server's API accepts the token, and that its name server answers. Returns true if the server
+/// already has copies of zones.
+async fn probe(server: &NameServer, code: &JoinCode) -> anyhow::Result<bool> {
     let (host, api) = (server.host(), code.api);
     let certificate = tempfile::NamedTempFile::new()?;
     std::fs::write(&certificate, &code.certificate)?;
     let token = Token::new(&code.token).context("the join code has an invalid token")?;
     let request = HttpRequest {
-        url: format!("https://{api}/v2/zones?limit=1"),
+        url: format!("https://{api}/v2/zones?type=SECONDARY&limit=1"),
         headers: vec![token.header()],
         ..HttpRequest::default()
     };
@@ -132,24 +169,64 @@ async fn probe(server: &NameServer, code: &JoinCode) -> anyhow::Result<()> {
         "the API of {host} answers the join code's token with {}",
         response.status
     );
+    let list: serde_json::Value = serde_json::from_slice(&response.body)
+        .with_context(|| format!("the API of {host} does not answer with a list of zones"))?;
     let dns = host_port(code.dns);
     match poll_serial(&SocketExchange::default(), &dns, &server.name, false, PROBE_TIMEOUT).await {
         PollAnswer::NoAnswer(error) => {
             bail!("{host} does not answer DNS at {dns}; open that port for UDP and TCP: {error}")
         }
-        _ => Ok(()),
+        _ => Ok(list.pointer("/zones/0").is_some()),
     }
 }
 
-async fn await_zones(
+/// Has every zone transferred whole, because an old copy may have other records under the same serial. Returns false,
+/// and does nothing, until the pool has the server: only then do the new serials pass those of its copies.
+async fn renew_copies(
+    store: &Store,
     config: &Config,
     server: &NameServer,
-    dns: SocketAddr,
+    dns: &HostPort,
+) -> anyhow::Result<bool> {
+    let Some(pool) = store.read(|tx| Box::pin(pool_with(tx, config, dns))).await? else { return Ok(false) };
+    recheck::retransfer(store, pool.id, Clock::system().now()).await?;
+    print_stdout(format_args!("{} already has zones, so every zone is transferred again.\n", server.host()))?;
+    Ok(true)
+}
+
+/// Prints the zones that the pool's servers have and the database lacks. Such a zone hides names of its parent. Returns
+/// the number of problems.
+async fn report_unknown_zones(store: Store, config: &Config) -> anyhow::Result<u64> {
+    let pool = config.central.default_pool_id;
+    let verifier = Verifier::new(store, config, Dependencies::real(), pool).await?;
+    let verifier = verifier.with_context(|| format!("there is no pool {pool}"))?;
+    let print = |line: &str| drop(print_stdout(format_args!("{line}\n")));
+    let problems = verifier.find_unknown_zones(false, &print).await?;
+    if problems > 0 {
+        print(
+            "Import the zones that you still need. `ordain pool verify --remove-unknown` removes the others.",
+        );
+    }
+    Ok(problems)
+}
+
+async fn await_zones(
+    store: &Store,
+    config: &Config,
+    server: &NameServer,
+    dns: &HostPort,
+    mut has_old_copies: bool,
     limit: Duration,
 ) -> anyhow::Result<()> {
-    let (store, deadline, host) = (open_store(config).await?, Instant::now() + limit, server.host());
+    let (deadline, host) = (Instant::now() + limit, server.host());
     loop {
-        match served_zones(&store, config, &host_port(dns)).await? {
+        has_old_copies = has_old_copies && !renew_copies(store, config, server, dns).await?;
+        let served = if has_old_copies {
+            Err(String::from(NOT_APPLIED))
+        } else {
+            served_zones(store, config, dns).await?
+        };
+        match served {
             Ok(1) => return print_stdout(format_args!("{host} serves the zone.\n")),
             Ok(count) => return print_stdout(format_args!("{host} serves all {count} zones.\n")),
             Err(reason) if Instant::now() >= deadline => bail!(
@@ -168,7 +245,7 @@ async fn served_zones(
     server: &HostPort,
 ) -> anyhow::Result<Result<usize, String>> {
     let Some(zones) = store.read(|tx| Box::pin(zones_of_pool(tx, config, server))).await? else {
-        return Ok(Err(String::from("the service has not applied the pool file")));
+        return Ok(Err(String::from(NOT_APPLIED)));
     };
     let exchange = SocketExchange::default();
     for zone in &zones {
@@ -183,17 +260,19 @@ async fn served_zones(
     Ok(Ok(zones.len()))
 }
 
+/// Returns the default pool if it has the server.
+async fn pool_with(tx: &mut dyn Tx, config: &Config, server: &HostPort) -> Result<Option<Pool>, StoreError> {
+    let pool = pools::get(tx, config.central.default_pool_id).await?;
+    Ok(pool.filter(|pool| pool.targets.iter().any(|target| target.notify_at() == *server)))
+}
+
 /// Returns `None` until the pool has the server, and its zones have the pool's NS set.
 async fn zones_of_pool(
     tx: &mut dyn Tx,
     config: &Config,
     server: &HostPort,
 ) -> Result<Option<Vec<Zone>>, StoreError> {
-    let pool = pools::get(tx, config.central.default_pool_id).await?;
-    let Some(pool) = pool.filter(|pool| pool.targets.iter().any(|target| target.notify_at() == *server))
-    else {
-        return Ok(None);
-    };
+    let Some(pool) = pool_with(tx, config, server).await? else { return Ok(None) };
     if pool_work::is_unfinished(tx, pool.id, pool.version).await? {
         return Ok(None);
     }

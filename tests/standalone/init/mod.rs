@@ -1,5 +1,6 @@
 //! `ordain init` and `ordain pool add-server`, in temporary folders. `tests/package.sh` covers the package's paths.
 
+mod joins;
 mod second_day;
 
 use std::io::Write as _;

@@ -1,0 +1,53 @@
+//! What `ordain pool add-server` does about the zones on the joining server.
+
+use hickory_proto::rr::RecordType;
+
+use super::{Host, ask};
+use crate::support::server::Server;
+use crate::support::wait::until_async;
+
+fn start_second(first: &Host) -> (Host, Server) {
+    let second = Host::new();
+    second.init(0, &format!("--ns ns2.example.org=127.0.0.1 --secondary-of {}", first.dns));
+    let server = second.start();
+    (second, server)
+}
+
+#[tokio::test]
+async fn old_copies_are_replaced_and_unknown_zones_are_named() {
+    let first = Host::new();
+    let set_up = |address: &str| {
+        first.init(0, "--ns ns1.example.org=127.0.0.1");
+        let server = first.start();
+        let head = "$ORIGIN example.org.\n@ 300 SOA ns1 admin 2024010101 3600 600 86400 300\n";
+        std::fs::write(first.path("example.org.zone"), format!("{head}www 300 A {address}\n")).unwrap();
+        first.as_admin("zone import example.org.zone --wait");
+        server
+    };
+    let mut ns1 = set_up("192.0.2.1");
+    let (second, ns2) = start_second(&first);
+    let code = second.read("etc/join-code");
+    let serves = async |address: &str| {
+        until_async(address, async || ask(&ns2, "www.example.org.", RecordType::A).await == [address]).await;
+    };
+    assert!(!first.run(0, "pool add-server", &code).contains("already has zones"));
+    ns1.kill();
+    ns1.start_again();
+    first.as_admin("zone create lost.example.org --wait");
+    serves("192.0.2.1").await;
+
+    // The first server is set up anew, from a file with other records and the same serial.
+    ns1.kill();
+    drop(ns1);
+    ["etc", "data"].into_iter().for_each(|folder| std::fs::remove_dir_all(first.path(folder)).unwrap());
+    let mut ns1 = set_up("192.0.2.2");
+    assert!(first.run(0, "pool add-server", &code).contains("run this command again"));
+    ns1.kill();
+    ns1.start_again();
+    let text = first.run(1, "pool add-server", &code);
+    for part in ["transferred again", "has lost.example.org., which the database lacks", "--remove-unknown"] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+    serves("192.0.2.2").await;
+    assert!(!ask(&ns2, "lost.example.org.", RecordType::SOA).await.is_empty());
+}
