@@ -3,12 +3,15 @@
 //! Invariants: no file changes unless the new server answers and accepts its token. Running the command again with
 //! the same code changes no file, and completes a run that was interrupted. No zone is deleted from the new server.
 
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Args;
+use hyper::{Method, StatusCode};
 use ordain::actors::central::pools::recheck;
 use ordain::clock::Clock;
 use ordain::config::Config;
@@ -16,6 +19,8 @@ use ordain::deployment::verify::Verifier;
 use ordain::deployment::{Dependencies, open_store};
 use ordain::dns::client::{PollAnswer, SocketExchange, poll_serial};
 use ordain::domain::dns::host_port::HostPort;
+use ordain::domain::dns::name::Name;
+use ordain::domain::ids::PoolId;
 use ordain::domain::pool::Pool;
 use ordain::domain::zone::status::Status;
 use ordain::domain::zone::{Zone, ZoneKind};
@@ -27,7 +32,7 @@ use tokio::time::{Instant, sleep};
 use super::join_code::JoinCode;
 use super::name_server::{LocalAddresses, NameServer};
 use super::{PACKAGE_CONFIG, absolute, edit, files, own_records, prompt, remove, summary, systemd};
-use crate::cli::{print_stdout, read, run_in_system};
+use crate::cli::{print_stdout, read, run_in_system, warn};
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -85,6 +90,9 @@ impl AddServer {
             Ok(())
         })
         .context("nothing was changed")?;
+        if new_pools.is_some() {
+            run_in_system(create_children(&config, &server, &code)).context("no file was changed")?;
+        }
 
         // In this order, the files are usable after each step.
         files::write_like(&certificate, &code.certificate, &pool_file)?;
@@ -148,19 +156,24 @@ fn expect_own_address(primary: SocketAddr, pool_text: &str) -> anyhow::Result<()
     Ok(())
 }
 
+fn api_client(code: &JoinCode) -> anyhow::Result<(HttpClient, Token)> {
+    let certificate = tempfile::NamedTempFile::new()?;
+    std::fs::write(&certificate, &code.certificate)?;
+    let token = Token::new(&code.token).context("the join code has an invalid token")?;
+    Ok((HttpClient::new(Some(certificate.path()), PROBE_TIMEOUT)?, token))
+}
+
 /// Checks that the new server's API accepts the token, and that its name server answers. Returns true if the server
 /// already has copies of zones.
 async fn probe(server: &NameServer, code: &JoinCode) -> anyhow::Result<bool> {
     let (host, api) = (server.host(), code.api);
-    let certificate = tempfile::NamedTempFile::new()?;
-    std::fs::write(&certificate, &code.certificate)?;
-    let token = Token::new(&code.token).context("the join code has an invalid token")?;
+    let (client, token) = api_client(code)?;
     let request = HttpRequest {
         url: format!("https://{api}/v2/zones?type=SECONDARY&limit=1"),
         headers: vec![token.header()],
         ..HttpRequest::default()
     };
-    let response = HttpClient::new(Some(certificate.path()), PROBE_TIMEOUT)?.send(request).await;
+    let response = client.send(request).await;
     let response = response.with_context(|| {
         format!("cannot reach the API of {host} at {api}; start it, and open that TCP port")
     })?;
@@ -178,6 +191,45 @@ async fn probe(server: &NameServer, code: &JoinCode) -> anyhow::Result<bool> {
         }
         _ => Ok(list.pointer("/zones/0").is_some()),
     }
+}
+
+/// Creates the zones that have a hosted parent on the new server, before the pool adds the others in any order. A
+/// server that has only the parent denies the child's names, and resolvers cache that. A zone that awaits its transfer
+/// gives SERVFAIL, so they ask another server.
+async fn create_children(config: &Config, server: &NameServer, code: &JoinCode) -> anyhow::Result<()> {
+    let (host, pool) = (server.host(), config.central.default_pool_id);
+    let stored = async {
+        let store = open_store(config).await?;
+        anyhow::Ok(store.read(|tx| Box::pin(live_zones(tx, pool))).await?)
+    };
+    let zones = stored.await.unwrap_or_else(|error| {
+        warn(format_args!("{host} may get zones before their child zones, which were not read: {error:#}"));
+        Vec::new()
+    });
+    let hosted: BTreeSet<String> = zones.iter().map(|zone| zone.name.key()).collect();
+    let mut children: Vec<&Name> = zones.iter().map(|zone| &zone.name).collect();
+    children.retain(|name| {
+        std::iter::successors(name.parent(), Name::parent).any(|above| hosted.contains(&above.key()))
+    });
+    children.sort_by_key(|name| Reverse(name.label_count()));
+
+    let ((client, token), master) = (api_client(code)?, host_port(code.primary).to_string());
+    for name in children {
+        let body = serde_json::json!({ "name": name.as_str(), "type": "SECONDARY", "masters": [&master] });
+        let request = HttpRequest {
+            method: Method::POST,
+            url: format!("https://{}/v2/zones", code.api),
+            headers: vec![token.header()],
+            body: Some(body.to_string().into()),
+        };
+        let response = client.send(request).await;
+        let status = response.with_context(|| format!("failed to create {name} on {host}"))?.status;
+        // A conflict means that the server has the zone. After any other refusal, the pool tries again and reports why.
+        if !status.is_success() && status != StatusCode::CONFLICT {
+            warn(format_args!("{host} answers the creation of {name} with {status}"));
+        }
+    }
+    Ok(())
 }
 
 /// Has every zone transferred whole, because an old copy may have other records under the same serial. Returns false,
@@ -276,10 +328,15 @@ async fn zones_of_pool(
     if pool_work::is_unfinished(tx, pool.id, pool.version).await? {
         return Ok(None);
     }
+    live_zones(tx, pool.id).await.map(Some)
+}
+
+/// The zones that a pool's servers must serve.
+async fn live_zones(tx: &mut dyn Tx, pool: PoolId) -> Result<Vec<Zone>, StoreError> {
     let (mut found, mut after) = (Vec::new(), None);
     loop {
-        let ids = zones::in_pool(tx, pool.id, after, PAGE_SIZE).await?;
-        let Some(last) = ids.last() else { return Ok(Some(found)) };
+        let ids = zones::in_pool(tx, pool, after, PAGE_SIZE).await?;
+        let Some(last) = ids.last() else { return Ok(found) };
         after = Some(*last);
         let page = zones::get_all(tx, &ids).await?.into_iter();
         found.extend(page.filter(|zone| zone.kind != ZoneKind::Catalog && !zone.progress.is_deleting()));
