@@ -7,11 +7,12 @@
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, IsTerminal as _, Write as _};
-use std::os::unix::fs::DirBuilderExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
+use nix::unistd::{Gid, Uid, geteuid, setgid, setgroups, setuid};
 use ordain::clock::Clock;
 use ordain::config::DatabaseUrl;
 use ordain::deployment::backups::record_backup;
@@ -73,6 +74,7 @@ impl Backup {
             expect_complete(archive)?;
             return Ok(String::from("standard output"));
         }
+        become_owner(database, &self.file).context("cannot act as the owner of the database")?;
         let (mut file, mut prefix) = (self.file.clone(), String::new());
         if self.keep.is_some() || self.file.is_dir() {
             prefix = name_prefix(database)?;
@@ -92,6 +94,24 @@ impl Backup {
         }
         Ok(std::path::absolute(&file)?.display().to_string())
     }
+}
+
+/// If root backs up into the service's data directory, the process goes on as the service's user, whose own backups
+/// could not use a folder of root's. Unlike a later change of the owner, this gains that user nothing from a planted link.
+fn become_owner(database: &Path, target: &Path) -> io::Result<()> {
+    let (database, target) = (std::path::absolute(database)?, std::path::absolute(target)?);
+    let folder = database.parent().unwrap_or(&database);
+    let Ok(inside) = target.strip_prefix(folder) else { return Ok(()) };
+    let (Ok(owner), Ok(file)) = (folder.metadata(), database.metadata()) else { return Ok(()) };
+    // A folder or a link that root has put there stays for root's use.
+    let entry = inside.iter().next().and_then(|name| folder.join(name).symlink_metadata().ok());
+    let is_services = file.uid() == owner.uid() && entry.is_none_or(|entry| entry.uid() == owner.uid());
+    if geteuid().is_root() && owner.uid() != 0 && is_services {
+        setgroups(&[])?;
+        setgid(Gid::from_raw(owner.gid()))?;
+        setuid(Uid::from_raw(owner.uid()))?;
+    }
+    Ok(())
 }
 
 fn snapshot(database: &Path, file: &Path, archive: Option<&Archive>) -> io::Result<()> {

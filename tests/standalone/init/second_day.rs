@@ -1,6 +1,6 @@
 //! Scheduled backups, archives, and the loss of a server.
 
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::process::Command;
 
 use hickory_proto::rr::RecordType;
@@ -74,6 +74,29 @@ fn rotation_deletes_only_its_own_backups_and_only_after_a_success() {
     std::fs::remove_dir_all(host.path("data")).unwrap();
     host.run(1, "db backup kept --keep 1", "");
     assert_eq!(own(), after);
+}
+
+#[test]
+fn backup_by_root_in_the_data_directory_belongs_to_the_service() {
+    const SERVICE: u32 = 65534;
+    let host = Host::new();
+    if host.path("").metadata().unwrap().uid() != 0 {
+        return;
+    }
+    std::fs::set_permissions(host.path(""), std::fs::Permissions::from_mode(0o755)).unwrap();
+    std::fs::create_dir(host.path("data")).unwrap();
+    std::os::unix::fs::chown(host.path("data"), Some(SERVICE), Some(SERVICE)).unwrap();
+    host.init(0, "--ns ns1.example.org=127.0.0.1");
+    for (folder, owner) in [("data/backups", SERVICE), ("outside", 0)] {
+        host.run(0, &format!("db backup {folder} --keep 2 --archive"), "");
+        for name in [folder.to_owned(), format!("{folder}/{}", names(&host, folder)[0])] {
+            assert_eq!(host.path(&name).metadata().unwrap().uid(), owner, "{name}");
+        }
+    }
+    std::os::unix::fs::symlink(host.path("outside"), host.path("data/planted")).unwrap();
+    std::os::unix::fs::lchown(host.path("data/planted"), Some(SERVICE), Some(SERVICE)).unwrap();
+    host.run(1, "db backup data/planted --keep 2", "");
+    assert_eq!(names(&host, "outside").len(), 1);
 }
 
 #[test]
