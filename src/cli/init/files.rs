@@ -6,7 +6,9 @@
 
 use std::fs::{self, DirBuilder, Permissions};
 use std::io::Write as _;
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, fchown};
+use std::os::unix::fs::{
+    DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown,
+};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
@@ -132,7 +134,11 @@ fn create_dir(folder: &Path, mode: u32, created: &mut Vec<PathBuf>) -> anyhow::R
     let made = DirBuilder::new().mode(mode).create(folder);
     made.with_context(|| format!("failed to create the directory {}", folder.display()))?;
     created.push(folder.to_owned());
-    Ok(())
+    // The umask may have taken away the service's access. A link that has replaced the directory is not followed.
+    let flags = nix::libc::O_DIRECTORY | nix::libc::O_NOFOLLOW;
+    let opened = fs::File::options().read(true).custom_flags(flags).open(folder);
+    let set = opened.and_then(|opened| opened.set_permissions(Permissions::from_mode(mode)));
+    set.with_context(|| format!("failed to set the mode of {}", folder.display()))
 }
 
 fn sync_folder_of(path: &Path) -> anyhow::Result<()> {

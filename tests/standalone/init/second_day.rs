@@ -100,6 +100,14 @@ fn backup_by_root_in_the_data_directory_belongs_to_the_service() {
 }
 
 #[test]
+fn new_folders_have_their_modes_whatever_the_umask() {
+    let host = Host::new();
+    let line = format!("umask 077; \"$PROGRAM\" {} --ns ns1.example.org=127.0.0.1", host.init_arguments());
+    host.execute(0, Command::new("sh").args(["-c", &line]).env("PROGRAM", program()), "");
+    assert_eq!((mode(&host, "etc"), mode(&host, "data")), (0o755, 0o700));
+}
+
+#[test]
 fn standard_output_gets_only_the_backup() {
     let (host, _server) = first_server();
     let shell = |code, line: &str| {
