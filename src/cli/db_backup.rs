@@ -97,7 +97,7 @@ impl Backup {
 }
 
 /// If root backs up into the service's data directory, the process goes on as the service's user, whose own backups
-/// could not use a folder of root's. Unlike a later change of the owner, this gains that user nothing from a planted link.
+/// could not use a folder of root's. A link that this user has planted is then followed without root's rights.
 fn become_owner(database: &Path, target: &Path) -> io::Result<()> {
     let (database, target) = (std::path::absolute(database)?, std::path::absolute(target)?);
     let folder = database.parent().unwrap_or(&database);
