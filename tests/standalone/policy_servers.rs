@@ -258,3 +258,16 @@ fn recordset_policy_target_describes_zone_for_owner_and_guest() {
     assert_eq!(ask("unrelated", "GET", &path, None)["type"], "zone_not_found");
     assert!(judge.asked().is_empty());
 }
+
+#[test]
+fn import_obeys_the_rule_for_creating_its_zone() {
+    let (folder, at) = (tempfile::tempdir().unwrap(), Judge::start().at);
+    let server = serve(folder.path(), &format!("create_zone: 'http://{at}/%(zone_name)s'\n"), "");
+    let file = |name: &str| format!("$ORIGIN {name}\n$TTL 300\n@ SOA ns1 admin 7 3600 600 86400 300\n");
+    server.import(&file("yes.example."));
+    let id = server.post("/v2/zones/tasks/imports", json!({"zonefile": file("no.example.")})).is(202).id();
+    let task = server.until(&format!("/v2/zones/tasks/imports/{id}"), |_, task| task["status"] != "PENDING");
+    assert_eq!(task["status"], "ERROR", "{task}");
+    assert_eq!(task["message"], "The policy rule create_zone does not allow you to create no.example.");
+    assert_eq!(server.read("/v2/zones")["zones"].as_array().unwrap().len(), 1);
+}

@@ -23,7 +23,9 @@ use crate::actors::central::zones::admission::{self, Admitted, Privileges};
 use crate::actors::central::zones::creation::{self, Imported, NewZone};
 use crate::actors::central::zones::imported;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::identity::Identity;
+use crate::domain::auth::identity::{Identity, TokenScope};
+use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::{Decision, Target};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::soa;
@@ -70,6 +72,9 @@ pub(crate) fn zone_of(task: TaskId) -> ZoneId {
 pub(crate) struct ImportOrder {
     pub(crate) request: CreateImport,
     pub(crate) caller: Identity,
+    /// The scope of the caller's token, which is not serialized with `caller`.
+    #[serde(default)]
+    pub(crate) scope: TokenScope,
     pub(crate) privileges: Privileges,
     /// The zone's name, if the request gives it.
     #[serde(default)]
@@ -111,11 +116,13 @@ impl CentralService {
         let ImportOrder {
             request: CreateImport { zonefile, attributes },
             caller,
+            scope,
             privileges,
             name,
             parts,
             signing,
         } = order;
+        let caller = Identity { scope, ..caller };
         let project = caller.project.clone().ok_or_else(refusals::missing_project)?;
         let bytes =
             if parts == 0 { zonefile.into_bytes() } else { self.uploaded(held.task.id, parts).await? };
@@ -131,6 +138,7 @@ impl CentralService {
             report.errors.add(line, message);
             refused()
         })?;
+        self.allow_imported_zone(&caller, apex.name()).await?;
         let mut request = CreateZone {
             name: apex.name().clone(),
             kind: ZoneKind::Primary,
@@ -204,6 +212,22 @@ impl CentralService {
         self.write_batches(held, &new, &admitted, file, max_bytes).await?;
         new.now = self.clock.now();
         self.complete_import(held, &new, caller, report).await
+    }
+
+    /// Fails unless the rule `create_zone` allows the zone. A job is no message handler, so it asks a policy server
+    /// itself. If that fails, the job is resumed later.
+    async fn allow_imported_zone(&self, caller: &Identity, name: &Name) -> Result<(), Fault> {
+        let target = Target { zone_name: Some(name.as_str()), ..Target::owned_by(caller.project.as_ref()) };
+        match self.policy.decide_rule(Rule::CreateZone, caller, &target).await {
+            Ok(Decision::Allowed) => Ok(()),
+            Ok(Decision::Forbidden) => Err(refusals::forbidden()
+                .with_message(format!("The policy rule create_zone does not allow you to create {name}"))),
+            Ok(Decision::WrongScope) => Err(refusals::wrong_scope()),
+            Err(error) => {
+                tracing::warn!(%error, "policy server query failed");
+                Err(refusals::policy_unavailable())
+            }
+        }
     }
 
     /// Checks the zone itself, and returns the rules for its file. A refusal is a value, so that the file's errors can

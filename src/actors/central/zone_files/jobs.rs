@@ -163,7 +163,7 @@ impl CentralService {
             None => None,
         };
         let (caller, privileges) = ((*cx.caller).clone(), self.privileges(cx)?);
-        let order = ImportOrder { request, caller, privileges, name, parts, signing };
+        let order = ImportOrder { request, caller, scope: cx.caller.scope, privileges, name, parts, signing };
         let body = serde_json::to_string(&order).map_err(|error| {
             Fault::internal("unknown", format!("failed to encode the import job: {error}"))
         })?;
