@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use crate::actors::central::api::Central;
-use crate::actors::central::remote_policy::{ask, question};
+use crate::actors::central::remote_policy::{ask, questions};
 use crate::actors::central::{CentralDependencies, CentralService, Emitter};
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
@@ -74,8 +74,8 @@ where
             let copy = self.0.policy.asks_others().then(|| message.clone());
             let outcome = self.0.handle(cx, message).await;
             let (Some(copy), Err(fault)) = (copy, &outcome) else { return outcome };
-            let Some(question) = question(fault) else { return outcome };
-            ask(&self.0, cx, question).await?;
+            let Some(pending) = questions(fault) else { return outcome };
+            ask(&self.0, cx, pending).await?;
             message = copy;
         }
     }

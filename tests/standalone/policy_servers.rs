@@ -271,3 +271,31 @@ fn import_obeys_the_rule_for_creating_its_zone() {
     assert_eq!(task["message"], "The policy rule create_zone does not allow you to create no.example.");
     assert_eq!(server.read("/v2/zones")["zones"].as_array().unwrap().len(), 1);
 }
+
+#[test]
+fn rules_for_creating_see_the_new_name_in_lower_case() {
+    let (folder, at) = (tempfile::tempdir().unwrap(), Judge::start().at);
+    let rules = format!(
+        "create_zone: 'http://{at}/%(zone_name)s'\ncreate_recordset: 'http://{at}/%(recordset_name)s'\n"
+    );
+    let server = serve(folder.path(), &rules, "");
+    create(&server, "NO.example.", "p1", &[]).refused(403, "forbidden");
+    let zone = create(&server, "yes.example.", "p1", &[]).is(202).id();
+    let post = |path: &str, body: Value| {
+        server.api().acting_as("p1", "member,reader").post(&format!("/v2/zones/{zone}/{path}"), body)
+    };
+    let set =
+        |host: &str| json!({"name": format!("{host}.yes.example."), "type": "A", "records": ["192.0.2.1"]});
+    post("recordsets", set("NO")).refused(403, "forbidden");
+    post("recordsets", set("yes")).is(202);
+    let changes = |hosts: [&str; 2]| {
+        let changes = hosts.map(|host| {
+            let mut change = set(host);
+            change["op"] = json!("create");
+            change
+        });
+        json!({ "changes": changes })
+    };
+    post("changesets", changes(["yes1", "No"])).is(403);
+    post("changesets", changes(["yes1", "yes2"])).is(202);
+}

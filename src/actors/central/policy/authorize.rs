@@ -7,6 +7,7 @@ use super::remote;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::auth::policy::{Decision, Target};
+use crate::domain::dns::name::Name;
 use crate::domain::ids::ProjectId;
 use crate::domain::page::Scope;
 use crate::domain::zone::Zone;
@@ -74,6 +75,13 @@ impl CentralService {
     /// Like [`Self::is_allowed`], for a zone.
     pub(crate) fn is_allowed_zone(&self, cx: &Cx, rule: Rule, zone: &Zone) -> Result<bool, Fault> {
         self.is_allowed(cx, rule, &zone_target(cx, zone, &zone.id.to_string()))
+    }
+
+    /// Fails unless the caller may create a recordset of this name in `zone`.
+    pub(crate) fn allow_new_recordset(&self, cx: &Cx, zone: &Zone, name: Option<&Name>) -> Result<(), Fault> {
+        let id = zone.id.to_string();
+        let target = Target { recordset_name: name.map(Name::as_str), ..zone_target(cx, zone, &id) };
+        self.allow(cx, Rule::CreateRecordset, &target)
     }
 
     /// Like [`Self::allow`], for a recordset in `zone`.

@@ -3,9 +3,11 @@
 //! A handler that needs a remote decision fails with an internal fault and changes nothing. [`with_remote_policy`] queries
 //! the server and reruns the handler, which then finds the decision. The fault never reaches the client.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Question;
@@ -13,6 +15,8 @@ use crate::transport::{Cx, Fault, FaultCode, Handling, Payload, Run};
 
 /// Kind of the fault that carries a policy query to [`with_remote_policy`].
 const PENDING_QUERY: &str = "policy_question";
+/// How many queries of one request run at a time.
+const CONCURRENT_QUERIES: usize = 8;
 
 /// Builds the fault that requests a remote decision.
 pub(crate) fn pending_query(question: &Question) -> Fault {
@@ -20,15 +24,19 @@ pub(crate) fn pending_query(question: &Question) -> Fault {
     Fault::new(FaultCode::Internal, PENDING_QUERY).with_message(json)
 }
 
-/// Whether `fault` requests a remote decision.
-pub(crate) fn is_pending_query(fault: &Fault) -> bool {
-    fault.kind == PENDING_QUERY
+/// Combines the queries among `faults` into one fault, with one query on each line. A change set can have a query for
+/// each of its items, and would otherwise run once for each.
+pub(crate) fn combine_queries<'a>(faults: impl Iterator<Item = &'a Fault>) -> Option<Fault> {
+    let pending = faults.filter(|fault| fault.kind == PENDING_QUERY);
+    let queries: BTreeSet<&str> = pending.filter_map(|fault| fault.message.as_deref()).collect();
+    let lines: Vec<&str> = queries.into_iter().collect();
+    (!lines.is_empty()).then(|| Fault::new(FaultCode::Internal, PENDING_QUERY).with_message(lines.join("\n")))
 }
 
-/// The remote decision that `fault` requests, if it requests one.
-pub(crate) fn question(fault: &Fault) -> Option<Question> {
-    let json = fault.message.as_deref().filter(|_| fault.kind == PENDING_QUERY)?;
-    serde_json::from_str(json).ok()
+/// The remote decisions that `fault` requests, if it requests any.
+pub(crate) fn questions(fault: &Fault) -> Option<Vec<Question>> {
+    let lines = fault.message.as_deref().filter(|_| fault.kind == PENDING_QUERY)?;
+    lines.split('\n').map(|json| serde_json::from_str(json).ok()).collect()
 }
 
 /// Runs a handler of central, and again after each remote policy query that it needs. It wraps the type-erased routes,
@@ -47,24 +55,26 @@ pub(crate) fn with_remote_policy(
         loop {
             let copy = body.duplicate();
             let outcome = run(Arc::clone(&central), cx.clone(), body).await;
-            let pending = outcome.as_ref().err().and_then(question);
-            let Some((copy, question)) = copy.zip(pending) else { return outcome };
-            // Each iteration resolves one more query, as long as earlier decisions have not expired.
-            ask(&central, &cx, question).await?;
+            let pending = outcome.as_ref().err().and_then(questions);
+            let Some((copy, pending)) = copy.zip(pending) else { return outcome };
+            // Each iteration resolves more queries, as long as earlier decisions have not expired.
+            ask(&central, &cx, pending).await?;
             body = copy;
         }
     })
 }
 
-/// Queries the policy server, whose decision is then cached. Boxed, so that it is compiled once.
+/// Queries the policy server, whose decisions are then cached. Boxed, so that it is compiled once.
 #[inline(never)]
 pub(crate) fn ask<'a>(
     central: &'a CentralService,
     cx: &'a Cx,
-    question: Question,
+    pending: Vec<Question>,
 ) -> BoxFuture<'a, Result<(), Fault>> {
     Box::pin(async move {
-        match tokio::time::timeout(cx.remaining(), central.policy.ask(question)).await {
+        let queries = stream::iter(pending).map(|question: Question| central.policy.ask(question));
+        let answered = queries.buffer_unordered(CONCURRENT_QUERIES).try_collect::<()>();
+        match tokio::time::timeout(cx.remaining(), answered).await {
             Ok(Ok(())) if !cx.is_expired() => return Ok(()),
             Ok(Err(error)) => tracing::warn!(%error, "policy server query failed"),
             Ok(Ok(())) | Err(_) => {}

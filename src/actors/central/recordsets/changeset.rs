@@ -233,8 +233,8 @@ fn released<'a>(changeset: &Changeset<'a>) -> Vec<&'a Recordset> {
 
 /// Combines the errors into one fault. It names the items of a rollback by name and type, and others by their index.
 fn combine_errors(breaches: Vec<Breach>, items: &[Item], source: Source) -> Option<Fault> {
-    if let Some((_, open)) = breaches.iter().find(|(_, fault)| remote::is_pending_query(fault)) {
-        return Some(open.clone());
+    if let Some(pending) = remote::combine_queries(breaches.iter().map(|(_, fault)| fault)) {
+        return Some(pending);
     }
     let mut errors: Vec<_> =
         breaches.into_iter().map(|(at, fault)| (at.and_then(|at| items.get(at)), fault)).collect();

@@ -164,7 +164,8 @@ impl Handle<GetQuotas> for CentralService {
 impl CentralService {
     /// Runs the checks of a new zone that need no transaction, and fills in its defaults.
     pub(crate) async fn prepare_zone(&self, cx: &Cx, m: CreateZone) -> Result<NewZone, Fault> {
-        self.allow(cx, Rule::CreateZone, &Target::owned_by(cx.caller.project.as_ref()))?;
+        let own = Target::owned_by(cx.caller.project.as_ref());
+        self.allow(cx, Rule::CreateZone, &Target { zone_name: Some(m.name.as_str()), ..own })?;
         if m.kind == ZoneKind::Catalog {
             return Err(refusals::catalog_is_read_only());
         }

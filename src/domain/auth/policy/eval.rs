@@ -1,7 +1,7 @@
 //! Evaluates a compiled rule for a caller and a target.
 //!
-//! Invariants: evaluation short-circuits from left to right and allocates only for remote checks, joined values and
-//! the users of API tokens. It terminates because references are resolved and checked for cycles at load time.
+//! Invariants: evaluation short-circuits from left to right and allocates only for remote checks, joined values,
+//! names and the users of API tokens. It terminates because references are resolved and checked for cycles at load time.
 
 use std::borrow::Cow;
 
@@ -34,6 +34,9 @@ impl Policy {
             Check::Never => false,
             Check::Unclear => return Ok(None),
             Check::Role(role) => value(role, caller, target).is_some_and(|role| caller.has_role(&role)),
+            Check::Equal(Subject::Literal(text), Value::Attribute(attribute)) if attribute.is_name() => {
+                attribute.of(target).is_some_and(|name| name.eq_ignore_ascii_case(text))
+            }
             Check::Equal(subject, expected) => {
                 return Ok(equals(subject, caller, value(expected, caller, target).as_deref()));
             }
@@ -90,7 +93,7 @@ fn value<'a>(given: &'a Value, caller: &Identity, target: &Target<'a>) -> Option
     match given {
         Value::Literal(text) => Some(text.into()),
         Value::Attribute(Attribute::AllTenants) => Some(bool_literal(caller.flags.all_projects).into()),
-        Value::Attribute(attribute) => attribute.of(target).map(Cow::Borrowed),
+        Value::Attribute(attribute) => attribute.normalized(target),
         Value::Joined(parts) => {
             parts.iter().map(|part| value(part, caller, target)).collect::<Option<String>>().map(Cow::Owned)
         }

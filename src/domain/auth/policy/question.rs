@@ -42,11 +42,11 @@ struct Facts<'a> {
     project_id: Option<&'a str>,
     tenant_id: Option<&'a str>,
     zone_id: Option<&'a str>,
-    zone_name: Option<&'a str>,
+    zone_name: Option<Cow<'a, str>>,
     zone_type: Option<&'a str>,
     zone_shared: bool,
     recordset_id: Option<&'a str>,
-    recordset_name: Option<&'a str>,
+    recordset_name: Option<Cow<'a, str>>,
     recordset_project_id: Option<&'a str>,
     target_project_id: Option<&'a str>,
     target_tenant_id: Option<&'a str>,
@@ -97,18 +97,19 @@ impl Template {
             Part::Text(text) => Cow::Owned(text.clone()),
             Part::Attribute(Attribute::AllTenants) => Cow::Borrowed(bool_literal(caller.flags.all_projects)),
             Part::Attribute(attribute) => {
-                Cow::Owned(url::encode(attribute.of(target).unwrap_or("None")).to_string())
+                let value = attribute.normalized(target);
+                Cow::Owned(url::encode(value.as_deref().unwrap_or("None")).to_string())
             }
         };
         let facts = Facts {
             project_id: target.project_id,
             tenant_id: target.project_id,
             zone_id: target.zone_id,
-            zone_name: target.zone_name,
+            zone_name: Attribute::ZoneName.normalized(target),
             zone_type: target.zone_type,
             zone_shared: target.zone_shared,
             recordset_id: target.recordset_id,
-            recordset_name: target.recordset_name,
+            recordset_name: Attribute::RecordsetName.normalized(target),
             recordset_project_id: target.recordset_project_id,
             target_project_id: target.target_project_id,
             target_tenant_id: target.target_project_id,

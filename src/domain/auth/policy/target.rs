@@ -2,6 +2,8 @@
 //!
 //! Invariants: a target borrows its data and is built without allocating; an unset attribute equals only `None`.
 
+use std::borrow::Cow;
+
 use crate::domain::ids::ProjectId;
 
 /// The object of a policy check.
@@ -106,6 +108,17 @@ impl Attribute {
             Self::ResourceId => target.resource_id,
             Self::AllTenants => None,
         }
+    }
+
+    /// Whether the attribute is a domain name.
+    pub(super) const fn is_name(self) -> bool {
+        matches!(self, Self::ZoneName | Self::RecordsetName)
+    }
+
+    /// The value that rules and policy servers see. Names are in lower case, because the caller chooses their case.
+    pub(super) fn normalized<'a>(self, target: &Target<'a>) -> Option<Cow<'a, str>> {
+        let text = self.of(target)?;
+        Some(if self.is_name() { Cow::Owned(text.to_ascii_lowercase()) } else { Cow::Borrowed(text) })
     }
 }
 

@@ -170,6 +170,15 @@ fn load_rejects_unknown_references_and_cycles() {
 }
 
 #[test]
+fn names_are_compared_without_regard_to_case() {
+    let target =
+        Target { zone_name: Some("CORP.org."), recordset_name: Some("www.corp.org."), ..Target::default() };
+    let holds = |text: &str| allows(text, &caller("p1", &["member"]), &target);
+    assert!(holds("'corp.org.':%(zone_name)s") && holds("'WWW.corp.org.':%(recordset_name)s"));
+    assert!(!holds("'other.org.':%(zone_name)s"));
+}
+
+#[test]
 fn custom_helper_rules_can_be_referenced() {
     let policy =
         Policy::with_overrides([("dns_team", "role:dns"), ("create_zone", "rule:dns_team")]).unwrap();

@@ -24,7 +24,8 @@ pub(super) fn token_rules(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fa
 
 pub(super) fn precondition(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
     if write.is_second_creation {
-        judge.central.allow_zone(judge.request.cx, Rule::CreateRecordset, judge.zone)?;
+        let name = write.before.as_ref().map(|set| &set.name);
+        judge.central.allow_new_recordset(judge.request.cx, judge.zone, name)?;
     }
     write.unmet.clone().map_or(Ok(()), Err)
 }
@@ -46,7 +47,7 @@ pub(super) fn writable_zone(judge: &Judge<'_>, _: &Write<'_>) -> Result<(), Faul
 pub(super) fn policy(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
     let (central, cx, zone) = (judge.central, judge.request.cx, judge.zone);
     match write.sides() {
-        (None, _) => central.allow_zone(cx, Rule::CreateRecordset, zone),
+        (None, new) => central.allow_new_recordset(cx, zone, new.map(|set| &set.name)),
         (Some(old), Some(_)) => central.allow_recordset(cx, Rule::UpdateRecordset, zone, old),
         (Some(old), None) => central.allow_recordset(cx, Rule::DeleteRecordset, zone, old),
     }
