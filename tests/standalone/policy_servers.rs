@@ -299,3 +299,17 @@ fn rules_for_creating_see_the_new_name_in_lower_case() {
     post("changesets", changes(["yes1", "No"])).is(403);
     post("changesets", changes(["yes1", "yes2"])).is(202);
 }
+
+#[test]
+fn rules_see_the_abandoned_zone_and_the_id_of_a_tld() {
+    let folder = tempfile::tempdir().unwrap();
+    let rules = "abandon_zone: \"not 'a.example.':%(zone_name)s\"\nget_tld: 'not None:%(tld_id)s'\n";
+    let server = serve(folder.path(), rules, "");
+    let admin = server.api().acting_as("p1", "admin,member,reader");
+    for (name, status) in [("a.example.", 403), ("b.example.", 204)] {
+        let zone = create(&server, name, "p1", &[]).is(202).id();
+        admin.post_empty(&format!("/v2/zones/{zone}/tasks/abandon")).is(status);
+    }
+    let tld = admin.post("/v2/tlds", json!({"name": "example"})).is(201).id();
+    admin.get(&format!("/v2/tlds/{tld}")).is(200);
+}

@@ -41,7 +41,7 @@ impl Handle<CreateBlacklist> for CentralService {
 
 impl Handle<GetBlacklist> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetBlacklist) -> Result<Blacklist, Fault> {
-        self.allow(cx, Rule::GetBlacklist, &Target::default())?;
+        self.allow_resource(cx, Rule::GetBlacklist, &m.id.to_string())?;
         let found = self
             .store
             .read(|tx| Box::pin(async move { Ok::<_, CentralError>(blacklists::get(tx, m.id).await?) }))
@@ -64,7 +64,7 @@ impl Handle<FindBlacklists> for CentralService {
 
 impl Handle<UpdateBlacklist> for CentralService {
     async fn handle(&self, cx: &Cx, m: UpdateBlacklist) -> Result<Blacklist, Fault> {
-        self.allow(cx, Rule::UpdateBlacklist, &Target::default())?;
+        self.allow_resource(cx, Rule::UpdateBlacklist, &m.id.to_string())?;
         let now = self.clock.now();
         self.once::<UpdateBlacklist, _, _>(cx, |tx| {
             Box::pin(async {
@@ -85,7 +85,7 @@ impl Handle<UpdateBlacklist> for CentralService {
 
 impl Handle<DeleteBlacklist> for CentralService {
     async fn handle(&self, cx: &Cx, m: DeleteBlacklist) -> Result<(), Fault> {
-        self.allow(cx, Rule::DeleteBlacklist, &Target::default())?;
+        self.allow_resource(cx, Rule::DeleteBlacklist, &m.id.to_string())?;
         let now = self.clock.now();
         self.once::<DeleteBlacklist, _, _>(cx, |tx| {
             Box::pin(async {

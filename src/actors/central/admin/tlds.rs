@@ -39,7 +39,7 @@ impl Handle<CreateTld> for CentralService {
 
 impl Handle<GetTld> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetTld) -> Result<Tld, Fault> {
-        self.allow(cx, Rule::GetTld, &Target::default())?;
+        self.allow_resource(cx, Rule::GetTld, &m.id.to_string())?;
         let found = self
             .store
             .read(|tx| Box::pin(async move { Ok::<_, CentralError>(tlds::get(tx, m.id).await?) }))
@@ -60,7 +60,7 @@ impl Handle<FindTlds> for CentralService {
 
 impl Handle<UpdateTld> for CentralService {
     async fn handle(&self, cx: &Cx, m: UpdateTld) -> Result<Tld, Fault> {
-        self.allow(cx, Rule::UpdateTld, &Target::default())?;
+        self.allow_resource(cx, Rule::UpdateTld, &m.id.to_string())?;
         let now = self.clock.now();
         self.once::<UpdateTld, _, _>(cx, |tx| {
             Box::pin(async {
@@ -81,7 +81,7 @@ impl Handle<UpdateTld> for CentralService {
 
 impl Handle<DeleteTld> for CentralService {
     async fn handle(&self, cx: &Cx, m: DeleteTld) -> Result<(), Fault> {
-        self.allow(cx, Rule::DeleteTld, &Target::default())?;
+        self.allow_resource(cx, Rule::DeleteTld, &m.id.to_string())?;
         let now = self.clock.now();
         self.once::<DeleteTld, _, _>(cx, |tx| {
             Box::pin(async {

@@ -49,7 +49,7 @@ impl Handle<CreateTsigKey> for CentralService {
 
 impl Handle<GetTsigKey> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetTsigKey) -> Result<TsigKey, Fault> {
-        self.allow(cx, Rule::GetTsigkey, &Target::default())?;
+        self.allow_resource(cx, Rule::GetTsigkey, &m.id.to_string())?;
         self.tsig_key(m.id).await
     }
 }
@@ -71,7 +71,7 @@ impl Handle<FindTsigKeys> for CentralService {
 
 impl Handle<UpdateTsigKey> for CentralService {
     async fn handle(&self, cx: &Cx, m: UpdateTsigKey) -> Result<TsigKey, Fault> {
-        self.allow(cx, Rule::UpdateTsigkey, &Target::default())?;
+        self.allow_resource(cx, Rule::UpdateTsigkey, &m.id.to_string())?;
         let now = self.clock.now();
         self.once::<UpdateTsigKey, _, _>(cx, |tx| {
             Box::pin(async {
@@ -101,7 +101,7 @@ impl Handle<UpdateTsigKey> for CentralService {
 
 impl Handle<DeleteTsigKey> for CentralService {
     async fn handle(&self, cx: &Cx, m: DeleteTsigKey) -> Result<(), Fault> {
-        self.allow(cx, Rule::DeleteTsigkey, &Target::default())?;
+        self.allow_resource(cx, Rule::DeleteTsigkey, &m.id.to_string())?;
         let now = self.clock.now();
         self.once::<DeleteTsigKey, _, _>(cx, |tx| {
             Box::pin(async {

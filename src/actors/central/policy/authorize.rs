@@ -66,6 +66,11 @@ impl CentralService {
         self.policy.judge_rule(rule, &cx.caller, target).map_err(|question| remote::pending_query(&question))
     }
 
+    /// Like [`Self::allow`], for a resource that admins manage.
+    pub(crate) fn allow_resource(&self, cx: &Cx, rule: Rule, id: &str) -> Result<(), Fault> {
+        self.allow(cx, rule, &Target { resource_id: Some(id), ..Target::default() })
+    }
+
     /// Like [`Self::allow`], for a zone.
     pub(crate) fn allow_zone(&self, cx: &Cx, rule: Rule, zone: &Zone) -> Result<(), Fault> {
         let id = zone.id.to_string();

@@ -37,6 +37,8 @@ impl Handle<AbandonZone> for CentralService {
                 if zone.kind == ZoneKind::Catalog {
                     return Err(refusals::catalog_is_read_only().into());
                 }
+                // The first check keeps 403 ahead of 404. This one knows the zone's name and owner.
+                self.allow_zone(cx, Rule::AbandonZone, &zone)?;
                 writes::check_deletable(tx, &zone, cx.caller.flags).await?;
                 let deleting = zone.progress.deleting();
                 let mut gone = Zone { progress: deleting, ..zone };
