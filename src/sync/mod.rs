@@ -4,6 +4,7 @@ pub(crate) mod backoff;
 pub(crate) mod batcher;
 pub(crate) mod bounded;
 pub(crate) mod gather;
+pub(crate) mod host_lookups;
 pub(crate) mod keyed_semaphore;
 pub(crate) mod spawn;
 pub(crate) mod token_buckets;

@@ -72,6 +72,7 @@ use crate::domain::ids::{ProjectId, ZoneId};
 use crate::remote::policy::PolicyEnforcer;
 use crate::store::Store;
 use crate::sync::batcher::Batcher;
+use crate::sync::host_lookups::HostLookups;
 use crate::sync::keyed_semaphore::KeyedSemaphore;
 use crate::transport::{Cx, Routes, ServiceRef};
 
@@ -83,6 +84,7 @@ pub struct CentralService {
     pub(crate) policy: PolicyEnforcer,
     config: Arc<CentralConfig>,
     masters: Arc<MastersConfig>,
+    host_lookups: Arc<HostLookups<Option<ProjectId>>>,
     dnssec: Arc<DnssecConfig>,
     alias: Arc<AliasConfig>,
     zones: Arc<ZonesConfig>,
@@ -143,6 +145,7 @@ impl CentralService {
             policy,
             config: Arc::new(settings.central.clone()),
             masters: Arc::new(settings.masters.clone()),
+            host_lookups: Arc::default(),
             dnssec: Arc::new(settings.dnssec.clone()),
             alias: Arc::new(settings.alias.clone()),
             zones: Arc::new(settings.zones.clone()),

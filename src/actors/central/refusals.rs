@@ -312,6 +312,11 @@ pub(super) fn master_not_allowed(master: &HostPort) -> Fault {
     Fault::invalid("master_not_allowed", message)
 }
 
+pub(super) fn too_many_host_lookups() -> Fault {
+    Fault::new(FaultCode::Other(429), "too_many_requests")
+        .with_message("Too many host names of masters are being looked up; retry later or use IP addresses")
+}
+
 pub(super) fn zone_is_shared() -> Fault {
     Fault::invalid(
         "zone_is_shared",

@@ -25,11 +25,12 @@ use crate::dns::wire::{QName, Rcode};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
+use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::{refreshes, zones};
 use crate::store::{Store, StoreError};
 use crate::sync::backoff::{Backoff, jitter};
+use crate::sync::host_lookups::HostLookups;
 use crate::sync::spawn::spawn_boxed;
 use crate::sync::turns::{Turn, Turns};
 use crate::transport::{Cx, Fault, ServiceRef};
@@ -37,9 +38,8 @@ use crate::transport::{Cx, Fault, ServiceRef};
 /// Concurrent database reads: for one sender, and in all.
 const READS_PER_SENDER: usize = 2;
 const MAX_READS: usize = 3;
-/// Concurrent lookups of the host names of a zone's masters: for one zone, and in all.
+/// NOTIFYs for one zone that concurrently look up the host names of its masters.
 const LOOKUPS_PER_ZONE: usize = 2;
-const MAX_LOOKUPS: usize = 64;
 /// Applies to database reads, to resolving a master's host name, and to the wait for that.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_DEBOUNCED_ZONES: usize = 100_000;
@@ -59,6 +59,7 @@ pub(super) struct NotifyHandler {
     window: Duration,
     debounced: DebounceMap,
     turns: Turns,
+    host_lookups: HostLookups<Option<ProjectId>>,
 }
 
 impl NotifyHandler {
@@ -68,7 +69,15 @@ impl NotifyHandler {
         worker: ServiceRef<Worker>,
         window: Duration,
     ) -> Self {
-        Self { store, zone_table, worker, window, debounced: DebounceMap::default(), turns: Turns::default() }
+        Self {
+            store,
+            zone_table,
+            worker,
+            window,
+            debounced: DebounceMap::default(),
+            turns: Turns::default(),
+            host_lookups: HostLookups::default(),
+        }
     }
 
     /// Handles a NOTIFY with an optional serial hint, and returns the response code.
@@ -117,20 +126,15 @@ impl NotifyHandler {
         [self.turns.take(("sender", from), READS_PER_SENDER).await, self.turns.take("read", MAX_READS).await]
     }
 
-    /// Finds the zone's master with this address. Fails if too many host names are being looked up.
+    /// Finds the zone's master with this address. Fails if too many NOTIFYs for the zone wait for lookups.
     async fn master_of(&self, zone: &Zone, address: IpAddr) -> Result<Option<HostPort>, Elapsed> {
-        let turns = async {
-            [
-                self.turns.take(("zone", zone.id), LOOKUPS_PER_ZONE).await,
-                self.turns.take("lookup", MAX_LOOKUPS).await,
-            ]
-        };
+        let turn = self.turns.take(("zone", zone.id), LOOKUPS_PER_ZONE);
         let is_literal = |master: &HostPort| master.host.parse::<IpAddr>().is_ok();
-        let _turns = match zone.masters.iter().all(is_literal) {
+        let _turn = match zone.masters.iter().all(is_literal) {
             true => None,
-            false => Some(timeout(LOOKUP_TIMEOUT, turns).await?),
+            false => Some(timeout(LOOKUP_TIMEOUT, turn).await?),
         };
-        Ok(master_at(&zone.masters, address).await)
+        Ok(master_at(&self.host_lookups, zone, address).await)
     }
 
     /// Returns true if the zone needs a refresh regardless of the serial: it has expired or a transfer is forced.
@@ -206,7 +210,12 @@ async fn forward(worker: &ServiceRef<Worker>, request: RefreshZone) -> Result<()
 }
 
 /// Finds the master with this IP address. The port is ignored, because servers send from another one.
-async fn master_at(masters: &[HostPort], address: IpAddr) -> Option<HostPort> {
+async fn master_at(
+    lookups: &HostLookups<Option<ProjectId>>,
+    zone: &Zone,
+    address: IpAddr,
+) -> Option<HostPort> {
+    let masters = &zone.masters;
     let literal =
         |master: &&HostPort| master.host.parse().is_ok_and(|host: IpAddr| host.to_canonical() == address);
     if let Some(master) = masters.iter().find(literal) {
@@ -216,9 +225,8 @@ async fn master_at(masters: &[HostPort], address: IpAddr) -> Option<HostPort> {
     let named = masters.iter().filter(|master| master.host.parse::<IpAddr>().is_err());
     let mut looked_up: FuturesUnordered<_> = named
         .map(|master| async move {
-            let found = tokio::net::lookup_host((master.host.as_str(), master.port));
-            let mut found = timeout(LOOKUP_TIMEOUT, found).await.ok()?.ok()?;
-            found.any(|at| at.ip().to_canonical() == address).then(|| master.clone())
+            let found = lookups.addresses(&zone.project_id, &master.host, LOOKUP_TIMEOUT).await.ok()?;
+            found.iter().any(|at| at.to_canonical() == address).then(|| master.clone())
         })
         .collect();
     while let Some(master) = looked_up.next().await {
@@ -232,15 +240,40 @@ async fn master_at(masters: &[HostPort], address: IpAddr) -> Option<HostPort> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::store::suite::fixtures;
+
+    fn master(host: &str) -> HostPort {
+        HostPort::new(host, 53)
+    }
+
+    fn zone_of(project: &str) -> Zone {
+        let masters = ["dead.test", "192.0.2.1", "live.test"].map(master).to_vec();
+        Zone { masters, project_id: Some(ProjectId::new(project)), ..fixtures::zone("example.org.") }
+    }
 
     #[tokio::test]
     async fn master_is_matched_by_name_despite_unresolvable_ones() {
-        let master = |host: &str| HostPort { host: host.to_owned(), port: 53 };
-        let masters = ["nobody.invalid", "192.0.2.1", "localhost"].map(master);
+        let (lookups, _silence) = HostLookups::fake();
         for (address, known) in
-            [("127.0.0.1", Some("localhost")), ("192.0.2.1", Some("192.0.2.1")), ("192.0.2.2", None)]
+            [("192.0.2.7", Some("live.test")), ("192.0.2.1", Some("192.0.2.1")), ("192.0.2.2", None)]
         {
-            assert_eq!(master_at(&masters, address.parse().unwrap()).await, known.map(master));
+            assert_eq!(master_at(&lookups, &zone_of("a"), address.parse().unwrap()).await, known.map(master));
+        }
+    }
+
+    #[tokio::test]
+    async fn dead_names_fail_only_the_named_masters_of_their_project() {
+        let (lookups, _silence) = HostLookups::<Option<ProjectId>>::fake();
+        lookups.exhaust(&Some(ProjectId::new("a"))).await;
+        for (project, address, known) in [
+            ("a", "192.0.2.7", None),
+            ("a", "192.0.2.1", Some("192.0.2.1")),
+            ("b", "192.0.2.7", Some("live.test")),
+        ] {
+            assert_eq!(
+                master_at(&lookups, &zone_of(project), address.parse().unwrap()).await,
+                known.map(master)
+            );
         }
     }
 }

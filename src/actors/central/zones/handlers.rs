@@ -170,7 +170,7 @@ impl CentralService {
             return Err(refusals::catalog_is_read_only());
         }
         let project = cx.caller.project.clone().ok_or_else(refusals::missing_project)?;
-        self.check_masters(&m.masters).await?;
+        self.check_masters(cx, &m.masters).await?;
         let now = self.clock.now();
         Ok(NewZone {
             id: ZoneId::made_at(now),

@@ -5,20 +5,20 @@
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use tokio::net::lookup_host;
-use tokio::time::timeout;
 
 use crate::actors::central::api::zones::XfrZone;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::zone_access::lock_visible;
 use crate::actors::central::{CentralService, refusals, wakeups};
 use crate::actors::worker::api::RefreshZone;
+use crate::config::MastersConfig;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::host_port::HostPort;
-use crate::domain::ids::ZoneId;
+use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::zone::{Zone, ZoneChanges, ZoneKind};
 use crate::store::repo::refreshes;
 use crate::store::{StoreError, Tx};
+use crate::sync::host_lookups::{HostLookupError, HostLookups};
 use crate::transport::{Cx, Fault, Handle};
 
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -48,20 +48,12 @@ impl Handle<XfrZone> for CentralService {
 impl CentralService {
     /// Refuses a master without an address in `allow_masters`. A name that does not resolve now passes, because workers
     /// check again whenever they connect.
-    pub(crate) async fn check_masters(&self, masters: &[HostPort]) -> Result<(), Fault> {
+    pub(crate) async fn check_masters(&self, cx: &Cx, masters: &[HostPort]) -> Result<(), Fault> {
         if self.masters.allow_masters.is_none() {
             return Ok(());
         }
-        try_join_all(masters.iter().map(|master| self.check_master(master))).await.map(drop)
-    }
-
-    async fn check_master(&self, master: &HostPort) -> Result<(), Fault> {
-        let found = timeout(RESOLVE_TIMEOUT, lookup_host((master.host.as_str(), master.port))).await;
-        let Ok(Ok(mut addresses)) = found else { return Ok(()) };
-        match addresses.any(|address| self.masters.allows(address.ip())) {
-            true => Ok(()),
-            false => Err(refusals::master_not_allowed(master)),
-        }
+        let checks = masters.iter().map(|master| check_master(&self.host_lookups, &self.masters, cx, master));
+        try_join_all(checks).await.map(drop)
     }
 
     /// Like [`Self::check_masters`], for those that an update adds, so that a client can send a zone back unchanged.
@@ -75,7 +67,7 @@ impl CentralService {
         let zone = self.visible_zone(cx, id).await?;
         self.allow_zone(cx, Rule::UpdateZone, &zone)?;
         let added: Vec<_> = masters.iter().filter(|master| !zone.masters.contains(master)).cloned().collect();
-        self.check_masters(&added).await
+        self.check_masters(cx, &added).await
     }
 
     /// Schedules the first transfer of a new zone if it is a secondary.
@@ -116,5 +108,48 @@ impl CentralService {
         if let Err(fault) = self.worker.cast(&cx, RefreshZone { zone, from: None }).await {
             tracing::info!(%zone, %fault, "failed to wake a worker; the producer will trigger the zone refresh");
         }
+    }
+}
+
+async fn check_master(
+    lookups: &HostLookups<Option<ProjectId>>,
+    config: &MastersConfig,
+    cx: &Cx,
+    master: &HostPort,
+) -> Result<(), Fault> {
+    match lookups.addresses(&cx.caller.project, &master.host, RESOLVE_TIMEOUT).await {
+        Ok(addresses) if addresses.iter().any(|address| config.allows(*address)) => Ok(()),
+        Ok(_) => Err(refusals::master_not_allowed(master)),
+        Err(HostLookupError::Busy) => Err(refusals::too_many_host_lookups()),
+        Err(HostLookupError::TimedOut | HostLookupError::Failed(_)) => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::domain::auth::identity::Identity;
+
+    #[tokio::test]
+    async fn name_that_gets_no_lookup_is_refused() {
+        let (lookups, _silence) = HostLookups::<Option<ProjectId>>::fake();
+        let config = MastersConfig { allow_masters: Some(Vec::new()), ..MastersConfig::default() };
+        let of = |project: &str| {
+            Cx::new(
+                Identity { project: Some(ProjectId::new(project)), ..Identity::system() },
+                RESOLVE_TIMEOUT,
+            )
+        };
+        let (live, dead) = (HostPort::new("live.test", 53), HostPort::new("dead.test", 53));
+        lookups.exhaust(&Some(ProjectId::new("a"))).await;
+        assert_eq!(
+            check_master(&lookups, &config, &of("a"), &live).await,
+            Err(refusals::too_many_host_lookups())
+        );
+        assert_eq!(
+            check_master(&lookups, &config, &of("b"), &live).await,
+            Err(refusals::master_not_allowed(&live))
+        );
+        assert_eq!(check_master(&lookups, &config, &of("b"), &dead).await, Ok(()));
     }
 }

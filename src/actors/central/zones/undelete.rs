@@ -52,7 +52,7 @@ impl Handle<UndeleteZone> for CentralService {
         let seen = &seen.await?;
         self.allow_zone(cx, Rule::UndeleteZone, seen)?;
         // This resolves names, so it runs outside the transaction.
-        self.check_masters(&seen.masters).await?;
+        self.check_masters(cx, &seen.masters).await?;
         let Created { zone, touched } =
             self.once::<UndeleteZone, _, _>(cx, |tx| Box::pin(self.undelete_in(tx, cx, seen))).await?;
         for id in touched {

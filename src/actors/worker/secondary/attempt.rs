@@ -20,7 +20,7 @@ use crate::actors::worker::context::WorkerContext;
 use crate::actors::worker::schedule_zone;
 use crate::dns::client::Delta;
 use crate::domain::dns::host_port::HostPort;
-use crate::domain::ids::ZoneId;
+use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::transport::{Cx, Fault};
 
@@ -32,6 +32,7 @@ const RPC_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) async fn attempt(
     core: &Arc<WorkerContext>,
     id: ZoneId,
+    project: Option<&ProjectId>,
     hint: Option<HostPort>,
 ) -> Result<(), Fault> {
     let Some(job) = core.ctx.central.call(BeginRefresh(id)).await? else { return Ok(()) };
@@ -39,7 +40,7 @@ pub(super) async fn attempt(
     let min_interval = config.min_interval;
     let mut is_newer = true;
     let outcome = loop {
-        let receiving = receive(core, id, &job, hint.as_ref(), incremental);
+        let receiving = receive(core, id, project, &job, hint.as_ref(), incremental);
         let received = holding(core, id, &mut held, receiving).await?;
         if let Some(instruments) = core.telemetry.metrics.instruments() {
             instruments.refresh(received.outcome());

@@ -1,32 +1,44 @@
 //! Decides at which addresses a zone's masters are reached, and whether over TLS.
 //!
-//! Invariant: under `allow_masters`, requests go only to addresses that were checked, never to a name resolved again.
+//! Invariant: requests go only to addresses that were checked, never to a name that the DNS client would resolve again
+//! and without a limit.
 
 use std::io;
 use std::time::Duration;
 
-use tokio::time::timeout;
-
-use crate::config::MastersConfig;
+use crate::config::{MastersConfig, Settings};
 use crate::dns::client::TlsClient;
 use crate::domain::dns::host_port::HostPort;
+use crate::domain::ids::ProjectId;
+use crate::sync::host_lookups::HostLookups;
+
+/// Addresses of one master that are tried. Each can take a timeout, and the tenant chooses how many there are.
+const MAX_ADDRESSES: usize = 16;
 
 #[derive(Debug)]
 pub(crate) struct MasterAccess {
     config: MastersConfig,
     tls: TlsClient,
+    lookups: HostLookups<Option<ProjectId>>,
+    has_fake_masters: bool,
 }
 
 impl MasterAccess {
     /// Fails if `tls_ca_file` is unusable.
-    pub(crate) fn new(config: &MastersConfig) -> io::Result<Self> {
+    pub(crate) fn new(settings: &Settings) -> io::Result<Self> {
+        let config = &settings.masters;
         let trusting = |file: &std::path::Path| {
             let named =
                 |error| io::Error::other(format!("worker.xfr.tls_ca_file {}: {error}", file.display()));
             TlsClient::trusting(file).map_err(named)
         };
         let tls = config.tls_ca_file.as_deref().map(trusting).transpose()?.unwrap_or_default();
-        Ok(Self { config: config.clone(), tls })
+        Ok(Self {
+            config: config.clone(),
+            tls,
+            lookups: HostLookups::default(),
+            has_fake_masters: settings.has_fake_masters,
+        })
     }
 
     /// The TLS client and the name that the certificate must have, if the master is reached over TLS.
@@ -34,18 +46,41 @@ impl MasterAccess {
         self.config.tls_ports.contains(&master.port).then_some((&self.tls, &master.host))
     }
 
-    /// The master itself or, under `allow_masters`, its allowed addresses.
-    pub(super) async fn endpoints(&self, master: &HostPort, limit: Duration) -> io::Result<Vec<HostPort>> {
-        if self.config.allow_masters.is_none() {
+    /// The allowed addresses of a master of `project`.
+    pub(super) async fn endpoints(
+        &self,
+        project: Option<&ProjectId>,
+        master: &HostPort,
+        limit: Duration,
+    ) -> io::Result<Vec<HostPort>> {
+        if self.has_fake_masters && self.config.allow_masters.is_none() {
             return Ok(vec![master.clone()]);
         }
-        let found = timeout(limit, tokio::net::lookup_host((master.host.as_str(), master.port))).await??;
-        let allowed = found.map(|address| address.ip()).filter(|address| self.config.allows(*address));
+        let found =
+            self.lookups.addresses(&project.cloned(), &master.host, limit).await.map_err(io::Error::other)?;
+        let allowed = found.into_iter().filter(|address| self.config.allows(*address)).take(MAX_ADDRESSES);
         let allowed: Vec<_> =
             allowed.map(|address| HostPort::new(address.to_string(), master.port)).collect();
         match allowed.is_empty() {
             true => Err(io::Error::other("none of its addresses is in worker.xfr.allow_masters")),
             false => Ok(allowed),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn names_are_resolved_within_the_projects_share_without_allow_masters() {
+        let (lookups, _silence) = HostLookups::<Option<ProjectId>>::fake();
+        let (busy, other) = (ProjectId::new("a"), ProjectId::new("b"));
+        lookups.exhaust(&Some(busy.clone())).await;
+        let access = MasterAccess { lookups, ..MasterAccess::new(&Settings::default()).unwrap() };
+        let master = HostPort::new("live.test", 5300);
+        access.endpoints(Some(&busy), &master, Duration::from_millis(10)).await.unwrap_err();
+        let found = access.endpoints(Some(&other), &master, Duration::from_secs(60)).await.unwrap();
+        assert_eq!(found, [HostPort::new("192.0.2.7", 5300)]);
     }
 }

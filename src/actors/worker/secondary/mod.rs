@@ -144,12 +144,12 @@ async fn refresh_while_woken(core: &Arc<WorkerContext>, guard: TaskGuard) {
             let Some(_task_slot) = core.secondaries.project_tasks.try_acquire(project.clone()) else {
                 return;
             };
-            let _project_permit = core.secondaries.project_permits.acquire(project).await;
+            let _project_permit = core.secondaries.project_permits.acquire(project.clone()).await;
             let Ok(_permit) = core.secondaries.permits.acquire().await else { return };
             guard.clear_wakeup();
             let hint = core.secondaries.hints.lock().remove(&zone);
             // Boxed to keep the futures of waiting tasks small.
-            if let Err(error) = Box::pin(attempt::attempt(core, zone, hint)).await {
+            if let Err(error) = Box::pin(attempt::attempt(core, zone, project.as_ref(), hint)).await {
                 tracing::warn!(%error, "failed to refresh secondary zone");
             }
         }

@@ -16,7 +16,7 @@ use crate::dns::client::{Delta, Fetch, Fetched, PollAnswer, TlsClient, TransferE
 use crate::dns::tsig::SignedBy;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
+use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::rng;
 use crate::transport::Fault;
 
@@ -75,6 +75,7 @@ struct Endpoint<'a> {
 pub(super) async fn receive(
     core: &WorkerContext,
     id: ZoneId,
+    project: Option<&ProjectId>,
     zone: &RefreshJob,
     hint: Option<&HostPort>,
     incremental: bool,
@@ -108,11 +109,12 @@ pub(super) async fn receive(
     };
     let (access, mut not_newer) = (&core.secondaries.access, Vec::new());
     for named in &masters {
-        let addresses = access.endpoints(named, core.ctx.config.xfr.timeout).await.unwrap_or_else(|error| {
-            tracing::warn!(zone = %zone.name, master = %named, %error, "master skipped");
-            receiver.errors.push(format!("{named}: {error}"));
-            Vec::new()
-        });
+        let addresses =
+            access.endpoints(project, named, core.ctx.config.xfr.timeout).await.unwrap_or_else(|error| {
+                tracing::warn!(zone = %zone.name, master = %named, %error, "master skipped");
+                receiver.errors.push(format!("{named}: {error}"));
+                Vec::new()
+            });
         for at in addresses {
             let mut master = Endpoint { at, tls: access.tls(named), serial: None };
             if let Some(received) = receiver.try_master(&mut master, zone.serial).await? {

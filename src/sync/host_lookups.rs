@@ -1,0 +1,161 @@
+//! Bounded lookups of the host names that tenants choose.
+//!
+//! The system's resolver blocks a thread until it gives up, however soon the caller stops waiting. SQLite takes its
+//! threads from the same pool.
+//!
+//! Invariants:
+//! - A lookup keeps its permits until its thread is free again.
+//! - A dead name takes only a part of its owner's permits, and an owner only a part of all.
+//! - An IP address takes no permit.
+
+use std::hash::Hash;
+use std::net::{IpAddr, ToSocketAddrs as _};
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fmt, io};
+
+use thiserror::Error;
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, timeout_at};
+
+use super::keyed_semaphore::KeyedSemaphore;
+
+const MAX_PER_NAME: usize = 4;
+/// Enough to look up all masters of a zone at once.
+const MAX_PER_OWNER: usize = 16;
+/// Central, mdns and the worker in one process together take less than half of tokio's 512 blocking threads.
+const MAX_LOOKUPS: usize = 80;
+
+type Resolve = dyn Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync;
+
+/// Why a lookup returned no addresses.
+#[derive(Debug, Error)]
+pub(crate) enum HostLookupError {
+    #[error("too many lookups of host names are in progress")]
+    Busy,
+    #[error("the lookup of the host name timed out")]
+    TimedOut,
+    #[error(transparent)]
+    Failed(#[from] io::Error),
+}
+
+/// The lookups of one service instance. `K` identifies the owner of a name.
+pub(crate) struct HostLookups<K> {
+    resolve: Arc<Resolve>,
+    per_name: KeyedSemaphore<(K, String)>,
+    per_owner: KeyedSemaphore<K>,
+    all: Arc<Semaphore>,
+}
+
+impl<K> fmt::Debug for HostLookups<K> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("HostLookups").field("all", &self.all).finish_non_exhaustive()
+    }
+}
+
+impl<K: Clone + Eq + Hash> Default for HostLookups<K> {
+    fn default() -> Self {
+        Self::new(Arc::new(ask_system))
+    }
+}
+
+impl<K: Clone + Eq + Hash> HostLookups<K> {
+    fn new(resolve: Arc<Resolve>) -> Self {
+        Self {
+            resolve,
+            per_name: KeyedSemaphore::new(MAX_PER_NAME),
+            per_owner: KeyedSemaphore::new(MAX_PER_OWNER),
+            all: Arc::new(Semaphore::new(MAX_LOOKUPS)),
+        }
+    }
+
+    /// Returns the addresses of `host`. `limit` includes the wait for permits.
+    pub(crate) async fn addresses(
+        &self,
+        owner: &K,
+        host: &str,
+        limit: Duration,
+    ) -> Result<Vec<IpAddr>, HostLookupError> {
+        if let Ok(address) = host.parse::<IpAddr>() {
+            return Ok(vec![address]);
+        }
+        let deadline = Instant::now() + limit;
+        let permits = async {
+            let of_name = self.per_name.acquire((owner.clone(), host.to_owned())).await?;
+            let of_owner = self.per_owner.acquire(owner.clone()).await?;
+            Some([of_name, of_owner, Arc::clone(&self.all).acquire_owned().await.ok()?])
+        };
+        let Ok(Some(permits)) = timeout_at(deadline, permits).await else {
+            return Err(HostLookupError::Busy);
+        };
+        let (resolve, host) = (Arc::clone(&self.resolve), host.to_owned());
+        let lookup = spawn_blocking(move || {
+            let found = resolve(&host);
+            drop(permits);
+            found
+        });
+        let joined = timeout_at(deadline, lookup).await.map_err(|_| HostLookupError::TimedOut)?;
+        Ok(joined.map_err(io::Error::other)??)
+    }
+}
+
+fn ask_system(host: &str) -> io::Result<Vec<IpAddr>> {
+    Ok((host, 0_u16).to_socket_addrs()?.map(|found| found.ip()).collect())
+}
+
+#[cfg(test)]
+impl<K: Clone + Eq + Hash> HostLookups<K> {
+    /// Lookups in which `live.test` is 192.0.2.7. Those of other names block until the sender is dropped, and fail.
+    pub(crate) fn fake() -> (Self, std::sync::mpsc::Sender<()>) {
+        let (silence, receiver) = std::sync::mpsc::channel::<()>();
+        let receiver = parking_lot::Mutex::new(receiver);
+        let resolve = move |host: &str| -> io::Result<Vec<IpAddr>> {
+            if host == "live.test" {
+                return Ok(vec![IpAddr::from([192, 0, 2, 7])]);
+            }
+            Err(io::Error::other(receiver.lock().recv().unwrap_err()))
+        };
+        (Self::new(Arc::new(resolve)), silence)
+    }
+
+    /// Takes all permits of `owner` with lookups that the caller has given up.
+    pub(crate) async fn exhaust(&self, owner: &K) {
+        for number in 0..MAX_PER_OWNER {
+            self.addresses(owner, &format!("dead{number}.test"), Duration::ZERO).await.unwrap_err();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SHORT: Duration = Duration::from_millis(10);
+    const LONG: Duration = Duration::from_secs(60);
+
+    #[tokio::test]
+    async fn abandoned_lookups_keep_their_permits_until_they_end() {
+        let (lookups, silence) = HostLookups::<usize>::fake();
+        lookups.exhaust(&0).await;
+        assert!(matches!(lookups.addresses(&0, "live.test", SHORT).await, Err(HostLookupError::Busy)));
+        lookups.addresses(&1, "live.test", LONG).await.unwrap();
+        for owner in 1..MAX_LOOKUPS / MAX_PER_OWNER {
+            lookups.exhaust(&owner).await;
+        }
+        assert!(matches!(lookups.addresses(&99, "live.test", SHORT).await, Err(HostLookupError::Busy)));
+        lookups.addresses(&0, "192.0.2.1", SHORT).await.unwrap();
+        drop(silence);
+        lookups.addresses(&0, "live.test", LONG).await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn one_dead_name_leaves_permits_for_its_owner() {
+        let (lookups, _silence) = HostLookups::<usize>::fake();
+        for _ in 0..MAX_PER_OWNER {
+            lookups.addresses(&0, "dead.test", SHORT).await.unwrap_err();
+        }
+        assert_eq!(lookups.all.available_permits(), MAX_LOOKUPS - MAX_PER_NAME);
+        lookups.addresses(&0, "live.test", LONG).await.unwrap();
+    }
+}
