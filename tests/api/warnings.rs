@@ -1,6 +1,6 @@
 //! The zone checker's warnings in the responses to writes, and for whole zones. `domain::zone::check` tests the rules.
 
-use ordain::testing::Wire;
+use ordain::testing::{Spec, Wire, World};
 use serde_json::{Value, json};
 
 use crate::support::changes::{delete, upsert};
@@ -120,7 +120,20 @@ fn costly_recordsets_end_a_page_early_and_lose_no_warning(wire: &Wire) {
     });
 }
 
+fn check_of_a_zone_counts_as_a_search(wire: &Wire) {
+    wire.run(async {
+        let spec =
+            Spec::held().over(wire).with_settings(|settings| settings.searches.max_accepted_per_project = 0);
+        let world = World::start(spec).await.unwrap();
+        let rig = Rig { store: world.store().clone(), world };
+        let api = rig.member().in_zone(&rig.member().zone(APEX).await);
+        api.get("/recordsets").await.is(200);
+        api.get("/warnings").await.is(429).says("too many searches");
+    });
+}
+
 on_every_wire!(
+    check_of_a_zone_counts_as_a_search,
     costly_recordsets_end_a_page_early_and_lose_no_warning,
     change_set_is_judged_by_its_result,
     single_call_has_its_warnings_in_a_header,

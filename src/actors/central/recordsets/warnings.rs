@@ -17,8 +17,8 @@ use crate::domain::zone::check::changes::{Changed, MAX_CHANGES, MAX_WARNINGS, Va
 use crate::domain::zone::check::{self, Excerpt, Set, Site, Warning};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind, edit};
-use crate::store::repo::pools;
 use crate::store::repo::recordsets::{self, RecordsetKey, checked};
+use crate::store::repo::{Effort, ListError, pools};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
@@ -45,10 +45,16 @@ impl Handle<CheckZone> for CentralService {
         }
         let after = m.after.as_ref().map(|(name, kind)| RecordsetKey::of(name, *kind));
         let after = after.as_ref();
-        self.searches
-            .list(&self.store, cx, |tx, _| Box::pin(async move { Ok(page(tx, zone, after).await?) }))
-            .await
-            .map(Open)
+        // A page can take as much CPU time as a scan, so it always counts as a search.
+        let checked = self.searches.list(&self.store, cx, |tx, effort| {
+            Box::pin(async move {
+                match effort {
+                    Effort::Indexed => Err(ListError::NeedsSearch),
+                    Effort::Search => Ok(page(tx, zone, after).await?),
+                }
+            })
+        });
+        checked.await.map(Open)
     }
 }
 
