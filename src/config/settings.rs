@@ -36,8 +36,6 @@ pub struct Settings {
     pub console: ConsoleConfig,
     /// Key lifetimes, and the checks of parent zones.
     pub dnssec: DnssecConfig,
-    /// Not a key. A test world sets it, because its fake masters are found by name and must not be looked up.
-    pub(crate) has_fake_masters: bool,
     /// The further keys of `[auth.keystone]`.
     pub keystone: KeystoneOptions,
     /// The further keys of `[log]`.
@@ -188,7 +186,6 @@ impl Settings {
             powerdns,
             proxies,
             searches,
-            has_fake_masters: false,
             zones,
             sink: root.section("sink", "Records from the notifications of Nova and Neutron.", sink::read),
             tokens,

@@ -199,8 +199,7 @@ impl World {
             services = services.with_sink(SinkOptions { handlers, listen: false });
         }
         real_time::await_free_ports(&spec).await;
-        let mut settings = spec.settings.clone();
-        settings.has_fake_masters = true;
+        let settings = spec.settings.clone();
         let launch = move || async move { Deployment::launch_with(settings, &services, dependencies).await };
         let mut deployment = host.run(launch).await??;
         host.set_http_servers(deployment.http_servers());

@@ -99,6 +99,10 @@ impl Exchange for SocketExchange {
 
 #[async_trait]
 impl Transfers for SocketExchange {
+    fn uses_system_resolver(&self) -> bool {
+        true
+    }
+
     async fn transfer(
         &self,
         master: &HostPort,

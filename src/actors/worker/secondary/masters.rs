@@ -6,8 +6,8 @@
 use std::io;
 use std::time::Duration;
 
-use crate::config::{MastersConfig, Settings};
-use crate::dns::client::TlsClient;
+use crate::config::MastersConfig;
+use crate::dns::client::{TlsClient, Transfers};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::ProjectId;
 use crate::sync::host_lookups::HostLookups;
@@ -20,25 +20,18 @@ pub(crate) struct MasterAccess {
     config: MastersConfig,
     tls: TlsClient,
     lookups: HostLookups<Option<ProjectId>>,
-    has_fake_masters: bool,
 }
 
 impl MasterAccess {
     /// Fails if `tls_ca_file` is unusable.
-    pub(crate) fn new(settings: &Settings) -> io::Result<Self> {
-        let config = &settings.masters;
+    pub(crate) fn new(config: &MastersConfig) -> io::Result<Self> {
         let trusting = |file: &std::path::Path| {
             let named =
                 |error| io::Error::other(format!("worker.xfr.tls_ca_file {}: {error}", file.display()));
             TlsClient::trusting(file).map_err(named)
         };
         let tls = config.tls_ca_file.as_deref().map(trusting).transpose()?.unwrap_or_default();
-        Ok(Self {
-            config: config.clone(),
-            tls,
-            lookups: HostLookups::default(),
-            has_fake_masters: settings.has_fake_masters,
-        })
+        Ok(Self { config: config.clone(), tls, lookups: HostLookups::default() })
     }
 
     /// The TLS client and the name that the certificate must have, if the master is reached over TLS.
@@ -46,14 +39,16 @@ impl MasterAccess {
         self.config.tls_ports.contains(&master.port).then_some((&self.tls, &master.host))
     }
 
-    /// The allowed addresses of a master of `project`.
+    /// The allowed addresses of a master of `project`. Without `allow_masters`, a client that has its own meaning for host
+    /// names gets the master unchanged.
     pub(super) async fn endpoints(
         &self,
+        client: &dyn Transfers,
         project: Option<&ProjectId>,
         master: &HostPort,
         limit: Duration,
     ) -> io::Result<Vec<HostPort>> {
-        if self.has_fake_masters && self.config.allow_masters.is_none() {
+        if !client.uses_system_resolver() && self.config.allow_masters.is_none() {
             return Ok(vec![master.clone()]);
         }
         let found =
@@ -71,16 +66,17 @@ impl MasterAccess {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::dns::client::SocketExchange;
 
     #[tokio::test]
     async fn names_are_resolved_within_the_projects_share_without_allow_masters() {
         let (lookups, _silence) = HostLookups::<Option<ProjectId>>::fake();
         let (busy, other) = (ProjectId::new("a"), ProjectId::new("b"));
         lookups.exhaust(&Some(busy.clone())).await;
-        let access = MasterAccess { lookups, ..MasterAccess::new(&Settings::default()).unwrap() };
-        let master = HostPort::new("live.test", 5300);
-        access.endpoints(Some(&busy), &master, Duration::from_millis(10)).await.unwrap_err();
-        let found = access.endpoints(Some(&other), &master, Duration::from_secs(60)).await.unwrap();
+        let access = MasterAccess { lookups, ..MasterAccess::new(&MastersConfig::default()).unwrap() };
+        let (client, master) = (SocketExchange::default(), HostPort::new("live.test", 5300));
+        access.endpoints(&client, Some(&busy), &master, Duration::from_millis(10)).await.unwrap_err();
+        let found = access.endpoints(&client, Some(&other), &master, Duration::from_secs(60)).await.unwrap();
         assert_eq!(found, [HostPort::new("192.0.2.7", 5300)]);
     }
 }

@@ -109,12 +109,13 @@ pub(super) async fn receive(
     };
     let (access, mut not_newer) = (&core.secondaries.access, Vec::new());
     for named in &masters {
-        let addresses =
-            access.endpoints(project, named, core.ctx.config.xfr.timeout).await.unwrap_or_else(|error| {
-                tracing::warn!(zone = %zone.name, master = %named, %error, "master skipped");
-                receiver.errors.push(format!("{named}: {error}"));
-                Vec::new()
-            });
+        let found =
+            access.endpoints(&*core.secondaries.transfers, project, named, core.ctx.config.xfr.timeout);
+        let addresses = found.await.unwrap_or_else(|error| {
+            tracing::warn!(zone = %zone.name, master = %named, %error, "master skipped");
+            receiver.errors.push(format!("{named}: {error}"));
+            Vec::new()
+        });
         for at in addresses {
             let mut master = Endpoint { at, tls: access.tls(named), serial: None };
             if let Some(received) = receiver.try_master(&mut master, zone.serial).await? {

@@ -121,4 +121,11 @@ pub trait Transfers: Send + Sync + fmt::Debug {
         };
         self.transfer(master, zone, limits, signed_by).await.map(Fetched::Zone)
     }
+
+    /// True if a master's host name means what the system's resolver says. The worker then looks names up itself, within
+    /// limits, and passes only addresses.
+    #[doc(hidden)]
+    fn uses_system_resolver(&self) -> bool {
+        false
+    }
 }
