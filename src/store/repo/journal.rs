@@ -19,7 +19,7 @@ use crate::domain::zone::history::Author;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::row::Row;
-use crate::store::sql::{Query, insert_many, statement_chunks};
+use crate::store::sql::{Query, statement_chunks};
 use crate::store::value::{Value, args, json};
 
 const INSERT: &str = "INSERT INTO zone_journal (zone_id, generation, seq, name, kind, before_ttl, before_records, \
@@ -91,10 +91,9 @@ pub async fn append_by(
         "SELECT COALESCE(MAX(seq) + 1, 0) AS n FROM zone_journal WHERE zone_id = $1 AND generation >= $2";
     let first = tx.count(sql, args![zone, oldest]).await?;
     let rows = entries.iter().zip(first..).map(|(entry, seq)| values(zone, entry, seq, at, author, None));
-    for statement in insert_many(INSERT, rows.collect::<Result<Vec<_>, _>>()?) {
-        tx.run(statement.sql, statement.args).await?;
-    }
-    Ok(())
+    let rows = rows.collect::<Result<Vec<_>, _>>()?;
+    // On SQLite this reuses one short statement. A statement with thousands of rows is slow to prepare.
+    tx.insert_later(INSERT.into(), rows).await
 }
 
 /// Appends one entry to each of these zones, with deferred inserts.

@@ -16,6 +16,7 @@ use crate::domain::zone::delta::{JournalEntry, RrSet};
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::status::{Action, Status};
+use crate::store::repo::recordsets::RecordsetKey;
 
 /// The transferred content of a zone, or of the recordsets that an IXFR changes.
 #[derive(Debug)]
@@ -58,6 +59,11 @@ impl Content {
         self.sets.iter().map(|set| set.records.len() as u64).sum()
     }
 
+    /// The length of the text of all records.
+    pub(super) fn text_size(&self) -> usize {
+        self.sets.iter().flat_map(|set| &set.records).map(String::len).sum()
+    }
+
     /// Computes the changes that turn `rows` into this content.
     pub(super) fn difference(
         &self,
@@ -86,6 +92,7 @@ impl Content {
         for (set, _) in new {
             difference.add(set, zone, generation, now);
         }
+        difference.sort_for_indexes();
         difference
     }
 }
@@ -111,6 +118,20 @@ impl Set {
 impl Difference {
     pub(super) const fn is_empty(&self) -> bool {
         self.gone.is_empty() && self.changed.is_empty() && self.new.is_empty()
+    }
+
+    /// Orders the rows as the indexes do, so that consecutive rows share their pages. In any other order, each row of
+    /// a large zone reads and writes a page of each index, because the indexes outgrow the writer's cache.
+    fn sort_for_indexes(&mut self) {
+        self.gone.sort_unstable_by_key(|row| row.id);
+        self.changed.sort_unstable_by_key(|row| row.id);
+        // An id begins with the time of creation, so the sorted ids still fit their rows.
+        self.new.sort_by_cached_key(|row| (row.created_at, RecordsetKey::of(&row.name, row.kind)));
+        let mut ids: Vec<_> = self.new.iter().map(|row| row.id).collect();
+        ids.sort_unstable();
+        for (row, id) in self.new.iter_mut().zip(ids) {
+            row.id = id;
+        }
     }
 
     fn add_entry(

@@ -9,8 +9,11 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 
+use tokio::time::Instant;
+
 use super::ZoneWork;
 use super::content::Content;
+use super::large_transfers::{MAX_SMALL_RECORDS, Turn};
 use super::refresh_write::{Finish, Replacement, lock_secondary};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::ixfr::FinishIxfr;
@@ -25,6 +28,7 @@ use crate::domain::dns::zonefile::{read_stored, to_stored};
 use crate::domain::zone::Zone;
 use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::recordsets::{self, RecordsetKey};
+use crate::store::repo::zones;
 use crate::transport::{Cx, Fault, Handle};
 
 const RRSIG: RecordType = RecordType::Other(46);
@@ -33,10 +37,18 @@ impl Handle<FinishIxfr> for CentralService {
     async fn handle(&self, cx: &Cx, m: FinishIxfr) -> Result<RefreshOutcome, Fault> {
         expect_worker(cx)?;
         let (work, m): (&ZoneWork, _) = (&self.work, &m);
+        let turn = if m.changes.len() as u64 > MAX_SMALL_RECORDS {
+            let zone = work.store.read(|tx| Box::pin(zones::get_any(tx, m.zone))).await;
+            let project = zone.map_err(CentralError::Store)?.and_then(|zone| zone.project_id);
+            work.large_transfers.turn(project).await
+        } else {
+            Turn::default()
+        };
         // This reads the whole zone, so it runs before the lock is taken. A newer version fails the serial check.
         let size = work.store.read(|tx| Box::pin(recordsets::text_size(tx, m.zone))).await;
         let size = size.map_err(CentralError::Store)?;
         let finish = Finish { work, id: m.zone, held: m.held, min_interval: m.min_interval };
+        let started = Instant::now();
         let written = work.store.transact(|tx| {
             Box::pin(async move {
                 let Some((zone, stored)) = lock_secondary(tx, m.zone).await? else {
@@ -54,11 +66,14 @@ impl Handle<FinishIxfr> for CentralService {
                 .rows;
                 let (content, replacement) =
                     apply(&zone, size, rows, m).map_err(|why| Fault::conflict("ixfr_mismatch", why))?;
+                let plan = replacement.plan(&content, &zone, work.clock.now());
                 // A newer version also completes a forced refresh.
-                Ok::<_, CentralError>(finish.write(tx, zone, stored, &content, replacement, true).await?)
+                Ok::<_, CentralError>(finish.write(tx, zone, stored, &content, plan, true).await?)
             })
         });
-        Ok(written.await?)
+        let outcome = written.await;
+        turn.end_after_pause(started);
+        Ok(outcome?)
     }
 }
 

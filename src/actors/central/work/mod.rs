@@ -3,15 +3,19 @@
 
 mod content;
 mod ixfr;
+mod large_transfers;
 mod lookup;
 mod recovery;
 mod refresh;
 mod refresh_write;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use self::large_transfers::LargeTransfers;
 use super::CentralService;
 use super::api::Central;
 use super::api::work::{self, TransferredSet};
@@ -41,6 +45,7 @@ pub(crate) struct ZoneWork {
     /// The instance to which the parts of an upload must be addressed.
     instance: Option<InstanceId>,
     uploads: Uploads<Vec<TransferredSet>>,
+    large_transfers: LargeTransfers,
     pub(super) publishing: Publishing,
     /// When a restore was last noticed, as of the latest [`work::FindLagging`].
     restored_at: Mutex<Option<Timestamp>>,
@@ -57,7 +62,17 @@ impl ZoneWork {
         let uploads = Uploads::new(MAX_UPLOAD_BYTES, MAX_TOTAL_UPLOAD_BYTES);
         let publishing = Publishing::new(store.clone(), clock);
         let emitter = Emitter::new(&settings.notifications, &settings.node.host);
-        Self { store, clock, emitter, instance, uploads, publishing, restored_at: Mutex::default() }
+        let large_transfers = LargeTransfers::new(&store);
+        Self {
+            store,
+            clock,
+            emitter,
+            instance,
+            uploads,
+            large_transfers,
+            publishing,
+            restored_at: Mutex::default(),
+        }
     }
 
     /// Returns a client that runs the handlers in the caller's task.

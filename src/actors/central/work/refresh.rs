@@ -106,7 +106,7 @@ impl Handle<FinishRefresh> for ZoneWork {
                 let index = move || Content::new(soa, parts.into_iter().flatten().chain(last_part));
                 let content = tokio::task::spawn_blocking(index).await;
                 let content = content.map_err(|error| Fault::internal("unknown", error.to_string()))?;
-                finish.content(&content, forced).await
+                finish.content(content, forced).await
             }
             RefreshResult::UpToDate => finish.unchanged(None).await,
             RefreshResult::Behind => finish.unchanged(Some(&problem(NO_USABLE_ANSWER.into(), None))).await,

@@ -2,15 +2,22 @@
 //!
 //! Invariants:
 //! - One transaction replaces the zone and writes its journal entries, notification and next due time.
+//! - A large zone is compared with its rows before that transaction, and again in it if the zone changed meanwhile.
 //! - The zone keeps the master's serial. A version that is not newer is ignored unless the refresh was forced.
 //! - A due time set by another request during the refresh is preserved.
 //! - After the serial went back, no version with a higher serial remains, so that a name server which still has one
 //!   gets no IXFR and does not count as current.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
+
 use super::ZoneWork;
-use super::content::Content;
+use super::content::{Content, Difference};
+use super::large_transfers::{MAX_SMALL_BYTES, MAX_SMALL_RECORDS, Turn};
 use crate::actors::central::api::work::RefreshOutcome;
 use crate::actors::central::notifications::Event;
 use crate::domain::dns::record_type::RecordType;
@@ -49,10 +56,50 @@ pub(super) struct Replacement {
     pub(super) records: u64,
 }
 
+/// The writes that a [`Replacement`] needs.
+#[derive(Debug)]
+pub(super) struct Plan {
+    /// The stored SOA row.
+    soa: Option<Recordset>,
+    difference: Difference,
+    recordsets: u64,
+    records: u64,
+}
+
+impl Replacement {
+    fn of_whole_zone(rows: Vec<Recordset>, content: &Content) -> Self {
+        Self { rows, recordsets: content.recordsets(), records: content.records() }
+    }
+
+    /// Compares the rows with `content`, for the next generation of `zone`.
+    pub(super) fn plan(self, content: &Content, zone: &Zone, now: Timestamp) -> Plan {
+        let Self { rows, recordsets, records } = self;
+        let soa = rows.iter().find(|row| row.kind == RecordType::Soa && row.name == zone.name).cloned();
+        let difference = content.difference(zone, rows, zone.progress.changed().generation, now);
+        Plan { soa, difference, recordsets, records }
+    }
+}
+
 impl Finish<'_> {
     /// Replaces the zone with the transferred content.
-    pub(super) async fn content(self, content: &Content, forced: bool) -> Result<RefreshOutcome, StoreError> {
+    pub(super) async fn content(self, content: Content, forced: bool) -> Result<RefreshOutcome, StoreError> {
+        let content = &Arc::new(content);
+        let is_large = |zone: &Zone| {
+            zone.record_count.max(content.records()) > MAX_SMALL_RECORDS
+                || content.text_size() > MAX_SMALL_BYTES
+        };
+        let found = self.work.store.read(|tx| Box::pin(zones::get_any(tx, self.id))).await?;
+        let (turn, early) = match found.filter(is_large) {
+            Some(zone) => {
+                let turn = self.work.large_transfers.turn(zone.project_id).await;
+                (turn, self.plan_without_lock(Arc::clone(content)).await?)
+            }
+            None => (Turn::default(), None),
+        };
+        // Only the first attempt gets the early plan, because a conflict may mean that its rows are outdated.
+        let (early, started) = (&Mutex::new(early), Instant::now());
         let written = self.work.store.transact(|tx| {
+            let early = early.lock().take();
             Box::pin(async move {
                 let Some((zone, stored)) = lock_secondary(tx, self.id).await? else {
                     return Ok(RefreshOutcome::Unchanged);
@@ -61,12 +108,38 @@ impl Finish<'_> {
                 {
                     return self.record_contact(tx, zone, stored, None).await;
                 }
-                let rows = all_rows(tx, &zone).await?;
-                let all = Replacement { rows, recordsets: content.recordsets(), records: content.records() };
-                self.write(tx, zone, stored, content, all, forced).await
+                let plan = match early.filter(|(read, _)| has_same_rows(read, &zone)) {
+                    Some((_, plan)) => plan,
+                    None => {
+                        let rows = all_rows(tx, &zone).await?;
+                        Replacement::of_whole_zone(rows, content).plan(content, &zone, self.work.clock.now())
+                    }
+                };
+                self.write(tx, zone, stored, content, plan, forced).await
             })
         });
-        written.await
+        let outcome = written.await;
+        turn.end_after_pause(started);
+        outcome
+    }
+
+    /// Compares `content` with a snapshot of the zone, and returns the plan with the zone of that snapshot.
+    async fn plan_without_lock(self, content: Arc<Content>) -> Result<Option<(Zone, Plan)>, StoreError> {
+        let read = self.work.store.read(|tx| {
+            Box::pin(async move {
+                let Some(zone) = zones::get_any(tx, self.id).await? else { return Ok(None) };
+                let rows = all_rows(tx, &zone).await?;
+                Ok::<_, StoreError>(Some((zone, rows)))
+            })
+        });
+        let Some((zone, rows)) = read.await? else { return Ok(None) };
+        let now = self.work.clock.now();
+        // Comparing and sorting a large zone is CPU-bound.
+        let planned = spawn_blocking(move || {
+            let plan = Replacement::of_whole_zone(rows, &content).plan(&content, &zone, now);
+            (zone, plan)
+        });
+        planned.await.map(Some).map_err(|error| StoreError::Unavailable { reason: error.to_string() })
     }
 
     /// Stores a new version of a locked zone, and schedules the next refresh.
@@ -76,12 +149,12 @@ impl Finish<'_> {
         mut zone: Zone,
         stored: Refresh,
         content: &Content,
-        replacement: Replacement,
+        plan: Plan,
         forced: bool,
     ) -> Result<RefreshOutcome, StoreError> {
         let Self { work, id, held, min_interval } = self;
         let (now, before) = (work.clock.now(), zone.clone());
-        let changed = replace(tx, &mut zone, content, replacement, now).await?;
+        let changed = replace(tx, &mut zone, content, plan, now).await?;
         if !changed && stored.expired {
             zone.progress = zone.progress.heard_of_again();
         }
@@ -206,6 +279,11 @@ pub(super) async fn lock_secondary(
     Ok(refreshes::get(tx, id).await?.map(|stored| (zone, stored)))
 }
 
+/// True if neither the records nor the owner of a zone changed between two reads.
+fn has_same_rows(earlier: &Zone, later: &Zone) -> bool {
+    earlier.progress.generation == later.progress.generation && earlier.project_id == later.project_id
+}
+
 async fn clear_problem(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
     let problem = Problem { source: Source::Masters, summary: String::new(), detail: None };
     zone_problems::remove(tx, zone, &problem).await
@@ -230,14 +308,12 @@ async fn replace(
     tx: &mut dyn Tx,
     zone: &mut Zone,
     content: &Content,
-    Replacement { rows, recordsets, records }: Replacement,
+    Plan { soa, difference, recordsets, records }: Plan,
     now: Timestamp,
 ) -> Result<bool, StoreError> {
     let is_first = zone.transferred_at.is_none();
     let progress = zone.progress.changed();
     let generation = progress.generation;
-    let soa = rows.iter().find(|row| row.kind == RecordType::Soa && row.name == zone.name).cloned();
-    let difference = content.difference(zone, rows, generation, now);
     let shows_same_ttl = zone.ttl == content.soa.ttl;
     if let Some(email) = content.soa.email.clone().filter(|email| email.len() <= MAX_EMAIL_LEN) {
         zone.email = email;
@@ -250,12 +326,8 @@ async fn replace(
     if soa.is_none() && difference.is_empty() && shows_same_ttl && !is_first {
         return Ok(false);
     }
-    for row in &difference.gone {
-        recordsets::delete_deferred(tx, row).await?;
-    }
-    for mut row in difference.changed {
-        recordsets::update(tx, &mut row, now).await?;
-    }
+    recordsets::delete_many(tx, &difference.gone).await?;
+    recordsets::update_transferred(tx, &difference.changed, now).await?;
     recordsets::insert_many(tx, &difference.new).await?;
     if is_first {
         // The earlier versions were never served.

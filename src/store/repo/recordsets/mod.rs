@@ -55,6 +55,12 @@ pub const TAKEN: &str = "recordsets_zone_id_name_key_kind";
 /// Recordsets per bulk insert.
 const BULK_INSERT_ROWS: usize = 4096;
 
+/// Recordsets per statement of [`delete_many`]. SQLite copies the changed pages to a journal once per statement.
+const BULK_DELETE_ROWS: usize = 64;
+
+/// Recordsets that [`update_transferred`] saves before it lets other tasks run.
+const BULK_UPDATE_ROWS: usize = 1024;
+
 /// Inserts a recordset. Violates [`TAKEN`] if the zone has one with the same name and type.
 pub async fn insert(tx: &mut dyn Tx, set: &Recordset) -> Result<(), StoreError> {
     table::insert(tx, set).await
@@ -176,6 +182,27 @@ pub(super) async fn update_records(
     tx.update_each(sql, 1, rows, "recordset").await
 }
 
+/// Like [`update_records`], and also saves the TTL, which must be set, and `managed`.
+pub(crate) async fn update_transferred(
+    tx: &mut dyn Tx,
+    sets: &[Recordset],
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    let sql = "UPDATE recordsets SET records = $2, generation = $3, change = $4, ttl = $5, managed = $6, \
+               updated_at = $1, version = version + 1 WHERE id = $7 AND version = $8";
+    let row = |set: &Recordset| {
+        let (records, change) = (json(&set.records)?, set.change.as_str());
+        Ok(args![now, records, set.generation, change, set.ttl, set.managed, set.id, set.version])
+    };
+    for sets in sets.chunks(BULK_UPDATE_ROWS) {
+        let rows = sets.iter().map(row).collect::<Result<_, StoreError>>()?;
+        tx.update_each(sql, 1, rows, "recordset").await?;
+        // SQLite runs these statements on the calling thread.
+        tokio::task::yield_now().await;
+    }
+    Ok(())
+}
+
 /// Deletes a recordset and returns whether it existed.
 pub async fn delete(tx: &mut dyn Tx, id: RecordsetId) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM recordsets WHERE id = $1", args![id]).await? > 0)
@@ -185,6 +212,16 @@ pub async fn delete(tx: &mut dyn Tx, id: RecordsetId) -> Result<bool, StoreError
 pub async fn delete_deferred(tx: &mut dyn Tx, set: &Recordset) -> Result<(), StoreError> {
     let sql = "DELETE FROM recordsets WHERE id = $1 AND version = $2";
     tx.defer_checked(sql, args![set.id, set.version], "recordset").await
+}
+
+/// Deletes recordsets with deferred statements. The caller must have locked their zone.
+pub(crate) async fn delete_many(tx: &mut dyn Tx, sets: &[Recordset]) -> Result<(), StoreError> {
+    for sets in sql::statement_chunks(sets, BULK_DELETE_ROWS) {
+        let mut query = Query::new("DELETE FROM recordsets WHERE id IN ");
+        query.bind_list(sets.iter().map(|set| set.id));
+        tx.defer_checked_rows(query.sql, query.args, sets.len(), "recordset").await?;
+    }
+    Ok(())
 }
 
 /// Deletes all recordsets of a zone and returns their number.
