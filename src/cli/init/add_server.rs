@@ -214,7 +214,7 @@ async fn create_children(config: &Config, server: &NameServer, code: &JoinCode) 
     children.sort_by_key(|name| Reverse(name.label_count()));
 
     let ((client, token), master) = (api_client(code)?, host_port(code.primary).to_string());
-    for name in children {
+    for name in &children {
         let body = serde_json::json!({ "name": name.as_str(), "type": "SECONDARY", "masters": [&master] });
         let request = HttpRequest {
             method: Method::POST,
@@ -227,6 +227,16 @@ async fn create_children(config: &Config, server: &NameServer, code: &JoinCode) 
         // A conflict means that the server has the zone. After any other refusal, the pool tries again and reports why.
         if !status.is_success() && status != StatusCode::CONFLICT {
             warn(format_args!("{host} answers the creation of {name} with {status}"));
+        }
+    }
+    // The name server learns of a new zone only at its next read of the database.
+    let (exchange, dns, deadline) =
+        (SocketExchange::default(), host_port(code.dns), Instant::now() + PROBE_TIMEOUT);
+    for name in children {
+        while Instant::now() < deadline
+            && matches!(poll_serial(&exchange, &dns, name, false, PROBE_TIMEOUT).await, PollAnswer::NoZone(_))
+        {
+            sleep(POLL_INTERVAL).await;
         }
     }
     Ok(())

@@ -1,8 +1,10 @@
 //! What `ordain pool add-server` does about the zones on the joining server.
 
+use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RecordType;
 
 use super::{Host, ask};
+use crate::support::dns;
 use crate::support::server::Server;
 use crate::support::wait::until_async;
 
@@ -52,16 +54,18 @@ async fn old_copies_are_replaced_and_unknown_zones_are_named() {
     assert!(!ask(&ns2, "lost.example.org.", RecordType::SOA).await.is_empty());
 }
 
-#[test]
-fn child_zones_are_created_deepest_first_before_the_pool_has_the_server() {
+#[tokio::test]
+async fn child_zones_are_created_deepest_first_before_the_pool_has_the_server() {
     let first = Host::new();
     first.init(0, "--ns ns1.example.org=127.0.0.1");
     let _ns1 = first.start();
     for zone in ["example.org", "dev.example.org", "a.b.dev.example.org", "example.net"] {
         first.as_admin(&format!("zone create {zone} --wait"));
     }
-    let (second, _ns2) = start_second(&first);
+    let (second, ns2) = start_second(&first);
     first.run(0, "pool add-server", &second.read("etc/join-code"));
+    let answer = dns::ask(&ns2.dns(), "www.dev.example.org.", RecordType::A, false).await;
+    assert_ne!(answer.metadata.response_code, ResponseCode::Refused, "it does not know the child yet");
     let database = rusqlite::Connection::open(second.path("data/ordain.db")).unwrap();
     let mut query = database.prepare("SELECT name FROM zones ORDER BY created_at").unwrap();
     let names: Vec<String> = query.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).collect();
