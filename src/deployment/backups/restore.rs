@@ -113,6 +113,13 @@ pub fn restore<'a>(
             print(&format!("the old database is now {}", aside.display()));
         }
         print(&format!("restored {}; start Ordain now", file.display()));
+        if let Some(pools) = &config.pools_file {
+            print(&format!(
+                "at the start, {0} replaces the backup's pools unless it is older than their file; first check \
+                 that it lacks no name server: `ordain pool update --dry-run --file {0}`",
+                pools.display()
+            ));
+        }
         print_revivals(current.as_ref(), &backup, print);
         Ok(())
     })

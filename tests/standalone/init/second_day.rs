@@ -212,7 +212,7 @@ async fn server_rebuilt_under_another_host_name_goes_back_to_an_earlier_address(
 
     // The archive has the other address, and services of the lost host.
     server.kill();
-    host.run(0, "db restore archive.db", "");
+    assert!(host.run(0, "db restore archive.db", "").contains("pools.yaml replaces the backup's pools"));
     let sql = "SELECT COUNT(*) FROM service_statuses WHERE status <> 'STOPPED'";
     let database = rusqlite::Connection::open(host.path("data/ordain.db")).unwrap();
     assert_eq!(database.query_row(sql, [], |row| row.get::<_, i64>(0)).unwrap(), 0);
