@@ -1,4 +1,4 @@
-//! The manual's commands make a secondary zone primary, unless that could change its pool.
+//! The manual's commands make a secondary zone primary, unless that could change its pool or empty it.
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -67,5 +67,20 @@ fn zone_of_another_pool_is_not_deleted() {
     let output = follow_manual(&server, ours.path());
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success() && said.contains("another pool"), "{output:?}");
+    assert_eq!(server.get("/v2/zones").column("zones", "id"), [id]);
+}
+
+#[test]
+fn zone_that_was_never_transferred_is_not_deleted() {
+    let [theirs, ours] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let master_without_zone = Server::serve_natively(theirs.path(), "");
+    let address = format!("127.0.0.1:{}", master_without_zone.dns().port);
+    let server = Server::serve_natively(ours.path(), "");
+    let zone = json!({"name": ZONE, "type": "SECONDARY", "masters": [address]});
+    let id = server.post("/v2/zones", &zone).is(202).id();
+
+    let output = follow_manual(&server, ours.path());
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && said.contains("never transferred"), "{output:?}");
     assert_eq!(server.get("/v2/zones").column("zones", "id"), [id]);
 }
