@@ -162,19 +162,30 @@ fn catalog_and_key_are_updated_replaced_and_removed() {
 }
 
 #[test]
-fn import_starts_above_the_files_serial_only_in_a_pool_with_a_catalog_or_adoption() {
+fn import_starts_above_the_files_serial_only_in_a_pool_that_may_hide_old_copies() {
+    const NOTIFYING: &str = "[{ name: default, also_notifies: [{ host: secondary.world }] }]";
+    const POLLING: &str =
+        "[{ name: default, nameservers: [{ host: mdns.world }, { host: secondary.world }] }]";
+    const DUAL_STACK: &str =
+        "[{ name: default, nameservers: [{ host: 192.0.2.1 }, { host: '2001:db8::1' }] }]";
     const ADOPTING: &str = "[{ name: default, targets: [{ type: native, options: { adopt_from: any } }] }]";
     const FILE: &str = "$ORIGIN moved.example.\n$TTL 300\n@ SOA ns1.world.test. admin 2026122601 3600 600 86400 300\n@ NS ns1.world.test.\n";
-    for (pool, serial) in
-        [(None, 2_026_122_601), (Some(POOL), 2_026_123_602), (Some(ADOPTING), 2_026_123_602)]
-    {
+    for (pool, is_raised) in [
+        (None, false),
+        (Some(DUAL_STACK), false),
+        (Some(POOL), true),
+        (Some(ADOPTING), true),
+        (Some(NOTIFYING), true),
+        (Some(POLLING), true),
+    ] {
+        let serial = if is_raised { 2_026_123_602 } else { 2_026_122_601 };
         run(async move {
             let world = World::start(Spec::all_in_one()).await?;
             if let Some(pool) = pool {
                 update(&world, pool, false).await?;
             }
             let task = import(&world, world.api(), FILE).await?;
-            assert_eq!(task.to_string().contains("the serial 2026122601 becomes"), pool.is_some(), "{task}");
+            assert_eq!(task.to_string().contains("the serial 2026122601 becomes"), is_raised, "{task}");
             let id = task["zone_id"].as_str().ok_or("no zone")?;
             assert_eq!(world.api().read(&format!("/v2/zones/{id}")).await["serial"], serial);
             Ok(())

@@ -8,6 +8,7 @@
 //! - A reverse zone takes over the PTR records of floating IPs that it would hide in its parent.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
@@ -194,9 +195,20 @@ pub(crate) async fn create(tx: &mut dyn Tx, new: &NewZone) -> Result<Created, Ce
 
 /// True if a server of the pool can have an old primary's copy of a new zone without a worker noticing. One that follows
 /// a catalog loads its old file only when the member appears, and a driver does not say that it has adopted a zone.
+/// No driver handles a secondary that is not a target.
 async fn may_hide_old_copies(tx: &mut dyn Tx, pool: &Pool) -> Result<bool, StoreError> {
     let adopts = pool.targets.iter().any(|target| ownership::adopted_sources(target).next().is_some());
-    Ok(adopts || catalogs::of_pool(tx, pool.id).await?.is_some())
+    Ok(adopts || lists_other_servers(pool) || catalogs::of_pool(tx, pool.id).await?.is_some())
+}
+
+/// True if the pool lists servers besides its targets. Each address family is counted separately, because the pools of
+/// `ordain init` and `ordain dev` list one server under an address of each. A host name counts for both.
+fn lists_other_servers(pool: &Pool) -> bool {
+    let count = |is_ipv4: bool| {
+        let addresses = pool.nameservers.iter().map(|server| server.at.host.parse::<IpAddr>().ok());
+        addresses.filter(|address| address.is_none_or(|ip| ip.is_ipv4() == is_ipv4)).count()
+    };
+    !pool.also_notifies.is_empty() || count(true).max(count(false)) > pool.targets.len()
 }
 
 /// Inserts zones admitted under locks in this transaction. They must be distinct and not nested.
