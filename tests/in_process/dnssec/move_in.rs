@@ -376,3 +376,29 @@ fn import_warns_unless_the_ds_of_a_hosted_parent_names_its_key() {
         });
     }
 }
+
+#[test]
+fn import_warns_unless_its_ds_names_a_key_of_the_hosted_child() {
+    let with_key = json!({"dnssec": {"keys": [{"dnskey": public(1, 257), "private": private(1)}]}});
+    let with_extra_key = json!({"dnssec": {"extra_dnskeys": [public(1, 257)]}});
+    let with_new_keys = json!({"dnssec": {"denial": "nsec"}});
+    let without_ds = "c NS ns.example.net.\n";
+    let with_ds = format!("{without_ds}c DS {CHILD_DS}\n");
+    for (child, lines, warns) in [
+        (json!({}), with_ds.as_str(), true),
+        (with_extra_key, with_ds.as_str(), true),
+        (with_new_keys, with_ds.as_str(), true),
+        (with_key, with_ds.as_str(), false),
+        (json!({}), without_ds, false),
+    ] {
+        run(async {
+            let world = World::start(Spec::all_in_one()).await?;
+            assert_eq!(import_child(&world, child).await["status"], "COMPLETE");
+            let task = finished(&world, import(&world, lines, json!({"denial": "nsec"})).await).await;
+            assert_eq!(task["status"], "COMPLETE", "{task}");
+            let warning = format!("the child zone {CHILD} is hosted here, and the file's DS records");
+            assert_eq!(task["warnings"].to_string().contains(&warning), warns, "{task}");
+            Ok(())
+        });
+    }
+}

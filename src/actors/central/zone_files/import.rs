@@ -211,7 +211,7 @@ impl CentralService {
         };
         self.write_batches(held, &new, &admitted, file, max_bytes).await?;
         new.now = self.clock.now();
-        self.complete_import(held, &new, caller, report).await
+        self.complete_import(held, &new, &admitted, caller, report).await
     }
 
     /// Fails unless the rule `create_zone` allows the zone. A job is no message handler, so it asks a policy server
@@ -335,6 +335,7 @@ impl CentralService {
         &self,
         held: &Held,
         new: &NewZone,
+        admitted: &Admitted,
         caller: Identity,
         report: &Report,
     ) -> Result<(), Fault> {
@@ -363,6 +364,9 @@ impl CentralService {
                             .add_last(None, format!("the serial {own} becomes {}, {reason}", zone.serial));
                     }
                     for warning in ns_addresses::warnings(tx, zone).await? {
+                        report.warnings.add_first(warning);
+                    }
+                    for warning in parent_ds::check_children(tx, zone, &admitted.children).await? {
                         report.warnings.add_first(warning);
                     }
                     if let Some(warning) = parent_ds::check(tx, new, zone).await? {

@@ -57,7 +57,7 @@ impl Child {
         self.servers.iter().any(|server| server.eq_ignore_ascii_case(host))
     }
 
-    fn has_key_for(&self, ds: &str) -> bool {
+    pub(crate) fn has_key_for(&self, ds: &str) -> bool {
         let names_a_key = |ds: Vec<u8>| self.keys.iter().any(|key| key.is_named_by(&ds, &self.name));
         read_stored(RecordType::DS, ds).is_ok_and(|data| names_a_key(data.to_wire()))
     }
