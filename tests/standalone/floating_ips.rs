@@ -384,6 +384,27 @@ fn ptr_below_a_secondary_zone_gets_its_own_zone() {
 }
 
 #[test]
+fn ptr_is_refused_if_its_zone_would_hide_records_of_a_secondary_zone() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (one, neutron) = (Caller::member(&world, "p1"), world.api().clone().member_of(MANAGED));
+        let text = "$TTL 300\n@ SOA ns.example.net. a.example.net. 1 3600 600 86400 60\n@ NS ns.example.net.\n\
+                    7.17 PTR mail.example.org.\n8 NS ns.example.net.\n";
+        world.master("192.0.2.1")?.serve("20.198.in-addr.arpa.", text)?;
+        let wide = json!({"name": "20.198.in-addr.arpa.", "type": "SECONDARY", "masters": ["192.0.2.1"]});
+        let (_, wide) = neutron.json(Method::POST, "/v2/zones", Some(&wide)).await?;
+        active(&world, wide["id"].as_str().unwrap().parse().unwrap()).await?;
+        let refused = one.set(&ip("R1", 1, "198.20.17.8"), "www.example.org.").await.unwrap_err();
+        assert_eq!(refused.kind, "bad_request");
+        assert_eq!(all_zones(&world).await?.len(), 1);
+        // One network has no records, and the other is delegated.
+        one.set(&ip("R1", 2, "198.20.7.8"), "www.example.org.").await.unwrap();
+        one.set(&ip("R1", 3, "198.20.8.8"), "www.example.org.").await.unwrap();
+        Ok(())
+    });
+}
+
+#[test]
 fn ptr_prefers_the_pool_of_new_zones() {
     run(async {
         let by_id = |config: &mut Config| {

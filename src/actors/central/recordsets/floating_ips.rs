@@ -34,12 +34,13 @@ use crate::domain::tenancy::quota::QuotaRules;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::floating_ip::{FloatingIp, Ptr};
 use crate::domain::zone::managed::{Mode, Wanted};
+use crate::domain::zone::occlusion::Served;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
 use crate::store::repo::recordsets::managed::{self, ManagedPtr};
 use crate::store::repo::recordsets::{self, ChangeContext, Subject};
-use crate::store::repo::zones;
+use crate::store::repo::{occlusion, zones};
 use crate::transport::{Cx, Fault, Handle, Message as _, Open};
 
 /// Maximum number of stale records removed per lookup.
@@ -271,8 +272,8 @@ impl CentralService {
         let enclosing = enclosing_zones(tx, &name).await?;
         let pool = self.pool_of_new_zones(tx).await?;
         let Some(zone) = closest_zone(&enclosing, &usual, pool, managed_project) else { return Ok(None) };
-        // A wider zone that cannot take the record must not keep it from being set.
-        if usual.is_below(&zone.name) && (zone.kind != ZoneKind::Primary || zone.progress.is_deleting()) {
+        // A wider zone that is being deleted must not keep the record from being set.
+        if usual.is_below(&zone.name) && zone.progress.is_deleting() {
             return Ok(None);
         }
         // A wider zone that delegates the network does not answer for it.
@@ -283,6 +284,14 @@ impl CentralService {
             {
                 return Ok(None);
             }
+        }
+        if usual.is_below(&zone.name) && zone.kind != ZoneKind::Primary {
+            let is_hidden = |set: &Served| set.name.is_within(&usual).then_some(());
+            if occlusion::find_within(tx, zone.id, &[&usual], 1, is_hidden).await?.is_empty() {
+                return Ok(None);
+            }
+            let reason = "The reverse zone is a secondary zone, and a new zone would hide its records";
+            return Err(refusals::bad_request(reason).into());
         }
         let owners = [cx.caller.project.as_ref(), Some(managed_project), service_project];
         let is_open = zone.project_id.is_some() && owners.contains(&zone.project_id.as_ref());
