@@ -340,7 +340,7 @@ fn ptr_moves_to_a_closer_zone_unless_it_is_another_projects() {
 }
 
 #[test]
-fn new_reverse_zones_take_over_the_ptrs_that_they_would_hide() {
+fn new_reverse_zones_copy_the_ptrs_that_they_would_hide() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let (one, neutron) = (Caller::member(&world, "p1"), world.api().clone().member_of(MANAGED));
@@ -353,7 +353,8 @@ fn new_reverse_zones_take_over_the_ptrs_that_they_would_hide() {
             neutron.create_zone("2.18.198.in-addr.arpa."),
             neutron.create_zone("3.18.198.in-addr.arpa.")
         );
-        for (zone, network) in [(second?, 2), (third?, 3), (wide, 12)] {
+        let (second, third) = (second?, third?);
+        for (zone, network, count) in [(&second, 2, 1), (&third, 3, 1), (&wide, 12, 3)] {
             let name = format!("9.{network}.18.198.in-addr.arpa.");
             active(&world, zone.id.parse().unwrap()).await?;
             until_served(&world, &name, "www.example.org.").await?;
@@ -361,12 +362,17 @@ fn new_reverse_zones_take_over_the_ptrs_that_they_would_hide() {
             let (_, listed) = neutron.json(Method::GET, &path, None).await?;
             let names: Vec<_> =
                 listed["recordsets"].as_array().unwrap().iter().map(|set| &set["name"]).collect();
-            assert_eq!(names, [&json!(name)]);
+            assert!(names.len() == count && names.contains(&&json!(name)), "{names:?}");
         }
         assert_eq!(one.names(&ips, &[]).await, vec![Some("www.example.org.".to_owned()); 3]);
         one.unset(&ips[0]).await.unwrap();
         assert_eq!(one.names(&ips[..1], &[]).await, [None]);
-        until_served(&world, "9.2.18.198.in-addr.arpa.", "").await
+        until_served(&world, "9.2.18.198.in-addr.arpa.", "").await?;
+        // The parent answers again when the child is gone.
+        neutron.delete_zone(&third.id).await?;
+        world.until("the child to be deleted", async || Ok(all_zones(&world).await?.len() == 2)).await?;
+        assert_eq!(one.names(&ips[1..2], &[]).await, [Some("www.example.org.".to_owned())]);
+        until_served(&world, "9.3.18.198.in-addr.arpa.", "www.example.org.").await
     });
 }
 

@@ -3,6 +3,7 @@
 //! Invariants:
 //! - A record is written to the zone that answers for its name, so it neither hides other records nor is hidden.
 //! - A missing reverse zone is created with its first record, in one transaction, in the service's own project.
+//! - A new zone copies its parent's records, so an address can have several. Lookups show the closest.
 //! - A record is visible only to the project, and for the floating IP, that it was created for.
 //! - A record is removed when a lookup proves that its project released the floating IP.
 //! - Records that other projects created at the same name remain theirs. Those of the cloud's own projects, such as
@@ -14,6 +15,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::reverse_zones::{closest_zone, enclosing_zones};
 use crate::actors::central::api::floating_ips::{FindPtrs, Gone, SetPtr, UnsetPtr};
 use crate::actors::central::api::neutron_ptrs::ReplaceNeutronPtr;
 use crate::actors::central::api::zones::CreateZone;
@@ -125,21 +127,15 @@ impl Handle<UnsetPtr> for CentralService {
     async fn handle(&self, cx: &Cx, m: UnsetPtr) -> Result<(), Fault> {
         let project = &own_project(cx)?;
         self.allow(cx, Rule::Default, &Target::owned_by(Some(project)))?;
-        let name = ptr_name(&m.ip)?;
-        let zone = self
-            .once::<UnsetPtr, _, _>(cx, |tx| {
-                Box::pin(async {
-                    let record = managed::at(tx, std::slice::from_ref(&name)).await?;
-                    let record = record.into_iter().find(|record| record.is_of(project, &m.ip));
-                    let record = record.ok_or_else(no_ptr)?;
-                    match self.remove_in(tx, cx, &record).await? {
-                        true => Ok(record.set.zone_id),
-                        false => Err(no_ptr().into()),
-                    }
-                })
-            })
-            .await?;
-        self.nudge(cx, zone).await;
+        // The stored reply has room for one zone, and older releases read it too.
+        let before = self.store.read(|tx| Box::pin(own_records(tx, project, &m.ip))).await?;
+        let closest =
+            self.once::<UnsetPtr, _, _>(cx, |tx| Box::pin(self.unset_ptr_in(tx, cx, project, &m.ip))).await?;
+        let touched: BTreeSet<ZoneId> =
+            before.iter().map(|record| record.set.zone_id).chain([closest]).collect();
+        for zone in touched {
+            self.nudge(cx, zone).await;
+        }
         Ok(())
     }
 }
@@ -161,6 +157,29 @@ impl CentralService {
             self.nudge(cx, zone).await;
         }
         Ok(done.ptr)
+    }
+
+    /// Removes the floating IP's records from all zones, and returns the closest zone that changed.
+    async fn unset_ptr_in(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        project: &ProjectId,
+        ip: &FloatingIp,
+    ) -> Result<ZoneId, CentralError> {
+        let seen = own_records(tx, project, ip).await?;
+        let mut closest = None;
+        for record in &seen {
+            if self.remove_in(tx, cx, record).await? {
+                closest = closest.or(Some(record.set.zone_id));
+            }
+        }
+        // A new zone may have copied a record while this request waited for a lock.
+        let left = own_records(tx, project, ip).await?;
+        if left.iter().any(|record| seen.iter().all(|old| old.set.id != record.set.id)) {
+            return Err(tx.stale("reverse zone").into());
+        }
+        closest.ok_or_else(|| no_ptr().into())
     }
 
     async fn set_ptr_in(
@@ -212,10 +231,12 @@ impl CentralService {
         let zone_ttl = writer.save(tx, now).await?.ttl;
         managed::assign(tx, &set, project, &m.ip, now).await?;
         touched.push(zone_id);
-        // The last write may have gone to another zone. Lookups must not find the record that it left there.
+        // Other zones may have a record too, also of the address's last owner. It must not reappear.
         for earlier in &record {
+            let is_stale =
+                earlier.region == m.ip.region && age(&earlier.set, now) >= Duration::from_millis(m.age);
             if earlier.set.zone_id != zone_id
-                && earlier.is_of(project, &m.ip)
+                && (is_stale || earlier.is_of(project, &m.ip))
                 && self.remove_in(tx, cx, earlier).await?
             {
                 touched.push(earlier.set.zone_id);
@@ -425,26 +446,16 @@ fn own_project(cx: &Cx) -> Result<ProjectId, Fault> {
     cx.caller.project.clone().ok_or_else(refusals::missing_project)
 }
 
-/// Returns the zones at and above a name, in all pools, closest first.
-async fn enclosing_zones(tx: &mut dyn Tx, name: &Name) -> Result<Vec<Zone>, CentralError> {
-    let mut enclosing = zones::by_name(tx, name).await?;
-    enclosing.extend(zones::ancestors(tx, name).await?);
-    Ok(enclosing)
-}
-
-/// Picks the closest zone of one pool from zones that are sorted closest first, then oldest first. That pool is `pool`,
-/// unless the zone named `usual` exists only in others: then the service's own zone of that name decides, or the oldest.
-fn closest_zone<'z>(
-    zones: &'z [Zone],
-    usual: &Name,
-    pool: Option<PoolId>,
+/// Returns the records of a project's floating IP, the one in the closest zone first.
+async fn own_records(
+    tx: &mut dyn Tx,
     project: &ProjectId,
-) -> Option<&'z Zone> {
-    let named = zones.iter().filter(|zone| zone.name == *usual);
-    let best =
-        named.min_by_key(|zone| (Some(zone.pool_id) != pool, zone.project_id.as_ref() != Some(project)));
-    let pool = best.map(|zone| zone.pool_id).or(pool);
-    zones.iter().find(|zone| pool.is_none_or(|pool| zone.pool_id == pool))
+    ip: &FloatingIp,
+) -> Result<Vec<ManagedPtr>, CentralError> {
+    let name = ptr_name(ip)?;
+    let mut records = managed::at(tx, std::slice::from_ref(&name)).await?;
+    records.retain(|record| record.is_of(project, ip));
+    Ok(records)
 }
 
 fn ptr_name(ip: &FloatingIp) -> Result<Name, Fault> {

@@ -10,6 +10,7 @@ mod job;
 mod occlusion;
 pub(crate) mod prepared;
 mod record_bytes;
+mod reverse_zones;
 pub(crate) mod rollback;
 pub(crate) mod rules;
 pub(crate) mod scan;

@@ -13,8 +13,8 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::admission::{self, Admitted, Limits, Privileges};
+use super::copied_ptrs::{self, CopiedPtr};
 use super::imported::add_to_counts;
-use super::moved_ptrs::{self, MovedPtr};
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::dnssec;
 use crate::actors::central::error::CentralError;
@@ -94,9 +94,9 @@ pub(crate) struct Created {
 #[derive(Debug)]
 pub(crate) struct Draft {
     pub(crate) created: Created,
-    /// The generated recordsets: SOA, NS, the addresses of name servers, and moved PTR records.
+    /// The generated recordsets: SOA, NS, the addresses of name servers, and copied PTR records.
     sets: Vec<Recordset>,
-    moved_ptrs: Vec<MovedPtr>,
+    copied_ptrs: Vec<CopiedPtr>,
     /// An import has already written the zone row, hidden.
     is_hidden: bool,
     /// How the zone is signed, and the reason for its history.
@@ -127,7 +127,7 @@ impl Draft {
         let set = |(kind, records)| recordsets::generated(&zone, kind, records, Generation::FIRST, new.now);
         Self {
             sets: sets.into_iter().map(set).collect(),
-            moved_ptrs: Vec::new(),
+            copied_ptrs: Vec::new(),
             is_hidden: new.imported.is_some(),
             signing,
             created: Created {
@@ -154,20 +154,17 @@ impl Draft {
     /// Adds the PTR records of floating IPs that the zone would hide in its parent.
     pub(crate) async fn add_parents_ptrs(&mut self, tx: &mut dyn Tx) -> Result<(), StoreError> {
         let children = Vec::from_iter(self.children());
-        self.moved_ptrs = moved_ptrs::find(tx, &self.created.zone, &children, self.is_hidden).await?;
-        for moved in &self.moved_ptrs {
+        self.copied_ptrs = copied_ptrs::find(tx, &self.created.zone, &children, self.is_hidden).await?;
+        for copied in &self.copied_ptrs {
             self.created.zone.recordset_count += 1;
-            self.sets.push(moved.new.clone());
-        }
-        if !self.moved_ptrs.is_empty() {
-            self.created.touched.extend(self.created.zone.parent_id);
+            self.sets.push(copied.new.clone());
         }
         Ok(())
     }
 
     fn children(&self) -> impl Iterator<Item = ZoneId> {
         let Created { zone, touched } = &self.created;
-        touched.iter().copied().filter(move |id| *id != zone.id && Some(*id) != zone.parent_id)
+        touched.iter().copied().filter(move |id| *id != zone.id)
     }
 }
 
@@ -238,7 +235,7 @@ pub(crate) async fn write(tx: &mut dyn Tx, drafts: &[&Draft], now: Timestamp) ->
     let shown: Vec<_> = zones().map(|zone| (zone.id, zone.serial, Generation::FIRST)).collect();
     versions::record_all(tx, &shown, now).await?;
     for draft in drafts {
-        moved_ptrs::finish(tx, &draft.moved_ptrs, now).await?;
+        copied_ptrs::finish(tx, &draft.copied_ptrs).await?;
         if let Some((start, event)) = draft.signing.clone() {
             dnssec::start_new_zone(tx, &draft.created.zone, start, event, now).await?;
         }

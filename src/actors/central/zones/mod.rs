@@ -2,13 +2,13 @@
 
 pub(crate) mod admission;
 pub(crate) mod apex_ns;
+mod copied_ptrs;
 pub(crate) mod create_batch;
 pub(crate) mod creation;
 pub(crate) mod handlers;
 pub(crate) mod imported;
 mod journal_trim;
 pub(crate) mod lag;
-mod moved_ptrs;
 pub(crate) mod propagation;
 pub(crate) mod relocate;
 pub(crate) mod secondary;

@@ -4,6 +4,8 @@
 //! - A managed PTR recordset belongs to one floating IP of one project. The link is deleted with the recordset.
 //! - Listing one project's links does not scan those of other projects.
 
+use std::cmp::Reverse;
+
 use super::row::{self, COLUMNS, FROM};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::ttl::Ttl;
@@ -62,9 +64,10 @@ fn read(mut row: Row) -> Result<ManagedPtr, StoreError> {
     })
 }
 
-/// Returns the floating IP PTR recordsets at `names`.
+/// Returns the floating IP PTR recordsets at `names`, those in the closest zones first. Zones are locked in that
+/// order too.
 pub async fn at(tx: &mut dyn Tx, names: &[Name]) -> Result<Vec<ManagedPtr>, StoreError> {
-    let mut found = Vec::new();
+    let mut found: Vec<ManagedPtr> = Vec::new();
     for names in names.chunks(BATCH_SIZE) {
         let mut query = select();
         // `|| ''` avoids the resource index, in which all floating IPs share one key.
@@ -74,6 +77,7 @@ pub async fn at(tx: &mut dyn Tx, names: &[Name]) -> Result<Vec<ManagedPtr>, Stor
             found.push(read(row)?);
         }
     }
+    found.sort_by_key(|record| (Reverse(record.set.zone_name.label_count()), record.set.zone_id));
     Ok(found)
 }
 
@@ -102,9 +106,21 @@ pub(crate) async fn within(tx: &mut dyn Tx, zone: ZoneId, name: &Name) -> Result
     Ok(found)
 }
 
-/// Gives the link of one recordset to another.
-pub(crate) async fn relink(tx: &mut dyn Tx, from: RecordsetId, to: RecordsetId) -> Result<(), StoreError> {
-    tx.defer("UPDATE managed_records SET recordset_id = $1 WHERE recordset_id = $2", args![to, from]).await
+/// Links the recordset `to` to the floating IPs of `from`, which keeps its links.
+pub(crate) async fn copy_links(
+    tx: &mut dyn Tx,
+    from: RecordsetId,
+    to: RecordsetId,
+) -> Result<(), StoreError> {
+    let links = "SELECT id FROM managed_records WHERE recordset_id = $1";
+    let copy = "INSERT INTO managed_records (id, recordset_id, data, plugin, resource_type, resource_id, \
+                resource_region, tenant, extra, created_at) SELECT $1, $2, data, plugin, resource_type, resource_id, \
+                resource_region, tenant, extra, created_at FROM managed_records WHERE id = $3";
+    for mut row in tx.rows(links, args![from]).await? {
+        let link: uuid::Uuid = row.id("id")?;
+        tx.run(copy, args![RecordsetId::random().uuid(), to, link]).await?;
+    }
+    Ok(())
 }
 
 /// Links a recordset to a project's floating IP, replacing any earlier link.

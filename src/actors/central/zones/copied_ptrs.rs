@@ -1,14 +1,13 @@
-//! Moves the PTR records of floating IPs from a reverse zone to a new child zone, which would otherwise hide them.
+//! Copies the PTR records of floating IPs from a reverse zone to a new child zone, which would otherwise hide them.
 //!
 //! Invariants:
-//! - The records are in the child's first version, and leave the parent in the transaction that creates the child.
-//! - No rule or quota refuses the move.
+//! - The records are in the child's first version.
+//! - The parent keeps its records, because it answers until a server has the child, and after the child is deleted.
+//! - No rule or quota refuses the copies.
 //! - A zone that is not a primary reverse zone with a parent costs no query.
 
-use crate::actors::central::writer::ZoneWriter;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
+use crate::domain::ids::{RecordsetId, ZoneId};
 use crate::domain::zone::check::is_reverse;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::recordset::Recordset;
@@ -19,33 +18,33 @@ use crate::store::repo::recordsets::{self, managed};
 use crate::store::repo::zones;
 use crate::store::{StoreError, Tx};
 
-/// A recordset of the parent, and the one that replaces it in the child.
+/// A recordset of the parent, and its copy in the child.
 #[derive(Debug)]
-pub(super) struct MovedPtr {
-    old: Recordset,
+pub(super) struct CopiedPtr {
+    old: RecordsetId,
     pub(super) new: Recordset,
 }
 
-/// Locks the parent of a zone that is not written yet, and returns the records to move. `children` are the zones that
+/// Locks the parent of a zone that is not written yet, and returns the records to copy. `children` are the zones that
 /// it adopts. If it is imported, its own records take precedence.
 pub(super) async fn find(
     tx: &mut dyn Tx,
     zone: &Zone,
     children: &[ZoneId],
     is_imported: bool,
-) -> Result<Vec<MovedPtr>, StoreError> {
-    let mut moved = Vec::new();
-    let Some(parent) = zone.parent_id else { return Ok(moved) };
+) -> Result<Vec<CopiedPtr>, StoreError> {
+    let mut copied = Vec::new();
+    let Some(parent) = zone.parent_id else { return Ok(copied) };
     if zone.kind != ZoneKind::Primary || !is_reverse(&zone.name) {
-        return Ok(moved);
+        return Ok(copied);
     }
     // Delegations lock a child before its parent, so the opposite order could deadlock.
     for child in children {
         zones::lock(tx, *child).await?;
     }
-    let Some(parent) = zones::lock(tx, parent).await? else { return Ok(moved) };
+    let Some(parent) = zones::lock(tx, parent).await? else { return Ok(copied) };
     if parent.progress.is_deleting() || (is_imported && has_dname(tx, zone.id).await?) {
-        return Ok(moved);
+        return Ok(copied);
     }
     for old in managed::within(tx, parent.id, &zone.name).await? {
         if is_imported && !recordsets::kinds_at(tx, zone.id, &old.name).await?.is_empty() {
@@ -61,22 +60,15 @@ pub(super) async fn find(
             status: Status::Pending,
             ..Recordset::managed(zone, old.name.clone(), RecordType::Ptr, zone.created_at)
         };
-        moved.push(MovedPtr { old, new });
+        copied.push(CopiedPtr { old: old.id, new });
     }
-    Ok(moved)
+    Ok(copied)
 }
 
-/// Links the floating IPs to the new recordsets, which must be written, and deletes the old ones from the parent.
-pub(super) async fn finish(tx: &mut dyn Tx, moved: &[MovedPtr], now: Timestamp) -> Result<(), StoreError> {
-    let Some(first) = moved.first() else { return Ok(()) };
-    // Read again, because another zone of the same batch may have changed the parent.
-    let Some(parent) = zones::lock(tx, first.old.zone_id).await? else { return Err(tx.stale("parent zone")) };
-    let mut writer = ZoneWriter::new(parent);
-    let mut change = writer.change(now);
-    for MovedPtr { old, new } in moved {
-        managed::relink(tx, old.id, new.id).await?;
-        change.delete(tx, old.clone()).await?;
+/// Links the floating IPs to the copies too, which must be written.
+pub(super) async fn finish(tx: &mut dyn Tx, copied: &[CopiedPtr]) -> Result<(), StoreError> {
+    for CopiedPtr { old, new } in copied {
+        managed::copy_links(tx, *old, new.id).await?;
     }
-    writer.save(tx, now).await?;
     Ok(())
 }

@@ -1,0 +1,30 @@
+//! Finds the reverse zone that answers for a floating IP's address, among the zones of all pools.
+
+use crate::actors::central::error::CentralError;
+use crate::domain::dns::name::Name;
+use crate::domain::ids::{PoolId, ProjectId};
+use crate::domain::zone::Zone;
+use crate::store::Tx;
+use crate::store::repo::zones;
+
+/// Returns the zones at and above a name, in all pools, closest first.
+pub(super) async fn enclosing_zones(tx: &mut dyn Tx, name: &Name) -> Result<Vec<Zone>, CentralError> {
+    let mut enclosing = zones::by_name(tx, name).await?;
+    enclosing.extend(zones::ancestors(tx, name).await?);
+    Ok(enclosing)
+}
+
+/// Picks the closest zone of one pool from zones that are sorted closest first, then oldest first. That pool is `pool`,
+/// unless the zone named `usual` exists only in others: then the service's own zone of that name decides, or the oldest.
+pub(super) fn closest_zone<'z>(
+    zones: &'z [Zone],
+    usual: &Name,
+    pool: Option<PoolId>,
+    project: &ProjectId,
+) -> Option<&'z Zone> {
+    let named = zones.iter().filter(|zone| zone.name == *usual);
+    let best =
+        named.min_by_key(|zone| (Some(zone.pool_id) != pool, zone.project_id.as_ref() != Some(project)));
+    let pool = best.map(|zone| zone.pool_id).or(pool);
+    zones.iter().find(|zone| pool.is_none_or(|pool| zone.pool_id == pool))
+}
