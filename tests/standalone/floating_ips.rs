@@ -440,6 +440,10 @@ fn ptr_prefers_the_pool_of_new_zones() {
             let made = one.set(&ip("R1", number, address), "www.example.org.").await.unwrap();
             assert_eq!(admin.zone(&made.zone_id.to_string()).await?.rest["pool_id"], *wanted, "{address}");
         }
+        // A wider zone in the pool of new zones comes before a /24 in the other pool.
+        let wide = admin.create_zone("51.198.in-addr.arpa.").await?;
+        let made = one.set(&ip("R1", 3, "198.51.100.9"), "new.example.org.").await.unwrap();
+        assert_eq!(made.zone_id.to_string(), wide.id);
         Ok(())
     });
 }
