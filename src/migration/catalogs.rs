@@ -72,12 +72,14 @@ impl Catalog {
         if let Some(&SourceCatalog { id, serial, created_at, .. }) = original {
             (zone.id, zone.serial, zone.created_at) = (id, serial, created_at);
             sets.iter_mut().for_each(|set| set.zone_id = id);
-            // Designate gives the key of a pool file the catalog's name, with the final dot.
-            let from_file = keys.all.iter().find(|key| {
+            // Designate gives the key of a pool file the catalog's name, with the final dot. One without the dot has the
+            // name that `pool update` would give a new key, so it is the second choice.
+            let name = zone.name.as_str().trim_end_matches('.');
+            let named = keys.all.iter().filter(|key| {
                 (key.scope, key.resource_id) == (TsigScope::Zone, id.uuid())
-                    && key.name.eq_ignore_ascii_case(zone.name.as_str())
+                    && key.name.trim_end_matches('.').eq_ignore_ascii_case(name)
             });
-            if let Some(key) = from_file {
+            if let Some(key) = named.max_by_key(|key| key.name.len()) {
                 zone.attributes.entry(KEY_ATTRIBUTE.to_owned()).or_insert_with(|| key.id.to_string());
             }
         }

@@ -54,17 +54,22 @@ async fn catalog_keeps_its_key_and_labels_and_gets_a_newer_serial() {
 }
 
 #[tokio::test]
-async fn catalog_key_from_the_api_is_not_taken_for_that_of_the_pool_file() {
-    let moved = Move::new().await;
-    let rows = "INSERT INTO zones (id, name, type, tenant_id, serial, refresh)
-            VALUES (RPAD('ca', 32, '0'), 'catalog.example.', 'CATALOG', NULL, 1700000000, 45);
-        INSERT INTO tsigkeys (name, algorithm, secret, scope, resource_id)
-            VALUES ('catalog.example', 'hmac-sha512', 'aHVudGVyMg==', 'ZONE', RPAD('ca', 32, '0'))";
-    moved.source.run(rows).await;
-    moved.migrate(0, &[]);
-    let pools = run(&["pool", "generate", "--config", moved.config.to_str().unwrap()]).unwrap();
-    assert!(pools.contains("catalog_zone_fqdn") && !pools.contains("catalog_zone_tsig_key"), "{pools}");
-    assert_eq!(moved.number("SELECT count(*) FROM tsig_keys WHERE name = 'catalog.example'"), 1);
+async fn catalog_key_from_the_api_is_adopted_only_if_it_has_the_catalogs_name() {
+    for (name, is_adopted) in [("catalog.example", true), ("partner", false)] {
+        let moved = Move::new().await;
+        let rows = format!(
+            "INSERT INTO zones (id, name, type, tenant_id, serial, refresh)
+             VALUES (RPAD('ca', 32, '0'), 'catalog.example.', 'CATALOG', NULL, 1700000000, 45);
+             INSERT INTO tsigkeys (name, algorithm, secret, scope, resource_id)
+             VALUES ('{name}', 'hmac-sha512', 'aHVudGVyMg==', 'ZONE', RPAD('ca', 32, '0'))"
+        );
+        moved.source.run(&rows).await;
+        moved.migrate(0, &[]);
+        let pools = run(&["pool", "generate", "--config", moved.config.to_str().unwrap()]).unwrap();
+        assert!(pools.contains("catalog_zone_fqdn"), "{pools}");
+        assert_eq!(pools.contains("catalog_zone_tsig_key"), is_adopted, "{pools}");
+        assert_eq!(moved.number(&format!("SELECT count(*) FROM tsig_keys WHERE name = '{name}'")), 1);
+    }
 }
 
 #[tokio::test]
