@@ -313,3 +313,20 @@ fn rules_see_the_abandoned_zone_and_the_id_of_a_tld() {
     let tld = admin.post("/v2/tlds", json!({"name": "example"})).is(201).id();
     admin.get(&format!("/v2/tlds/{tld}")).is(200);
 }
+
+#[test]
+fn rules_see_the_recipient_of_a_new_share_or_offer() {
+    let folder = tempfile::tempdir().unwrap();
+    let rule = "\"not 'outsider':%(target_project_id)s\"";
+    let server =
+        serve(folder.path(), &format!("share_zone: {rule}\ncreate_zone_transfer_request: {rule}\n"), "");
+    let zone = create(&server, "a.example.", "p1", &[]).is(202).id();
+    let owner = server.api().acting_as("p1", "member,reader");
+    for path in ["shares", "tasks/transfer_requests"] {
+        for (recipient, status) in [("outsider", 403), ("p2", 201)] {
+            owner
+                .post(&format!("/v2/zones/{zone}/{path}"), json!({"target_project_id": recipient}))
+                .is(status);
+        }
+    }
+}

@@ -25,7 +25,7 @@ impl Handle<ShareZone> for CentralService {
         self.once::<ShareZone, _, _>(cx, |tx| {
             Box::pin(async {
                 let zone = lock_visible(tx, cx, m.zone_id).await?;
-                self.allow_zone(cx, Rule::ShareZone, &zone)?;
+                self.allow_for_recipient(cx, Rule::ShareZone, &zone, Some(&m.target))?;
                 let project = cx.caller.project.clone().ok_or_else(refusals::missing_project)?;
                 if zone.kind == ZoneKind::Catalog {
                     return Err(refusals::catalog_is_read_only().into());

@@ -39,7 +39,7 @@ impl Handle<CreateTransferRequest> for CentralService {
                     if zone.progress.is_deleting() {
                         return Err(refusals::zone_is_deleting().into());
                     }
-                    self.allow_zone(cx, Rule::CreateZoneTransferRequest, &zone)?;
+                    self.allow_for_recipient(cx, Rule::CreateZoneTransferRequest, &zone, m.target.as_ref())?;
                     let project = cx.caller.project.clone().ok_or_else(refusals::missing_project)?;
                     let request = TransferRequest {
                         id,

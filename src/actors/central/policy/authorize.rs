@@ -82,6 +82,18 @@ impl CentralService {
         self.is_allowed(cx, rule, &zone_target(cx, zone, &zone.id.to_string()))
     }
 
+    /// Like [`Self::allow_zone`], for sharing the zone with `recipient` or offering it. An open offer has none.
+    pub(crate) fn allow_for_recipient(
+        &self,
+        cx: &Cx,
+        rule: Rule,
+        zone: &Zone,
+        recipient: Option<&ProjectId>,
+    ) -> Result<(), Fault> {
+        let (id, target_project_id) = (zone.id.to_string(), recipient.map(ProjectId::as_str));
+        self.allow(cx, rule, &Target { target_project_id, ..zone_target(cx, zone, &id) })
+    }
+
     /// Fails unless the caller may create a recordset of this name in `zone`.
     pub(crate) fn allow_new_recordset(&self, cx: &Cx, zone: &Zone, name: Option<&Name>) -> Result<(), Fault> {
         let id = zone.id.to_string();
