@@ -330,3 +330,12 @@ fn rules_see_the_recipient_of_a_new_share_or_offer() {
         }
     }
 }
+
+#[test]
+fn rule_for_creating_sees_the_type_of_the_zone() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = serve(folder.path(), "create_zone: \"'PRIMARY':%(zone_type)s\"\n", "");
+    create(&server, "a.example.", "p1", &[]).is(202);
+    let secondary = json!({"name": "b.example.", "type": "SECONDARY", "masters": ["127.0.0.1:9"]});
+    server.api().acting_as("p1", "member,reader").post("/v2/zones", secondary).refused(403, "forbidden");
+}

@@ -217,7 +217,11 @@ impl CentralService {
     /// Fails unless the rule `create_zone` allows the zone. A job is no message handler, so it asks a policy server
     /// itself. If that fails, the job is resumed later.
     async fn allow_imported_zone(&self, caller: &Identity, name: &Name) -> Result<(), Fault> {
-        let target = Target { zone_name: Some(name.as_str()), ..Target::owned_by(caller.project.as_ref()) };
+        let target = Target {
+            zone_name: Some(name.as_str()),
+            zone_type: Some(ZoneKind::Primary.as_str()),
+            ..Target::owned_by(caller.project.as_ref())
+        };
         match self.policy.decide_rule(Rule::CreateZone, caller, &target).await {
             Ok(Decision::Allowed) => Ok(()),
             Ok(Decision::Forbidden) => Err(refusals::forbidden()

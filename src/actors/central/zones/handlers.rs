@@ -165,7 +165,8 @@ impl CentralService {
     /// Runs the checks of a new zone that need no transaction, and fills in its defaults.
     pub(crate) async fn prepare_zone(&self, cx: &Cx, m: CreateZone) -> Result<NewZone, Fault> {
         let own = Target::owned_by(cx.caller.project.as_ref());
-        self.allow(cx, Rule::CreateZone, &Target { zone_name: Some(m.name.as_str()), ..own })?;
+        let target = Target { zone_name: Some(m.name.as_str()), zone_type: Some(m.kind.as_str()), ..own };
+        self.allow(cx, Rule::CreateZone, &target)?;
         if m.kind == ZoneKind::Catalog {
             return Err(refusals::catalog_is_read_only());
         }
