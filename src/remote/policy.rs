@@ -3,7 +3,8 @@
 //! Invariants:
 //! - Only the response `True` grants access. Under `not`, only `False` does. A server failure is an error, not a
 //!   denial.
-//! - Results are cached for `CACHE_TTL`. Cache size, requests in flight and request time are bounded.
+//! - Results are cached for `CACHE_TTL`, counted from the last query of the request that needed them. Cache size,
+//!   requests in flight and request time are bounded.
 //! - An unreachable server is skipped for `FAILURE_BACKOFF`, so that its checks do not hold up others.
 
 use std::collections::HashMap;
@@ -160,6 +161,17 @@ impl PolicyEnforcer {
         self.decide_rule(rule.0, caller, target).await
     }
 
+    /// Restarts the lifetime of cached results, for the request that has just waited for them.
+    pub(crate) fn renew(&self, questions: &[Question]) {
+        let Some(remote) = &self.remote else { return };
+        let (until, mut cache) = (Instant::now() + CACHE_TTL, remote.cache.lock());
+        for question in questions {
+            if let Some((_, expiry)) = cache.get_mut(question) {
+                *expiry = until;
+            }
+        }
+    }
+
     /// Runs a remote check and caches its result for later evaluations.
     ///
     /// # Errors
@@ -242,5 +254,33 @@ fn encode_check(question: &Question, form: QuestionForm) -> (&'static str, Bytes
             let fields = parts.map(|(name, json)| format!("\"{name}\": {json}"));
             ("application/json", Bytes::from(format!("{{{}}}", fields.join(", "))))
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Config;
+    use crate::domain::auth::policy::Policy;
+
+    #[tokio::test(start_paused = true)]
+    async fn result_outlasts_the_other_queries_of_its_request() {
+        let policy = PolicyInForce::new(Policy::defaults().unwrap());
+        let enforcer = PolicyEnforcer::new(policy, &Config::default().policy, Handle::current()).unwrap();
+        let remote = enforcer.remote.as_ref().unwrap();
+        let [ours, other] = ["ours", "other"].map(|url| Question {
+            url: url.to_owned(),
+            rule: String::new(),
+            target: String::new(),
+            credentials: String::new(),
+        });
+        for question in [&ours, &other] {
+            remote.cache.lock().insert(question.clone(), (Some(true), Instant::now() + CACHE_TTL));
+        }
+        tokio::time::advance(2 * CACHE_TTL).await;
+        enforcer.renew(std::slice::from_ref(&ours));
+        assert_eq!((remote.cached(&ours), remote.cached(&other)), (Some(Some(true)), None));
+        tokio::time::advance(CACHE_TTL).await;
+        assert_eq!(remote.cached(&ours), None);
     }
 }

@@ -52,13 +52,16 @@ pub(crate) fn with_remote_policy(
     }
     let run = Arc::clone(run);
     Box::pin(async move {
+        let mut asked = Vec::new();
         loop {
             let copy = body.duplicate();
             let outcome = run(Arc::clone(&central), cx.clone(), body).await;
             let pending = outcome.as_ref().err().and_then(questions);
             let Some((copy, pending)) = copy.zip(pending) else { return outcome };
-            // Each iteration resolves more queries, as long as earlier decisions have not expired.
+            asked.extend(pending.iter().cloned());
             ask(&central, &cx, pending).await?;
+            // The queries of a large change set can take longer than a decision is cached, and the next run needs all.
+            central.policy.renew(&asked);
             body = copy;
         }
     })
