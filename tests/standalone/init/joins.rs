@@ -38,7 +38,7 @@ async fn old_copies_are_replaced_and_unknown_zones_are_named() {
     first.as_admin("zone create lost.example.org --wait");
     serves("192.0.2.1").await;
 
-    // The first server is set up anew, from a file with other records and the same serial.
+    // The first server is set up again, from a file with other records and the same serial.
     ns1.kill();
     drop(ns1);
     ["etc", "data"].into_iter().for_each(|folder| std::fs::remove_dir_all(first.path(folder)).unwrap());

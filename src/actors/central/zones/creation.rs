@@ -5,7 +5,7 @@
 //! - A new zone's first generation is already published and holds its SOA and, for a primary, its NS set.
 //! - In a pool that signs new zones, the second generation is the signed one.
 //! - Existing zones directly below it become its children.
-//! - A reverse zone takes over the PTR records of floating IPs that it would hide in its parent.
+//! - A reverse zone copies the PTR records of floating IPs that it would hide in its parent.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
