@@ -1,0 +1,137 @@
+//! Brings the new server's copies of the zones up to date, once it is in the pool.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
+use ordain::actors::central::pools::recheck;
+use ordain::clock::Clock;
+use ordain::config::Config;
+use ordain::deployment::Dependencies;
+use ordain::deployment::verify::Verifier;
+use ordain::dns::client::{PollAnswer, SocketExchange, poll_serial};
+use ordain::domain::dns::host_port::HostPort;
+use ordain::domain::ids::PoolId;
+use ordain::domain::pool::Pool;
+use ordain::domain::zone::status::Status;
+use ordain::domain::zone::{Zone, ZoneKind};
+use ordain::store::repo::{pool_work, pools, zones};
+use ordain::store::{Store, StoreError, Tx};
+use tokio::time::{Instant, sleep};
+
+use super::{POLL_INTERVAL, PROBE_TIMEOUT};
+use crate::cli::init::name_server::NameServer;
+use crate::cli::print_stdout;
+
+const PAGE_SIZE: u32 = 500;
+const NOT_APPLIED: &str = "the service has not applied the pool file";
+
+/// Has every zone transferred whole, because an old copy may have other records under the same serial. Returns false,
+/// and does nothing, until the pool has the server: only then do the new serials pass those of its copies.
+pub(super) async fn renew_copies(
+    store: &Store,
+    config: &Config,
+    server: &NameServer,
+    dns: &HostPort,
+) -> anyhow::Result<bool> {
+    let Some(pool) = store.read(|tx| Box::pin(pool_with(tx, config, dns))).await? else { return Ok(false) };
+    recheck::retransfer(store, pool.id, Clock::system().now()).await?;
+    print_stdout(format_args!("{} already has zones, so every zone is transferred again.\n", server.host()))?;
+    Ok(true)
+}
+
+/// Prints the zones that the pool's servers have and the database lacks. Such a zone hides names of its parent. Returns
+/// the number of problems.
+pub(super) async fn report_unknown_zones(store: Store, config: &Config) -> anyhow::Result<u64> {
+    let pool = config.central.default_pool_id;
+    let verifier = Verifier::new(store, config, Dependencies::real(), pool).await?;
+    let verifier = verifier.with_context(|| format!("there is no pool {pool}"))?;
+    let print = |line: &str| drop(print_stdout(format_args!("{line}\n")));
+    let problems = verifier.find_unknown_zones(false, &print).await?;
+    if problems > 0 {
+        print(
+            "Import the zones that you still need. `ordain pool verify --remove-unknown` removes the others.",
+        );
+    }
+    Ok(problems)
+}
+
+pub(super) async fn await_zones(
+    store: &Store,
+    config: &Config,
+    server: &NameServer,
+    dns: &HostPort,
+    mut has_old_copies: bool,
+    limit: Duration,
+) -> anyhow::Result<()> {
+    let (deadline, host) = (Instant::now() + limit, server.host());
+    loop {
+        has_old_copies = has_old_copies && !renew_copies(store, config, server, dns).await?;
+        let served = if has_old_copies {
+            Err(String::from(NOT_APPLIED))
+        } else {
+            served_zones(store, config, dns).await?
+        };
+        match served {
+            Ok(1) => return print_stdout(format_args!("{host} serves the zone.\n")),
+            Ok(count) => return print_stdout(format_args!("{host} serves all {count} zones.\n")),
+            Err(reason) if Instant::now() >= deadline => bail!(
+                "{host} is in the pool, but {reason}. Ordain keeps trying; see `ordain zone show` and the logs of both \
+                 servers, and check that {host} can reach this server's DNS port over TCP"
+            ),
+            Err(_) => sleep(POLL_INTERVAL).await,
+        }
+    }
+}
+
+/// The number of the default pool's zones if the server has the current version of each, or else what is missing.
+async fn served_zones(
+    store: &Store,
+    config: &Config,
+    server: &HostPort,
+) -> anyhow::Result<Result<usize, String>> {
+    let Some(zones) = store.read(|tx| Box::pin(zones_of_pool(tx, config, server))).await? else {
+        return Ok(Err(String::from(NOT_APPLIED)));
+    };
+    let exchange = SocketExchange::default();
+    for zone in &zones {
+        if zone.progress.status != Status::Active {
+            return Ok(Err(format!("the zone {} is {}", zone.name, zone.progress.status.as_str())));
+        }
+        match poll_serial(&exchange, server, &zone.name, false, PROBE_TIMEOUT).await {
+            PollAnswer::Serial(serial) if !zone.serial.is_newer_than(serial) => {}
+            _ => return Ok(Err(format!("it does not serve the current version of {}", zone.name))),
+        }
+    }
+    Ok(Ok(zones.len()))
+}
+
+/// Returns the default pool if it has the server.
+async fn pool_with(tx: &mut dyn Tx, config: &Config, server: &HostPort) -> Result<Option<Pool>, StoreError> {
+    let pool = pools::get(tx, config.central.default_pool_id).await?;
+    Ok(pool.filter(|pool| pool.targets.iter().any(|target| target.notify_at() == *server)))
+}
+
+/// Returns `None` until the pool has the server, and its zones have the pool's NS set.
+async fn zones_of_pool(
+    tx: &mut dyn Tx,
+    config: &Config,
+    server: &HostPort,
+) -> Result<Option<Vec<Zone>>, StoreError> {
+    let Some(pool) = pool_with(tx, config, server).await? else { return Ok(None) };
+    if pool_work::is_unfinished(tx, pool.id, pool.version).await? {
+        return Ok(None);
+    }
+    live_zones(tx, pool.id).await.map(Some)
+}
+
+/// The zones that a pool's servers must serve.
+pub(super) async fn live_zones(tx: &mut dyn Tx, pool: PoolId) -> Result<Vec<Zone>, StoreError> {
+    let (mut found, mut after) = (Vec::new(), None);
+    loop {
+        let ids = zones::in_pool(tx, pool, after, PAGE_SIZE).await?;
+        let Some(last) = ids.last() else { return Ok(found) };
+        after = Some(*last);
+        let page = zones::get_all(tx, &ids).await?.into_iter();
+        found.extend(page.filter(|zone| zone.kind != ZoneKind::Catalog && !zone.progress.is_deleting()));
+    }
+}
