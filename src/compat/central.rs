@@ -69,13 +69,16 @@ where
 {
     async fn handle(&self, cx: &Cx, message: M) -> Result<M::Reply, Fault> {
         // One call site for the handler, so that its code is not inlined twice.
-        let mut message = message;
+        let (mut message, mut asked) = (message, Vec::new());
         loop {
             let copy = self.0.policy.asks_others().then(|| message.clone());
             let outcome = self.0.handle(cx, message).await;
             let (Some(copy), Err(fault)) = (copy, &outcome) else { return outcome };
             let Some(pending) = questions(fault) else { return outcome };
+            asked.extend(pending.iter().cloned());
             ask(&self.0, cx, pending).await?;
+            // The queries of a large change set can take longer than a decision is cached, and the next run needs all.
+            self.0.policy.renew(&asked);
             message = copy;
         }
     }
