@@ -395,4 +395,10 @@ pub async fn ptr_belongs_to_one_floating_ip(bench: Bench) {
     assert_eq!((of(&projects[0]).await.len(), of(&projects[1]).await.len()), (0, 2));
     bench.write(|tx| Box::pin(recordsets::delete(tx, sets[0].id))).await;
     assert_eq!(of(&projects[1]).await, found[1..]);
+    // A copy of the link leaves the original in place.
+    bench.write(|tx| Box::pin(managed::copy_links(tx, sets[1].id, sets[2].id))).await;
+    let linked = of(&projects[1]).await;
+    assert_eq!(linked.len(), 2);
+    assert!(linked.iter().all(|made| made.is_of(&projects[1], &ips[1])));
+    assert!(linked.iter().any(|made| made.set == sets[2]));
 }
