@@ -8,7 +8,7 @@ use crate::api::{Api, ROWS, settled};
 use crate::changes::UNLIMITED;
 use crate::http::{Client, Load};
 use crate::seasoned::seasoned;
-use crate::start::memory;
+use crate::start::memory_rows;
 use crate::support::postgres::Postgres;
 use crate::support::server::Server;
 use crate::table::Table;
@@ -66,7 +66,7 @@ pub(crate) async fn measure(table: &mut Table) {
     }
     table.row(format!("start {full}, until it answers"), format!("{:.1} s", started.as_secs_f64()));
     table.row("… until all are in memory", format!("{:.1} s", loaded.as_secs_f64()));
-    table.row("… resident memory", memory(server.pid().unwrap(), "VmRSS"));
+    memory_rows(table, server.pid().unwrap());
     table.times("… a pass of an idle producer or any other", ticks);
 }
 

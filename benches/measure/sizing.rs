@@ -51,7 +51,8 @@ pub(crate) async fn measure(table: &mut Table) {
         "Cache filled",
         "Zones in the cache",
         "Cache",
-        "Process",
+        "Process, resident",
+        "Process, private",
         "Process after random queries (peak)",
         "Random queries",
         "Knot",
@@ -78,6 +79,7 @@ pub(crate) async fn measure(table: &mut Table) {
         let line = logged(&server, quiet, "published zones loaded").await;
         let (loaded, pid) = (begun.elapsed(), server.pid().unwrap());
         let (cached, cache, process) = (field(&line, "zones"), field(&line, "bytes"), memory(pid, "VmRSS"));
+        let private = memory(pid, "RssAnon");
         let rate = random_queries(([127, 0, 0, 1], server.dns().port).into(), size);
         let after = format!("{} ({})", mib(memory(pid, "VmRSS")), mib(memory(pid, "VmHWM")));
         server.kill();
@@ -92,6 +94,7 @@ pub(crate) async fn measure(table: &mut Table) {
             cached.to_string(),
             each(cache, cached),
             mib(process),
+            mib(private),
             after,
             format!("{rate:.0}/s"),
             knot,

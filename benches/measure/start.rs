@@ -13,7 +13,14 @@ pub(crate) fn measure(table: &mut Table) {
     let begun = Instant::now();
     server.start_again();
     table.row("start without zones, until it answers", millis(begun.elapsed()));
-    table.row("… resident memory", memory(server.pid().unwrap(), "VmRSS"));
+    memory_rows(table, server.pid().unwrap());
+}
+
+/// Resident memory includes the pages of the binary, which processes share and the kernel can drop. Private memory
+/// does not.
+pub(crate) fn memory_rows(table: &mut Table, pid: u32) {
+    table.row("… resident memory", memory(pid, "VmRSS"));
+    table.row("… private memory", memory(pid, "RssAnon"));
 }
 
 /// Formats a memory field of `/proc/PID/status`, such as `VmRSS`.

@@ -100,10 +100,10 @@ impl Cluster {
         text.trim().parse().ok()
     }
 
-    /// A component's resident memory in MiB.
-    pub(crate) fn memory(&self, name: &str) -> Option<u64> {
+    /// A memory field of a component's `/proc/PID/status`, such as `VmRSS:`, in MiB.
+    pub(crate) fn memory(&self, name: &str, field: &str) -> Option<u64> {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid(name)?)).ok()?;
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+        let line = status.lines().find_map(|line| line.strip_prefix(field))?;
         let kibibytes: u64 = line.split_whitespace().next()?.parse().ok()?;
         Some(kibibytes / 1024)
     }

@@ -231,8 +231,11 @@ async fn run(options: &Options, folder: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn memory(cluster: &Cluster) -> Vec<u64> {
-    SERVICES.iter().map(|service| cluster.memory(service).unwrap_or_default()).collect()
+/// The most resident and the most private memory that a service has, in MiB.
+fn memory(cluster: &Cluster) -> [u64; 2] {
+    ["VmRSS:", "RssAnon:"].map(|field| {
+        SERVICES.iter().filter_map(|service| cluster.memory(service, field)).max().unwrap_or_default()
+    })
 }
 
 fn command(options: &Options) -> anyhow::Result<String> {

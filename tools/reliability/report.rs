@@ -60,8 +60,8 @@ pub(crate) struct Report {
     pub(crate) notifications: Notifications,
     pub(crate) findings: Findings,
     pub(crate) serial_checks: u64,
-    /// The resident MiB of each process, before the first fault and at the end.
-    pub(crate) memory: [Vec<u64>; 2],
+    /// The most resident and private MiB of a process, before the first fault and at the end.
+    pub(crate) memory: [[u64; 2]; 2],
     pub(crate) took: Duration,
 }
 
@@ -109,11 +109,10 @@ impl Report {
             "| from the last fault until every zone was ACTIVE or gone | {:.1} s |",
             f.settled.as_secs_f64()
         )?;
-        let [before, after] =
-            self.memory.each_ref().map(|each| each.iter().max().copied().unwrap_or_default());
+        let [before, after] = self.memory.map(|[resident, private]| format!("{resident} ({private})"));
         writeln!(
             out,
-            "| memory of the largest process before the faults / at the end | {before} / {after} MiB |"
+            "| most resident (private) memory of a process before the faults / at the end | {before} / {after} MiB |"
         )?;
         writeln!(out, "| lost, doubled, stuck or otherwise wrong | **{}** |\n", f.wrong.len())?;
         if !f.wrong.is_empty() {
