@@ -37,7 +37,7 @@ use crate::telemetry::metrics::Samples;
 use crate::transport::amqp::listener::Receiver;
 use crate::transport::{Cx, Fault, FaultCode, Handle, ServiceRef};
 
-/// Timeout for one batch, which is then tried again.
+/// Timeout for one batch, which is then tried again in smaller parts.
 const BATCH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// One sink instance.

@@ -4,13 +4,13 @@ use futures::StreamExt as _;
 use lapin::message::Delivery;
 use lapin::options::{BasicAckOptions, BasicConsumeOptions, BasicQosOptions};
 use lapin::types::FieldTable;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
+use super::Receiver;
 use super::dead_letters::DeadLetters;
+use super::offer::offer;
 use super::queues::{POLL_DELAYS, Session, Subscription, bounded, permitted, short};
-use super::{MAX_HOLD, RETRY_DELAYS, Receiver};
-use crate::sync::backoff::jitter;
 
 /// Maximum messages per batch. One more batch is prefetched meanwhile.
 const MAX_BATCH_SIZE: u16 = 32;
@@ -54,7 +54,10 @@ impl Session<'_> {
             let batch = batch.ok_or_else(|| format!("{what}: the broker cancelled the consumer"))?;
             let batch: Vec<Delivery> =
                 batch.into_iter().collect::<Result<_, _>>().map_err(|error| format!("{what}: {error}"))?;
-            let Some(rejections) = self.process(&batch, receiver, stop).await? else { break };
+            let bodies: Vec<&[u8]> = batch.iter().map(|delivery| delivery.data.as_slice()).collect();
+            let Some(rejections) = offer(&bodies, receiver, &self.listener.condition, stop).await? else {
+                break;
+            };
             for (delivery, rejection) in batch.into_iter().zip(rejections) {
                 if let Some(reason) = rejection {
                     dead_letters.hold(delivery, &reason);
@@ -66,29 +69,5 @@ impl Session<'_> {
         }
         // Waits until the broker has the acknowledgements.
         bounded(&what, channel.close(200, "stopping".into())).await
-    }
-
-    /// Offers a batch until the receiver takes it. Returns `None` after `stop`.
-    async fn process(
-        self,
-        batch: &[Delivery],
-        receiver: &impl Receiver,
-        stop: &CancellationToken,
-    ) -> Result<Option<Vec<Option<String>>>, String> {
-        let bodies: Vec<&[u8]> = batch.iter().map(|delivery| delivery.data.as_slice()).collect();
-        let (began, mut delays, condition) = (Instant::now(), RETRY_DELAYS, &self.listener.condition);
-        loop {
-            match receiver.receive(&bodies).await {
-                Ok(rejections) => {
-                    condition.set_healthy();
-                    return Ok(Some(rejections));
-                }
-                Err(fault) if began.elapsed() >= MAX_HOLD => return Err(fault.to_string()),
-                Err(fault) => condition.set_unhealthy(fault.to_string()),
-            }
-            if stop.run_until_cancelled(sleep(jitter(delays.next_delay()))).await.is_none() {
-                return Ok(None);
-            }
-        }
     }
 }

@@ -9,6 +9,7 @@
 mod consume;
 mod dead_letters;
 mod discard;
+mod offer;
 mod queues;
 
 use std::convert::Infallible;
@@ -38,7 +39,7 @@ pub(crate) trait Receiver: Send + Sync {
     fn check(&self) -> impl Future<Output = Result<(), Fault>> + Send;
 
     /// Processes message bodies. Returns, for each, the reason to dead-letter it, if any. After an error the same
-    /// bodies are offered again.
+    /// bodies are offered again, in smaller parts.
     fn receive(&self, bodies: &[&[u8]]) -> impl Future<Output = Result<Vec<Option<String>>, Fault>> + Send;
 }
 
