@@ -77,7 +77,7 @@ impl<H> Routes<H> {
         Self { service: "", rows: BTreeMap::new() }
     }
 
-    /// Merges another table into this one. `tests/wire_shapes.rs` checks that names are unique within a service.
+    /// Merges another table into this one. `tests/in_process/wire_shapes` checks that names are unique in a service.
     #[must_use]
     pub fn and(mut self, other: Self) -> Self {
         self.rows.extend(other.rows);
