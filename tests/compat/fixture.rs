@@ -18,11 +18,16 @@ pub(crate) struct Release(pub(crate) &'static str);
 pub(crate) const V0_1: Release = Release("0.1.0");
 pub(crate) const V0_2: Release = Release("0.2.0");
 pub(crate) const V0_3: Release = Release("0.3.0");
-pub(crate) const RELEASES: [Release; 3] = [V0_1, V0_2, V0_3];
+pub(crate) const V0_4: Release = Release("0.4.0");
+pub(crate) const RELEASES: [Release; 4] = [V0_1, V0_2, V0_3, V0_4];
 
 impl Release {
     pub(crate) fn is_since_0_3(self) -> bool {
         ![V0_1, V0_2].contains(&self)
+    }
+
+    pub(crate) fn is_since_0_4(self) -> bool {
+        self.is_since_0_3() && self != V0_3
     }
 
     fn path(self, name: &str) -> PathBuf {

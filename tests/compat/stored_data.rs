@@ -9,7 +9,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::fixture::{self, Release, V0_1, V0_2, V0_3, differences, dig, ordain, output};
+use crate::fixture::{self, Release, V0_1, V0_2, V0_3, V0_4, differences, dig, ordain, output};
 use crate::raft_folder;
 use crate::support::client::Client as _;
 use crate::support::events::instance_deleted;
@@ -22,6 +22,7 @@ use crate::support::unbound::Unbound;
 use crate::support::wait::eventually;
 
 const GREATEST_FENCE: &str = "SELECT MAX(token) FROM fences";
+const FORMER_SOURCE: &str = "SELECT COUNT(*) FROM former_sources WHERE source = $1";
 /// As in the pool files since 0.2.0.
 const CATALOG_KEY: &str = "hmac-sha256:catalog.example.net:Y2F0YWxvZy1zZWNyZXQtb2YtdGhlLWZpeHR1cmU=";
 /// Differences that come from the time since a fixture was recorded.
@@ -95,7 +96,7 @@ impl Upgraded {
         serde_json::from_value(page[field].take()).unwrap()
     }
 
-    /// Repeats every recorded request, and then points the pools at this test's name server.
+    /// Repeats every recorded request, and then lifts a zone's hold and points the pools at this test's name server.
     async fn assert_recorded_answers(&self) {
         let mut server = Part::start(&self.folder, "reader", "api,central,mdns", &self.settings);
         fixture::until_serving(&mut server, self.api).await;
@@ -122,6 +123,12 @@ impl Upgraded {
         let pools = output(ordain(&["pool", "generate", "--config"]).arg(server.config()));
         let yaml = |text: &str| serde_yaml_ng::from_str::<Value>(text).unwrap();
         found.extend(differences("pools", &yaml(self.facts["pools"].as_str().unwrap()), &yaml(&pools)));
+        if let Some(backup) = self.facts.get("last_backup") {
+            // The exit code reports the held zone and the services that do not run.
+            let status = ordain(&["status", "--json", "--config"]).arg(server.config()).output().unwrap();
+            let status: Value = serde_json::from_slice(&status.stdout).unwrap();
+            found.extend(differences("last_backup", backup, &status["last_backup"]));
+        }
         found.retain(|difference| !EFFECTS_OF_AGE.iter().any(|effect| difference.contains(effect)));
         assert!(found.is_empty(), "{}", found.join("\n"));
 
@@ -133,6 +140,9 @@ impl Upgraded {
             assert_eq!((signed.len(), signed), (1, dig(self.dns, &[zone, "SOA"])), "{name}");
         }
 
+        if let Some(zone) = self.facts["held_zone"].as_str() {
+            self.write("admin", &format!("{zone}/dnssec/confirm_key_loss"), &json!({}));
+        }
         let file = self.folder.join("pools.yaml");
         let pools = self.release.text("pools.yaml").replace("DNS_PORT", &self.dns.port().to_string());
         std::fs::write(&file, pools).unwrap();
@@ -181,6 +191,10 @@ impl Upgraded {
             self.assert_alias_follows_its_target().await;
             self.assert_deleted_zone_returns().await;
         }
+        if self.release.is_since_0_4() {
+            self.until_address_is("www.held.example.net.", Ipv4Addr::new(192, 0, 2, 30)).await;
+            self.assert_offer_covers_only_its_shares();
+        }
         if self.release != V0_1 {
             self.assert_signing_and_updates_continue().await;
             self.assert_catalog_gets_new_member().await;
@@ -213,6 +227,17 @@ impl Upgraded {
         let zone = self.facts["deleted_zone"].as_str().unwrap();
         self.write("red", &format!("{zone}/tasks/undelete"), &json!({}));
         self.until_address_is("www.removed.example.net.", Ipv4Addr::new(192, 0, 2, 22)).await;
+    }
+
+    /// The stored offer names the shares that the zone had, so a later share blocks the accept until it is removed.
+    fn assert_offer_covers_only_its_shares(&self) {
+        let shares = format!("{}/shares", self.facts["offered_zone"].as_str().unwrap());
+        let share = self.request("red", "POST", &shares, r#"{"target_project_id": "yellow"}"#).is(201).body;
+        let (accepts, accept) = ("/v2/zones/tasks/transfer_accepts", &self.facts["accept"]);
+        let refusal = self.request("blue", "POST", accepts, &accept.to_string()).is(409).body;
+        assert_eq!(refusal["type"], "zone_transfer_request_outdated");
+        self.request("red", "DELETE", &format!("{shares}/{}", share["id"].as_str().unwrap()), "").is(204);
+        self.write("blue", accepts, accept);
     }
 
     async fn until_address_is(&self, name: &str, address: Ipv4Addr) {
@@ -283,6 +308,11 @@ impl Upgraded {
         .await;
     }
 
+    /// The masters that a pool's targets had earlier. No route shows them.
+    fn former_sources(&self) -> Vec<&str> {
+        self.facts.get("former_sources").map(strings).unwrap_or_default()
+    }
+
     fn greatest_released_fence(&self) -> i64 {
         self.facts["greatest_fence"].as_i64().unwrap()
     }
@@ -318,6 +348,11 @@ async fn sqlite_folder_opens_with_all_its_content_from_0_3_0() {
     assert_sqlite_folder_opens(V0_3).await;
 }
 
+#[tokio::test]
+async fn sqlite_folder_opens_with_all_its_content_from_0_4_0() {
+    assert_sqlite_folder_opens(V0_4).await;
+}
+
 async fn assert_sqlite_folder_opens(release: Release) {
     let folder = release.unpack("sqlite.tar.gz");
     let file = folder.path().join("ordain.db");
@@ -332,6 +367,9 @@ async fn assert_sqlite_folder_opens(release: Release) {
     let database = rusqlite::Connection::open(file).unwrap();
     let fence: i64 = database.query_row(GREATEST_FENCE, [], |row| row.get(0)).unwrap();
     assert!(fence > reserved.as_i64());
+    for source in upgraded.former_sources() {
+        assert_eq!(database.query_row(FORMER_SOURCE, [source], |row| row.get(0)), Ok(1), "{source}");
+    }
 }
 
 #[tokio::test]
@@ -347,6 +385,11 @@ async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_2_0() 
 #[tokio::test]
 async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_3_0() {
     assert_postgres_dump_opens(V0_3).await;
+}
+
+#[tokio::test]
+async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_4_0() {
+    assert_postgres_dump_opens(V0_4).await;
 }
 
 async fn assert_postgres_dump_opens(release: Release) {
@@ -375,6 +418,10 @@ async fn assert_postgres_dump_opens(release: Release) {
 
     let fence: i64 = database.query_one(GREATEST_FENCE, &[]).await.unwrap().get(0);
     assert!(fence > upgraded.greatest_released_fence());
+    for source in upgraded.former_sources() {
+        let count: i64 = database.query_one(FORMER_SOURCE, &[&source]).await.unwrap().get(0);
+        assert_eq!(count, 1, "{source}");
+    }
     // A cluster that had lost its log would also get above the database's tokens, but by a new incarnation.
     let (node, status) = raft_folder::open(release, folder.path()).await;
     let recorded = raft_folder::recorded(release);

@@ -17,3 +17,8 @@ async fn upgrading_one_producer_keeps_the_leases_of_the_others_from_0_2_0() {
 async fn upgrading_one_producer_keeps_the_leases_of_the_others_from_0_3_0() {
     replace_one_by_one(releases::binary("0.3.0")).await;
 }
+
+#[tokio::test]
+async fn upgrading_one_producer_keeps_the_leases_of_the_others_from_0_4_0() {
+    replace_one_by_one(releases::binary("0.4.0")).await;
+}

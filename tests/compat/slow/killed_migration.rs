@@ -46,3 +46,8 @@ fn database_of_schema_17_starts_after_every_kill() {
 fn database_of_schema_28_starts_after_every_kill() {
     assert_starts_after_kills(28);
 }
+
+#[test]
+fn database_of_schema_31_starts_after_every_kill() {
+    assert_starts_after_kills(31);
+}
