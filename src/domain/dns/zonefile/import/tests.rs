@@ -1,4 +1,4 @@
-//! Tests of import validation. The comparison with BIND is in `tests/bind9`.
+//! Tests of import validation. The comparison with BIND is in `tests/nameservers`.
 
 use proptest::prelude::*;
 

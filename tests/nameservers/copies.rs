@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use hickory_proto::rr::RecordType;
 use serde_json::json;
 
-use crate::nameservers::deployment::Deployment;
+use crate::drivers::deployment::Deployment;
 use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::nameserver::{NameServer, Product, pool_of};

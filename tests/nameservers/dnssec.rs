@@ -4,7 +4,7 @@ use std::process::Command;
 
 use serde_json::json;
 
-use crate::nameservers::deployment::Deployment;
+use crate::drivers::deployment::Deployment;
 use crate::support::client::Client as _;
 use crate::support::dnssec::{ORIGIN, change_and_verify, output, transfer, verify};
 use crate::support::nameserver::{NameServer, Product};

@@ -1,6 +1,6 @@
 //! IXFR and TSIG-signed transfers to a real BIND 9 and to dig.
 //!
-//! To measure the latency of one change: `ORDAIN_BENCH_NAMES=100000 cargo test --release --test bind9 transfers:: --
+//! To measure the latency of one change: `ORDAIN_BENCH_NAMES=100000 cargo test --release --test nameservers transfers:: --
 //! --nocapture`.
 
 use std::collections::BTreeMap;

@@ -7,7 +7,7 @@ use hickory_proto::rr::RecordType;
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::nameservers::deployment::Deployment;
+use crate::drivers::deployment::Deployment;
 use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::nameserver::{NameServer, Product};

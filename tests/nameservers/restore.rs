@@ -5,7 +5,7 @@ use std::fs;
 
 use serde_json::json;
 
-use crate::nameservers::deployment::Deployment;
+use crate::drivers::deployment::Deployment;
 use crate::support::client::Client as _;
 use crate::support::dnssec::transfer;
 use crate::support::nameserver::{CATALOG, NameServer, Product};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::nameservers::deployment::Deployment;
+use crate::drivers::deployment::Deployment;
 use crate::support::client::Client as _;
 use crate::support::dnssec::{Changes, ORIGIN, output, transfer, verify};
 use crate::support::nameserver::{NameServer, Product};

@@ -2,10 +2,11 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
 
 mod apex;
+mod bind_driver;
 mod copies;
 mod dname;
 mod dnssec;
-mod driver;
+mod drivers;
 mod edns;
 mod encrypted;
 mod following;
@@ -15,7 +16,6 @@ mod lost_versions;
 mod mdns;
 mod mistakes;
 mod move_in;
-mod nameservers;
 mod ownership;
 mod pool_file;
 mod powerdns_api;

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::nameservers::deployment::Deployment;
+use crate::drivers::deployment::Deployment;
 use crate::support::client::Client as _;
 use crate::support::nameserver::{NameServer, Product};
 use crate::support::update::create_zone;

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use tokio::time::Instant;
 
-use crate::nameservers::deployment::Deployment;
+use crate::drivers::deployment::Deployment;
 use crate::restore::{assert_served, create_zones, make_later_changes, make_lost_changes, restore_sqlite};
 use crate::support::client::Client as _;
 use crate::support::nameserver::{NameServer, Product};

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::json;
 
-use crate::nameservers::deployment::Deployment;
+use crate::drivers::deployment::Deployment;
 use crate::secondary::{create, until_serial};
 use crate::support::bind::Bind;
 use crate::support::client::Client as _;
