@@ -26,7 +26,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: scripts/lib/install.sh dpkg-shlibdeps buildah
       - run: scripts/release --tag "$GITHUB_REF_NAME" target/files
-      - run: tests/release.sh target/files
+      - run: tests/release/files.sh target/files
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.architecture }}

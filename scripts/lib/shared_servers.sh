@@ -17,7 +17,7 @@ start_shared_servers() {
         export ORDAIN_TEST_SHARED_RABBITMQ="shared $amqp $distribution $epmd $work/rabbitmq"
     fi
     if [ "${ORDAIN_TEST_POSTGRES:-}" != 0 ]; then
-        mapfile -t settings <tests/support/shared_postgres.conf
+        mapfile -t settings <tests/support/programs/shared_postgres.conf
         exec {input}> >(exec scripts/lib/postgres.sh "$postgres_port" "${settings[@]}" >"$work/postgres.out")
         postgres_script=$!
         shared_servers+=("$! $input")

@@ -110,7 +110,7 @@ async fn acknowledged_changes_survive_crash() {
 /// Starts a server with disk fault injection. Creating the returned path plus `-reader` or `-writer` triggers a fault.
 fn on_failing_disk(folder: &Path) -> (Server, PathBuf) {
     let (library, disk) = (folder.join("failing_disk.so"), folder.join("fails"));
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/failing_disk.c");
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/programs/failing_disk.c");
     let made = Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(source).status();
     assert!(made.unwrap().success());
     let mut server = Server::dev(folder);

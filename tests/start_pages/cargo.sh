@@ -1,6 +1,6 @@
 #!/bin/sh
 # Stands in for the cargo commands that would compile Ordain, with the binary $ORDAIN_BIN.
-# tests/cargo_install.sh runs the real installation.
+# tests/release/cargo_install.sh runs the real installation.
 set -eu
 case "$*" in
     'run -- '*) shift 2; exec "$ORDAIN_BIN" "$@" ;;

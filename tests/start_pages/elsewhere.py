@@ -24,12 +24,12 @@ def is_copied(block: Block, test: str) -> bool:
 
 
 ELSEWHERE: dict[Place, tuple[str, Callable[[Block, str], bool]]] = {
-    # tests/package.sh FILE manual
-    Place(FIRST_SERVER, "Three commands"): ("tests/support/first_server.sh", is_followed_on_two_hosts),
-    Place(FIRST_SERVER, "A second server"): ("tests/support/first_server.sh", is_followed_on_two_hosts),
-    Place(FIRST_SERVER, "A second server", 2): ("tests/support/first_server.sh", is_followed_on_two_hosts),
+    # tests/release/package.sh FILE manual
+    Place(FIRST_SERVER, "Three commands"): ("tests/release/first_server.sh", is_followed_on_two_hosts),
+    Place(FIRST_SERVER, "A second server"): ("tests/release/first_server.sh", is_followed_on_two_hosts),
+    Place(FIRST_SERVER, "A second server", 2): ("tests/release/first_server.sh", is_followed_on_two_hosts),
     **{
-        Place(SECOND_DAY, heading, number): ("tests/support/second_day.sh", is_followed_on_the_second_day)
+        Place(SECOND_DAY, heading, number): ("tests/release/second_day.sh", is_followed_on_the_second_day)
         for heading, number in (
             ("Learn of trouble", 1),
             ("Backups", 1),
@@ -41,7 +41,7 @@ ELSEWHERE: dict[Place, tuple[str, Callable[[Block, str], bool]]] = {
             ("A key for an outside secondary", 1),
         )
     },
-    # tests/example_crate.sh
+    # tests/release/example_crate.sh
     Place(TESTING, "Testing your code against Ordain"): ("examples/world.rs", is_in_crate_header),
     Place(TESTING, "In real time"): ("tests/in_process/manual.rs", is_copied),
     Place(TESTING, "On a paused clock"): ("tests/in_process/manual.rs", is_copied),

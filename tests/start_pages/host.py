@@ -55,7 +55,7 @@ class Host:
         self.followed: set[Place] = set()
         self.home.mkdir()
         copy_checkout(self.checkout, binary)
-        shutil.copy(ROOT / "tests/support/systemctl.py", "/usr/local/sbin/systemctl")
+        shutil.copy(ROOT / "tests/support/programs/systemctl.py", "/usr/local/sbin/systemctl")
         shutil.copy(ROOT / "tests/start_pages/cargo.sh", "/usr/local/sbin/cargo")
         environment = {
             "HOME": str(self.home),

@@ -6,7 +6,7 @@
   tests/start_pages/main.py BINARY SCENARIO…    runs those of scenarios.py instead
 
 Each scenario has its own network, mount and PID namespaces, so the machine does not change and no process stays.
-BINARY stands in for what cargo would compile, and tests/support/systemctl.py for systemd.
+BINARY stands in for what cargo would compile, and tests/support/programs/systemctl.py for systemd.
 The scenarios `downloaded_…` take the files of scripts/release from the folder $ORDAIN_TEST_RELEASE_FILES.
 """
 
@@ -25,7 +25,7 @@ from pages import ROOT, Failure
 from scenarios import SCENARIOS
 
 SCENARIO_TIMEOUT = 900
-# scripts/test and tests/release.sh name these.
+# scripts/test and tests/release/files.sh name these.
 ON_REQUEST = ("cluster", "downloaded_package", "downloaded_tarball")
 
 

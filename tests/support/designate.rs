@@ -55,7 +55,8 @@ impl Designate {
         let log = File::options().create(true).append(true).open(self.folder.path().join("log")).unwrap();
         let mut command = Command::new(self.venv.join("bin/python"));
         if name == "api" {
-            command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/support/designate_api.py"));
+            command
+                .arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/support/programs/designate_api.py"));
             command.arg(self.api.port().to_string()).env("OS_DESIGNATE_CONFIG_DIR", self.folder.path());
         } else {
             command.arg(self.venv.join(format!("bin/designate-{name}")));

@@ -15,7 +15,7 @@ use super::ports::free_port;
 use super::wait::LIMIT;
 
 /// The columns of Designate's tables that a migration reads.
-pub(crate) const DESIGNATE_SCHEMA: &str = include_str!("designate_schema.sql");
+pub(crate) const DESIGNATE_SCHEMA: &str = include_str!("programs/designate_schema.sql");
 
 #[derive(Debug)]
 pub(crate) struct MariaDb {

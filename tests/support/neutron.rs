@@ -49,7 +49,7 @@ impl Neutron {
 
     /// Restarts the server after [`Self::kill`].
     pub(crate) fn start_again(&mut self) {
-        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/support/fake_neutron.py");
+        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/support/programs/fake_neutron.py");
         let process = Command::new("python3")
             .arg(script)
             .arg(self.at.port().to_string())

@@ -39,7 +39,7 @@ impl Postgres {
                 let (port, folder) = server.split_once(' ').unwrap();
                 Self { port: port.parse().unwrap(), folder: folder.into(), script: None }
             }
-            Err(_) => Self::start(&include_str!("shared_postgres.conf").lines().collect::<Vec<_>>()),
+            Err(_) => Self::start(&include_str!("programs/shared_postgres.conf").lines().collect::<Vec<_>>()),
         })
     }
 

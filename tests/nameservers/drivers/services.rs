@@ -1,4 +1,4 @@
-//! The drivers for hosted services, against `tests/support/fake_dns_services.py`.
+//! The drivers for hosted services, against `tests/support/programs/fake_dns_services.py`.
 
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -36,7 +36,8 @@ impl Fake {
     pub(super) fn start(driver: &'static str) -> Self {
         let (at, folder) = (free_port(), tempfile::tempdir().unwrap());
         certificates(folder.path(), at);
-        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/support/fake_dns_services.py");
+        let script =
+            Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/support/programs/fake_dns_services.py");
         let mut command = Command::new("python3");
         command.arg(script).arg(at.port().to_string()).arg(folder.path()).stdin(Stdio::null());
         let fake = Self { driver, at, folder, process: command.spawn().unwrap() };

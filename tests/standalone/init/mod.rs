@@ -1,4 +1,4 @@
-//! `ordain init` and `ordain pool add-server`, in temporary folders. `tests/package.sh` covers the package's paths.
+//! `ordain init` and `ordain pool add-server`, in temporary folders. `tests/release/package.sh` covers the package's paths.
 
 mod joins;
 mod second_day;

@@ -9,7 +9,7 @@ fn plugin_adds_and_removes_challenges() {
     setup.write("rfc2136.ini", &setup.recipe("certbot").replace("SECRET", &setup.secret));
     // Debian's packages are installed for its own interpreter.
     let plugin = format!(
-        "/usr/bin/python3 '{}/tests/support/certbot_plugin.py' rfc2136.ini",
+        "/usr/bin/python3 '{}/tests/support/programs/certbot_plugin.py' rfc2136.ini",
         env!("CARGO_MANIFEST_DIR")
     );
     // A certificate for a name and its wildcard needs two records at one name.

@@ -3,7 +3,7 @@
 # The client logs in with a password, finds us in the catalogue, and is let do what its roles allow; we find the network
 # service there, which is faked. Keystone and the servers are private and end with this script. ORDAIN_TEST_KEYSTONE=0 goes without.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 ordain=${1:?usage: $0 PATH_TO_ORDAIN}
 [ "${ORDAIN_TEST_KEYSTONE:-}" != 0 ] || exit 0
 openstack=$(scripts/lib/openstack_venv.sh)
@@ -47,7 +47,7 @@ project, *ids = sys.argv[1:]
 ips = [{"id": i, "floating_ip_address": a, "project_id": project} for i, a in zip(ids, ("203.0.113.40", "2001:db8::15"))]
 print(json.dumps({"mode": "fine", "ips": {"R1": ips}}))
 PY
-python3 tests/support/fake_neutron.py "$network_port" "$work/network.json" "$work/network.log" &
+python3 tests/support/programs/fake_neutron.py "$network_port" "$work/network.json" "$work/network.log" &
 processes+=($!)
 answers_at "http://127.0.0.1:$network_port/R1/v2.0/floatingips"
 

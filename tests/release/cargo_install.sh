@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Installs the last commit with `cargo install --git`, and has that binary serve a zone outside the checkout.
 #
-#   tests/cargo_install.sh
+#   tests/release/cargo_install.sh
 #
 # It builds the debug profile in this checkout's target folder, so that dependencies are reused. Run no other build
 # meanwhile. Uncommitted changes are not installed. Cargo keeps its clone of the repository in $CARGO_HOME/git.
 set -euo pipefail
 [ "$#" = 0 ] || { sed -n '2,7s/^# \{0,1\}//p' "$0" >&2; exit 2; }
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 source scripts/lib/private.sh
 scripts/lib/install.sh dig curl
 

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# The part of tests/release.sh that checks what scripts/release refuses. It uses a small repository, and builds nothing.
-# shellcheck disable=SC2154 # tests/release.sh sets $work.
+# The part of tests/release/files.sh that checks what scripts/release refuses. It uses a small repository, and builds nothing.
+# shellcheck disable=SC2154 # tests/release/files.sh sets $work.
 
 in_repository() { git -C "$work/repository" -c user.name=Test -c user.email=test@example.org "$@"; }
 

@@ -1,7 +1,7 @@
 """The `dns` proxy of openstacksdk, unmodified: every method of it is called, and what it makes of the answers is checked.
 
-    openstack_sdk.py URL                  a server without authentication
-    openstack_sdk.py URL KEYSTONE_URL     one that is in the catalogue of this Keystone, whose user `admin` logs in
+    sdk.py URL                  a server without authentication
+    sdk.py URL KEYSTONE_URL     one that is in the catalogue of this Keystone, whose user `admin` logs in
 """
 
 import sys

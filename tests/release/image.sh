@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Checks the container image and the Kubernetes manifest.
 #
-#   tests/image.sh manifest         packaging/kubernetes.yaml matches the schemas of Kubernetes
-#   tests/image.sh ARCHIVE BINARY   the image of scripts/release loads, has that binary, migrates and serves; needs root
+#   tests/release/image.sh manifest         packaging/kubernetes.yaml matches the schemas of Kubernetes
+#   tests/release/image.sh ARCHIVE BINARY   the image of scripts/release loads, has that binary, migrates and serves; needs root
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 source scripts/lib/private.sh
 source scripts/lib/buildah.sh
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
@@ -44,7 +44,7 @@ migrates_into_postgres() {
     sleep infinity | TMPDIR=$storage scripts/lib/postgres.sh 5432 &>>"$work/log" &
     until_true psql --no-password "$url" --command 'SELECT 1'
     until_true "${mariadb[@]}" --execute 'CREATE DATABASE designate CHARACTER SET utf8'
-    cat tests/support/designate_schema.sql <(echo 'SET @mdns = 1, @closed = 1;') tests/standalone/migrate/dump.sql |
+    cat tests/support/programs/designate_schema.sql <(echo 'SET @mdns = 1, @closed = 1;') tests/standalone/migrate/dump.sql |
         "${mariadb[@]}" --default-character-set utf8 designate
     printf '[storage:sqlalchemy]\nconnection = %s\n' "$url" >"$work/designate/postgres.conf"
     chown 10053 "$work/designate/postgres.conf"
@@ -126,7 +126,7 @@ case "$#:${1:-}" in
         chmod 755 "$work"
         mkdir -m 755 "$storage"
         # The servers end with the PID namespace.
-        unshare --mount --net --pid --fork --kill-child --mount-proc tests/image.sh isolated "$storage" "$1" "$2"
+        unshare --mount --net --pid --fork --kill-child --mount-proc tests/release/image.sh isolated "$storage" "$1" "$2"
         ;;
     4:isolated)
         [ "$$" = 1 ] || fail "not in a private PID namespace"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The SDK of OpenStack, unmodified, against a server of its own: openstack_sdk.sh PATH_TO_ORDAIN
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 ordain=${1:?usage: $0 PATH_TO_ORDAIN}
 openstack=$(scripts/lib/openstack_venv.sh)
 
@@ -11,4 +11,4 @@ at_end() { [ "$1" -eq 0 ] || { echo "--- the server's log:"; tail -n 40 "$work/s
 
 read -r api_port dns_port < <(free_ports 2)
 serve_clients "$ordain" "$api_port" "$dns_port"
-"${openstack%/*}/python" tests/openstack_sdk.py "http://127.0.0.1:$api_port" $keystone
+"${openstack%/*}/python" tests/openstack/sdk.py "http://127.0.0.1:$api_port" $keystone

@@ -1,14 +1,14 @@
 # shellcheck shell=bash
-# The part of tests/package.sh that follows docs/first-server.md on two hosts, which are namespaces joined by a veth pair.
+# The part of tests/release/package.sh that follows docs/first-server.md on two hosts, which are namespaces joined by a veth pair.
 # It runs the lines of the page's blocks that are marked `sh first` or `sh second`, as they are written.
-# shellcheck disable=SC2154 # tests/package.sh sets $work and $package.
+# shellcheck disable=SC2154 # tests/release/package.sh sets $work and $package.
 
 first=192.0.2.53 second=198.51.100.53
 
 prepare_host() {
     isolate
     dpkg --path-include='/usr/share/*' --install "$package"
-    install -m 755 tests/support/systemctl.py /usr/local/sbin/systemctl
+    install -m 755 tests/support/programs/systemctl.py /usr/local/sbin/systemctl
 }
 
 # Holds the second host's namespaces until the first host ends, or for an hour.
@@ -85,7 +85,7 @@ follow_the_manual() {
     # shellcheck disable=SC2317 # private.sh calls it.
     at_end() { stop_services "$1"; }
     mkdir "$work/first" "$work/second"
-    unshare --mount --net tests/package.sh "$package" isolated-second &
+    unshare --mount --net tests/release/package.sh "$package" isolated-second &
     second_host=$!
     processes+=("$second_host")
     until grep -qx sleep "/proc/$second_host/comm"; do

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # The OpenStack client, unmodified, against a server of its own: openstack_cli.sh PATH_TO_ORDAIN
 # Zones and recordsets are created, listed, shown, set and deleted; each answer and what DNS says is checked. Then every other
-# command of the client's DNS part is used, but `ptr`, which wants a network service (tests/openstack_keystone.sh).
+# command of the client's DNS part is used, but `ptr`, which wants a network service (tests/openstack/keystone.sh).
 # ORDAIN_TEST_REGION=1 tries it with Keystone, RabbitMQ, PostgreSQL, BIND 9 and a process for each service.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 ordain=${1:?usage: $0 PATH_TO_ORDAIN}
 openstack=$(scripts/lib/openstack_venv.sh)
 

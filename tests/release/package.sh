@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
 # Checks a Debian package. FILE is the package, or a binary to make one from.
 #
-#   tests/package.sh FILE lint      lintian finds no error, the manual has no dead link, and systemd accepts the units
-#   tests/package.sh FILE install   installed with dpkg and run as its unit says, it serves a zone; needs root
-#   tests/package.sh FILE manual    the commands of docs/first-server.md set up two servers, and those of second-day.md rebuild each; needs root
+#   tests/release/package.sh FILE lint      lintian finds no error, the manual has no dead link, and systemd accepts the units
+#   tests/release/package.sh FILE install   installed with dpkg and run as its unit says, it serves a zone; needs root
+#   tests/release/package.sh FILE manual    the commands of docs/first-server.md set up two servers, and those of second-day.md rebuild each; needs root
 #
 # The installation goes into overlays in private mount and network namespaces, so the machine does not change.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 source scripts/lib/private.sh
-source tests/support/first_server.sh
-source tests/support/second_day.sh
+source tests/release/first_server.sh
+source tests/release/second_day.sh
 
 # Fails if a page in this folder, or below it, links to a file that is not there.
 check_links() {
@@ -178,12 +178,12 @@ case "$#:${2:-}" in
     2:install)
         scripts/lib/install.sh dpkg-shlibdeps dig curl
         build "$1"
-        unshare --mount --net tests/package.sh "$package" isolated
+        unshare --mount --net tests/release/package.sh "$package" isolated
         ;;
     2:manual)
         scripts/lib/install.sh dpkg-shlibdeps dig curl
         build "$1"
-        unshare --mount --net tests/package.sh "$package" isolated-first
+        unshare --mount --net tests/release/package.sh "$package" isolated-first
         ;;
     2:isolated) package=$1; install_and_serve ;;
     2:isolated-first) package=$1; follow_the_manual ;;

@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
 # Checks the files of scripts/release: each one installs outside the checkout and serves a zone. Needs root.
 #
-#   tests/release.sh FOLDER   checks the files in that folder
-#   tests/release.sh BINARY   checks what scripts/release refuses, makes the files from that binary, and checks them
+#   tests/release/files.sh FOLDER   checks the files in that folder
+#   tests/release/files.sh BINARY   checks what scripts/release refuses, makes the files from that binary, and checks them
 #
 # No registry is used: debootstrap makes the base image, from the machine's apt source for Debian.
 set -euo pipefail
 [[ $# = 1 && -e $1 ]] || { sed -n '2,7s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 given=$(realpath "$1")
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 source scripts/lib/private.sh
 source scripts/lib/buildah.sh
-source tests/support/release_refusals.sh
+source tests/release/refusals.sh
 checkout=$PWD
 base=$(realpath -m "${CARGO_TARGET_DIR:-target}")/image-base-bookworm.oci
 architecture=$(dpkg --print-architecture)
@@ -80,10 +80,10 @@ tar --extract --to-stdout --file "$folder"/ordain-*-linux-"$architecture".tar.gz
     --no-wildcards-match-slash '*/bin/ordain' | cmp - "$binary" || fail "the tarball has another binary"
 
 failed=''
-part "package: lint" tests/package.sh "${package[0]}" lint
-part "package: install and serve" tests/package.sh "${package[0]}" install
-part "package: Your first server, and The second day" tests/package.sh "${package[0]}" manual
+part "package: lint" tests/release/package.sh "${package[0]}" lint
+part "package: install and serve" tests/release/package.sh "${package[0]}" install
+part "package: Your first server, and The second day" tests/release/package.sh "${package[0]}" manual
 part "package and tarball: the commands of docs/install.md" \
     env ORDAIN_TEST_RELEASE_FILES="$folder" tests/start_pages/main.py "$binary" downloaded_package downloaded_tarball
-part "image" tests/image.sh "${image[0]}" "$binary"
+part "image" tests/release/image.sh "${image[0]}" "$binary"
 [ -z "$failed" ] || fail "these parts:$failed"

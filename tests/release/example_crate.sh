@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Checks that examples/world.rs compiles as a test of another crate, with only the dependencies that its header names.
 #
-#   tests/example_crate.sh          type-checks it; the gate runs its tests
-#   tests/example_crate.sh --run    builds it and runs its tests
+#   tests/release/example_crate.sh          type-checks it; the gate runs its tests
+#   tests/release/example_crate.sh --run    builds it and runs its tests
 #
 # The crate gets this repository's lock file, toolchain, profiles and target folder, so that dependencies are reused.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 case "$*" in
     '') command=check ;;
