@@ -1,4 +1,4 @@
-//! Measures AXFR from any name server with a minimal client; `scripts/transfers` compares servers.
+//! Measures AXFR from any name server with a minimal client; `scripts/bench-transfers` compares servers.
 //!
 //! - `bench_axfr zone NAMES` prints a zone file for `example.org.`
 //! - `bench_axfr serve PORT NAMES` serves that zone on 127.0.0.1. Each line on standard input changes one record.

@@ -1,5 +1,5 @@
 //! Benchmarks this coordinator against etcd and ZooKeeper and prints a table. Each runs three nodes on 127.0.0.1 with
-//! every write synced to disk, under the same workloads. `scripts/coordinators` sets up the prerequisites.
+//! every write synced to disk, under the same workloads. `scripts/bench-coordinators` sets up the prerequisites.
 //!
 //! `coordinator-bench [ours] [etcd] [zookeeper] [--seconds N] [--goes N]`; the default is all three.
 //!

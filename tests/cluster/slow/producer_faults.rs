@@ -3,7 +3,7 @@
 //!
 //! Under every fault, each change bumps its zone's serial exactly once and is eventually served, no stale fencing token
 //! is accepted, and every shard has exactly one owner. Recovery times are recorded but not asserted:
-//! `scripts/producers` measures them on an idle machine.
+//! `scripts/producer-faults` measures them on an idle machine.
 //!
 //! Each fault is a test in its own module. `cut` and `disk` need root.
 //!
