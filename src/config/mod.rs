@@ -3,44 +3,20 @@
 //! Invariants: the result of [`Settings::from_tree`] is complete and consistent, so consumers do not validate it
 //! again. Every key has a default, so an empty configuration is valid.
 
-mod alias;
-mod amqp;
 mod api;
-mod audit;
 mod auth;
-mod backup;
 mod central;
-mod console;
-mod coordinator;
-mod cors;
-mod database;
 pub mod designate;
-mod dnssec;
 pub mod files;
-mod health;
 pub mod load;
-mod masters;
 mod mdns;
-mod mdns_options;
-mod mdns_tls;
-mod neutron;
-mod notifications;
-mod oidc;
+mod messaging;
 pub(crate) mod parse;
-mod policy;
-mod powerdns;
 mod process;
 mod producer;
-mod proxies;
-mod schema_ceiling;
-mod searches;
-mod secrets;
 mod settings;
-mod sink;
-mod telemetry;
-mod tokens;
+mod storage;
 mod worker;
-mod zones;
 
 pub use self::files::{policy_file, pool_file, pool_text};
 #[doc(hidden)]
@@ -51,45 +27,45 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-pub use self::coordinator::{CoordinatorConfig, CoordinatorKind, RaftConfig, SharedSecret};
-pub use alias::AliasConfig;
-pub use amqp::{AmqpConfig, BrokerUrl};
+pub use api::console::ConsoleConfig;
+pub use api::cors::CorsConfig;
+pub use api::powerdns::PowerdnsConfig;
+pub(crate) use api::proxies::{ProxyConfig, ProxyHeader};
 pub use api::{AdminExtension, ApiConfig, ApiTls};
-pub use audit::AuditConfig;
+pub(crate) use auth::oidc::OidcConfig;
+pub use auth::policy::{PolicyConfig, QuestionForm};
+pub use auth::tokens::TokenConfig;
 pub use auth::{AuthConfig, AuthStrategy, KeystoneConfig, KeystoneOptions, Password};
-pub use backup::BackupConfig;
+pub use central::alias::AliasConfig;
+pub use central::dnssec::DnssecConfig;
+pub use central::neutron::{Interface, NeutronConfig, RegionUrl};
+pub use central::searches::SearchConfig;
+pub use central::zones::ZonesConfig;
 pub use central::{CentralConfig, QuotaDriver, SchedulerFilter, SoaConfig};
-pub use console::ConsoleConfig;
-pub use cors::CorsConfig;
-pub use database::{DatabaseConfig, DatabaseUrl, PostgresUrl};
-pub use dnssec::DnssecConfig;
-pub use health::HealthConfig;
-pub use masters::MastersConfig;
 pub use mdns::MdnsConfig;
-pub use mdns_options::{CookieSecret, MdnsOptions, RateLimitConfig};
-pub use mdns_tls::MdnsTlsConfig;
-pub use neutron::{Interface, NeutronConfig, RegionUrl};
-pub use notifications::{NotificationDriver, NotificationsConfig, PayloadFormat};
-pub(crate) use oidc::OidcConfig;
+pub use mdns::options::{CookieSecret, MdnsOptions, RateLimitConfig};
+pub use mdns::tls::MdnsTlsConfig;
+pub use messaging::amqp::{AmqpConfig, BrokerUrl};
+pub use messaging::notifications::{NotificationDriver, NotificationsConfig, PayloadFormat};
+pub use messaging::schema_ceiling::SchemaCeiling;
+pub use messaging::sink::{DeclareExchanges, HandlerConfig, SinkConfig};
 pub use parse::network::{Network, NotANetwork};
 pub use parse::reader::ValidationError;
-pub use policy::{PolicyConfig, QuestionForm};
-pub use powerdns::PowerdnsConfig;
+pub use process::health::HealthConfig;
+pub use process::telemetry::{MetricsConfig, TracesConfig};
 pub use process::{LogConfig, LogFileConfig, LogFormat, NodeConfig, TransportConfig, TransportKind};
+pub use producer::audit::AuditConfig;
+pub use producer::coordinator::{CoordinatorConfig, CoordinatorKind, RaftConfig, SharedSecret};
 pub use producer::{
     ExistsConfig, PoolWorkConfig, ProducerConfig, RecoveryConfig, RefreshConfig, TaskConfig, TaskName,
     ZoneTasksConfig,
 };
-pub(crate) use proxies::{ProxyConfig, ProxyHeader};
-pub use schema_ceiling::SchemaCeiling;
-pub use searches::SearchConfig;
-pub use secrets::{SecretKey, SecretsConfig};
 pub use settings::Settings;
-pub use sink::{DeclareExchanges, HandlerConfig, SinkConfig};
-pub use telemetry::{MetricsConfig, TracesConfig};
-pub use tokens::TokenConfig;
+pub use storage::backup::BackupConfig;
+pub use storage::database::{DatabaseConfig, DatabaseUrl, PostgresUrl};
+pub use storage::secrets::{SecretKey, SecretsConfig};
+pub use worker::masters::MastersConfig;
 pub use worker::{WorkerConfig, XfrConfig};
-pub use zones::ZonesConfig;
 
 #[doc(hidden)]
 pub use crate::compat::names::Mistake;

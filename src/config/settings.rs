@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use super::messaging::{notifications, sink};
 use super::parse::reader::{Section, defaults, read_tree};
 use super::{
     AliasConfig, ApiConfig, ApiTls, AuditConfig, AuthConfig, AuthStrategy, BackupConfig, CentralConfig,
@@ -15,7 +16,7 @@ use super::{
     KeystoneOptions, LogConfig, LogFileConfig, MastersConfig, MdnsConfig, MdnsOptions, MdnsTlsConfig,
     MetricsConfig, NeutronConfig, NodeConfig, NotificationsConfig, OidcConfig, PolicyConfig, PowerdnsConfig,
     ProducerConfig, ProxyConfig, SearchConfig, SecretsConfig, SinkConfig, TokenConfig, TracesConfig,
-    TransportConfig, ValidationError, WorkerConfig, ZonesConfig, notifications, sink,
+    TransportConfig, ValidationError, WorkerConfig, ZonesConfig,
 };
 
 /// The complete configuration. Dereferences to [`Config`].

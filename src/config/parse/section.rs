@@ -47,7 +47,7 @@ macro_rules! section {
         }
 
         impl $name {
-            pub(super) fn read(
+            pub(in crate::config) fn read(
                 s: &mut $crate::config::parse::reader::Section<'_>,
                 $($parameter: $parameter_type,)?
             ) -> Self {

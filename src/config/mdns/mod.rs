@@ -1,0 +1,56 @@
+//! `[mdns]`: settings of the built-in name server and hidden primary.
+//!
+//! Invariants: there is at least one listen address; message size limits are at least 512 bytes.
+
+pub(super) mod options;
+pub(super) mod tls;
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use crate::config::parse::network::Network;
+use crate::config::parse::section::section;
+
+section! {
+    /// `[mdns]`
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub struct MdnsConfig {
+        /// UDP and TCP addresses the name server listens on, as IP:PORT.
+        pub listen: Vec<SocketAddr> = get(vec![SocketAddr::from(([0, 0, 0, 0], 5354))]);
+        /// Interval between polls for zone changes, which catch changes whose wake-up message was lost. Must
+        /// not be zero.
+        pub follow_interval: Duration = nonzero(Duration::from_secs(1));
+        check("listen", !listen.is_empty(), "needs at least one address");
+        /// Answer all authoritative queries. If false, only SOA queries, zone transfers and NOTIFY are
+        /// handled.
+        pub answer_queries: bool = get(true);
+        /// CIDR blocks allowed to transfer zones. Must include the name servers of the pools.
+        pub allow_transfer: Vec<Network> = get(Network::loopback());
+        /// Refuse queries and zone transfers that are not TSIG-signed. Does not apply to NOTIFY.
+        pub query_enforce_tsig: bool = get(false);
+        /// Maximum recordset changes in an IXFR response. Beyond it the full zone is sent.
+        pub ixfr_max_changes: u32 = within(5000, 1..=1_000_000);
+        /// Memory budget in bytes for all IXFR responses in progress. While it is exhausted, full zones are
+        /// sent.
+        pub ixfr_memory: u32 = within(32 << 20, 65_536..=1 << 30);
+        /// Maximum size of one zone transfer message in bytes. Name compression covers only the first 16 KiB.
+        pub max_message_size: u16 = within(16_384, 512..=u16::MAX);
+        /// Maximum UDP response size in bytes, even if the client advertises more.
+        pub max_udp_size: u16 = within(1232, 512..=u16::MAX);
+        /// Maximum concurrent TCP connections. Listed workers and secondaries have as many of their own.
+        pub tcp_max_connections: usize = within(1000, 1..=usize::MAX);
+        /// Timeout for receiving a query over TCP, which is also the idle connection timeout.
+        pub tcp_recv_timeout: Duration = get(Duration::from_secs(10));
+        /// Timeout for sending one message to a client over TCP.
+        pub tcp_send_timeout: Duration = get(Duration::from_secs(10));
+        /// UDP requests that may wait for the database. Signed requests and listed workers and secondaries have
+        /// as many of their own, and each group has a reserve of this size for its other clients and zones.
+        /// Further requests are dropped. A request counts once for every 4096 bytes.
+        pub udp_max_in_flight: usize = within(1000, 1..=usize::MAX);
+        /// Maximum concurrent outbound zone transfers, of which one client may run three quarters. Further
+        /// requests wait for up to 10s.
+        pub max_transfers: usize = within(100, 1..=usize::MAX);
+        /// Window in which NOTIFY messages for a SECONDARY zone are coalesced into one refresh.
+        pub notify_window: Duration = get(Duration::from_millis(500));
+    }
+}
