@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::support::part::{Part, Surroundings, program};
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
+use crate::support::producers::{status, until};
 use crate::support::server::run;
 use ordain::store::Store;
 use ordain::store::repo::fences;
@@ -17,7 +18,6 @@ use crate::support::wait::LIMIT;
 
 /// Lease TTL: short because tests wait for expiry, but long enough for renewal on a busy machine.
 const TTL: &str = "4s";
-const SHARDS: u64 = 4096;
 /// A fencing token as a standalone process issues it: the time in milliseconds.
 const ALONE: u64 = 1_800_000_000_000;
 
@@ -40,40 +40,6 @@ fn start_with(folder: &Path, database: &str, ttl: &str, surroundings: &Surroundi
         Part::start_in(folder, &name, "central,worker,producer", &settings, surroundings.clone())
     };
     ports.iter().enumerate().map(begin).collect()
-}
-
-/// Returns the cluster status, queried with the configuration of `part`.
-fn status(part: &Part) -> Option<Value> {
-    let config = part.config().to_string_lossy().into_owned();
-    let text = run(&["cluster", "status", "--json", "--config", &config]).ok()?;
-    Some(serde_json::from_str::<Value>(&text).unwrap()["status"].clone())
-}
-
-/// Returns the producers and the epoch, if every shard has an owner and none is being released.
-fn settled(status: &Value) -> Option<(BTreeSet<String>, u64)> {
-    let groups = status["groups"].as_array().unwrap();
-    let group = groups.iter().find(|group| group["group"] == "producer")?;
-    let members = group["members"].as_array().unwrap();
-    let count = |key: &str| members.iter().map(|member| member[key].as_u64().unwrap()).sum::<u64>();
-    let whole = count("shards") == SHARDS && count("releasing") == 0;
-    let names = members.iter().map(|member| member["member"].as_str().unwrap().to_owned()).collect();
-    whole.then(|| (names, group["epoch"].as_u64().unwrap()))
-}
-
-/// Waits until the assignment is stable and the producers satisfy `wanted`.
-fn until(asked: &Part, what: &str, wanted: impl Fn(&BTreeSet<String>) -> bool) -> (BTreeSet<String>, u64) {
-    let begun = Instant::now();
-    loop {
-        let seen = status(asked);
-        if let Some((members, epoch)) = seen.as_ref().and_then(settled)
-            && wanted(&members)
-        {
-            println!("{what} after {:?}", begun.elapsed());
-            return (members, epoch);
-        }
-        assert!(begun.elapsed() < LIMIT, "timed out waiting for {what}: {seen:?}\n{}", asked.log());
-        std::thread::sleep(Duration::from_millis(20));
-    }
 }
 
 #[tokio::test]

@@ -35,6 +35,7 @@ pub(crate) mod part;
 pub(crate) mod ports;
 pub(crate) mod postgres;
 pub(crate) mod powerdns;
+pub(crate) mod producers;
 pub(crate) mod proxy;
 pub(crate) mod rabbitmq;
 pub(crate) mod region;
