@@ -7,9 +7,19 @@ PATH="$PATH:/usr/sbin:/sbin"
 
 missing=()
 need() { command -v "$1" >/dev/null 2>&1 || missing+=("$2"); }
-tests() {
+basics() {
     # The compiler alone cannot link; what it links with is a package of its own.
     echo 'int main(void) { return 0; }' | cc -x c - -o /dev/null >/dev/null 2>&1 || missing+=(gcc libc6-dev)
+    need python3 python3
+    need git git
+    need pgrep procps
+}
+# Debian keeps the servers of PostgreSQL off the PATH.
+postgres() { compgen -G "/usr/lib/postgresql/*/bin/initdb" >/dev/null || missing+=(postgresql); need openssl openssl; }
+# The module that makes virtual environments is a package of its own, and half of it is there without that package.
+venv() { python3 -c 'import ensurepip, venv' >/dev/null 2>&1 || missing+=(python3-venv); }
+tests() {
+    basics
     need named bind9
     need dig bind9-dnsutils
     need delv bind9-dnsutils
@@ -27,21 +37,17 @@ tests() {
     need curl curl
     need rabbitmqctl rabbitmq-server
     need haproxy haproxy
-    need openssl openssl
-    need python3 python3
     need ip iproute2
     need faketime faketime
     need mount mount
-    need pgrep procps
-    need git git
-    # Debian keeps the servers of PostgreSQL off the PATH.
-    compgen -G "/usr/lib/postgresql/*/bin/initdb" >/dev/null || missing+=(postgresql)
-    # The module that makes virtual environments is a package of its own, and half of it is there without that package.
-    python3 -c 'import ensurepip, venv' >/dev/null 2>&1 || missing+=(python3-venv)
+    postgres
+    venv
 }
 [ "$#" -gt 0 ] || tests
 for program in "$@"; do
     case "$program" in
+        basics | postgres | venv) "$program" ;;
+        rabbitmq) need rabbitmqctl rabbitmq-server ;;
         named) need named bind9 ;;
         mariadbd) need mariadbd mariadb-server ;;
         nsd) need nsd nsd ;;

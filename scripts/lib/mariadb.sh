@@ -5,7 +5,7 @@
 set -euo pipefail
 PATH="$PATH:/usr/sbin:/sbin"
 [ $# -ge 2 ] || { echo "usage: $0 FOLDER PORT [SERVER OPTION…]" >&2; exit 2; }
-command -v mariadbd >/dev/null 2>&1 || { echo "mariadbd is missing: run scripts/test once, or install mariadb-server" >&2; exit 127; }
+command -v mariadbd >/dev/null 2>&1 || { echo "mariadbd is missing: run scripts/lib/install.sh, or install mariadb-server" >&2; exit 127; }
 mkdir -p "$1/tmp"
 folder=$(cd "$1" && pwd)
 common=(--no-defaults --user="$(id -un)" --datadir="$folder/data" --tmpdir="$folder/tmp" --innodb-log-file-size=16M

@@ -49,7 +49,7 @@ impl Haproxy {
             .stderr(Stdio::null())
             .spawn();
         let Ok(process) = process else {
-            panic!("haproxy is missing (run scripts/test once to install it)");
+            panic!("haproxy is missing (scripts/lib/install.sh installs it)");
         };
         Self { at, stats, process }
     }

@@ -207,7 +207,7 @@ pub(crate) fn other_time(file: &std::path::Path) -> Vec<(String, String)> {
     let libraries = ["/usr/lib/x86_64-linux-gnu", "/usr/lib/aarch64-linux-gnu"];
     let library = libraries.iter().map(|folder| format!("{folder}/faketime/libfaketimeMT.so.1"));
     let Some(library) = library.into_iter().find(|path| std::path::Path::new(path).exists()) else {
-        panic!("libfaketime is missing (run scripts/test once to install it)");
+        panic!("libfaketime is missing (scripts/lib/install.sh installs it)");
     };
     let file = file.to_string_lossy().into_owned();
     let variables = [

@@ -1,0 +1,97 @@
+# shellcheck shell=bash
+# The slow suites of scripts/test: one function `suite_NAME` each, with underscores for the name's hyphens.
+
+: "${work:?source scripts/lib/private.sh first}" "${slow_tests:?only scripts/test sources this}"
+# In the order in which they run.
+# shellcheck disable=SC2034 # scripts/test reads it.
+all_suites=(rust rabbitmq4 console api build package start-pages openstack tempest faults patroni)
+ordain=$(realpath -m "${CARGO_TARGET_DIR:-target}")/debug/ordain
+
+# Like step_with, but also skipped if RabbitMQ 4 cannot be installed.
+step_with_rabbitmq4() {
+    if command -v micromamba >/dev/null; then step_with "$@"; else note_skipped "$2: micromamba is missing"; fi
+}
+
+install_update_clients() {
+    scripts/lib/install.sh certbot lego kea && scripts/lib/octodns_venv.sh || return
+    switched_off OPENTOFU || scripts/lib/opentofu.sh
+}
+
+build_releases() {
+    local release
+    for release in 0.1.0 0.2.0 0.3.0 0.4.0; do ORDAIN_RELEASE=$release scripts/lib/previous.sh || return; done
+}
+
+# Runs the broker tests again with a shared RabbitMQ 4.2, except the modules of slow fault tests.
+rabbitmq4_tests() {
+    local -x ORDAIN_RABBITMQ_PREFIX
+    local status=0
+    ORDAIN_RABBITMQ_PREFIX=$(scripts/lib/rabbitmq4.sh) || return
+    rm -rf "$work/rabbitmq"
+    ORDAIN_TEST_POSTGRES=0 start_shared_servers
+    rust_tests 'binary(amqp) - test(/^(faults|stalls|mixed_transport)::/)' || status=1
+    stop_shared_servers
+    return "$status"
+}
+
+suite_rust() {
+    step "build the releases" build_releases
+    step "install Prometheus" scripts/lib/install.sh prometheus
+    step_with BIND "install the clients of dynamic updates and the PowerDNS API" install_update_clients
+    step "slow tests" rust_tests "$slow_tests"
+}
+
+suite_rabbitmq4() { step_with_rabbitmq4 RABBITMQ "tests on RabbitMQ 4.2" rabbitmq4_tests; }
+
+suite_console() { step_with NODE "console flows" env ORDAIN_BIN="$ordain" scripts/console flows; }
+
+suite_api() {
+    step "public Rust API" scripts/check-api
+    step "the testing example as a crate of its own" tests/release/example_crate.sh
+}
+
+suite_build() {
+    step "the server is compiled once" scripts/check-compiled-once
+    if scripts/check-oldest-rust --available; then
+        step "the oldest supported Rust" scripts/check-oldest-rust
+    else
+        note_skipped "the oldest supported Rust: micromamba is missing, and rustup does not have that version"
+    fi
+    step "licences, bans and sources of dependencies" scripts/check-dependencies
+}
+
+suite_package() {
+    step_with NETNS "release files: package, tarball and image" tests/release/files.sh "$ordain"
+    # The step above includes this one, which needs no privilege.
+    if switched_off NETNS; then step "Debian package: lint" tests/release/package.sh "$ordain" lint; fi
+    step "Kubernetes manifest" tests/release/image.sh manifest
+}
+
+suite_start_pages() {
+    step_with NETNS "start pages" tests/start_pages/main.py "$ordain"
+    step_with "NETNS RABBITMQ POSTGRES BIND HAPROXY" "start pages: the cluster" tests/start_pages/main.py "$ordain" cluster
+}
+
+suite_openstack() {
+    step "OpenStack client" tests/openstack/cli.sh "$ordain"
+    step "OpenStack SDK" tests/openstack/sdk.sh "$ordain"
+    step_with KEYSTONE "OpenStack client with Keystone" tests/openstack/keystone.sh "$ordain"
+}
+
+suite_tempest() {
+    local manage=1
+    if switched_off NETNS; then manage='' && note_skipped "tempest's tests of designate-manage: ORDAIN_TEST_NETNS=0"; fi
+    step_with "KEYSTONE RABBITMQ POSTGRES BIND" tempest \
+        env ORDAIN_BIN="$ordain" ORDAIN_TEMPEST_MANAGE="$manage" scripts/tempest
+}
+
+suite_faults() {
+    step_with "RABBITMQ POSTGRES BIND HAPROXY" "cluster under load and faults" scripts/reliability --short
+    step_with_rabbitmq4 "RABBITMQ POSTGRES BIND HAPROXY" "loss of each node of a RabbitMQ 4.2 cluster" \
+        scripts/reliability --short --three-brokers
+}
+
+suite_patroni() {
+    step_with "NETNS RABBITMQ POSTGRES BIND HAPROXY" "database fail-over and backup with Patroni" \
+        scripts/reliability --short --patroni
+}
