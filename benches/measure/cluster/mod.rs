@@ -1,6 +1,6 @@
 //! What a change costs in a split deployment, from its POST until every zone is ACTIVE.
 //!
-//! `docs/performance.md` describes the method and the variables.
+//! `docs/reference/performance.md` describes the method and the variables.
 //!
 //! Invariant: only one deployment is under load at a time, because some counters cover a whole server.
 
