@@ -140,8 +140,9 @@ fn warning_has_the_line_the_record_the_harm_and_the_correction() {
 
 #[test]
 fn manual_lists_every_code() {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/zone-checks.md")).unwrap();
-    let (_, page) = page.split_once("## The codes").unwrap();
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/zone-files.md");
+    let page = std::fs::read_to_string(path).unwrap();
+    let (_, page) = page.split_once("## Warning codes").unwrap();
     let (page, _) = page.split_once("\n## ").unwrap();
     let listed =
         page.lines().filter_map(|line| line.strip_prefix("| `")?.split_once("` |")).map(|(code, _)| code);
