@@ -24,7 +24,7 @@ fn start_master(folder: &Path) -> (Server, String) {
 }
 
 fn follow_manual(server: &Server, folder: &Path) -> Output {
-    let commands = manual_snippet("secondary-zones", "primary").unwrap();
+    let commands = manual_snippet("reference/secondary-zones", "primary").unwrap();
     Command::new("sh")
         .args(["-c", &format!("ordain() {{ \"$PROGRAM\" \"$@\"; }}\n{commands}")])
         .env("PROGRAM", program())
