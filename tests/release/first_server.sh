@@ -96,7 +96,8 @@ follow_the_manual() {
     connect_hosts
     write_zone_files
 
-    follow 'Three commands' 3
+    follow 'Start the first server' 2
+    follow 'Import your zones' 1
     expect_served "$first" ns1.example.org.
     expect 401 "$(curl --silent --output /dev/null --write-out '%{http_code}' http://127.0.0.1:9001/v2/zones)"
     curl --silent --fail --output /dev/null http://127.0.0.1:9001/console/
@@ -105,7 +106,7 @@ follow_the_manual() {
     ! on second "dig @$first example.org AXFR" | grep SOA || fail "a stranger can transfer a zone"
     on first "ordain zone dnssec enable example.org $admin"
 
-    follow 'A second server' 2
+    follow 'Add a second server' 2
     expect_served "$second" "ns1.example.org. ns2.example.org."
     expect "$second" "$(ask "$first" ns2.example.org A)"
     on first "ordain record set example.org new A 192.0.2.1 --wait $admin"

@@ -1,10 +1,12 @@
 # shellcheck shell=bash
-# The part of tests/release/package.sh that follows docs/second-day.md, on the two hosts that first_server.sh has set up.
-# shellcheck disable=SC2154 # tests/release/package.sh and first_server.sh set $work, $package, $first and $second.
+# The part of tests/package.sh that follows docs/second-day.md and docs/reference/small-site.md, on the two hosts that
+# first_server.sh has set up.
+# shellcheck disable=SC2154 # tests/package.sh and first_server.sh set $work, $package, $first and $second.
 
 moved=192.0.2.54
 
 follow_today() { follow "$1" "$2" second-day.md "${3:-}"; } # HEADING COUNT [PASTED]
+follow_reference() { follow "$1" "$2" reference/small-site.md; } # HEADING COUNT
 
 eventually() { # COMMAND…
     local deadline=$((SECONDS + 180))
@@ -74,10 +76,10 @@ follow_the_second_day() {
 
     on first "test -e $timer && grep -x 'max_age = \"2d\"' /etc/ordain/ordain.toml"
     on second "test ! -e $timer"
-    follow_today Backups 3
+    follow_today 'Make the first backup' 3
     key=$(grep '^keys' /etc/ordain/ordain.toml)
     eventually on first 'ordain status'
-    follow_today 'Learn of trouble' 1
+    follow_today 'Check the servers' 1
 
     on second 'systemctl stop ordain'
     eventually status_names "$second"
@@ -87,7 +89,7 @@ follow_the_second_day() {
     expect_in_step "$first" 192.0.2.2
     eventually on first 'ordain status'
 
-    follow_today Backups 3
+    follow_today 'Make the first backup' 3
     archives=(/var/lib/ordain/backups/*)
     expect "2 ordain 700 ordain 600" "${#archives[@]} $(stat -c '%U %a' /var/lib/ordain/backups "${archives[-1]}" | xargs)"
     cp "${archives[-1]}" "$work/first/backup.db"
@@ -104,14 +106,14 @@ follow_the_second_day() {
 
     on first "ip address add $moved dev lo"
     on second "ip route add $moved dev wire"
-    follow_today "Change the first server's address" 2
+    follow_reference "Change the first server's address" 2
     on first "ip address del $first peer $second dev wire; ip route add $second dev wire src $moved"
     eventually answers "$second" ns1.example.org "$moved"
     eventually on first 'ordain zone create later.example --token-file /etc/ordain/admin.token'
     eventually on first "dig @$second later.example SOA +short | grep ns1"
     expect_in_step "$moved" 192.0.2.5
 
-    follow_today 'A key for an outside secondary' 1
+    follow_reference 'A key for an outside secondary' 1
     cp "$work/output" "$work/transfer.key"
     on second "ip address add 203.0.113.1 dev lo"
     on first "ip route add 203.0.113.1 dev wire"

@@ -3,7 +3,17 @@
 import re
 from collections.abc import Callable
 
-from pages import FIRST_SERVER, ROOT, SECOND_DAY, TESTING, Block, Place
+from pages import (
+    FIRST_SERVER,
+    QUICKSTART,
+    README,
+    ROOT,
+    SECOND_DAY,
+    SMALL_SITE,
+    TESTING,
+    Block,
+    Place,
+)
 
 
 def is_followed_on_two_hosts(block: Block, test: str) -> bool:
@@ -11,7 +21,8 @@ def is_followed_on_two_hosts(block: Block, test: str) -> bool:
 
 
 def is_followed_on_the_second_day(block: Block, test: str) -> bool:
-    call = rf"follow_today ['\"]?{re.escape(block.place.heading)}['\"]? \d"
+    function = {SECOND_DAY: "follow_today", SMALL_SITE: "follow_reference"}[block.place.page]
+    call = rf"{function} ['\"]?{re.escape(block.place.heading)}['\"]? \d"
     return block.info in ("sh first", "sh second") and re.search(call, test) is not None
 
 
@@ -23,25 +34,40 @@ def is_copied(block: Block, test: str) -> bool:
     return re.sub(r"\s+", "", block.text) in re.sub(r"\s+", "", test)
 
 
+def repeats_guide(block: Block, guide: str) -> bool:
+    """Every block of a guide has its own test, so a line that the guide has too is run."""
+    return set(block.text.splitlines()) <= set(guide.splitlines())
+
+
 ELSEWHERE: dict[Place, tuple[str, Callable[[Block, str], bool]]] = {
-    # tests/release/package.sh FILE manual
-    Place(FIRST_SERVER, "Three commands"): ("tests/release/first_server.sh", is_followed_on_two_hosts),
-    Place(FIRST_SERVER, "A second server"): ("tests/release/first_server.sh", is_followed_on_two_hosts),
-    Place(FIRST_SERVER, "A second server", 2): ("tests/release/first_server.sh", is_followed_on_two_hosts),
+    # tests/package.sh FILE manual
     **{
-        Place(SECOND_DAY, heading, number): ("tests/release/second_day.sh", is_followed_on_the_second_day)
+        Place(FIRST_SERVER, heading, number): ("tests/support/first_server.sh", is_followed_on_two_hosts)
         for heading, number in (
-            ("Learn of trouble", 1),
-            ("Backups", 1),
-            ("Rebuild the second server", 1),
-            ("Rebuild the second server", 2),
-            ("Rebuild the first server", 1),
-            ("Change the first server's address", 1),
-            ("Change the first server's address", 2),
-            ("A key for an outside secondary", 1),
+            ("Start the first server", 1),
+            ("Import your zones", 1),
+            ("Add a second server", 1),
+            ("Add a second server", 2),
         )
     },
-    # tests/release/example_crate.sh
+    **{
+        Place(page, heading, number): ("tests/support/second_day.sh", is_followed_on_the_second_day)
+        for page, heading, number in (
+            (SECOND_DAY, "Check the servers", 1),
+            (SECOND_DAY, "Make the first backup", 1),
+            (SECOND_DAY, "Rebuild the second server", 1),
+            (SECOND_DAY, "Rebuild the second server", 2),
+            (SECOND_DAY, "Rebuild the first server", 1),
+            (SMALL_SITE, "Change the first server's address", 1),
+            (SMALL_SITE, "Change the first server's address", 2),
+            (SMALL_SITE, "A key for an outside secondary", 1),
+        )
+    },
+    # The README's examples are excerpts.
+    Place(README, "Who it is for"): (QUICKSTART, repeats_guide),
+    Place(README, "Who it is for", 2): ("tests/in_process/manual.rs", is_copied),
+    Place(README, "Who it is for", 4): (FIRST_SERVER, repeats_guide),
+    # tests/example_crate.sh
     Place(TESTING, "Testing your code against Ordain"): ("examples/world.rs", is_in_crate_header),
     Place(TESTING, "In real time"): ("tests/in_process/manual.rs", is_copied),
     Place(TESTING, "On a paused clock"): ("tests/in_process/manual.rs", is_copied),

@@ -47,14 +47,15 @@ def check_rust_version() -> None:
         return set(re.findall(r'(?:Rust\s+|rust:|rust-version = ")(\d+(?:\.\d+)+)', (ROOT / name).read_text("utf-8")))
 
     oldest = tomllib.loads((ROOT / "Cargo.toml").read_text("utf-8"))["workspace"]["package"]["rust-version"]
-    for name in (pages.README, pages.INSTALL, "docs/containers.md", "Containerfile", "raft/bench/Cargo.toml"):
+    for name in (pages.README, pages.INSTALL, pages.INSTALL_REFERENCE, "Containerfile", "raft/bench/Cargo.toml"):
         if (found := named_in(name)) != {oldest}:
             raise Failure(f"{name} must name Rust {oldest}, as Cargo.toml does, and no other; it names {sorted(found)}")
 
 
 def download_wheels() -> None:
     """Fetches what the quick start installs with pip, once for each list of packages."""
-    packages = pages.block(pages.Place(pages.QUICKSTART, "Quick start", 4)).commands()[0].partition("pip install ")[2]
+    block = pages.block(pages.Place(pages.QUICKSTART, "Create a zone and a record", 3))
+    packages = block.commands()[0].partition("pip install ")[2]
     complete = WHEELS / "complete"
     if not complete.exists() or complete.read_text() != packages:
         with tempfile.TemporaryDirectory() as venv:

@@ -14,9 +14,13 @@ SECOND_DAY = "docs/second-day.md"
 INSTALL = "docs/install.md"
 CLIENT = "docs/client.md"
 TESTING = "docs/testing-your-code.md"
+INSTALL_REFERENCE = "docs/reference/install.md"
+CLIENT_REFERENCE = "docs/reference/client.md"
+SMALL_SITE = "docs/reference/small-site.md"
 # Only its commands for SQLite are run.
 BACKUP = "docs/backup-restore.md"
-PAGES = (README, QUICKSTART, FIRST_SERVER, SECOND_DAY, INSTALL, CLIENT, TESTING)
+GUIDES = (QUICKSTART, FIRST_SERVER, SECOND_DAY, INSTALL, CLIENT, TESTING)
+PAGES = (README, *GUIDES, INSTALL_REFERENCE, CLIENT_REFERENCE, SMALL_SITE)
 
 # Indented lines after an empty one count as code even in a list, so that no block can be missed.
 PARTS = re.compile(

@@ -11,8 +11,10 @@ from host import Host
 from pages import (
     BACKUP,
     CLIENT,
+    CLIENT_REFERENCE,
     FIRST_SERVER,
     INSTALL,
+    INSTALL_REFERENCE,
     QUICKSTART,
     README,
     ROOT,
@@ -64,13 +66,14 @@ def set_up_first_server(host: Host) -> None:
     """Follows the page that the installation leads to."""
     host.run("ip address add 192.0.2.53 dev lo && cd")
     write_zone_file(host.home / "zones", "example.org")
-    for command in pages.block(Place(FIRST_SERVER, "Three commands")).commands():
-        host.run(command)
+    for heading in ("Start the first server", "Import your zones"):
+        for command in pages.block(Place(FIRST_SERVER, heading)).commands():
+            host.run(command)
     host.run(pages.span(FIRST_SERVER, "dig "), r"\sSOA\s+ns1\.example\.org\.")
     host.serves("www.example.org A", "192.0.2.80", at=PUBLIC)
 
 
-@runs(Place(README, "Ordain"), Place(README, "Ordain", 2))
+@runs(Place(README, "Ordain"), Place(README, "Ordain", 2), Place(README, "Who it is for", 3))
 def readme(host: Host) -> None:
     with host.follow(Place(README, "Ordain")) as steps:
         start_dev(host, steps.take("cargo run -- dev"))
@@ -80,34 +83,40 @@ def readme(host: Host) -> None:
     with host.follow(Place(README, "Ordain", 2)) as steps:
         steps.run("curl", '"status": ?"PENDING"')
         steps.run("dig", SOA, wait=True)
+    with host.follow(Place(README, "Who it is for", 3)) as steps:
+        steps.run("curl", r'"name": ?"example\.org\."')
     host.run("curl --silent --fail http://127.0.0.1:9001/openapi.json", '"/v2/zones"')
 
 
-@runs(*(Place(QUICKSTART, "Quick start", number) for number in (1, 2, 3, 4)))
+@runs(
+    Place(QUICKSTART, "Start Ordain"),
+    *(Place(QUICKSTART, "Create a zone and a record", number) for number in (1, 2, 3)),
+)
 def quickstart(host: Host) -> None:
-    with host.follow(Place(QUICKSTART, "Quick start")) as steps:
+    with host.follow(Place(QUICKSTART, "Start Ordain")) as steps:
         start_dev(host, steps.take("cargo run -- dev"))
-    with host.follow(Place(QUICKSTART, "Quick start", 2)) as steps:
+    with host.follow(Place(QUICKSTART, "Create a zone and a record")) as steps:
         steps.run("curl", '"status": ?"PENDING"')
         steps.run("dig", SOA, wait=True)
-    with host.follow(Place(QUICKSTART, "Quick start", 3)) as steps:
+    with host.follow(Place(QUICKSTART, "Create a zone and a record", 2)) as steps:
         steps.run("cargo run -- record set")
         host.run("dig @127.0.0.1 -p 5354 mail.example.org +short", r"^192\.0\.2\.25$")
-    with host.follow(Place(QUICKSTART, "Quick start", 4)) as steps:
+    with host.follow(Place(QUICKSTART, "Create a zone and a record", 3)) as steps:
         steps.run("python3 -m venv", "Successfully installed")
         steps.run("export")
         steps.run("openstack recordset create", r"www\.example\.org\.")
         steps.run("openstack zone show", r"status +\| ACTIVE", wait=True)
         steps.run("dig", r"^192\.0\.2\.1$")
-    host.run(pages.span(QUICKSTART, "cargo run -- pool show"), "native")
+    host.run(pages.span(INSTALL_REFERENCE, "cargo run -- pool show"), "native")
 
 
-@runs(Place(QUICKSTART, "A whole cluster on one machine"))
+@runs(*(Place(QUICKSTART, "A whole cluster on one machine", number) for number in (1, 2)))
 def cluster(host: Host) -> None:
     # As for a reader, the script must find the binary of `cargo run`.
     host.run("unset ORDAIN_BIN")
-    host.run(pages.span(QUICKSTART, "scripts/cluster up"), r"^API +http://127\.0\.0\.1:\d+")
     with host.follow(Place(QUICKSTART, "A whole cluster on one machine")) as steps:
+        steps.run("scripts/cluster up", r"^API +http://127\.0\.0\.1:\d+")
+    with host.follow(Place(QUICKSTART, "A whole cluster on one machine", 2)) as steps:
         steps.run("scripts/cluster status", r"^central1 +\d+ +running +serves", wait=True)
         steps.run("scripts/cluster kill")
         host.run("scripts/cluster status", r"^central1 +- +down", status=1)
@@ -124,33 +133,33 @@ def download(host: Host, pattern: str) -> None:
         shutil.copy(file, host.home)
     host.run("cd && unset ORDAIN_BIN")
     shutil.rmtree(host.checkout)
-    with host.follow(Place(INSTALL, "Install")) as steps:
+    with host.follow(Place(INSTALL_REFERENCE, "Release files")) as steps:
         steps.run("sha256sum", r"\Aordain\S+: OK\n\Z")
 
 
 def create_user(host: Host) -> None:
-    with host.follow(Place(INSTALL, "Tarball", 2)) as steps:
+    with host.follow(Place(INSTALL_REFERENCE, "Tarball", 2)) as steps:
         steps.run("useradd")
         steps.run("install")
         steps.run("install")
     host.run("stat -c '%U:%G %a' /etc/ordain /var/lib/ordain", "^root:ordain 750\nordain:ordain 700$")
 
 
-@runs(Place(INSTALL, "Install"), Place(INSTALL, "Debian package"))
+@runs(Place(INSTALL_REFERENCE, "Release files"), Place(INSTALL, "Install on another server"))
 def downloaded_package(host: Host) -> None:
     download(host, "*.deb")
-    with host.follow(Place(INSTALL, "Debian package")) as steps:
+    with host.follow(Place(INSTALL, "Install on another server")) as steps:
         steps.run("apt install", "Setting up ordain")
     set_up_first_server(host)
 
 
-@runs(Place(INSTALL, "Install"), Place(INSTALL, "Tarball"), Place(INSTALL, "Tarball", 2))
+@runs(Place(INSTALL_REFERENCE, "Release files"), *(Place(INSTALL_REFERENCE, "Tarball", number) for number in (1, 2)))
 def downloaded_tarball(host: Host) -> None:
     download(host, "*-linux-*")
     # Folders that exist must stay as they are. Some systems have a link in the place of the second.
     host.run("chmod 2775 /usr/local/bin && rm -rf /usr/local/share/man")
     host.run("mkdir /usr/local/pages && ln -s ../pages /usr/local/share/man")
-    with host.follow(Place(INSTALL, "Tarball")) as steps:
+    with host.follow(Place(INSTALL_REFERENCE, "Tarball")) as steps:
         steps.run("tar")
     host.run("stat -c '%U %a' /usr/local/bin /usr/local/bin/ordain", r"\Aroot 2775\nroot 755$")
     host.run("zcat /usr/local/pages/man1/ordain-serve.1.gz", r"^\.TH ")
@@ -163,16 +172,27 @@ def downloaded_tarball(host: Host) -> None:
     set_up_first_server(host)
 
 
-@runs(Place(INSTALL, "Your own package"), Place(INSTALL, "Configure"))
+@runs(
+    Place(INSTALL, "Install the build tools"),
+    Place(INSTALL, "Build and install the package"),
+    Place(INSTALL, "Check the installation"),
+    Place(INSTALL_REFERENCE, "Configure"),
+)
 def package(host: Host) -> None:
-    with host.follow(Place(INSTALL, "Your own package")) as steps:
+    with host.follow(Place(INSTALL, "Install the build tools")) as steps:
+        # The namespace has no network, so apt can only confirm that these packages are the installed ones.
+        steps.take("apt update")
+        steps.run("apt install", r"\b0 newly installed", fill=("install", "install --no-upgrade"))
+    with host.follow(Place(INSTALL, "Build and install the package")) as steps:
         steps.run("apt install", "Setting up ordain")
+    with host.follow(Place(INSTALL, "Check the installation")) as steps:
+        steps.run("ordain --version", r"^ordain \d")
     host.run("cd && ls -A /etc/ordain", r"\A\Z")
 
-    Path("/etc/ordain/ordain.toml").write_text(host.text(Place(INSTALL, "Configure")))
+    Path("/etc/ordain/ordain.toml").write_text(host.text(Place(INSTALL_REFERENCE, "Configure")))
     Path("/etc/ordain/pools.yaml").write_text(POOLS)
     host.run("export ORDAIN_CONFIG=/etc/ordain/ordain.toml")
-    host.run(pages.span(INSTALL, "ordain config check"), "the configuration is valid")
+    host.run(pages.span(INSTALL_REFERENCE, "ordain config check"), "the configuration is valid")
     host.run("systemctl enable --now ordain")
     host.run(f"{STATUS} http://127.0.0.1:9001/v2/zones", "^401$")
     host.run(f"{STATUS} http://127.0.0.1:9001/console/", "^200$")
@@ -182,14 +202,14 @@ def package(host: Host) -> None:
     host.serves("example.org NS", "ns1.example.net.")
 
 
-@runs(Place(INSTALL, "Your own package"))
+@runs(Place(INSTALL, "Build and install the package"))
 def backup(host: Host) -> None:
     """Pastes each block whole, as root and from root's home, so that a failed command does not stop the next."""
-    with host.follow(Place(INSTALL, "Your own package")) as steps:
+    with host.follow(Place(INSTALL, "Build and install the package")) as steps:
         steps.run("apt install", "Setting up ordain")
     host.home.chmod(0o700)
     set_up_first_server(host)
-    places = (Place(BACKUP, "SQLite"), Place(BACKUP, "SQLite", 2), Place(BACKUP, "Test a backup"))
+    places = (Place(BACKUP, "Back up now"), Place(BACKUP, "Restore"), Place(BACKUP, "Test a backup"))
     back_up, restore, drill = (host.text(place) for place in places)
     file = Path("/var/lib/ordain/backup.db")
 
@@ -216,9 +236,9 @@ def backup(host: Host) -> None:
     is_refused("backup.db")
 
 
-@runs(Place(INSTALL, "With Cargo"), Place(INSTALL, "Tarball", 2))
+@runs(Place(INSTALL_REFERENCE, "With Cargo"), Place(INSTALL_REFERENCE, "Tarball", 2))
 def cargo(host: Host) -> None:
-    with host.follow(Place(INSTALL, "With Cargo")) as steps:
+    with host.follow(Place(INSTALL_REFERENCE, "With Cargo")) as steps:
         steps.run("cargo install", fill=("URL", f"file://{ROOT}"))
         steps.run("mkdir")
         steps.run("ordain completions")
@@ -252,7 +272,10 @@ def start_with_tls(host: Host) -> str:
     return (host.home / "server/admin.token").read_text().strip()
 
 
-@runs(Place(CLIENT, "Command-line client"))
+@runs(
+    *(Place(CLIENT, title) for title in ("Connect", "Change records", "Undo a change", "Delete and undelete a zone")),
+    *(Place(CLIENT_REFERENCE, title) for title in ("Zone settings", "Zone files", "Update keys", "Quotas")),
+)
 def client(host: Host) -> None:
     def serves(query: str, *records: str) -> None:
         host.serves(query, *records, at=PUBLIC)
@@ -260,8 +283,10 @@ def client(host: Host) -> None:
     token = start_with_tls(host)
     write_zone_file(host.home / "zones", "example.com")
     update = "printf '%s\\n' 'server 192.0.2.53' 'update add {} 60 TXT a' send | nsupdate -k certbot.key"
-    with host.follow(Place(CLIENT, "Command-line client")) as steps:
+    with host.follow(Place(CLIENT, "Connect")) as steps:
         steps.run("export", fill=("…", token))
+
+    with host.follow(Place(CLIENT, "Change records")) as steps:
         steps.run("ordain zone create", "ACTIVE")
         steps.run("ordain record set")
         serves("www.example.org A", "192.0.2.1", "192.0.2.2")
@@ -279,15 +304,19 @@ def client(host: Host) -> None:
         steps.run("ordain record delete")
         serves("www.example.org A")
 
+    with host.follow(Place(CLIENT_REFERENCE, "Zone settings")) as steps:
         steps.run("ordain zone set")
         host.run(f"dig {PUBLIC} example.org SOA +short", r" dns\.example\.org\. ", wait=True)
         steps.run("ordain zone soa")
         host.run(f"dig {PUBLIC} example.org SOA +short", " 300$", wait=True)
         steps.run("ordain zone ns", r"ns1\.example\.net\.")
 
+    with host.follow(Place(CLIENT, "Undo a change")) as steps:
         steps.run("ordain zone history", serial)
         steps.run("ordain zone rollback", r"www\.example\.org\.", fill=("1795394590", serial))
         host.run("ordain record list example.org --type A --json", r"\A\[\]$")
+
+    with host.follow(Place(CLIENT_REFERENCE, "Zone files")) as steps:
         steps.run("ordain zone check", r"example\.com")
         steps.run("ordain zone import", r"example\.com")
         serves("www.example.com A", "192.0.2.80")
@@ -299,6 +328,7 @@ def client(host: Host) -> None:
         steps.run("ordain zone apply", r"new\.example\.org\.")
         host.run("ordain record list example.org --type A --json", r"\A\[\]$")
 
+    with host.follow(Place(CLIENT_REFERENCE, "Update keys")) as steps:
         steps.run("ordain zone update-key create")
         host.run(update.format("_acme-challenge.example.org"), wait=True)
         serves("_acme-challenge.example.org TXT", '"a"')
@@ -307,12 +337,14 @@ def client(host: Host) -> None:
         steps.run("ordain zone update-key delete")
         host.run("ordain zone update-key list example.org --json", r"\A\[\]$")
 
+    with host.follow(Place(CLIENT, "Delete and undelete a zone")) as steps:
         steps.run("ordain zone delete")
         serves("example.org MX")
         steps.run("ordain zone list --deleted", r"example\.org\.")
         steps.run("ordain zone undelete")
         serves("example.org MX", "10 mail.example.org.")
 
+    with host.follow(Place(CLIENT_REFERENCE, "Quotas")) as steps:
         steps.run("ordain quota show", r"^zones\b.*\b1000\b")
         steps.run("ordain quota set")
         host.run("ordain quota show", r"(?s)(?=.*^zones\b[^\n]*\b200\b).*^zone.records\b[^\n]*unlimited")
