@@ -107,7 +107,7 @@ impl Kind {
     /// Each fault of the database hosts, three times.
     pub(crate) fn all_patroni() -> Vec<Self> {
         // Each fault is repeated at once. Patroni before 3.1.1 demotes the primary after a loss of etcd if the leader
-        // has changed since an earlier one; see docs/high-availability.md.
+        // has changed since an earlier one; see docs/reference/cluster.md.
         patroni::FAULTS.into_iter().flat_map(|(name, title)| [Self::Patroni { name, title }; 3]).collect()
     }
 
