@@ -13,7 +13,7 @@ fn dnspython_prints_the_reason() {
     let (fixture, root) = (Fixture::start(""), Path::new(env!("CARGO_MANIFEST_DIR")));
     let body = json!({"name": "certbot-key", "names": ["_acme-challenge.*"]});
     let secret = create_key(&fixture.server, &fixture.zone, &body);
-    let manual = std::fs::read_to_string(root.join("docs/dynamic-updates.md")).unwrap();
+    let manual = std::fs::read_to_string(root.join("docs/reference/dynamic-updates.md")).unwrap();
     let section = manual.split("## Why an update was refused").nth(1).unwrap();
     let block = |start: &str| section.split(start).nth(1).unwrap().split("```").next().unwrap();
     let port = fixture.server.dns().port.to_string();

@@ -1,4 +1,4 @@
-//! The updates that Ordain and BIND treat differently, under their names in `docs/dynamic-updates.md`.
+//! The updates that Ordain and BIND treat differently, as named in `docs/reference/dynamic-updates.md`.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,7 @@ const DIFFERENCES: &[(&str, &str, [u8; 2])] = &[
 
 #[test]
 fn differences_are_those_of_the_manual() {
-    let manual = include_str!("../../../docs/dynamic-updates.md");
+    let manual = include_str!("../../../docs/reference/dynamic-updates.md");
     let section = manual.split("\n## ").find(|section| section.starts_with("Differences from BIND")).unwrap();
     let stated: BTreeSet<&str> =
         section.lines().filter_map(|row| row.strip_prefix("| ")?.split(" |").next()).skip(1).collect();
