@@ -1,4 +1,4 @@
-//! The differences from PowerDNS that `docs/powerdns-api.md` lists, each tried on both.
+//! The differences from PowerDNS that `docs/reference/powerdns-api.md` lists, each tried on both.
 
 use std::mem::discriminant;
 
@@ -14,7 +14,7 @@ const NEW: &str = "new.example.org.";
 
 /// The rows of the manual's table that have two statuses: the request, PowerDNS's status, and Ordain's.
 fn manual() -> Vec<(String, [u16; 2])> {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/powerdns-api.md")).unwrap();
+    let page = include_str!("../../../docs/reference/powerdns-api.md");
     let row = |line: &str| {
         let ["", request, theirs, ours, ""] = line.split('|').map(str::trim).collect::<Vec<_>>()[..] else {
             return None;
