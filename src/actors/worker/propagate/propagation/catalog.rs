@@ -1,4 +1,7 @@
 //! Helps a name server that has missed a change of the pool's catalog zone.
+//!
+//! The worker asks central for a new serial of the catalog, so that the server transfers the catalog whole.
+//! Central grants that once the catalog has not changed for 5 s, plus 2 ms for each member.
 
 use std::sync::Arc;
 

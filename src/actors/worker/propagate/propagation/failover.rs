@@ -1,5 +1,16 @@
 //! Makes a lagging name server transfer from another master, and corrects its masters.
 //!
+//! For BIND, which waits 30 s for a silent master:
+//! 1. If the server lags for 0.5 s, the worker queries the target's masters. A master that does not answer
+//!    within `[worker] poll_timeout` (2 s by default) counts as silent for 10 s.
+//! 2. If another master answers and the server still lags, the driver moves the silent master to the end of
+//!    the zone's list with `rndc modzone`, which cancels BIND's query. BIND 9.18 continues with the second
+//!    entry, so the new list repeats its first master.
+//! 3. A NOTIFY that came during the wait makes BIND refresh once more, and so wait at the end of the list.
+//!    If a zone needs step 2 twice, the driver ends that refresh too: it puts the silent master first for
+//!    0.3 s.
+//! 4. Once all masters answer again, the zone's next change puts them back in random order.
+//!
 //! Invariants:
 //! - A driver is asked to reorder masters only if its server has just shown that it lags, some master does not respond,
 //!   and another does. Workers that disagree about a master therefore leave a working zone alone.
