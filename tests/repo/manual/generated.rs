@@ -1,16 +1,13 @@
-//! The generated pages of `docs/reference` match the binary, and links between the pages resolve.
+//! The generated pages of `docs/reference` match the binary.
 //!
 //! `ORDAIN_BLESS=1` rewrites the generated pages.
 
-use std::path::{Path, PathBuf};
 use std::process::Command;
+
+use super::{anchor_of, root};
 
 const NOTICE: &str =
     "<!-- Generated. To update: ORDAIN_BLESS=1 cargo test --workspace --test repo manual -->";
-
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
 
 fn ordain(arguments: &[&str]) -> String {
     let output = Command::new(env!("CARGO_BIN_EXE_ordain")).args(arguments).env_clear().output().unwrap();
@@ -141,39 +138,4 @@ fn configuration_reference_matches_sample() {
         page += &format!("\n```toml\n{}\n```\n", section.trim_end());
     }
     assert_current("configuration.md", &page);
-}
-
-fn pages(folder: &Path) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let files = entries.flat_map(|path| if path.is_dir() { pages(&path) } else { vec![path] });
-    files.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect()
-}
-
-/// The anchor that GitHub gives a heading: lower case, without punctuation, and with hyphens for spaces.
-fn anchor_of(heading: &str) -> String {
-    let title = heading.trim_start_matches(['#', ' ']).to_lowercase().replace(' ', "-");
-    title.chars().filter(|c| c.is_alphanumeric() || matches!(c, '-' | '_')).collect()
-}
-
-fn has_heading(page: &Path, anchor: &str) -> bool {
-    let text = std::fs::read_to_string(page).unwrap();
-    let mut headings = text.lines().filter(|line| line.starts_with('#'));
-    headings.any(|line| anchor_of(line) == anchor)
-}
-
-#[test]
-fn links_resolve() {
-    let mut broken = Vec::new();
-    for page in pages(&root().join("docs")).into_iter().chain([root().join("README.md")]) {
-        let text = std::fs::read_to_string(&page).unwrap();
-        let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
-        for link in links.filter(|link| !link.contains("://")) {
-            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
-            let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
-            if !target.exists() || !anchor.is_empty() && !has_heading(&target, anchor) {
-                broken.push(format!("{}: {link}", page.display()));
-            }
-        }
-    }
-    assert_eq!(broken, Vec::<String>::new());
 }
