@@ -56,7 +56,7 @@ async fn timers_reach_the_negative_answers_and_signatures_of_a_one_label_zone() 
     assert!(refusal.contains("retry must be from 60 to 86400 seconds, not 5"), "{refusal}");
 }
 
-/// Follows "An outside secondary" in the manual. The second BIND is in no pool.
+/// Follows "Add an outside secondary" in the manual. The second BIND is in no pool.
 #[tokio::test]
 async fn outside_secondary_transfers_with_a_zone_key_and_gets_notify() {
     let (binds, folder) = (Bind::start_many(2), tempfile::tempdir().unwrap());
