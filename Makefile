@@ -4,6 +4,7 @@
 
 verify:
 	scripts/test
+	scripts/test --rest
 
 full:
 	scripts/test --full

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# The part of tests/package.sh that follows docs/second-day.md and docs/reference/small-site.md, on the two hosts that
+# The part of tests/release/package.sh that follows docs/second-day.md and docs/reference/small-site.md, on the two hosts that
 # first_server.sh has set up.
-# shellcheck disable=SC2154 # tests/package.sh and first_server.sh set $work, $package, $first and $second.
+# shellcheck disable=SC2154 # tests/release/package.sh and first_server.sh set $work, $package, $first and $second.
 
 moved=192.0.2.54
 

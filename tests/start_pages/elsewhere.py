@@ -40,9 +40,9 @@ def repeats_guide(block: Block, guide: str) -> bool:
 
 
 ELSEWHERE: dict[Place, tuple[str, Callable[[Block, str], bool]]] = {
-    # tests/package.sh FILE manual
+    # tests/release/package.sh FILE manual
     **{
-        Place(FIRST_SERVER, heading, number): ("tests/support/first_server.sh", is_followed_on_two_hosts)
+        Place(FIRST_SERVER, heading, number): ("tests/release/first_server.sh", is_followed_on_two_hosts)
         for heading, number in (
             ("Start the first server", 1),
             ("Import your zones", 1),
@@ -51,7 +51,7 @@ ELSEWHERE: dict[Place, tuple[str, Callable[[Block, str], bool]]] = {
         )
     },
     **{
-        Place(page, heading, number): ("tests/support/second_day.sh", is_followed_on_the_second_day)
+        Place(page, heading, number): ("tests/release/second_day.sh", is_followed_on_the_second_day)
         for page, heading, number in (
             (SECOND_DAY, "Check the servers", 1),
             (SECOND_DAY, "Make the first backup", 1),
@@ -67,7 +67,7 @@ ELSEWHERE: dict[Place, tuple[str, Callable[[Block, str], bool]]] = {
     Place(README, "Who it is for"): (QUICKSTART, repeats_guide),
     Place(README, "Who it is for", 2): ("tests/in_process/manual.rs", is_copied),
     Place(README, "Who it is for", 4): (FIRST_SERVER, repeats_guide),
-    # tests/example_crate.sh
+    # tests/release/example_crate.sh
     Place(TESTING, "Testing your code against Ordain"): ("examples/world.rs", is_in_crate_header),
     Place(TESTING, "In real time"): ("tests/in_process/manual.rs", is_copied),
     Place(TESTING, "On a paused clock"): ("tests/in_process/manual.rs", is_copied),
