@@ -8,6 +8,7 @@ use std::sync::Arc;
 use actix_web::dev::Payload;
 use actix_web::http::Method;
 use actix_web::{FromRequest, HttpMessage, HttpRequest, web};
+use tokio::time::Instant;
 
 use super::Api;
 use super::error::{ApiError, BodyFormat, UPGRADE_INCOMPLETE};
@@ -20,6 +21,7 @@ use crate::domain::auth::policy::rules::Rule;
 use crate::domain::auth::policy::{Decision, Target};
 use crate::domain::ids::ProjectId;
 use crate::remote::http::Token;
+use crate::sync::fair_limit::Permit;
 use crate::transport::frame::UNREADABLE_FRAME;
 use crate::transport::{Cx, Fault, FaultCode, Message, Service};
 
@@ -91,6 +93,15 @@ impl Ctx {
         let caller = &self.cx.caller;
         let target = Target::owned_by(caller.project.as_ref());
         Ok(self.api.policy.decide_rule(rule, caller, &target).await? == Decision::Allowed)
+    }
+
+    /// Waits until the caller's project may hold one more large body in memory.
+    pub(super) async fn large_body_permit(&self) -> Result<Permit, ApiError> {
+        let deadline = Instant::now() + self.api.settings.call_timeout;
+        let permit = self.api.large_bodies.acquire(&self.cx.caller.project, deadline).await;
+        Ok(permit.map_err(|_| {
+            Fault::unavailable("overloaded", "too many zone files are being read or compared")
+        })?)
     }
 
     /// Fails unless the caller may create a token or a key, which would outlast its Keystone token. Returns the

@@ -52,14 +52,16 @@ use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::producer::api::Producer;
 use crate::config::{ProxyHeader, Settings};
-use crate::domain::ids::ProjectId;
 use crate::remote::neutron::Neutron;
 use crate::remote::oidc::Provider;
 use crate::remote::policy::PolicyEnforcer;
-use crate::sync::keyed_semaphore::KeyedSemaphore;
+use crate::sync::fair_limit::{FairLimit, Limits};
 use crate::telemetry::Telemetry;
 use crate::telemetry::metrics::Metrics;
 use crate::transport::ServiceRef;
+
+/// A project gets at most two of these.
+const MAX_LARGE_BODIES: usize = 4;
 
 /// State shared by all requests.
 #[derive(Debug)]
@@ -84,9 +86,8 @@ pub struct Api {
     producer: Option<ServiceRef<Producer>>,
     /// Reports the counts of DNS responses.
     mdns: Option<ServiceRef<Mdns>>,
-    /// Permits to hold a zone file and its zone in memory.
-    plans: Arc<tokio::sync::Semaphore>,
-    plans_per_project: KeyedSemaphore<Option<ProjectId>>,
+    /// Permits to hold a large body, or a zone file and its zone, in memory.
+    large_bodies: FairLimit,
 }
 
 /// What the API needs besides its settings.
@@ -133,8 +134,7 @@ impl Api {
             proxy_header: settings.proxies.trusted_proxy_header,
             producer,
             mdns,
-            plans: Arc::new(tokio::sync::Semaphore::new(v2::MAX_RUNNING_PLANS)),
-            plans_per_project: KeyedSemaphore::new(v2::MAX_RUNNING_PLANS_PER_PROJECT),
+            large_bodies: FairLimit::new(Limits { running: MAX_LARGE_BODIES, ..Limits::NONE }),
         }
     }
 

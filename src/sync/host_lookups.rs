@@ -15,11 +15,10 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use thiserror::Error;
-use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 
-use super::keyed_semaphore::KeyedSemaphore;
+use super::fair_limit::{FairLimit, Limits};
 
 const MAX_PER_NAME: usize = 4;
 /// Enough to look up all masters of a zone at once.
@@ -40,40 +39,39 @@ pub(crate) enum HostLookupError {
     Failed(#[from] io::Error),
 }
 
-/// The lookups of one service instance. `K` identifies the owner of a name.
-pub(crate) struct HostLookups<K> {
+/// The lookups of one service instance.
+pub(crate) struct HostLookups {
     resolve: Arc<Resolve>,
-    per_name: KeyedSemaphore<(K, String)>,
-    per_owner: KeyedSemaphore<K>,
-    all: Arc<Semaphore>,
+    by_name: FairLimit,
+    by_owner: FairLimit,
 }
 
-impl<K> fmt::Debug for HostLookups<K> {
+impl fmt::Debug for HostLookups {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("HostLookups").field("all", &self.all).finish_non_exhaustive()
+        f.debug_struct("HostLookups").field("by_owner", &self.by_owner).finish_non_exhaustive()
     }
 }
 
-impl<K: Clone + Eq + Hash> Default for HostLookups<K> {
+impl Default for HostLookups {
     fn default() -> Self {
         Self::new(Arc::new(ask_system))
     }
 }
 
-impl<K: Clone + Eq + Hash> HostLookups<K> {
+impl HostLookups {
     fn new(resolve: Arc<Resolve>) -> Self {
+        let by_owner = Limits { running_per_key: MAX_PER_OWNER, running: MAX_LOOKUPS, ..Limits::NONE };
         Self {
             resolve,
-            per_name: KeyedSemaphore::new(MAX_PER_NAME),
-            per_owner: KeyedSemaphore::new(MAX_PER_OWNER),
-            all: Arc::new(Semaphore::new(MAX_LOOKUPS)),
+            by_name: FairLimit::new(Limits { running_per_key: MAX_PER_NAME, ..Limits::NONE }),
+            by_owner: FairLimit::new(by_owner),
         }
     }
 
     /// Returns the addresses of `host`. `limit` includes the wait for permits.
     pub(crate) async fn addresses(
         &self,
-        owner: &K,
+        owner: &(impl Hash + Sync),
         host: &str,
         limit: Duration,
     ) -> Result<Vec<IpAddr>, HostLookupError> {
@@ -81,18 +79,13 @@ impl<K: Clone + Eq + Hash> HostLookups<K> {
             return Ok(vec![address]);
         }
         let deadline = Instant::now() + limit;
-        let permits = async {
-            let of_name = self.per_name.acquire((owner.clone(), host.to_owned())).await?;
-            let of_owner = self.per_owner.acquire(owner.clone()).await?;
-            Some([of_name, of_owner, Arc::clone(&self.all).acquire_owned().await.ok()?])
-        };
-        let Ok(Some(permits)) = timeout_at(deadline, permits).await else {
-            return Err(HostLookupError::Busy);
-        };
+        let of_name =
+            self.by_name.acquire(&(owner, host), deadline).await.map_err(|_| HostLookupError::Busy)?;
+        let of_owner = self.by_owner.acquire(owner, deadline).await.map_err(|_| HostLookupError::Busy)?;
         let (resolve, host) = (Arc::clone(&self.resolve), host.to_owned());
         let lookup = spawn_blocking(move || {
             let found = resolve(&host);
-            drop(permits);
+            drop((of_name, of_owner));
             found
         });
         let joined = timeout_at(deadline, lookup).await.map_err(|_| HostLookupError::TimedOut)?;
@@ -105,7 +98,7 @@ fn ask_system(host: &str) -> io::Result<Vec<IpAddr>> {
 }
 
 #[cfg(test)]
-impl<K: Clone + Eq + Hash> HostLookups<K> {
+impl HostLookups {
     /// Lookups in which `live.test` is 192.0.2.7. Those of other names block until the sender is dropped, and fail.
     pub(crate) fn fake() -> (Self, std::sync::mpsc::Sender<()>) {
         let (silence, receiver) = std::sync::mpsc::channel::<()>();
@@ -120,7 +113,7 @@ impl<K: Clone + Eq + Hash> HostLookups<K> {
     }
 
     /// Takes all permits of `owner` with lookups that the caller has given up.
-    pub(crate) async fn exhaust(&self, owner: &K) {
+    pub(crate) async fn exhaust(&self, owner: &(impl Hash + Sync)) {
         for number in 0..MAX_PER_OWNER {
             self.addresses(owner, &format!("dead{number}.test"), Duration::ZERO).await.unwrap_err();
         }
@@ -136,11 +129,13 @@ mod tests {
 
     #[tokio::test]
     async fn abandoned_lookups_keep_their_permits_until_they_end() {
-        let (lookups, silence) = HostLookups::<usize>::fake();
+        let (lookups, silence) = HostLookups::fake();
         lookups.exhaust(&0).await;
         assert!(matches!(lookups.addresses(&0, "live.test", SHORT).await, Err(HostLookupError::Busy)));
         lookups.addresses(&1, "live.test", LONG).await.unwrap();
-        for owner in 1..MAX_LOOKUPS / MAX_PER_OWNER {
+        // Each further owner gets at most half of the free permits, so it takes nine to use them up.
+        for owner in 1..9 {
+            lookups.addresses(&99, "live.test", LONG).await.unwrap();
             lookups.exhaust(&owner).await;
         }
         assert!(matches!(lookups.addresses(&99, "live.test", SHORT).await, Err(HostLookupError::Busy)));
@@ -151,11 +146,11 @@ mod tests {
 
     #[tokio::test]
     async fn one_dead_name_leaves_permits_for_its_owner() {
-        let (lookups, _silence) = HostLookups::<usize>::fake();
+        let (lookups, _silence) = HostLookups::fake();
         for _ in 0..MAX_PER_OWNER {
             lookups.addresses(&0, "dead.test", SHORT).await.unwrap_err();
         }
-        assert_eq!(lookups.all.available_permits(), MAX_LOOKUPS - MAX_PER_NAME);
+        assert_eq!(lookups.by_owner.running(), MAX_PER_NAME);
         lookups.addresses(&0, "live.test", LONG).await.unwrap();
     }
 }

@@ -45,8 +45,6 @@ pub use crate::compat::paths::central::*;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Semaphore;
-
 pub(crate) use self::admin::alarms::check_backup;
 pub(crate) use self::admin::deployment::{MAX_MISSED_HEARTBEATS, Membership, read_findings};
 pub(crate) use self::admin::overview::read_overview;
@@ -68,12 +66,12 @@ pub use crate::compat::names::Inquiring;
 use crate::config::{
     AliasConfig, CentralConfig, DnssecConfig, MastersConfig, Settings, TokenConfig, ZonesConfig,
 };
-use crate::domain::ids::{ProjectId, ZoneId};
+use crate::domain::ids::ZoneId;
 use crate::remote::policy::PolicyEnforcer;
 use crate::store::Store;
 use crate::sync::batcher::Batcher;
+use crate::sync::fair_limit::FairLimit;
 use crate::sync::host_lookups::HostLookups;
-use crate::sync::keyed_semaphore::KeyedSemaphore;
 use crate::transport::{Cx, Routes, ServiceRef};
 
 /// One central instance. Cheap to clone.
@@ -84,7 +82,7 @@ pub struct CentralService {
     pub(crate) policy: PolicyEnforcer,
     config: Arc<CentralConfig>,
     masters: Arc<MastersConfig>,
-    host_lookups: Arc<HostLookups<Option<ProjectId>>>,
+    host_lookups: Arc<HostLookups>,
     dnssec: Arc<DnssecConfig>,
     alias: Arc<AliasConfig>,
     zones: Arc<ZonesConfig>,
@@ -93,11 +91,9 @@ pub struct CentralService {
     pub(crate) emitter: Option<Arc<Emitter>>,
     pub(crate) outbox_age: Duration,
     /// Limits concurrent imports and exports on this instance.
-    jobs: Arc<Semaphore>,
-    /// Limits them per project.
-    jobs_per_project: Arc<KeyedSemaphore<Option<ProjectId>>>,
-    large_writes: Arc<recordsets::prepared::LargeWrites>,
-    lookup_turns: Arc<recordsets::targets::LookupTurns>,
+    jobs: FairLimit,
+    large_writes: FairLimit,
+    alias_lookups: FairLimit,
     changes: Queues<recordsets::batch::ChangeQueue>,
     updates: Queues<recordsets::dynamic_update::UpdateQueue>,
     new_zones: Queues<zones::create_batch::CreateQueue>,
@@ -138,8 +134,8 @@ impl CentralService {
         let instance = membership.as_ref().and_then(|membership| membership.user.instance);
         Self {
             work: Arc::new(ZoneWork::from_settings(settings, store.clone(), clock, instance)),
-            large_writes: Arc::new(recordsets::prepared::LargeWrites::new(&store)),
-            lookup_turns: Arc::default(),
+            large_writes: recordsets::prepared::large_write_limit(&store),
+            alias_lookups: FairLimit::new(recordsets::targets::LOOKUP_LIMITS),
             store,
             clock,
             policy,
@@ -153,8 +149,7 @@ impl CentralService {
             wakeups: wakeups::Wakeups::default(),
             emitter: Emitter::new(&settings.notifications, &settings.node.host).map(Arc::new),
             outbox_age: settings.notifications.outbox_age,
-            jobs: Arc::new(Semaphore::new(zone_files::jobs::MAX_CONCURRENT_JOBS)),
-            jobs_per_project: Arc::new(KeyedSemaphore::new(zone_files::jobs::MAX_CONCURRENT_JOBS / 2)),
+            jobs: FairLimit::new(zone_files::jobs::JOB_LIMITS),
             changes: Batcher::default(),
             updates: Batcher::default(),
             new_zones: Batcher::default(),

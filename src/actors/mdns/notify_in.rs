@@ -25,7 +25,7 @@ use crate::dns::wire::{QName, Rcode};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{ProjectId, ZoneId};
+use crate::domain::ids::ZoneId;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::{refreshes, zones};
 use crate::store::{Store, StoreError};
@@ -59,7 +59,7 @@ pub(super) struct NotifyHandler {
     window: Duration,
     debounced: DebounceMap,
     turns: Turns,
-    host_lookups: HostLookups<Option<ProjectId>>,
+    host_lookups: HostLookups,
 }
 
 impl NotifyHandler {
@@ -210,11 +210,7 @@ async fn forward(worker: &ServiceRef<Worker>, request: RefreshZone) -> Result<()
 }
 
 /// Finds the master with this IP address. The port is ignored, because servers send from another one.
-async fn master_at(
-    lookups: &HostLookups<Option<ProjectId>>,
-    zone: &Zone,
-    address: IpAddr,
-) -> Option<HostPort> {
+async fn master_at(lookups: &HostLookups, zone: &Zone, address: IpAddr) -> Option<HostPort> {
     let masters = &zone.masters;
     let literal =
         |master: &&HostPort| master.host.parse().is_ok_and(|host: IpAddr| host.to_canonical() == address);
@@ -240,6 +236,7 @@ async fn master_at(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::domain::ids::ProjectId;
     use crate::store::suite::fixtures;
 
     fn master(host: &str) -> HostPort {
@@ -263,7 +260,7 @@ mod tests {
 
     #[tokio::test]
     async fn dead_names_fail_only_the_named_masters_of_their_project() {
-        let (lookups, _silence) = HostLookups::<Option<ProjectId>>::fake();
+        let (lookups, _silence) = HostLookups::fake();
         lookups.exhaust(&Some(ProjectId::new("a"))).await;
         for (project, address, known) in [
             ("a", "192.0.2.7", None),

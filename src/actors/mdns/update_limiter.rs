@@ -6,13 +6,12 @@
 use std::time::Duration;
 
 use parking_lot::RwLock;
-use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::timeout;
+use tokio::time::Instant;
 
 use crate::dns::update::Failure;
 use crate::domain::ids::ProjectId;
 use crate::domain::service::update_limits::{Rate, UpdateLimits};
-use crate::sync::keyed_semaphore::KeyedSemaphore;
+use crate::sync::fair_limit::{FairLimit, Limits, Permit};
 use crate::sync::token_buckets::TokenBuckets;
 
 const MAX_DELAYED: u32 = 32;
@@ -23,12 +22,15 @@ const LARGE_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub(crate) struct UpdateLimiter {
     state: RwLock<State>,
-    large: KeyedSemaphore<ProjectId>,
+    large: FairLimit,
 }
 
 impl Default for UpdateLimiter {
     fn default() -> Self {
-        Self { state: RwLock::default(), large: KeyedSemaphore::new(MAX_LARGE) }
+        Self {
+            state: RwLock::default(),
+            large: FairLimit::new(Limits { running_per_key: MAX_LARGE, ..Limits::NONE }),
+        }
     }
 }
 
@@ -77,9 +79,8 @@ impl UpdateLimiter {
     }
 
     /// Waits until `project` may have one more large update in progress.
-    pub(super) async fn large_permit(&self, project: &ProjectId) -> Result<OwnedSemaphorePermit, Failure> {
-        let permit = timeout(LARGE_TIMEOUT, self.large.acquire(project.clone())).await.ok().flatten();
-        permit.ok_or_else(|| {
+    pub(super) async fn large_permit(&self, project: &ProjectId) -> Result<Permit, Failure> {
+        self.large.acquire(project, Instant::now() + LARGE_TIMEOUT).await.map_err(|_| {
             Failure::RateLimited(String::from("the project has too many large updates in progress"))
         })
     }

@@ -25,6 +25,7 @@ use crate::domain::zone::update::Update;
 use crate::store::Store;
 use crate::store::repo::zones::update_keys;
 use crate::sync::bounded::Bounded;
+use crate::sync::fair_limit::Permit;
 use crate::transport::{Cx, ServiceRef};
 
 const CACHE_TIME: Duration = Duration::from_secs(1);
@@ -132,7 +133,7 @@ impl Updates for UpdateForwarder {
         }
     }
 
-    async fn large_permit(&self, key: &ZoneKey) -> Result<tokio::sync::OwnedSemaphorePermit, Failure> {
+    async fn large_permit(&self, key: &ZoneKey) -> Result<Permit, Failure> {
         self.limiter.large_permit(&key.project).await
     }
 }

@@ -34,8 +34,9 @@ use crate::transport::{Cx, Fault, Handle};
 const QUICK: Duration = Duration::from_millis(500);
 /// More than the aliases of one request, so that one project's leave room. Each lookup holds two sockets.
 const MAX_SLOW_LOOKUPS: usize = 128;
-/// Lookups that writes wait for, and those of one write. Central admits 124 for a project, which leaves room.
+/// Lookups that writes wait for. This is more than one central's `LOOKUP_LIMITS` let one project start.
 const MAX_AWAITED_LOOKUPS: usize = 192;
+/// Those of them that belong to one write.
 const MAX_AWAITED_PER_WRITE: usize = 16;
 const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 

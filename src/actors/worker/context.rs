@@ -17,8 +17,8 @@ use super::task_registry::TaskRegistry;
 use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
 use crate::config::RecoveryConfig;
-use crate::domain::ids::{InstanceId, PoolId};
-use crate::sync::keyed_semaphore::KeyedSemaphore;
+use crate::domain::ids::InstanceId;
+use crate::sync::fair_limit::FairLimit;
 use crate::telemetry::Telemetry;
 use crate::transport::ServiceRef;
 
@@ -35,7 +35,7 @@ pub(super) struct WorkerContext {
     pub(super) list_support: ListSupport,
     pub(super) registry: Arc<TaskRegistry>,
     /// One permit per zone being propagated. Per pool, so that slow name servers do not delay other pools.
-    pub(super) permits: KeyedSemaphore<PoolId>,
+    pub(super) permits: FairLimit,
     pub(super) secondaries: Secondaries,
     pub(super) listings: Listings,
     pub(super) aliases: AliasLookups,

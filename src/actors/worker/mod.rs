@@ -56,7 +56,7 @@ pub use crate::compat::services::WorkerParts;
 use crate::config::Settings;
 use crate::dns::client::{Exchange, Transfers};
 use crate::domain::ids::{InstanceId, ZoneId};
-use crate::sync::keyed_semaphore::KeyedSemaphore;
+use crate::sync::fair_limit::{FairLimit, Limits};
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::telemetry::Telemetry;
 use crate::telemetry::metrics::Samples;
@@ -117,7 +117,7 @@ impl WorkerService {
             recent_claims: RecentClaims::default(),
             list_support: ListSupport::default(),
             registry: TaskRegistry::new(limit.saturating_mul(TASKS_PER_PERMIT)),
-            permits: KeyedSemaphore::new(limit),
+            permits: FairLimit::new(Limits { running_per_key: limit, ..Limits::NONE }),
             secondaries,
             listings: audit::Listings::default(),
             aliases: aliases::AliasLookups::default(),

@@ -15,7 +15,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt as _, ready};
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep_until};
 
 use super::api::PublishZone;
@@ -41,6 +40,7 @@ use crate::domain::zone::generation::Generation;
 use crate::domain::zone::problem::Problem;
 use crate::domain::zone::status::{Action, Outcome, Status};
 use crate::sync::backoff::{Backoff, jitter};
+use crate::sync::fair_limit::Permit;
 use crate::telemetry::traces::{Span, SpanKind};
 use crate::transport::{Cx, TraceParent};
 
@@ -66,9 +66,9 @@ pub(super) struct ZoneTask {
     backoff: Backoff,
     /// Work that is waiting for a permit.
     work: Option<PendingWork>,
-    permit_request: Option<BoxFuture<'static, Option<OwnedSemaphorePermit>>>,
+    permit_request: Option<BoxFuture<'static, Option<Permit>>>,
     /// The propagation permit and the time of its next check.
-    permit: Option<(OwnedSemaphorePermit, Instant)>,
+    permit: Option<(Permit, Instant)>,
     propagation: Option<(Arc<BoundPool>, Propagation)>,
     /// Publish time of the oldest version in flight.
     since: Option<Instant>,
@@ -102,7 +102,7 @@ enum Event {
     Woken,
     Due,
     Evaluated(Option<EvaluationResult>),
-    Permit(Option<OwnedSemaphorePermit>),
+    Permit(Option<Permit>),
     PermitCheck,
     ProblemCheck(Generation),
     Report(Option<Report>),
@@ -309,7 +309,8 @@ impl ZoneTask {
             || before.is_some_and(|before| before.bound_pool.pool.id != pool)
         {
             let core = Arc::clone(&self.core);
-            self.permit_request = Some(Box::pin(async move { core.permits.acquire(pool).await }));
+            self.permit_request =
+                Some(Box::pin(async move { Some(core.permits.admit(&pool).ok()?.run().await) }));
         }
     }
 

@@ -10,7 +10,6 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use tokio::sync::OwnedSemaphorePermit;
 
 use super::backing::BackingError;
 use super::responder::{Reply, Responder};
@@ -23,6 +22,7 @@ use crate::dns::wire::{Opcode, QName, Rcode, Request, Unreadable, kind};
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{ProjectId, UpdateKeyId, ZoneId};
 use crate::domain::zone::update::Update;
+use crate::sync::fair_limit::Permit;
 
 /// An update key, ready for verification.
 #[derive(Debug)]
@@ -52,7 +52,7 @@ pub(crate) trait Updates: Send + Sync + 'static {
     async fn apply(&self, key: &ZoneKey, update: Update) -> Result<(), Failure>;
 
     /// Waits until one more large update of the key's project may be parsed and applied.
-    async fn large_permit(&self, key: &ZoneKey) -> Result<OwnedSemaphorePermit, Failure>;
+    async fn large_permit(&self, key: &ZoneKey) -> Result<Permit, Failure>;
 }
 
 /// A verified signature, with its key if that is an update key.

@@ -41,7 +41,6 @@ use super::routes::Routes;
 use crate::transport::{Fault, FaultCode};
 
 pub(super) use exports::zone_file;
-pub(super) use plans::{MAX_RUNNING_PLANS, MAX_RUNNING_PLANS_PER_PROJECT};
 pub(super) use quotas::{View as QuotasView, project as project_in_path};
 pub(super) use recordsets::zone_filter;
 pub(super) use tokens::RuleView;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::list::{List, owned};
 #[doc(hidden)]
 pub use crate::compat::store::tasks::*;
-use crate::domain::ids::TaskId;
+use crate::domain::ids::{ProjectId, TaskId};
 use crate::domain::page::{Page, PageRequest, PlainSortKey, Scope, TaskFilter};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::task::{Task, TaskKind, TaskOutcome};
@@ -96,12 +96,20 @@ pub async fn delete(tx: &mut dyn Tx, id: TaskId) -> Result<bool, StoreError> {
 
 /// Returns up to `limit` pending jobs without a valid lease, longest expired first.
 pub async fn free(tx: &mut dyn Tx, now: Timestamp, limit: u32) -> Result<Vec<TaskId>, StoreError> {
-    let sql = "SELECT id FROM tasks WHERE status = 'PENDING' AND (expires_at <= $1 OR expires_at > $2) \
+    Ok(free_with_projects(tx, now, limit).await?.into_iter().map(|(id, _)| id).collect())
+}
+
+/// Like [`free`], with the project of each job.
+pub(crate) async fn free_with_projects(
+    tx: &mut dyn Tx,
+    now: Timestamp,
+    limit: u32,
+) -> Result<Vec<(TaskId, Option<ProjectId>)>, StoreError> {
+    let sql = "SELECT id, project_id FROM tasks WHERE status = 'PENDING' AND (expires_at <= $1 OR expires_at > $2) \
                ORDER BY expires_at, id LIMIT $3";
-    tx.rows(sql, args![now, now.plus(MAX_LEASE), limit])
-        .await?
-        .into_iter()
-        .map(|mut row| row.id("id"))
+    let rows = tx.rows(sql, args![now, now.plus(MAX_LEASE), limit]).await?;
+    rows.into_iter()
+        .map(|mut row| Ok((row.id("id")?, row.text_opt("project_id")?.map(ProjectId::new))))
         .collect()
 }
 

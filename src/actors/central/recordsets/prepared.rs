@@ -13,8 +13,6 @@
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::timeout_at;
 
 use super::rules::Source;
 use super::scan::Scan;
@@ -29,7 +27,7 @@ use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::zone::changeset::{MAX_SMALL_ITEMS, Subject};
 use crate::store::Store;
 use crate::store::repo::recordsets;
-use crate::sync::keyed_semaphore::KeyedSemaphore;
+use crate::sync::fair_limit::{FairLimit, Limits, Permit};
 use crate::transport::{Cx, Fault, FaultCode};
 
 /// A write is large if it has more than [`MAX_SMALL_ITEMS`] recordsets, or more bytes than this to parse and to match.
@@ -50,22 +48,11 @@ pub(crate) fn needs_more(fault: &Fault) -> bool {
     fault.kind == MORE_NEEDED
 }
 
-/// Limits the large writes of each project.
-#[derive(Debug)]
-pub(crate) struct LargeWrites {
-    admitted: KeyedSemaphore<Option<ProjectId>>,
-    running: KeyedSemaphore<Option<ProjectId>>,
-}
-
-/// The permits of a large write that runs.
-pub(super) type LargePermit = [OwnedSemaphorePermit; 2];
-
-impl LargeWrites {
-    /// A project runs two large writes at a time on SQLite, so that one can work while the other waits for the disk.
-    pub(crate) fn new(store: &Store) -> Self {
-        let running = if store.is_remote() { 8 } else { 2 };
-        Self { admitted: KeyedSemaphore::new(MAX_LARGE_WRITES), running: KeyedSemaphore::new(running) }
-    }
+/// The limit on each project's large writes. A project runs two at a time on SQLite, so that one can work while the
+/// other waits for the disk.
+pub(crate) fn large_write_limit(store: &Store) -> FairLimit {
+    let running_per_key = if store.is_remote() { 8 } else { 2 };
+    FairLimit::new(Limits { admitted_per_key: MAX_LARGE_WRITES, running_per_key, ..Limits::NONE })
 }
 
 /// What a write to one zone has found out before its transaction.
@@ -77,12 +64,12 @@ pub(crate) struct Prepared {
     pub(super) scan: Scan,
     pub(super) targets: Targets,
     is_large: bool,
-    permit: Mutex<Option<LargePermit>>,
+    permit: Mutex<Option<Permit>>,
 }
 
 impl Prepared {
     /// `permit` is that of a large write.
-    pub(super) fn new(access: WriteAccess, permit: Option<LargePermit>) -> Self {
+    pub(super) fn new(access: WriteAccess, permit: Option<Permit>) -> Self {
         let (is_large, permit) = (permit.is_some(), Mutex::new(permit));
         Self {
             access,
@@ -185,7 +172,7 @@ impl CentralService {
         cx: &Cx,
         prepared: &Prepared,
         project: Option<ProjectId>,
-    ) -> Result<Option<LargePermit>, Fault> {
+    ) -> Result<Option<Permit>, Fault> {
         if prepared.is_large() { Ok(None) } else { self.large_write_permit(cx, project).await.map(Some) }
     }
 
@@ -194,13 +181,12 @@ impl CentralService {
         &self,
         cx: &Cx,
         project: Option<ProjectId>,
-    ) -> Result<LargePermit, Fault> {
-        let admitted = self.large_writes.admitted.try_acquire(project.clone()).ok_or_else(|| {
+    ) -> Result<Permit, Fault> {
+        let ticket = self.large_writes.admit(&project).map_err(|_| {
             Fault::new(FaultCode::Other(429), "too_many_requests").with_message(format!(
                 "The project has {MAX_LARGE_WRITES} large writes in progress; retry later"
             ))
         })?;
-        let running = timeout_at(cx.deadline, self.large_writes.running.acquire(project)).await;
-        Ok([admitted, running.ok().flatten().ok_or_else(Fault::expired)?])
+        ticket.run_before(cx.deadline).await.map_err(|_| Fault::expired())
     }
 }

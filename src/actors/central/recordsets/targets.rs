@@ -15,7 +15,6 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::time::timeout_at;
 
 use super::prepared;
 use crate::actors::central::CentralService;
@@ -24,14 +23,13 @@ use crate::actors::central::writer::{FirstAddresses, ZoneWriter};
 use crate::actors::worker::api::aliases::LookUpTargets;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ProjectId;
 use crate::domain::zone::alias::refresh::Lookup;
 use crate::domain::zone::alias::{self, ADDRESS_TYPES, MAX_ADDRESSES};
 use crate::domain::zone::occlusion::{Served, Write};
 use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::{occlusion, recordsets};
 use crate::store::{StoreError, Tx};
-use crate::sync::keyed_semaphore::KeyedSemaphore;
+use crate::sync::fair_limit::Limits;
 use crate::transport::{Cx, Fault, leave_lane};
 
 /// Long enough for a second resolver to answer after the first has timed out.
@@ -44,24 +42,9 @@ const MAX_CHAIN: usize = 8;
 /// The most targets of one write that are followed within the zone. They are limited because that happens under the
 /// zone's lock. A resolver is asked for the others.
 const MAX_FOLLOWED: usize = 32;
-/// Writes of one project that wait for lookups. Further ones go on without addresses.
-const MAX_WAITING: usize = 64;
-/// How many of a project's waiting writes with several targets have their lookups run at a time. The limit keeps one
-/// project's unresponsive targets from taking all of a worker's lookups.
-const MAX_LOOKING_UP: usize = 4;
-
-/// Limits the writes of each project that wait for lookups.
-#[derive(Debug)]
-pub(crate) struct LookupTurns {
-    waiting: KeyedSemaphore<Option<ProjectId>>,
-    running: KeyedSemaphore<Option<ProjectId>>,
-}
-
-impl Default for LookupTurns {
-    fn default() -> Self {
-        Self { waiting: KeyedSemaphore::new(MAX_WAITING), running: KeyedSemaphore::new(MAX_LOOKING_UP) }
-    }
-}
+/// A project has at most 64 writes that wait for lookups; further ones go on without addresses. Of those with several
+/// targets, four have their lookups run at a time, so that its unresponsive targets cannot take all of a worker's lookups.
+pub(crate) const LOOKUP_LIMITS: Limits = Limits { admitted_per_key: 64, running_per_key: 4, ..Limits::NONE };
 
 /// The lookups of one write.
 #[derive(Debug, Default)]
@@ -244,11 +227,9 @@ impl CentralService {
         names.sort_unstable();
         let (cx, project) = (cx.within(MAX_WAIT.min(cx.remaining() / 2)), &cx.caller.project);
         let look_up = async {
-            let _waiting =
-                self.lookup_turns.waiting.try_acquire(project.clone()).ok_or_else(Fault::timeout)?;
+            let ticket = self.alias_lookups.admit(project).map_err(|_| Fault::timeout())?;
             leave_lane();
-            let turn = || timeout_at(cx.deadline, self.lookup_turns.running.acquire(project.clone()));
-            let _running = if names.len() > 1 { Some(turn().await) } else { None };
+            let _permit = if names.len() > 1 { Some(ticket.run_before(cx.deadline).await) } else { None };
             let wait = cx.remaining().saturating_sub(REPLY_TIME);
             let message = LookUpTargets { resolvers: self.alias.resolver_addresses(), names, wait };
             self.worker.call(&cx.as_system(), message).await

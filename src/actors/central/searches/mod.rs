@@ -1,7 +1,6 @@
 //! Runs lists, and keeps the ones that must scan from slowing other requests.
 //!
-//! A list first tries to get by with indexes. If it cannot, it is a *search* and waits for a slot of its project and then
-//! for one of this central.
+//! A list first tries to get by with indexes. If it cannot, it is a *search* and waits for a permit of its project.
 //!
 //! Invariants:
 //! - A waiting search holds no database connection.
@@ -15,7 +14,6 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
@@ -23,10 +21,10 @@ use super::CentralService;
 use super::api::lookups::CancelSearch;
 use super::error::CentralError;
 use crate::config::SearchConfig;
-use crate::domain::ids::{ProjectId, RequestId};
+use crate::domain::ids::RequestId;
 use crate::store::repo::{Effort, ListError};
 use crate::store::{Store, Tx};
-use crate::sync::keyed_semaphore::KeyedSemaphore;
+use crate::sync::fair_limit::{FairLimit, Limits, Refusal};
 use crate::transport::{Cx, Fault, FaultCode, Handle};
 
 /// An indexed list that takes longer starts again as a search. It may be skipping the recordsets of deleted zones.
@@ -38,8 +36,7 @@ const REMEMBERED_CANCELLATIONS: usize = 256;
 #[derive(Debug)]
 pub(super) struct Searches {
     config: SearchConfig,
-    running: Semaphore,
-    running_per_project: KeyedSemaphore<Option<ProjectId>>,
+    limit: FairLimit,
     state: Mutex<State>,
 }
 
@@ -56,7 +53,6 @@ struct Search {
     /// Tells apart the searches of a request that was sent twice.
     number: u64,
     request: RequestId,
-    project: Option<ProjectId>,
     cancel: CancellationToken,
 }
 
@@ -75,12 +71,12 @@ impl Drop for Accepted<'_> {
 
 impl Searches {
     pub(super) fn new(config: SearchConfig) -> Self {
-        Self {
-            config,
-            running: Semaphore::new(config.max_running.clamp(1, Semaphore::MAX_PERMITS)),
-            running_per_project: KeyedSemaphore::new(config.max_running_per_project),
-            state: Mutex::default(),
-        }
+        let limit = FairLimit::new(Limits {
+            admitted_per_key: config.max_accepted_per_project,
+            running_per_key: config.max_running_per_project,
+            running: config.max_running,
+        });
+        Self { config, limit, state: Mutex::default() }
     }
 
     /// Runs `list` on a snapshot, and again as a search if it needs one.
@@ -109,13 +105,11 @@ impl Searches {
 
     /// Runs `work` within the limits.
     async fn search<T>(&self, cx: &Cx, work: impl Future<Output = T> + Send) -> Result<T, Fault> {
+        let ticket = self.limit.admit(&cx.caller.project).map_err(refused)?;
         let accepted = self.accept(cx)?;
         let run = async {
-            let queued = Instant::now();
-            let left = || self.config.queue_timeout.saturating_sub(queued.elapsed());
-            let own = self.running_per_project.acquire(cx.caller.project.clone());
-            let _own = timeout(left(), own).await.map_err(|_| too_many_searches())?;
-            let _any = timeout(left(), self.running.acquire()).await.map_err(|_| overloaded())?;
+            let _permit =
+                ticket.run_before(Instant::now() + self.config.queue_timeout).await.map_err(refused)?;
             Ok(work.await)
         };
         tokio::select! {
@@ -126,25 +120,16 @@ impl Searches {
     }
 
     fn accept(&self, cx: &Cx) -> Result<Accepted<'_>, Fault> {
-        let (project, mut state) = (&cx.caller.project, self.state.lock());
+        let mut state = self.state.lock();
         if state.cancelled.contains(&cx.request) {
             return Err(cancelled());
-        }
-        let own = state.accepted.iter().filter(|search| search.project == *project).count();
-        if own >= self.config.max_accepted_per_project {
-            return Err(too_many_searches());
         }
         if state.accepted.len() >= self.config.max_accepted {
             return Err(overloaded());
         }
         state.last_number += 1;
         let (number, cancel) = (state.last_number, CancellationToken::new());
-        state.accepted.push(Search {
-            number,
-            request: cx.request,
-            project: project.clone(),
-            cancel: cancel.clone(),
-        });
+        state.accepted.push(Search { number, request: cx.request, cancel: cancel.clone() });
         Ok(Accepted { state: &self.state, number, cancel })
     }
 
@@ -162,6 +147,13 @@ impl Handle<CancelSearch> for CentralService {
     async fn handle(&self, cx: &Cx, _: CancelSearch) -> Result<(), Fault> {
         self.searches.cancel(cx.request);
         Ok(())
+    }
+}
+
+fn refused(refusal: Refusal) -> Fault {
+    match refusal {
+        Refusal::OwnLimit => too_many_searches(),
+        Refusal::Busy => overloaded(),
     }
 }
 

@@ -7,6 +7,7 @@ use futures::poll;
 
 use super::*;
 use crate::domain::auth::identity::Identity;
+use crate::domain::ids::ProjectId;
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
@@ -55,7 +56,7 @@ async fn waiting_is_bounded_in_time_and_number() {
 async fn deadline_ends_a_search() {
     let (searches, begun) = (searches(), Instant::now());
     assert_eq!(searches.search(&of("a"), pending::<()>()).await, Err(Fault::timeout()));
-    assert_eq!((begun.elapsed(), searches.running.available_permits()), (DEADLINE, 2));
+    assert_eq!((begun.elapsed(), searches.limit.running()), (DEADLINE, 0));
 }
 
 #[tokio::test(start_paused = true)]

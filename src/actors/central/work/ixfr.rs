@@ -11,10 +11,9 @@ use std::collections::HashMap;
 
 use tokio::time::Instant;
 
-use super::ZoneWork;
 use super::content::Content;
-use super::large_transfers::{MAX_SMALL_RECORDS, Turn};
 use super::refresh_write::{Finish, Replacement, lock_secondary};
+use super::{MAX_SMALL_RECORDS, ZoneWork};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::ixfr::FinishIxfr;
 use crate::actors::central::api::work::{RefreshOutcome, TransferredSet};
@@ -37,12 +36,12 @@ impl Handle<FinishIxfr> for CentralService {
     async fn handle(&self, cx: &Cx, m: FinishIxfr) -> Result<RefreshOutcome, Fault> {
         expect_worker(cx)?;
         let (work, m): (&ZoneWork, _) = (&self.work, &m);
-        let turn = if m.changes.len() as u64 > MAX_SMALL_RECORDS {
+        let permit = if m.changes.len() as u64 > MAX_SMALL_RECORDS {
             let zone = work.store.read(|tx| Box::pin(zones::get_any(tx, m.zone))).await;
             let project = zone.map_err(CentralError::Store)?.and_then(|zone| zone.project_id);
-            work.large_transfers.turn(project).await
+            work.large_transfer_permit(project).await
         } else {
-            Turn::default()
+            None
         };
         // This reads the whole zone, so it runs before the lock is taken. A newer version fails the serial check.
         let size = work.store.read(|tx| Box::pin(recordsets::text_size(tx, m.zone))).await;
@@ -72,7 +71,9 @@ impl Handle<FinishIxfr> for CentralService {
             })
         });
         let outcome = written.await;
-        turn.end_after_pause(started);
+        if let Some(permit) = permit {
+            permit.release_after(started.elapsed());
+        }
         Ok(outcome?)
     }
 }

@@ -3,7 +3,6 @@
 
 mod content;
 mod ixfr;
-mod large_transfers;
 mod lookup;
 mod recovery;
 mod refresh;
@@ -15,7 +14,6 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use self::large_transfers::LargeTransfers;
 use super::CentralService;
 use super::api::Central;
 use super::api::work::{self, TransferredSet};
@@ -25,9 +23,10 @@ use super::policy::authorize::expect_worker;
 use super::publishing::Publishing;
 use crate::clock::Clock;
 use crate::config::Settings;
-use crate::domain::ids::InstanceId;
+use crate::domain::ids::{InstanceId, ProjectId};
 use crate::domain::time::Timestamp;
 use crate::store::{Store, StoreError};
+use crate::sync::fair_limit::{FairLimit, Limits, Permit};
 use crate::sync::uploads::Uploads;
 use crate::transport::{Cx, Direct, Fault, Handle, Message, ServiceRef};
 
@@ -35,6 +34,10 @@ use crate::transport::{Cx, Direct, Fault, Handle, Message, ServiceRef};
 const MAX_UPLOAD_BYTES: usize = 2 << 30;
 /// Memory for all of them, beyond which only the oldest continues.
 const MAX_TOTAL_UPLOAD_BYTES: usize = 512 << 20;
+/// A transfer is large if it brings or replaces more records than this, which is about one batch of an import.
+const MAX_SMALL_RECORDS: u64 = 4000;
+/// A full transfer is also large if its records have more text than this.
+const MAX_SMALL_BYTES: usize = 1 << 20;
 
 /// Handles the messages of [`work`].
 #[derive(Debug)]
@@ -45,7 +48,7 @@ pub(crate) struct ZoneWork {
     /// The instance to which the parts of an upload must be addressed.
     instance: Option<InstanceId>,
     uploads: Uploads<Vec<TransferredSet>>,
-    large_transfers: LargeTransfers,
+    large_transfers: FairLimit,
     pub(super) publishing: Publishing,
     /// When a restore was last noticed, as of the latest [`work::FindLagging`].
     restored_at: Mutex<Option<Timestamp>>,
@@ -62,17 +65,26 @@ impl ZoneWork {
         let uploads = Uploads::new(MAX_UPLOAD_BYTES, MAX_TOTAL_UPLOAD_BYTES);
         let publishing = Publishing::new(store.clone(), clock);
         let emitter = Emitter::new(&settings.notifications, &settings.node.host);
-        let large_transfers = LargeTransfers::new(&store);
         Self {
             store,
             clock,
             emitter,
             instance,
             uploads,
-            large_transfers,
+            large_transfers: FairLimit::new(Limits { running_per_key: 1, ..Limits::NONE }),
             publishing,
             restored_at: Mutex::default(),
         }
+    }
+
+    /// Waits until `project` may store a large transfer. On SQLite all writes wait for it, so a project stores one at a
+    /// time, and releases the permit after a pause as long as the write. PostgreSQL locks only the zone, and needs none.
+    async fn large_transfer_permit(&self, project: Option<ProjectId>) -> Option<Permit> {
+        if self.store.is_remote() {
+            return None;
+        }
+        // The workers limit how many transfers wait.
+        Some(self.large_transfers.admit(&project).ok()?.run().await)
     }
 
     /// Returns a client that runs the handlers in the caller's task.

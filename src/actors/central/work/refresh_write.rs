@@ -15,9 +15,8 @@ use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
-use super::ZoneWork;
 use super::content::{Content, Difference};
-use super::large_transfers::{MAX_SMALL_BYTES, MAX_SMALL_RECORDS, Turn};
+use super::{MAX_SMALL_BYTES, MAX_SMALL_RECORDS, ZoneWork};
 use crate::actors::central::api::work::RefreshOutcome;
 use crate::actors::central::notifications::Event;
 use crate::domain::dns::record_type::RecordType;
@@ -89,12 +88,12 @@ impl Finish<'_> {
                 || content.text_size() > MAX_SMALL_BYTES
         };
         let found = self.work.store.read(|tx| Box::pin(zones::get_any(tx, self.id))).await?;
-        let (turn, early) = match found.filter(is_large) {
+        let (permit, early) = match found.filter(is_large) {
             Some(zone) => {
-                let turn = self.work.large_transfers.turn(zone.project_id).await;
-                (turn, self.plan_without_lock(Arc::clone(content)).await?)
+                let permit = self.work.large_transfer_permit(zone.project_id).await;
+                (permit, self.plan_without_lock(Arc::clone(content)).await?)
             }
-            None => (Turn::default(), None),
+            None => (None, None),
         };
         // Only the first attempt gets the early plan, because a conflict may mean that its rows are outdated.
         let (early, started) = (&Mutex::new(early), Instant::now());
@@ -119,7 +118,9 @@ impl Finish<'_> {
             })
         });
         let outcome = written.await;
-        turn.end_after_pause(started);
+        if let Some(permit) = permit {
+            permit.release_after(started.elapsed());
+        }
         outcome
     }
 

@@ -8,7 +8,6 @@ use tokio::time::{Instant, advance};
 
 use super::ZoneWork;
 use super::content::Content;
-use super::large_transfers::LargeTransfers;
 use super::refresh_write::Finish;
 use crate::actors::central::api::work::{RefreshOutcome, TransferredSet, TransferredSoa};
 use crate::clock::Clock;
@@ -75,12 +74,12 @@ async fn large_transfers_append_to_the_indexes() {
 
 #[tokio::test(start_paused = true)]
 async fn a_project_pauses_between_its_large_transfers() {
-    let queue = LargeTransfers::new(&open().await);
-    let is_free = |owner: &str| queue.turn(Some(project(owner))).now_or_never().is_some();
-    let (turn, started) = (queue.turn(Some(project("a"))).await, Instant::now());
+    let work = ZoneWork::from_settings(&Settings::default(), open().await, Clock::system(), None);
+    let is_free = |owner: &str| work.large_transfer_permit(Some(project(owner))).now_or_never().is_some();
+    let (permit, started) = (work.large_transfer_permit(Some(project("a"))).await, Instant::now());
     assert!(!is_free("a") && is_free("b"));
     advance(Duration::from_secs(10)).await;
-    turn.end_after_pause(started);
-    let _next = queue.turn(Some(project("a"))).await;
+    permit.unwrap().release_after(started.elapsed());
+    let _next = work.large_transfer_permit(Some(project("a"))).await;
     assert!(started.elapsed() >= Duration::from_secs(20));
 }

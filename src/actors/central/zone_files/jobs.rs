@@ -32,6 +32,7 @@ use crate::store::Tx;
 use crate::store::repo::admin::quotas;
 use crate::store::repo::tasks::Held;
 use crate::store::repo::{fences, imports, tasks, zones};
+use crate::sync::fair_limit::{Limits, Ticket};
 use crate::sync::spawn::spawn_boxed;
 use crate::telemetry::operation;
 use crate::transport::{Cx, Fault, FaultCode, Handle, Message};
@@ -40,8 +41,8 @@ use crate::transport::{Cx, Fault, FaultCode, Handle, Message};
 const MAX_ATTEMPTS: u64 = 10;
 /// How long the parts of an upload wait for their job.
 const UPLOAD_TTL: Duration = Duration::from_secs(3600);
-/// Per central instance.
-pub(crate) const MAX_CONCURRENT_JOBS: usize = 4;
+/// The jobs that one central runs at a time, of which a project gets at most two.
+pub(crate) const JOB_LIMITS: Limits = Limits { running: 4, ..Limits::NONE };
 
 impl Handle<CreateExport> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreateExport) -> Result<Task, Fault> {
@@ -126,14 +127,14 @@ impl Handle<RunTasks> for CentralService {
                 Box::pin(async move {
                     fences::claim(tx, "tasks", m.token).await?;
                     imports::discard_abandoned(tx, now.minus(UPLOAD_TTL)).await?;
-                    Ok::<_, CentralError>(tasks::free(tx, now, m.limit).await?)
+                    Ok::<_, CentralError>(tasks::free_with_projects(tx, now, m.limit).await?)
                 })
             })
             .await?;
         let mut taken = 0;
-        for id in free {
-            // Remaining jobs wait for a free slot, here or on another instance.
-            let Ok(_permit) = self.jobs.try_acquire() else { break };
+        for (id, project) in free {
+            // A job whose project has no free permit waits for one, here or on another instance.
+            let Some(_permit) = self.jobs.admit(&project).ok().and_then(Ticket::try_run) else { continue };
             taken += u64::from(self.run(id).await?);
         }
         Ok(taken)
@@ -234,8 +235,8 @@ impl CentralService {
     fn spawn_job(&self, task: &Task) {
         let (central, id, project) = (self.clone(), task.id, task.project_id.clone());
         spawn_boxed(async move {
-            let _project_permit = central.jobs_per_project.acquire(project).await;
-            let Ok(_permit) = central.jobs.acquire().await else { return };
+            let Ok(ticket) = central.jobs.admit(&project) else { return };
+            let _permit = ticket.run().await;
             if let Err(fault) = operation::scope("zone_file_job", None, central.run(id)).await {
                 tracing::info!(task = %id, %fault, "zone import or export interrupted; it will be resumed");
             }
@@ -256,8 +257,11 @@ impl CentralService {
         let Some(mut held) = held else { return Ok(false) };
         operation::add_project(held.task.project_id.as_ref());
         let body = std::mem::take(&mut held.body);
+        // The fencing token starts at 1 and grows by one with each claim, so it also counts the attempts.
+        let attempts = held.hold;
+        let written_batches = held.progress / import::BATCH_SIZE as u64;
         let order = match held.task.kind {
-            _ if held.hold > MAX_ATTEMPTS + held.progress / import::BATCH_SIZE as u64 => {
+            _ if attempts > MAX_ATTEMPTS + written_batches => {
                 Err(Fault::internal("unknown", "too many attempts"))
             }
             TaskKind::Import => serde_json::from_str::<ImportOrder>(&body)

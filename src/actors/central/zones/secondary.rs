@@ -14,7 +14,7 @@ use crate::actors::worker::api::RefreshZone;
 use crate::config::MastersConfig;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::host_port::HostPort;
-use crate::domain::ids::{ProjectId, ZoneId};
+use crate::domain::ids::ZoneId;
 use crate::domain::zone::{Zone, ZoneChanges, ZoneKind};
 use crate::store::repo::refreshes;
 use crate::store::{StoreError, Tx};
@@ -112,7 +112,7 @@ impl CentralService {
 }
 
 async fn check_master(
-    lookups: &HostLookups<Option<ProjectId>>,
+    lookups: &HostLookups,
     config: &MastersConfig,
     cx: &Cx,
     master: &HostPort,
@@ -129,10 +129,11 @@ async fn check_master(
 mod tests {
     use super::*;
     use crate::domain::auth::identity::Identity;
+    use crate::domain::ids::ProjectId;
 
     #[tokio::test]
     async fn name_that_gets_no_lookup_is_refused() {
-        let (lookups, _silence) = HostLookups::<Option<ProjectId>>::fake();
+        let (lookups, _silence) = HostLookups::fake();
         let config = MastersConfig { allow_masters: Some(Vec::new()), ..MastersConfig::default() };
         let of = |project: &str| {
             Cx::new(

@@ -19,7 +19,7 @@ const MAX_ADDRESSES: usize = 16;
 pub(crate) struct MasterAccess {
     config: MastersConfig,
     tls: TlsClient,
-    lookups: HostLookups<Option<ProjectId>>,
+    lookups: HostLookups,
 }
 
 impl MasterAccess {
@@ -70,7 +70,7 @@ mod tests {
 
     #[tokio::test]
     async fn names_are_resolved_within_the_projects_share_without_allow_masters() {
-        let (lookups, _silence) = HostLookups::<Option<ProjectId>>::fake();
+        let (lookups, _silence) = HostLookups::fake();
         let (busy, other) = (ProjectId::new("a"), ProjectId::new("b"));
         lookups.exhaust(&Some(busy.clone())).await;
         let access = MasterAccess { lookups, ..MasterAccess::new(&MastersConfig::default()).unwrap() };

@@ -22,7 +22,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
 use tracing::Instrument as _;
 
 pub(crate) use self::masters::MasterAccess;
@@ -33,8 +32,8 @@ use super::task_registry::{TaskGuard, TaskRegistry, WakeResult};
 use crate::actors::central::api::work::{ClaimRefreshes, Found, Lookup};
 use crate::dns::client::Transfers;
 use crate::domain::dns::host_port::HostPort;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::sync::keyed_semaphore::KeyedSemaphore;
+use crate::domain::ids::ZoneId;
+use crate::sync::fair_limit::{FairLimit, Limits};
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Cx, Fault, Handle, Service as _};
 
@@ -46,11 +45,8 @@ pub(super) struct Secondaries {
     transfers: Arc<dyn Transfers>,
     access: MasterAccess,
     pub(super) registry: Arc<TaskRegistry>,
-    /// Per-project limit on refresh tasks.
-    project_tasks: KeyedSemaphore<Option<ProjectId>>,
-    permits: Semaphore,
-    /// Per-project limit on running refreshes.
-    project_permits: KeyedSemaphore<Option<ProjectId>>,
+    /// A project gets a quarter of the refresh tasks, and of the refreshes that run.
+    by_project: FairLimit,
     /// The master that sent each zone's latest NOTIFY.
     hints: Mutex<HashMap<ZoneId, HostPort>>,
     max_hints: usize,
@@ -58,15 +54,17 @@ pub(super) struct Secondaries {
 
 impl Secondaries {
     pub(super) fn new(transfers: Arc<dyn Transfers>, access: MasterAccess, max_running: usize) -> Self {
-        let max_running = max_running.clamp(1, Semaphore::MAX_PERMITS);
+        let max_running = max_running.max(1);
         let max_tasks = max_running.saturating_mul(TASKS_PER_PERMIT);
         Self {
             transfers,
             access,
             registry: TaskRegistry::new(max_tasks),
-            project_tasks: KeyedSemaphore::new(max_tasks / 4),
-            permits: Semaphore::new(max_running),
-            project_permits: KeyedSemaphore::new(max_running / 4),
+            by_project: FairLimit::new(Limits {
+                admitted_per_key: max_tasks / 4,
+                running_per_key: max_running / 4,
+                running: max_running,
+            }),
             hints: Mutex::default(),
             max_hints: max_tasks.saturating_mul(2),
         }
@@ -141,11 +139,8 @@ async fn refresh_while_woken(core: &Arc<WorkerContext>, guard: TaskGuard) {
                 _ => None,
             };
             // If the project is at its limit, the zone is retried when it is next due.
-            let Some(_task_slot) = core.secondaries.project_tasks.try_acquire(project.clone()) else {
-                return;
-            };
-            let _project_permit = core.secondaries.project_permits.acquire(project.clone()).await;
-            let Ok(_permit) = core.secondaries.permits.acquire().await else { return };
+            let Ok(ticket) = core.secondaries.by_project.admit(&project) else { return };
+            let _permit = ticket.run().await;
             guard.clear_wakeup();
             let hint = core.secondaries.hints.lock().remove(&zone);
             // Boxed to keep the futures of waiting tasks small.

@@ -8,6 +8,7 @@ use crate::dns::authority::tests::support::with_edns;
 use crate::dns::update::Failure;
 use crate::domain::ids::{ProjectId, UpdateKeyId};
 use crate::domain::zone::update::Update;
+use crate::sync::fair_limit::Permit;
 
 fn key() -> Key {
     Key::new("k", TsigAlgorithm::HmacSha256, "c2VjcmV0").unwrap()
@@ -36,7 +37,7 @@ impl Updates for Outage {
         Err(Failure::Unavailable("relation zones does not exist".to_owned()))
     }
 
-    async fn large_permit(&self, _key: &ZoneKey) -> Result<tokio::sync::OwnedSemaphorePermit, Failure> {
+    async fn large_permit(&self, _key: &ZoneKey) -> Result<Permit, Failure> {
         Err(Failure::RateLimited("too many".to_owned()))
     }
 }
@@ -112,7 +113,7 @@ impl Updates for SlowKeys {
         Outage.apply(key, update).await
     }
 
-    async fn large_permit(&self, key: &ZoneKey) -> Result<tokio::sync::OwnedSemaphorePermit, Failure> {
+    async fn large_permit(&self, key: &ZoneKey) -> Result<Permit, Failure> {
         Outage.large_permit(key).await
     }
 }

@@ -1,12 +1,13 @@
 //! TSIG between our client and server.
 
 use futures::FutureExt as _;
-use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::sync::mpsc;
 
 use super::*;
 use crate::dns::update::Failure;
 use crate::domain::ids::{ProjectId, UpdateKeyId};
 use crate::domain::zone::update::Update;
+use crate::sync::fair_limit::Permit;
 
 /// A backing with fixed keys.
 struct Ring(Arc<Keyring>);
@@ -90,7 +91,7 @@ impl Updates for UpdateKeys {
         Err(Failure::NoUpdateKey)
     }
 
-    async fn large_permit(&self, _key: &ZoneKey) -> Result<OwnedSemaphorePermit, Failure> {
+    async fn large_permit(&self, _key: &ZoneKey) -> Result<Permit, Failure> {
         Err(Failure::NoUpdateKey)
     }
 }

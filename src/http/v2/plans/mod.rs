@@ -2,19 +2,17 @@
 //!
 //! Invariants:
 //! - Nothing is written, and the zone is read with the caller's rights by the messages of the ordinary lists.
-//! - At most [`MAX_RUNNING_PLANS`] requests hold a large file or a zone in memory.
+//! - A request holds a large file or a zone in memory only with a [permit](Ctx::large_body_permit).
 //! - Reading stops soon after the file passes the zone's quotas.
 
 mod load;
 mod view;
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use actix_web::HttpResponse;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use tokio::sync::OwnedSemaphorePermit;
 
 use self::view::View;
 use super::imports::zone_name;
@@ -34,11 +32,9 @@ use crate::http::extract::path_id;
 use crate::http::extract::query::Query;
 use crate::http::openapi::{Body, Operation, Parameter};
 use crate::http::routes::Routes;
+use crate::sync::fair_limit::Permit;
 use crate::transport::Fault;
 
-pub(crate) const MAX_RUNNING_PLANS: usize = 4;
-/// Leaves some of them to other projects.
-pub(crate) const MAX_RUNNING_PLANS_PER_PROJECT: usize = 2;
 /// Bytes that are read without a permit, so that a slow upload of an ordinary file delays no other plan.
 const SMALL_FILE_BYTES: usize = 1 << 20;
 const MAX_PATTERNS: usize = 100;
@@ -167,13 +163,13 @@ fn patterns(query: &Query) -> Result<Vec<Ignore>, ApiError> {
     words.map(|word| Ignore::parse(word).map_err(ApiError::bad_request)).collect()
 }
 
-/// Reads the file, and waits for the permits to work on it. `zone` and `name` are those that the query gives.
+/// Reads the file, and waits for the permit to work on it. `zone` and `name` are those that the query gives.
 async fn receive(
     ctx: &Ctx,
     stream: &mut Streamed,
     zone: Option<&Zone>,
     name: Option<&Name>,
-) -> Result<(Vec<u8>, [OwnedSemaphorePermit; 2]), ApiError> {
+) -> Result<(Vec<u8>, Permit), ApiError> {
     let is_json = match stream.media.as_str() {
         "text/dns" => false,
         "application/json" => true,
@@ -187,13 +183,7 @@ async fn receive(
             None => is_complete = true,
         }
     }
-    let permits = async {
-        let own = ctx.api.plans_per_project.acquire(ctx.cx.caller.project.clone()).await?;
-        Some([own, Arc::clone(&ctx.api.plans).acquire_owned().await.ok()?])
-    };
-    let Ok(Some(permits)) = tokio::time::timeout(ctx.api.settings.call_timeout, permits).await else {
-        return Err(Fault::unavailable("overloaded", "too many zone files are being compared").into());
-    };
+    let permit = ctx.large_body_permit().await?;
     let mut max_bytes = UNCHECKED_FILE_BYTES;
     while !is_complete {
         if bytes.len() > max_bytes {
@@ -209,7 +199,7 @@ async fn receive(
             .map_err(|error| ApiError::bad_request(format!("invalid JSON: {error}")))?;
         bytes = request.zonefile.into_bytes();
     }
-    Ok((bytes, permits))
+    Ok((bytes, permit))
 }
 
 /// Refuses a file that is too large for the quota of its zone, and otherwise returns the size that it may have.
