@@ -107,6 +107,11 @@ impl StoreError {
         matches!(self, Self::Unique { constraint } if constraint == name)
     }
 
+    /// The error of a read that was stopped at its request's deadline. The released enum cannot gain a variant for it.
+    pub(crate) fn deadline_passed() -> Self {
+        Self::Unavailable { reason: "the request's deadline has passed".into() }
+    }
+
     pub(crate) fn corrupt(column: &str, reason: &(impl ToString + ?Sized)) -> Self {
         Self::Corrupt { column: column.to_owned(), reason: reason.to_string() }
     }

@@ -28,6 +28,7 @@ pub(crate) mod sqlite_file;
 #[cfg(feature = "testing")]
 pub mod suite;
 mod table;
+mod tenant_reads;
 mod value;
 #[doc(hidden)]
 pub mod vault;
@@ -39,6 +40,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use rand::Rng as _;
+use tokio::time::timeout_at;
 
 pub use self::backup::{backup_sqlite, backup_sqlite_with};
 pub use self::connections::Connections;
@@ -47,11 +49,13 @@ pub use self::driver::{Dialect, Driver, Mode, Must, Tx};
 pub use self::error::StoreError;
 pub use self::row::Row;
 use self::slow_writes::{SlowWrites, Timer};
+use self::tenant_reads::TenantReads;
 pub use self::value::Value;
 pub use self::vault::Vault;
 use crate::domain::rng;
 use crate::sync::backoff::Backoff;
 use crate::telemetry::metrics::Samples;
+use crate::telemetry::operation;
 
 /// Attempts per transaction before a conflict is returned to the caller.
 const MAX_ATTEMPTS: u32 = 20;
@@ -64,6 +68,7 @@ pub struct Store {
     vault: Vault,
     disk_full: Arc<DiskFull>,
     slow_writes: Arc<SlowWrites>,
+    tenant_reads: TenantReads,
 }
 
 impl Store {
@@ -82,7 +87,7 @@ impl Store {
     /// See [`Self::open`].
     pub async fn open_with(url: &str, connections: Connections) -> Result<Self, StoreError> {
         if url.starts_with("postgresql://") || url.starts_with("postgres://") {
-            return Ok(Self::new(driver::PostgresDriver::open(url, connections)?));
+            return Ok(Self::on(driver::PostgresDriver::open(url, connections)?, connections));
         }
         let path = url.strip_prefix("sqlite:").ok_or(StoreError::Url)?;
         let driver = match path.strip_prefix("//").unwrap_or(path) {
@@ -90,7 +95,7 @@ impl Store {
             ":memory:" => driver::SqliteDriver::in_memory(connections).await?,
             path => driver::SqliteDriver::open(path, connections).await?,
         };
-        Ok(Self::new(driver))
+        Ok(Self::on(driver, connections))
     }
 
     /// Validates a PostgreSQL URL without connecting.
@@ -109,7 +114,12 @@ impl Store {
 
     /// Creates a store on the given driver.
     pub fn new(driver: impl Driver) -> Self {
+        Self::on(driver, Connections::default())
+    }
+
+    fn on(driver: impl Driver, connections: Connections) -> Self {
         Self {
+            tenant_reads: TenantReads::new(connections, driver.is_remote()),
             driver: Arc::new(driver),
             vault: Vault::default(),
             disk_full: Arc::default(),
@@ -260,7 +270,8 @@ impl Store {
         Box::pin(self.begin(mode))
     }
 
-    /// Runs `work` on a read-only snapshot. `work` may borrow from its environment.
+    /// Runs `work` on a read-only snapshot. `work` may borrow from its environment. Within a tenant's request, the read
+    /// waits for the project's share of the connections, and stops at the deadline of a repeatable request.
     ///
     /// # Errors
     /// The error from `work`, or from beginning the transaction.
@@ -270,8 +281,18 @@ impl Store {
         E: From<StoreError> + Send,
         F: for<'t> FnOnce(&'t mut (dyn Tx + 'a)) -> BoxFuture<'t, Result<T, E>> + Send,
     {
+        let tenant = operation::tenant();
+        let _permit = match &tenant {
+            Some(tenant) => Some(self.tenant_reads.permit(tenant).await?),
+            None => None,
+        };
         let mut tx = self.begin_boxed(Mode::Read).await?;
-        let outcome = work(&mut *tx).await;
+        let work = work(&mut *tx);
+        let outcome = match tenant.and_then(|tenant| tenant.deadline) {
+            // Dropping the transaction stops its statement in the database.
+            Some(deadline) => timeout_at(deadline, work).await.map_err(|_| StoreError::deadline_passed())?,
+            None => work.await,
+        };
         tx.rollback().await;
         outcome
     }

@@ -1,8 +1,11 @@
-//! Says what the current task is doing, and for which projects, so that the store can name the cause of a slow write.
+//! Says what the current task is doing, and for which projects. The store uses that to name the cause of a slow write, and
+//! to limit a tenant's reads.
 //!
 //! A log span cannot do this: it is disabled at the level `warn`, and metrics cannot read it.
 
 use std::cell::RefCell;
+
+use tokio::time::Instant;
 
 use crate::domain::ids::ProjectId;
 
@@ -12,6 +15,15 @@ const MAX_PROJECTS: usize = 32;
 struct Operation {
     name: &'static str,
     projects: RefCell<Vec<ProjectId>>,
+    tenant: Option<Tenant>,
+}
+
+/// The caller of a request that a service did not start by itself.
+#[derive(Debug, Clone)]
+pub(crate) struct Tenant {
+    pub(crate) project: Option<ProjectId>,
+    /// `None` for a write, which may have to finish what it has committed, and so checks its deadline itself.
+    pub(crate) deadline: Option<Instant>,
 }
 
 tokio::task_local! {
@@ -24,7 +36,22 @@ pub(crate) fn scope<F: Future>(
     project: Option<ProjectId>,
     work: F,
 ) -> impl Future<Output = F::Output> {
-    CURRENT.scope(Operation { name, projects: RefCell::new(Vec::from_iter(project)) }, work)
+    scope_of_request(name, project, None, work)
+}
+
+/// Like [`scope`], for the handler of a message, which may be a tenant's.
+pub(crate) fn scope_of_request<F: Future>(
+    name: &'static str,
+    project: Option<ProjectId>,
+    tenant: Option<Tenant>,
+    work: F,
+) -> impl Future<Output = F::Output> {
+    CURRENT.scope(Operation { name, projects: RefCell::new(Vec::from_iter(project)), tenant }, work)
+}
+
+/// The tenant whose request the current task handles.
+pub(crate) fn tenant() -> Option<Tenant> {
+    CURRENT.try_with(|operation| operation.tenant.clone()).ok().flatten()
 }
 
 /// Adds a project that the current operation works for.

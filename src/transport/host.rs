@@ -37,9 +37,10 @@ use super::layers::lanes::{self, LaneGuard, Lanes};
 use super::layers::meter::Meter;
 use super::layers::trace;
 use super::payload::{Parcel, Payload};
-use super::routes::{BoundRun, Route, Routes};
+use super::routes::{BoundRun, Rerun, Route, Routes};
 use crate::sync::backoff::Backoff;
-use crate::telemetry::{Telemetry, operation};
+use crate::telemetry::Telemetry;
+use crate::telemetry::operation::{self, Tenant};
 
 /// Concurrency and queue limits of one instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -390,9 +391,11 @@ impl Core {
     async fn run_guarded(&self, route: &Route<BoundRun>, parcel: Parcel) -> Result<Payload, Fault> {
         let Parcel { cx, body, .. } = parcel;
         let project = cx.caller.project.clone();
+        let deadline = (route.again == Rerun::Always).then_some(cx.deadline);
+        let tenant = (!cx.caller.system).then(|| Tenant { project: project.clone(), deadline });
         // Call the handler inside the future, so that a panic in the call itself is also caught.
         let work = async { (route.run)(cx, body).await };
-        let work = operation::scope(route.name, project, work);
+        let work = operation::scope_of_request(route.name, project, tenant, work);
         let contained = AssertUnwindSafe(work).catch_unwind();
         match tokio::time::timeout(self.config.longest_run, contained).await {
             Ok(Ok(outcome)) => outcome,

@@ -117,7 +117,7 @@ pub trait Older<M: Message> {
 /// The handler for message type `M`, implemented by a service's state.
 pub trait Handle<M: Message>: Send + Sync + 'static {
     /// Handles the message. It is not cancelled if the caller stops waiting, so it should bound its own waits by
-    /// [`Cx::remaining`].
+    /// [`Cx::remaining`]. For a tenant's repeatable message, reads of the database stop at the deadline by themselves.
     fn handle(&self, cx: &Cx, message: M) -> impl Future<Output = Result<M::Reply, Fault>> + Send;
 }
 

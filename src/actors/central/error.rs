@@ -34,6 +34,7 @@ impl From<CentralError> for Fault {
 
 fn store_fault(error: StoreError) -> Fault {
     match error {
+        late if late == StoreError::deadline_passed() => Fault::timeout(),
         StoreError::MarkerNotFound => refusals::marker_not_found(),
         StoreError::Retry { reason } | StoreError::Unavailable { reason } => {
             tracing::warn!(reason, "database unavailable");
