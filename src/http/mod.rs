@@ -60,6 +60,8 @@ use crate::telemetry::Telemetry;
 use crate::telemetry::metrics::Metrics;
 use crate::transport::ServiceRef;
 
+/// The reads of one project that run or wait, and likewise its writes. Further ones get 429.
+const MAX_PROJECT_REQUESTS: usize = 1024;
 /// A project gets at most two of these.
 const MAX_LARGE_BODIES: usize = 4;
 
@@ -86,6 +88,8 @@ pub struct Api {
     producer: Option<ServiceRef<Producer>>,
     /// Reports the counts of DNS responses.
     mdns: Option<ServiceRef<Mdns>>,
+    /// Every request that reaches a handler holds one of these permits.
+    requests: FairLimit,
     /// Permits to hold a large body, or a zone file and its zone, in memory.
     large_bodies: FairLimit,
 }
@@ -134,6 +138,12 @@ impl Api {
             proxy_header: settings.proxies.trusted_proxy_header,
             producer,
             mdns,
+            requests: FairLimit::new(Limits {
+                admitted_per_key: MAX_PROJECT_REQUESTS,
+                // One project's backlog waits here, and not ahead of other projects in central's queue.
+                running_per_key: settings.transport.permits.div_ceil(2),
+                ..Limits::NONE
+            }),
             large_bodies: FairLimit::new(Limits { running: MAX_LARGE_BODIES, ..Limits::NONE }),
         }
     }

@@ -1,8 +1,9 @@
 //! Middleware for `/v2`, `/admin` and `/api`. In order: request id, cross-site guard, body limit, authentication, rate
-//! limit, request flags, maintenance mode, trailing slashes, the handler, and error rendering.
+//! limit, request flags, maintenance mode, trailing slashes, the project's permit, the handler, and error rendering.
 //!
 //! Invariants:
 //! - Every response has `X-Openstack-Request-Id`, matching the id in error bodies and logs.
+//! - No body is read, and no message sent, before the request has its project's permit.
 //! - Handlers receive a complete context and need only resource-specific checks.
 
 use std::net::IpAddr;
@@ -27,7 +28,8 @@ use crate::http::context::Prepared;
 use crate::http::error::ApiError;
 use crate::http::extract::flags;
 use crate::http::extract::query::Query;
-use crate::transport::{Cx, Fault, TraceParent};
+use crate::sync::fair_limit::Permit;
+use crate::transport::{Cx, Fault, FaultCode, TraceParent};
 
 /// Tracing target of the access log.
 const ACCESS_LOG: &str = "ordain::access";
@@ -62,7 +64,7 @@ pub(crate) async fn run(
     let trace = observation.as_ref().and_then(Observation::trace);
     let mut response = match prepare(&mut request, id, trace, &mut logged_caller).await {
         Ok(Step::Answer(response)) => request.into_response(response),
-        Ok(Step::Serve(prepared)) => {
+        Ok(Step::Serve(prepared, _permit)) => {
             let fault_context = api.as_ref().filter(|api| api.settings.tell_faults).map(|api| {
                 let url = format!("{}{}", api.link_base(request.request()), request.uri());
                 (api.clone(), prepared.cx.clone(), url)
@@ -111,7 +113,7 @@ async fn notify_fault(api: &Api, cx: &Cx, fault: EmitFault) {
 
 enum Step {
     Answer(HttpResponse),
-    Serve(Prepared),
+    Serve(Prepared, Permit),
 }
 
 /// The caller, as shown in the access log.
@@ -165,7 +167,17 @@ async fn prepare(
     if let Some(trace) = trace {
         cx = cx.with_trace(trace);
     }
-    Ok(Step::Serve(Prepared { cx, query, hide_counts, catalogue, token }))
+    let permit = project_permit(&api, &cx, request.method() == Method::GET).await?;
+    Ok(Step::Serve(Prepared { cx, query, hide_counts, catalogue, token }, permit))
+}
+
+/// Waits until the caller's project may run one more request. Its reads and its writes count apart, so that writes to
+/// a locked zone, or slow uploads, do not stop its reads.
+async fn project_permit(api: &Api, cx: &Cx, is_read: bool) -> Result<Permit, Fault> {
+    api.requests.acquire(&(&cx.caller.project, is_read), cx.deadline).await.map_err(|_| {
+        Fault::new(FaultCode::Other(429), "too_many_requests")
+            .with_message("The project has too many requests in progress; retry later")
+    })
 }
 
 /// Returns the client's address, taking trusted proxies into account.
