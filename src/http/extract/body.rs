@@ -19,9 +19,15 @@ use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 use tokio::time::Instant;
 
+use crate::domain::auth::policy::rules::Rule;
 use crate::http::Api;
+use crate::http::context::Ctx;
 use crate::http::error::ApiError;
+use crate::sync::fair_limit::Permit;
 use crate::transport::{Fault, FaultCode};
+
+/// Bytes of a zone file that are read without a permit, so that a slow upload of an ordinary file delays no other.
+const SMALL_FILE_BYTES: usize = 1 << 20;
 
 /// A JSON object with its members in request order. Duplicate names are retained, so the last one applied wins.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -192,10 +198,42 @@ impl Streamed {
         Ok(chunk)
     }
 
-    /// Reads the whole body.
+    /// Reads the start of a zone file, which any caller may have in memory. If the file is longer, `rule` must allow the
+    /// request. Returns the bytes, and whether they are the whole file.
+    pub(in crate::http) async fn start_of_file(
+        &mut self,
+        ctx: &Ctx,
+        rule: Rule,
+    ) -> Result<(BytesMut, bool), ApiError> {
+        let mut start = BytesMut::new();
+        while start.len() < SMALL_FILE_BYTES {
+            let Some(chunk) = self.next().await? else { return Ok((start, true)) };
+            start.extend_from_slice(&chunk);
+        }
+        if ctx.may(rule).await? { Ok((start, false)) } else { Err(ApiError::forbidden()) }
+    }
+
+    /// Reads a whole zone file. A large one is read only if `rule` allows the request, and with the returned permit.
+    pub(in crate::http) async fn whole_file(
+        &mut self,
+        ctx: &Ctx,
+        rule: Rule,
+    ) -> Result<(Bytes, Option<Permit>), ApiError> {
+        let (start, is_complete) = self.start_of_file(ctx, rule).await?;
+        if is_complete {
+            return Ok((start.freeze(), None));
+        }
+        let permit = ctx.large_body_permit().await?;
+        Ok((self.rest(start).await?, Some(permit)))
+    }
+
+    /// Reads the whole body of a route that does not take zone files.
     pub(crate) async fn all(&mut self) -> Result<Bytes, ApiError> {
-        let capacity = self.length.min(self.bytes_left);
-        let mut body = BytesMut::new();
+        self.rest(BytesMut::new()).await
+    }
+
+    async fn rest(&mut self, mut body: BytesMut) -> Result<Bytes, ApiError> {
+        let capacity = self.length.min(body.len() + self.bytes_left);
         while let Some(chunk) = self.next().await? {
             if body.is_empty() {
                 body = BytesMut::from(chunk);

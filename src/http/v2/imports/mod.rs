@@ -20,6 +20,7 @@ use super::zones::dnssec_body::{self, GivenKey};
 use super::{HandlerResult, get_not_found, method_not_allowed, no_such_path};
 use crate::actors::central::api::imports::{FindImports, GetImport, ImportTask};
 use crate::actors::central::api::tasks::DeleteTask;
+use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::hostname::parse_zone_name;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::zonefile::{Findings, Report};
@@ -132,7 +133,7 @@ async fn receive(ctx: &Ctx, stream: &mut Streamed, upload: &mut Upload<'_>) -> R
             }
         }
         "application/json" => {
-            let body = stream.all().await?;
+            let (body, _permit) = stream.whole_file(ctx, Rule::CreateZoneImport).await?;
             let request = json_body::Request::parse(&body)?;
             if let Some(given) = request.member("attributes")? {
                 attributes = body::attributes(&given)?;

@@ -18,6 +18,7 @@ use self::view::View;
 use super::imports::zone_name;
 use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::zones::GetZone;
+use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::zonefile::import::{Apex, Import, Rules};
 use crate::domain::dns::zonefile::{Finding, Report, decode};
@@ -35,8 +36,6 @@ use crate::http::routes::Routes;
 use crate::sync::fair_limit::Permit;
 use crate::transport::Fault;
 
-/// Bytes that are read without a permit, so that a slow upload of an ordinary file delays no other plan.
-const SMALL_FILE_BYTES: usize = 1 << 20;
 const MAX_PATTERNS: usize = 100;
 const PARAMETERS: [(&str, &str); 6] = [
     ("zone_id", "The zone. By default the file names it."),
@@ -175,14 +174,8 @@ async fn receive(
         "application/json" => true,
         other => return Err(unsupported(other)),
     };
-    let mut bytes = Vec::new();
-    let mut is_complete = false;
-    while !is_complete && bytes.len() < SMALL_FILE_BYTES {
-        match stream.next().await? {
-            Some(chunk) => bytes.extend_from_slice(&chunk),
-            None => is_complete = true,
-        }
-    }
+    let (start, mut is_complete) = stream.start_of_file(ctx, Rule::FindRecordsets).await?;
+    let mut bytes = Vec::from(start);
     let permit = ctx.large_body_permit().await?;
     let mut max_bytes = UNCHECKED_FILE_BYTES;
     while !is_complete {
