@@ -5,6 +5,25 @@
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+/// A page ends with the item that reaches this size, whatever its `limit`.
+const PAGE_BYTES: usize = 4 << 20;
+/// What a recordset takes in a response apart from its records, at the least.
+pub(crate) const MIN_ITEM_BYTES: usize = 512;
+/// More recordsets than this never fit a page.
+pub(crate) const MAX_ITEMS: u64 = (PAGE_BYTES / MIN_ITEM_BYTES) as u64;
+/// A page of at most this many items is not measured, because the limits on one item bound it.
+pub(crate) const FEW_ITEMS: u64 = 32;
+
+/// The number of items with which a page reaches its budget of bytes, or `None` if it does not reach it.
+pub(crate) fn cut(sizes: impl IntoIterator<Item = usize>) -> Option<usize> {
+    let mut bytes = 0;
+    let last = sizes.into_iter().position(|size| {
+        bytes += size;
+        bytes >= PAGE_BYTES
+    });
+    last.map(|last| last + 1)
+}
+
 /// A request for one page of a list. `K` enumerates the sortable columns.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PageRequest<K> {
@@ -30,6 +49,20 @@ pub struct Page<T> {
     pub items: Vec<T>,
     /// The total number of matches, if requested.
     pub total: Option<u64>,
+}
+
+/// A page that may have ended at its budget of bytes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct BoundedPage<T> {
+    pub(crate) page: Page<T>,
+    /// More items may follow, although the page has fewer than its `limit`.
+    pub(crate) is_cut: bool,
+}
+
+impl<T> From<Page<T>> for BoundedPage<T> {
+    fn from(page: Page<T>) -> Self {
+        Self { page, is_cut: false }
+    }
 }
 
 /// The projects whose rows a list includes.
@@ -152,5 +185,23 @@ impl TaskFilter {
     #[must_use]
     pub fn nothing() -> Self {
         Self { zone_id: Some(Uuid::nil().into()), ..Self::default() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_ends_with_the_item_that_reaches_the_budget() {
+        for (sizes, expected) in [
+            (vec![], None),
+            (vec![PAGE_BYTES - 2, 1], None),
+            (vec![PAGE_BYTES - 1, 1, 1], Some(2)),
+            (vec![2 * PAGE_BYTES, 1], Some(1)),
+            (vec![MIN_ITEM_BYTES; 10_000], usize::try_from(MAX_ITEMS).ok()),
+        ] {
+            assert_eq!(cut(sizes), expected);
+        }
     }
 }

@@ -9,6 +9,44 @@ use crate::zone_tasks::imported;
 
 on_every_wire!(every_list_continues_after_a_deleted_marker, wildcard_name_is_listed_first);
 
+#[test]
+fn large_pages_end_at_their_budget_and_link_to_the_rest() {
+    Wire::Codec.run(async {
+        let rig = Rig::configured(&Wire::Codec, |config| {
+            config.central.quotas.zone_records = -1;
+            config.central.quotas.zones = -1;
+        })
+        .await;
+        let (member, text) = (rig.member(), crate::large_requests::largest_text("a"));
+        let zone = member.zone("example.org.").await;
+        for n in 0..70 {
+            member.recordset(&zone, &format!("t{n}.example.org."), "TXT", &[&text]).await;
+        }
+        let sets = format!("/v2/zones/{zone}/recordsets");
+        for (list, count) in [
+            (format!("{sets}?"), 72),
+            (format!("{sets}?type=TXT&sort_key=name&sort_dir=desc&"), 70),
+            (format!("{sets}?name=*.example.org.&"), 70),
+            ("/v2/recordsets?sort_key=ttl&".to_owned(), 72),
+        ] {
+            let first = member.get(&format!("{list}limit=max")).await.is(200);
+            assert!((4_000_000..4_400_000).contains(&first.text.len()), "{list}: {}", first.text.len());
+            assert_eq!(first.body["metadata"]["total_count"], count, "{list}");
+            let next = first.body["links"]["next"].as_str().unwrap().replace("http://dns.example", "");
+            let rest = member.get(&next).await.is(200);
+            assert!(rest.body["links"]["next"].is_null(), "{list}");
+            let ids = [first.column("recordsets", "id"), rest.column("recordsets", "id")].concat();
+            assert_eq!(ids.len(), count, "{list}");
+            // A page of few items is read in another way, and must have the same order.
+            assert_eq!(
+                member.get(&format!("{list}limit=5")).await.column("recordsets", "id"),
+                ids[..5],
+                "{list}"
+            );
+        }
+    });
+}
+
 /// Follows `links.next` with one item per page. `visit` gets each item's id.
 async fn page_through(
     caller: &Caller<'_>,

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - Unknown or repeated parameters are rejected, as are filters too expensive for the database.
-//! - `links.next` is present exactly when the page is full.
+//! - `links.next` is present exactly when the page is full: it has `limit` items, or has reached its budget of bytes.
 
 use std::fmt;
 

@@ -6,7 +6,7 @@ use actix_web::HttpResponse;
 use serde::Serialize;
 use uuid::Uuid;
 
-use crate::domain::page::{NamedSortKey, Page, PageRequest, PlainSortKey};
+use crate::domain::page::{FEW_ITEMS, NamedSortKey, Page, PageRequest, PlainSortKey, cut};
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;
 use crate::http::extract::paging::{Count, List, check_filters, page};
@@ -59,7 +59,7 @@ pub(super) struct Collection<'a> {
 }
 
 impl Collection<'_> {
-    /// Renders a page, converting each item with `view`.
+    /// Renders a page, converting each item with `view`. It ends early at its budget of bytes.
     pub(super) fn page<'i, T, V: Serialize>(
         &self,
         ctx: &Ctx,
@@ -68,13 +68,17 @@ impl Collection<'_> {
         id: impl Fn(&T) -> Uuid,
         view: impl Fn(&'i T) -> V,
     ) -> HttpResponse {
-        let last = found.items.last().map(id);
+        let mut items: Vec<V> = found.items.iter().map(view).collect();
+        let size = |item: &V| serde_json::to_vec(item).map_or(0, |json| json.len());
+        let fitting = if items.len() as u64 > FEW_ITEMS { cut(items.iter().map(size)) } else { None };
+        items.truncate(fitting.unwrap_or(usize::MAX));
+        let last = found.items.iter().take(items.len()).next_back().map(id);
         let list = List {
             collection: self.collection,
             path: self.path,
-            items: found.items.iter().map(view).collect(),
+            items,
             last: last.as_ref().map(|id| id as &dyn fmt::Display),
-            limit,
+            limit: fitting.map_or(limit, |count| count as u64),
             count: found.total.filter(|_| self.counted).map_or(Count::Absent, Count::Total),
         };
         list.respond(ctx)

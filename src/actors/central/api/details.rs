@@ -3,13 +3,16 @@
 use serde::{Deserialize, Serialize};
 
 use super::Central;
+use super::recordsets::FindRecordsets;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
+use crate::domain::page::BoundedPage;
 use crate::domain::tenancy::inherited::Inherited;
 use crate::domain::tenancy::quota::{Quotas, Usage};
 use crate::domain::zone::generation::Generation;
+use crate::domain::zone::recordset::Recordset;
 use crate::rpcs;
 use crate::transport::Open;
 
@@ -21,6 +24,16 @@ rpcs! { @visibility pub(crate), Central;
     "get_zone_quotas"       GetZoneQuotas       => Open<Option<Quotas>>,       repeatable;
     "find_offered_access"   FindOfferedAccess   => Open<Vec<(TransferRequestId, Inherited)>>, repeatable;
     "find_accepted_access"  FindAcceptedAccess  => Open<Vec<(TransferAcceptId, Inherited)>>, repeatable;
+    "find_bounded_page"     FindBoundedPage     => BoundedPage<Recordset>,     repeatable;
+}
+
+/// Like [`FindRecordsets`], but the page also ends at a budget of bytes. The released message cannot do that, because
+/// its callers take a short page for the end of the list.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FindBoundedPage {
+    pub(crate) find: FindRecordsets,
+    /// See [`super::lookups::FindExactFirst`].
+    pub(crate) exact_first: bool,
 }
 
 /// Returns the last serial without each of these changes, where a rollback can reach it.

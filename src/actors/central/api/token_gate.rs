@@ -5,7 +5,9 @@
 
 use super::apex::{GetZoneNs, GetZoneSoa};
 use super::changes::{ApplyChangeset, FindZoneChanges};
-use super::details::{FindPreviousSerials, FindSigningStates, GetNameserverNames, GetZoneQuotas};
+use super::details::{
+    FindBoundedPage, FindPreviousSerials, FindSigningStates, GetNameserverNames, GetZoneQuotas,
+};
 use super::dnssec::FindDnssecEvents;
 use super::file_changes::ApplyFileChanges;
 use super::lookups::{CancelSearch, FindExactFirst};
@@ -41,6 +43,7 @@ const WITHIN_RULES: &[&str] = &[
     FindDnssecEvents::NAME,
     FindRecordsets::NAME,
     FindExactFirst::NAME,
+    FindBoundedPage::NAME,
     GetRecordset::NAME,
     CreateRecordset::NAME,
     UpdateRecordset::NAME,

@@ -2,6 +2,7 @@
 
 use super::job::Change;
 use super::rules;
+use crate::actors::central::api::details::FindBoundedPage;
 use crate::actors::central::api::lookups::FindExactFirst;
 use crate::actors::central::api::recordsets::{
     CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset,
@@ -12,7 +13,7 @@ use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::ids::RecordsetId;
-use crate::domain::page::Page;
+use crate::domain::page::{BoundedPage, MAX_ITEMS, Page};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules;
 use crate::store::repo::recordsets::{Listing, Within};
@@ -51,13 +52,20 @@ impl Handle<GetRecordset> for CentralService {
 
 impl Handle<FindRecordsets> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindRecordsets) -> Result<Page<Recordset>, Fault> {
-        self.find_recordsets(cx, m, false).await
+        Ok(self.find_recordsets(cx, m, false, false).await?.page)
     }
 }
 
 impl Handle<FindExactFirst> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindExactFirst) -> Result<Page<Recordset>, Fault> {
-        self.find_recordsets(cx, m.0, true).await
+        Ok(self.find_recordsets(cx, m.0, true, false).await?.page)
+    }
+}
+
+impl Handle<FindBoundedPage> for CentralService {
+    async fn handle(&self, cx: &Cx, mut m: FindBoundedPage) -> Result<BoundedPage<Recordset>, Fault> {
+        m.find.page.limit = m.find.page.limit.min(MAX_ITEMS);
+        self.find_recordsets(cx, m.find, m.exact_first, true).await
     }
 }
 
@@ -67,7 +75,8 @@ impl CentralService {
         cx: &Cx,
         m: FindRecordsets,
         exact_first: bool,
-    ) -> Result<Page<Recordset>, Fault> {
+        is_bounded: bool,
+    ) -> Result<BoundedPage<Recordset>, Fault> {
         if let Err(refusal) =
             self.allow(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))
         {
@@ -81,7 +90,7 @@ impl CentralService {
         let among = m.zone_id.is_none().then(|| cx.caller.rule_zones()).flatten();
         let (scope, m, among) = (&scope(cx), &m, among.as_deref());
         let found = self.searches.list(&self.store, cx, |tx, effort| {
-            let listing = Listing { filter: &m.filter, page: &m.page, exact_first, effort };
+            let listing = Listing { filter: &m.filter, page: &m.page, exact_first, is_bounded, effort };
             Box::pin(async move {
                 match (m.zone_id, among) {
                     // Access to a zone includes all its recordsets.

@@ -17,6 +17,7 @@ use serde::Serialize;
 
 use self::view::RecordsetView;
 use super::{HandlerResult, method_not_allowed, warnings};
+use crate::actors::central::api::details::FindBoundedPage;
 use crate::actors::central::api::lookups::FindExactFirst;
 use crate::actors::central::api::recordsets::{
     DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset,
@@ -25,10 +26,10 @@ use crate::actors::central::api::warnings::GetZoneWarnings;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
-use crate::domain::page::{RecordsetFilter, RecordsetSortKey};
+use crate::domain::page::{BoundedPage, FEW_ITEMS, RecordsetFilter, RecordsetSortKey};
 use crate::domain::zone::edit;
 use crate::domain::zone::recordset::Recordset;
-use crate::http::context::{AnyCtx, Ctx};
+use crate::http::context::{AnyCtx, Ctx, default_if_unknown};
 use crate::http::error::{ApiError, json};
 use crate::http::extract::accept::{TEXT, accepts};
 use crate::http::extract::body::Object;
@@ -199,10 +200,9 @@ async fn find(ctx: &Ctx, zone_id: Option<ZoneId>, keys: &[(&str, RecordsetSortKe
         .and_then(|name| Name::parse(name).ok())
         .is_some_and(|name| name.labels().any(|label| label == "*"));
     let message = FindRecordsets { zone_id, filter, page, count: !ctx.hide_counts };
-    let found = match is_wildcard_name && ctx.query.get("sort_key").is_none_or(str::is_empty) {
-        true => ctx.search(FindExactFirst(message)).await?,
-        false => ctx.search(message).await?,
-    };
+    let exact_first = is_wildcard_name && ctx.query.get("sort_key").is_none_or(str::is_empty);
+    let BoundedPage { page: found, is_cut } = read_page(ctx, message, exact_first).await?;
+    let limit = if is_cut { found.items.len() as u64 } else { limit };
     let last = found.items.last().map(|recordset| recordset.id);
     let mut aliases = alias::states(ctx, &found.items).await?;
     let mut items: Vec<_> = found.items.iter().map(|set| RecordsetView::of(set, &ctx.base)).collect();
@@ -219,6 +219,22 @@ async fn find(ctx: &Ctx, zone_id: Option<ZoneId>, keys: &[(&str, RecordsetSortKe
         count: found.total.filter(|_| !ctx.hide_counts).map_or(Count::Hidden, Count::Total),
     };
     Ok(list.respond(ctx))
+}
+
+/// A large page ends at its budget of bytes, unless central is too old for that.
+async fn read_page(
+    ctx: &Ctx,
+    find: FindRecordsets,
+    exact_first: bool,
+) -> Result<BoundedPage<Recordset>, ApiError> {
+    if find.page.limit > FEW_ITEMS {
+        let reply = ctx.search(FindBoundedPage { find: find.clone(), exact_first }).await;
+        if let Some(page) = default_if_unknown(reply.map(Some))? {
+            return Ok(page);
+        }
+    }
+    let page = if exact_first { ctx.search(FindExactFirst(find)).await } else { ctx.search(find).await };
+    Ok(page?.into())
 }
 
 pub(in crate::http) fn zone_filter(text: Option<&str>) -> Result<Option<ZoneId>, ApiError> {

@@ -7,10 +7,11 @@ use super::super::list::indexed::IndexedList;
 use super::super::list::range::{self, lookup};
 use super::super::list::{List, owned};
 use super::super::{Effort, ListError};
+use super::bounded;
 use super::indexes::Indexes;
 use super::row::{self, COLUMNS, OWN_COLUMNS};
 use crate::domain::ids::ZoneId;
-use crate::domain::page::{Page, PageRequest, RecordsetFilter, RecordsetSortKey, Scope};
+use crate::domain::page::{BoundedPage, Page, PageRequest, RecordsetFilter, RecordsetSortKey, Scope};
 use crate::domain::zone::Zone;
 use crate::domain::zone::recordset::Recordset;
 use crate::store::driver::{Dialect, Tx};
@@ -39,6 +40,8 @@ pub(crate) struct Listing<'a> {
     pub(crate) page: &'a PageRequest<RecordsetSortKey>,
     /// The recordsets whose name equals the name filter precede those that match it as a pattern.
     pub(crate) exact_first: bool,
+    /// The page also ends at the budget of bytes.
+    pub(crate) is_bounded: bool,
     pub(crate) effort: Effort,
 }
 
@@ -49,8 +52,8 @@ pub async fn find(
     filter: &RecordsetFilter,
     page: &PageRequest<RecordsetSortKey>,
 ) -> Result<Page<Recordset>, StoreError> {
-    let listing = Listing { filter, page, exact_first: false, effort: Effort::Search };
-    listing.within(tx, within).await.map_err(ListError::into_store_error)
+    let listing = Listing { filter, page, exact_first: false, is_bounded: false, effort: Effort::Search };
+    Ok(listing.within(tx, within).await.map_err(ListError::into_store_error)?.page)
 }
 
 /// Like [`find`] for one zone. Returns `None` if the zone is not visible in `scope`.
@@ -61,8 +64,9 @@ pub async fn find_in_zone(
     filter: &RecordsetFilter,
     page: &PageRequest<RecordsetSortKey>,
 ) -> Result<Option<Page<Recordset>>, StoreError> {
-    let listing = Listing { filter, page, exact_first: false, effort: Effort::Search };
-    listing.in_zone(tx, zone, scope).await.map_err(ListError::into_store_error)
+    let listing = Listing { filter, page, exact_first: false, is_bounded: false, effort: Effort::Search };
+    let found = listing.in_zone(tx, zone, scope).await.map_err(ListError::into_store_error)?;
+    Ok(found.map(|found| found.page))
 }
 
 impl Listing<'_> {
@@ -72,9 +76,9 @@ impl Listing<'_> {
         tx: &mut dyn Tx,
         zone: ZoneId,
         scope: &Scope,
-    ) -> Result<Option<Page<Recordset>>, ListError> {
+    ) -> Result<Option<BoundedPage<Recordset>>, ListError> {
         if *self.filter == RecordsetFilter::default() && self.page.sort_key == RecordsetSortKey::CreatedAt {
-            return Ok(by_creation(tx, zone, scope, self.page).await?);
+            return Ok(by_creation(tx, zone, scope, self).await?);
         }
         let Some(zone) = zones::get(tx, zone, scope).await? else { return Ok(None) };
         self.within(tx, Within::Zone(&zone)).await.map(Some)
@@ -85,7 +89,7 @@ impl Listing<'_> {
         self,
         tx: &mut dyn Tx,
         within: Within<'_>,
-    ) -> Result<Page<Recordset>, ListError> {
+    ) -> Result<BoundedPage<Recordset>, ListError> {
         range::configure(tx).await?;
         let (indexes, list) = self.plan(tx, within).await?;
         self.read(tx, within, &[indexes], list).await
@@ -97,7 +101,7 @@ impl Listing<'_> {
         tx: &mut dyn Tx,
         ids: &[ZoneId],
         scope: &Scope,
-    ) -> Result<Page<Recordset>, ListError> {
+    ) -> Result<BoundedPage<Recordset>, ListError> {
         range::configure(tx).await?;
         let (Self { filter, page, .. }, dialect, within) = (self, tx.dialect(), Within::Owned(scope));
         let mut found = zones::get_all(tx, ids).await?;
@@ -132,17 +136,37 @@ impl Listing<'_> {
         tx: &mut dyn Tx,
         within: Within<'_>,
         indexes: &[Indexes<'_>],
-        list: IndexedList,
-    ) -> Result<Page<Recordset>, ListError> {
+        mut list: IndexedList,
+    ) -> Result<BoundedPage<Recordset>, ListError> {
+        list.list = self.selecting(list.list);
         let (rows, total) = match self.exact_first {
             true => self.exact_then_others(tx, indexes, list).await?,
             false => list.page(tx, self.page, self.effort).await?,
         };
+        Ok(self.decode(tx, within, rows, total).await?)
+    }
+
+    /// The list with the columns that [`Self::decode`] expects.
+    fn selecting(self, list: List) -> List {
+        if self.is_bounded { List { columns: bounded::SIZES, ..list } } else { list }
+    }
+
+    async fn decode(
+        self,
+        tx: &mut dyn Tx,
+        within: Within<'_>,
+        rows: Vec<Row>,
+        total: u64,
+    ) -> Result<BoundedPage<Recordset>, StoreError> {
+        if self.is_bounded {
+            return bounded::read(tx, rows, total).await;
+        }
         let read = |row| match within {
             Within::Zone(zone) => row::of_zone(row, zone),
             Within::Owned(_) => row::recordset(row),
         };
-        Ok(Page { items: rows.into_iter().map(read).collect::<Result<_, _>>()?, total: Some(total) })
+        let items = rows.into_iter().map(read).collect::<Result<_, _>>()?;
+        Ok(Page { items, total: Some(total) }.into())
     }
 
     /// Describes the list, with its total if the counters give it.
@@ -254,23 +278,21 @@ async fn by_creation(
     tx: &mut dyn Tx,
     zone: ZoneId,
     scope: &Scope,
-    page: &PageRequest<RecordsetSortKey>,
-) -> Result<Option<Page<Recordset>>, StoreError> {
-    if page.limit <= SMALL_PAGE_ROWS {
+    listing: Listing<'_>,
+) -> Result<Option<BoundedPage<Recordset>>, StoreError> {
+    let page = listing.page;
+    if page.limit <= SMALL_PAGE_ROWS && !listing.is_bounded {
         tx.expect_few();
     }
-    let list = of_zone(zone, page.sort_key);
+    let list = listing.selecting(of_zone(zone, page.sort_key));
     let of_zone = list.former.clone();
     let Query { sql, args } = list.query(&of_zone, of_zone.clone(), page);
     let mut results = tx.query_all(vec![zones::get_query(zone), (sql.into(), args)]).await?.into_iter();
     let mut next = || results.next().unwrap_or_default();
     let (zone, rows) = (next().pop().map(zones::read).transpose()?, next());
     let Some(zone) = zones::seen_by(tx, zone, scope).await? else { return Ok(None) };
-    let mut items = Vec::with_capacity(rows.len());
-    for row in list.checked(tx, of_zone.clone(), of_zone, page, rows).await? {
-        items.push(row::of_zone(row, &zone)?);
-    }
-    Ok(Some(Page { items, total: Some(zone.recordset_count) }))
+    let rows = list.checked(tx, of_zone.clone(), of_zone, page, rows).await?;
+    listing.decode(tx, Within::Zone(&zone), rows, zone.recordset_count).await.map(Some)
 }
 
 fn visible(within: Within<'_>) -> Query {

@@ -5,6 +5,7 @@
 //!   [`Progress::of_recordset`](crate::domain::zone::status::Progress::of_recordset).
 //! - Updates use optimistic locking on the row version.
 
+mod bounded;
 mod change_context;
 mod changeset_context;
 pub(crate) mod checked;

@@ -94,8 +94,8 @@ export function paged(signal, { noun, load, view, interval, limit = PAGE_SIZE })
     const { items, body } = await load({ limit, marker: markers.at(-1) }, own);
     /** @type {number | undefined} */
     const total = body.metadata?.total_count;
-    // The API also links to a next page that is empty.
-    const more = body.links.next && (total === undefined || page * limit < total);
+    // The API also links to a next page that is empty. A short page with a link has ended at its budget of bytes.
+    const more = body.links.next && (total === undefined || page * limit < total || items.length < limit);
     return { items, total, page, next: more ? new URL(body.links.next, location.href).searchParams.get('marker') : null };
   };
   const region = live(signal, loadPage, ({ items, total, page, next }) => [
