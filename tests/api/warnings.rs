@@ -50,6 +50,21 @@ fn change_set_is_judged_by_its_result(wire: &Wire) {
     });
 }
 
+fn check_of_a_write_skips_large_recordsets_that_point_to_it(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let api = rig.member().in_zone(&rig.member().zone(APEX).await);
+        let targets = (1..20).map(|n| format!("10 {0}.{0}.{n}.example.net.", "a".repeat(60)));
+        let large: Vec<String> = targets.chain([format!("10 {MAIL}")]).collect();
+        let large: Vec<&str> = large.iter().map(String::as_str).collect();
+        let changes = [upsert(WWW, "MX", &large), upsert(APEX, "MX", &large[19..])];
+        api.post("/changesets", json!({"changes": changes})).await.is(202);
+        let cname = json!({"changes": [upsert(MAIL, "CNAME", &["example.net."])]});
+        assert_eq!(codes(&api.post("/changesets", cname).await), ["example.org. target_is_cname"]);
+        assert_eq!(codes(&api.get("/warnings").await).len(), 2, "the check of the whole zone skips nothing");
+    });
+}
+
 fn single_call_has_its_warnings_in_a_header(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
@@ -133,6 +148,7 @@ fn check_of_a_zone_counts_as_a_search(wire: &Wire) {
 }
 
 on_every_wire!(
+    check_of_a_write_skips_large_recordsets_that_point_to_it,
     check_of_a_zone_counts_as_a_search,
     costly_recordsets_end_a_page_early_and_lose_no_warning,
     change_set_is_judged_by_its_result,

@@ -112,9 +112,11 @@ async fn of_changes(tx: &mut dyn Tx, zone: &Zone, changes: &[Set]) -> Result<Vec
     let (site, vacated) = (site(tx, zone, changes).await?, Vacated::by(changes));
     let mut known: HashSet<_> = changes.iter().map(|set| (set.name.clone(), set.kind)).collect();
     let mut sets = changes.to_vec();
-    for (other, description) in
-        checked::pointing(tx, zone.id, vacated.referring_types(), &vacated.suffixes()).await?
-    {
+    let others = checked::pointing(tx, zone.id, vacated.referring_types(), &vacated.suffixes()).await?;
+    for (count, (other, description)) in (1_usize..).zip(others) {
+        if count.is_multiple_of(SETS_PER_YIELD) {
+            tokio::task::yield_now().await;
+        }
         if known.insert((other.name.clone(), other.kind)) {
             sets.push(Set { description, ..Set::read(other.name, other.kind, &other.records) });
         }

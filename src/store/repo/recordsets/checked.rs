@@ -16,6 +16,8 @@ use crate::store::value::Value;
 const BATCH_SIZE: usize = 512;
 /// The recordsets of each type among which [`pointing`] looks.
 const MAX_CANDIDATES: usize = 500;
+/// [`pointing`] leaves out a recordset whose records have more text, because each would have to be parsed.
+const MAX_CANDIDATE_BYTES: usize = 2048;
 /// Beyond this number of names, [`pointing`] returns all candidates instead of comparing each with every name.
 const MAX_COMPARED: usize = 8;
 
@@ -66,7 +68,7 @@ pub(crate) async fn pointing(
         );
         // `name <> ''` and the order select the index on zone and type.
         query.bind(zone).push(" AND kind = ").bind(*kind).push(" AND name <> '' ORDER BY kind, id LIMIT ");
-        query.bind(MAX_CANDIDATES).push(") c");
+        query.bind(MAX_CANDIDATES).push(") c WHERE octet_length(records) <= ").bind(MAX_CANDIDATE_BYTES);
         if names.len() <= MAX_COMPARED {
             let contains = |name: &Name| {
                 format!(
@@ -75,7 +77,7 @@ pub(crate) async fn pointing(
                 )
             };
             let any = names.iter().map(contains).collect::<Vec<_>>().join(" OR ");
-            query.push(" WHERE ").push(&any);
+            query.push(" AND (").push(&any).push(")");
         }
         (query.sql.into(), query.args)
     };
