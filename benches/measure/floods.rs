@@ -113,7 +113,7 @@ fn evicted(number: usize) -> String {
     format!("z{}.example.", number % EVICTED_ZONES)
 }
 
-fn query(name: &str, kind: RecordType) -> Vec<u8> {
+pub(crate) fn query(name: &str, kind: RecordType) -> Vec<u8> {
     request(OpCode::Query, name, kind)
 }
 

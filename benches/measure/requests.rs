@@ -5,17 +5,7 @@ use serde_json::Value;
 use crate::support::client::Client as _;
 use crate::support::tokens::Holder;
 
-pub(crate) struct Response {
-    pub(crate) status: u16,
-    pub(crate) body: String,
-}
-
 impl Holder {
-    pub(crate) fn send(&self, method: &str, path: &str, body: Option<&Value>) -> Response {
-        let reply = self.request(method, path, body);
-        Response { status: reply.status, body: reply.text }
-    }
-
     /// Sends a request, asserts its status and returns the body.
     #[track_caller]
     pub(crate) fn expect(&self, status: u16, method: &str, path: &str, body: Option<&Value>) -> Value {

@@ -9,6 +9,7 @@ use super::scene::Scene;
 use crate::files::head;
 
 pub(super) const ZONE: &str = "z.example.";
+pub(super) const LARGE_ZONE: &str = "large.example.";
 /// The name above every [`deep`] name.
 pub(super) const BRANCH: &str = "c.z.example.";
 /// The recordsets that the default quota leaves beside SOA and NS.
@@ -187,6 +188,13 @@ pub(super) fn file(zone: &str, rest: &str) -> Vec<u8> {
 /// A full zone of the largest records.
 pub(super) fn heavy_file(zone: &str) -> Vec<u8> {
     file(zone, &String::from_iter((0..SETS).map(|at| format!("{at} TXT {}\n", text(MAX_STRINGS, 0)))))
+}
+
+/// 95 000 MX records, whose long targets are all below `h` in the zone.
+pub(super) fn large_file() -> Vec<u8> {
+    let label = "a".repeat(40);
+    let line = |at: usize| format!("m{} MX 10 {at}.{label}.{label}.h.{LARGE_ZONE}\n", at / 500);
+    file(LARGE_ZONE, &String::from_iter((0..95_000).map(line)))
 }
 
 /// A file whose import keeps 100 errors and 100 warnings with long names.

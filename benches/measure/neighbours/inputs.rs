@@ -15,6 +15,8 @@ pub(super) enum Caller {
     Admin,
     /// A member of the other project.
     Other,
+    /// A reader of the project.
+    Reader,
     /// A token with 64 rules of 64 patterns.
     Ruled,
 }
@@ -94,8 +96,8 @@ const NXRRSET: u16 = 8;
 
 #[rustfmt::skip]
 pub(super) fn all() -> Vec<Input> {
-    use Caller::{Other, Ruled};
-    use Zones::{AllHeavy, Crowded, Deep, Empty, Heavy, Rewritten, Signed, Unused};
+    use Caller::{Other, Reader, Ruled};
+    use Zones::{AllHeavy, Crowded, Deep, Empty, Heavy, Large, Rewritten, Signed, Unused};
     vec![
         plain("GET /?{long_query}", 200),
         plain("HEAD /?{long_query}", 200),
@@ -231,6 +233,13 @@ pub(super) fn all() -> Vec<Input> {
         input(Heavy, "PUT /v2/zones/{zone_id}/dnssec", 200, "sign a heavy zone").body(|_| NSEC3.into()).harmless(),
         input(Heavy, "GET /v2/zones/tasks/transfer_accepts/{transfer_accept_id}", 200, "a heavy zone").by(Other),
 
+        input(Large, "GET /v2/zones/{zone_id}/recordsets?limit=max", 200, "95 000 records"),
+        input(Large, "GET /v2/zones/{zone_id}/warnings", 200, "95 000 records"),
+        input(Large, "POST /v2/zones/{zone_id}/changesets", 200, "a dry run that 95 000 records point to").harmless()
+            .body(|_| of(&json!({"dry_run": true, "changes": [
+                {"op": "create", "name": format!("h.{LARGE_ZONE}"), "type": "CNAME", "records": ["a.example."]},
+            ]}))),
+
         input(Rewritten, "GET /v2/zones/{zone_id}/changes?limit=10000", 200, "150 rewrites of the zone"),
         input(Rewritten, "GET /v2/zones/{zone_id}/changes?name={name_pattern}", 200, "64 wildcards for 150 rewrites"),
         input(Rewritten, "POST /v2/zones/{zone_id}/tasks/rollback", 202, "undo 150 rewrites").harmless()
@@ -326,6 +335,8 @@ pub(super) fn all() -> Vec<Input> {
             .body(|_| repeated_file("c.example.", IMPORT, b"a TXT a\n")),
         input(Unused, "POST /v2/zones/tasks/imports", 202, "128 MiB of errors").says("valid A data").harmless().slow()
             .body(|_| repeated_file("d.example.", IMPORT, b"a A a\n")),
+        input(Unused, "POST /v2/zones/tasks/imports", 403, "128 MiB as JSON, from a reader").by(Reader)
+            .body(|_| json_file("e.example.", IMPORT)),
         input(Unused, "POST /v2/zones/tasks/imports", 202, "128 MiB as JSON").says("COMPLETE").harmless().slow()
             .body(|_| json_file("e.example.", IMPORT)),
         input(Unused, "POST /v2/zones/tasks/imports", 202, "128 MiB of Latin-1").says("convert it").harmless().slow()

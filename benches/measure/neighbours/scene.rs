@@ -1,8 +1,9 @@
-//! A server on SQLite with default quotas, the project that sends the inputs, and the other project.
+//! A server on SQLite, the project that sends the inputs, and the other project.
 //!
 //! Invariant: every address that the server is given, of a resolver, a master or Neutron, is the scene's own.
 
 use std::net::SocketAddr;
+use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use tokio::time::Instant;
 
 use super::bodies::{self, SETS, ZONE};
 use super::inputs::{Caller, Input};
-use super::send;
+use super::{Pass, send};
 use crate::support::neutron::Neutron;
 use crate::support::ports::free_port;
 use crate::support::server::{Server, configure};
@@ -27,6 +28,11 @@ api.enable_api_admin = true
 api.enabled_extensions_admin = ["reports", "quotas", "zones"]
 metrics.on_api = true
 "#;
+/// The quotas that `ordain init` sets.
+const INIT_QUOTAS: &str = "central.quotas = { zones = 1000, zone_recordsets = 100000, zone_records = 100000, \
+                           recordset_records = 500, api_export_size = 100000 }\n";
+const MEMORY_CAP: &str = "--data=2147483648";
+const OTHER_ZONE: &str = "other.example.";
 const ACCEPTS: &str = "/v2/zones/tasks/transfer_accepts";
 const PROJECT: &str = "costly";
 const FLOATING_IP: &str = "5f1e9c54-8f0a-4e65-8a6f-0b9d8d7c6b5a";
@@ -46,6 +52,8 @@ pub(super) enum Zones {
     Heavy,
     /// All ten zones are like that.
     AllHeavy,
+    /// The inputs go to an imported zone of 95 000 records. It needs the quotas of [`Pass::Flood`].
+    Large,
     /// Each recordset of the full zone was replaced 150 times, by change sets of 1 MB.
     Rewritten,
     /// Hundreds of each resource that has no quota, and as many tokens and update keys as allowed.
@@ -55,10 +63,12 @@ pub(super) enum Zones {
 #[derive(Debug)]
 pub(super) struct Scene {
     pub(super) zones: Zones,
+    pass: Pass,
     server: Server,
     dns: SocketAddr,
     tenant: Holder,
     admin: Holder,
+    reader: Holder,
     neighbour: Holder,
     zone: String,
     /// The zone's serial before it was filled.
@@ -72,9 +82,12 @@ pub(super) struct Scene {
 }
 
 impl Scene {
-    pub(super) fn start(zones: Zones) -> Self {
+    pub(super) fn start(zones: Zones, pass: Pass) -> Self {
         let (folder, api, dns) = (tempfile::tempdir().unwrap(), free_port(), free_port());
         let mut settings = format!("{BY_TOKEN}{SETTINGS}alias.resolvers = [\"{dns}\"]\n");
+        if pass == Pass::Flood {
+            settings += INIT_QUOTAS;
+        }
         let neutron = (zones == Zones::Empty).then(|| {
             let mut neutron = Neutron::start(folder.path());
             neutron.has(&[("one", &[(FLOATING_IP, "203.0.113.40", PROJECT)])]);
@@ -83,16 +96,19 @@ impl Scene {
         });
         let config = configure(folder.path(), api, dns, &settings);
         let server = Server::configured(folder.path(), api, dns);
-        let [tenant, admin, neighbour] = [(PROJECT, "member"), (PROJECT, "admin"), ("other", "member")]
-            .map(|(project, role)| Holder::of_static(api, &config, project, role));
-        let (zone, other) = (tenant.zone(ZONE), neighbour.zone("other.example."));
+        let [tenant, admin, reader, neighbour] =
+            [(PROJECT, "member"), (PROJECT, "admin"), (PROJECT, "reader"), ("other", "member")]
+                .map(|(project, role)| Holder::of_static(api, &config, project, role));
+        let (zone, other) = (tenant.zone(ZONE), neighbour.zone(OTHER_ZONE));
         let set = neighbour.recordset(&other, "www.other.example.", "TXT", "0");
         let mut scene = Self {
             zones,
+            pass,
             server,
             dns,
             tenant,
             admin,
+            reader,
             neighbour,
             zone,
             first_serial: String::new(),
@@ -109,7 +125,7 @@ impl Scene {
         scene
     }
 
-    fn fill(&self) {
+    fn fill(&mut self) {
         let change = |body: Vec<u8>| drop(self.call("POST /v2/zones/{zone_id}/changesets", &body));
         match self.zones {
             Zones::Empty => {}
@@ -125,6 +141,12 @@ impl Scene {
                 for name in (1..10).map(|number| format!("z{number}.example.")) {
                     self.fill_with_bytes(&self.tenant.zone(&name), &name);
                 }
+            }
+            Zones::Large => {
+                self.call("POST /v2/zones/tasks/imports", &bodies::large_file());
+                self.settle();
+                let found = self.call(&format!("GET /v2/zones?name={}", bodies::LARGE_ZONE), b"");
+                self.zone = text(&found["zones"][0]["id"]);
             }
             Zones::Rewritten => (0..150).for_each(|round| change(bodies::rewrite(round))),
             Zones::Crowded => {
@@ -160,16 +182,17 @@ impl Scene {
     }
 
     /// Returns a function that sends the input, with all that it refers to made beforehand.
-    pub(super) fn prepare(&self, input: &Input) -> Box<dyn FnOnce() -> (u16, String) + Send> {
+    pub(super) fn prepare(&self, input: &Input) -> Box<dyn Fn() -> (u16, String) + Sync> {
         let (api, dns, body) = (self.tenant.api, self.dns, (input.body)(self));
         if input.operation() == "UPDATE" {
             let key = self.call("POST /v2/zones/{zone_id}/update_keys", &bodies::update_key(self));
             let [name, secret] = ["name", "secret"].map(|field| key[field].as_str().unwrap().to_owned());
-            return Box::new(move || (send::update(dns, &name, &secret, body), String::new()));
+            return Box::new(move || (send::update(dns, &name, &secret, body.clone()), String::new()));
         }
         let token = match input.caller {
             Caller::Member => self.tenant.secret.clone(),
             Caller::Admin => self.admin.secret.clone(),
+            Caller::Reader => self.reader.secret.clone(),
             Caller::Other => self.neighbour.secret.clone(),
             Caller::Ruled => text(&self.call("POST /v2/tokens", &bodies::token(self))["token"]),
         };
@@ -259,7 +282,8 @@ impl Scene {
 
     /// Waits until the project has no pending import, export or primary zone.
     pub(super) fn settle(&self) {
-        let deadline = Instant::now() + LIMIT;
+        // 32 of the largest imports take minutes.
+        let deadline = Instant::now() + 5 * LIMIT;
         for list in ["zones/tasks/imports?", "zones/tasks/exports?", "zones?type=PRIMARY&"] {
             let request = format!("GET /v2/{list}status=PENDING&limit=1");
             while self.call(&request, b"")["metadata"]["total_count"] != 0 {
@@ -281,14 +305,34 @@ impl Scene {
     /// Changes the other project's recordset. Returns the response if that is refused.
     pub(super) fn write_as_neighbour(&self) -> Result<(), String> {
         let body = json!({"records": [self.value("unique")]});
-        let response = self.neighbour.send("PUT", &self.written, Some(&body));
-        if response.status == 202 { Ok(()) } else { Err(response.body) }
+        self.send_as_neighbour("PUT", body.to_string().as_bytes())
+    }
+
+    pub(super) fn read_as_neighbour(&self) -> Result<(), String> {
+        self.send_as_neighbour("GET", b"")
+    }
+
+    pub(super) fn query_as_neighbour(&self) -> Result<(), String> {
+        send::soa_query(self.dns, OTHER_ZONE)
+    }
+
+    fn send_as_neighbour(&self, method: &str, body: &[u8]) -> Result<(), String> {
+        let request = format!("{method} {}", self.written);
+        match send::http(self.neighbour.api, &self.neighbour.secret, &request, body) {
+            (200 | 202, _) => Ok(()),
+            (status, text) => Err(format!("{method} got {status} {text}")),
+        }
     }
 
     /// Starts a new process, and waits until it has stopped loading zones.
     pub(super) fn restart(&mut self) {
         self.server.kill();
         self.server.start_again();
+        if self.pass == Pass::Flood {
+            let capped =
+                Command::new("prlimit").args([MEMORY_CAP, "--pid", &self.pid().to_string()]).status();
+            assert!(capped.unwrap().success());
+        }
         self.write_as_neighbour().unwrap();
         let mut before = 0;
         while self.memory_kib("VmHWM") > before + 256 {
