@@ -1,5 +1,5 @@
-//! Central's handlers for the messages that Ordain no longer sends. A process of an earlier release sends them during a
-//! rolling upgrade, so they stay in central's tables.
+//! The handlers for the messages that Ordain no longer sends. A process of an earlier release sends them during a
+//! rolling upgrade, so they stay in the services' tables.
 //!
 //! | Superseded message | Its successor |
 //! |---|---|
@@ -8,6 +8,7 @@
 //! | [`FindDnssecDue`] | [`FindDnssecChecks`] |
 //! | [`AdvanceDnssec`] | [`ReportDnssecChecks`] |
 //! | [`CreateImport`] | `StartImport` |
+//! | [`TakeZone`] | [`PublishZone`] |
 
 use crate::actors::central::CentralService;
 use crate::actors::central::api::dnssec::{
@@ -17,6 +18,9 @@ use crate::actors::central::api::signing::{
     Checked, DueCheck, FindDnssecChecks, GetSigning, ReportDnssecChecks, Request,
 };
 use crate::actors::central::api::tasks::CreateImport;
+use crate::actors::worker::WorkerService;
+use crate::actors::worker::api::PublishZone;
+use crate::actors::worker::api::take_zone::TakeZone;
 use crate::domain::dnssec::move_in::Choices;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::task::Task;
@@ -76,5 +80,11 @@ impl Handle<AdvanceDnssec> for CentralService {
 impl Handle<CreateImport> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreateImport) -> Result<Task, Fault> {
         self.accept_import::<CreateImport>(cx, m, None, None, None).await
+    }
+}
+
+impl Handle<TakeZone> for WorkerService {
+    async fn handle(&self, cx: &Cx, m: TakeZone) -> Result<bool, Fault> {
+        self.handle(cx, PublishZone { zone: m.zone.id }).await.map(|()| false)
     }
 }

@@ -9,7 +9,6 @@ mod chaos;
 mod dnssec;
 mod engine;
 mod first_start;
-mod handover;
 mod http_listener;
 mod lifecycle;
 #[path = "../support/lists/mod.rs"]

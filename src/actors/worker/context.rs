@@ -8,7 +8,6 @@ use super::audit::Listings;
 use super::backends::pool_cache::PoolCache;
 use super::propagate::context::PropagationContext;
 use super::publish::announce::ListSupport;
-use super::publish::handover::RecentClaims;
 use super::publish::queue::PublishQueue;
 use super::publish::throttle::Throttle;
 use super::reports::Reports;
@@ -31,7 +30,6 @@ pub(super) struct WorkerContext {
     pub(super) pool_cache: PoolCache,
     pub(super) throttle: Throttle,
     pub(super) publish_queue: PublishQueue,
-    pub(super) recent_claims: RecentClaims,
     pub(super) list_support: ListSupport,
     pub(super) registry: Arc<TaskRegistry>,
     /// One permit per zone being propagated. Per pool, so that slow name servers do not delay other pools.

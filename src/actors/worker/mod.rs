@@ -40,8 +40,6 @@ use self::propagate::context::PropagationContext;
 use self::propagate::master_health::MasterHealth;
 use self::propagate::tsig::SignerCache;
 use self::publish::announce::ListSupport;
-use self::publish::evaluate::Evaluation;
-use self::publish::handover::RecentClaims;
 use self::publish::queue::PublishQueue;
 use self::publish::throttle::Throttle;
 pub(crate) use self::secondary::MasterAccess;
@@ -114,7 +112,6 @@ impl WorkerService {
             pool_cache: PoolCache::new(dependencies.backends),
             throttle,
             publish_queue: PublishQueue::default(),
-            recent_claims: RecentClaims::default(),
             list_support: ListSupport::default(),
             registry: TaskRegistry::new(limit.saturating_mul(TASKS_PER_PERMIT)),
             permits: FairLimit::new(Limits { running_per_key: limit, ..Limits::NONE }),
@@ -158,23 +155,13 @@ impl WorkerService {
 
 /// Starts, wakes or queues the task for `zone`.
 fn schedule_zone(core: &Arc<WorkerContext>, zone: ZoneId) -> Result<(), Fault> {
-    schedule_with(core, zone, None, None)
+    schedule_traced(core, zone, None)
 }
 
-/// Like [`schedule_zone`]. A task that this starts begins with `found`, if given, instead of asking central.
-fn schedule_with(
-    core: &Arc<WorkerContext>,
-    zone: ZoneId,
-    span: Option<Span>,
-    found: Option<Evaluation>,
-) -> Result<(), Fault> {
-    let woken = match found {
-        Some(_) => core.registry.wake_evaluated(zone),
-        None => core.registry.wake_traced(zone, span),
-    };
-    match woken {
+fn schedule_traced(core: &Arc<WorkerContext>, zone: ZoneId, span: Option<Span>) -> Result<(), Fault> {
+    match core.registry.wake_traced(zone, span) {
         WakeResult::Started(guard) => {
-            core.ctx.tasks.spawn_boxed(run_zone_tasks(Arc::clone(core), guard, found));
+            core.ctx.tasks.spawn_boxed(run_zone_tasks(Arc::clone(core), guard));
             Ok(())
         }
         WakeResult::Notified | WakeResult::Queued => Ok(()),
@@ -183,11 +170,11 @@ fn schedule_with(
 }
 
 /// Processes one zone, then queued zones while the registry has capacity.
-async fn run_zone_tasks(core: Arc<WorkerContext>, guard: TaskGuard, mut found: Option<Evaluation>) {
+async fn run_zone_tasks(core: Arc<WorkerContext>, guard: TaskGuard) {
     let mut next = Some(guard);
     while let Some(guard) = next {
         let span = tracing::info_span!("zone_task", zone_id = %guard.zone());
-        ZoneTask::new(Arc::clone(&core), guard, found.take()).run().instrument(span).await;
+        ZoneTask::new(Arc::clone(&core), guard).run().instrument(span).await;
         next = if core.ctx.stop.is_cancelled() { None } else { core.registry.next() };
     }
 }
@@ -204,7 +191,7 @@ impl Handle<PublishZone> for WorkerService {
         if let Some(span) = &mut span {
             span.name("propagate zone").set("ordain.zone_id", message.zone.to_string());
         }
-        schedule_with(&self.core, message.zone, span, None)
+        schedule_traced(&self.core, message.zone, span)
     }
 }
 

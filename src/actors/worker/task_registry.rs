@@ -74,22 +74,8 @@ impl TaskRegistry {
 
     /// Like [`Self::wake`], and keeps `span` open for the zone's task.
     pub(super) fn wake_traced(self: &Arc<Self>, zone: ZoneId, span: Option<Span>) -> WakeResult {
-        self.wake_in(&mut self.zones.lock(), zone, span)
-    }
-
-    /// Like [`Self::wake`], for a caller that knows what the zone needs. A task that it starts has the flag cleared.
-    pub(super) fn wake_evaluated(self: &Arc<Self>, zone: ZoneId) -> WakeResult {
-        let mut zones = self.zones.lock();
-        let result = self.wake_in(&mut zones, zone, None);
-        if let (WakeResult::Started(_), Some(state)) = (&result, zones.active.get_mut(&zone)) {
-            state.woken = false;
-        }
-        drop(zones);
-        result
-    }
-
-    fn wake_in(self: &Arc<Self>, zones: &mut Zones, zone: ZoneId, span: Option<Span>) -> WakeResult {
         let add_span = |spans: &mut Vec<Span>| spans.extend(span.filter(|_| spans.len() < MAX_TRACES));
+        let mut zones = self.zones.lock();
         if let Some(state) = zones.active.get_mut(&zone) {
             state.woken = true;
             add_span(&mut state.spans);
@@ -103,7 +89,7 @@ impl TaskRegistry {
         let mut spans = Vec::new();
         add_span(&mut spans);
         if zones.active.len() < self.limit {
-            return WakeResult::Started(self.register(zones, zone, spans));
+            return WakeResult::Started(self.register(&mut zones, zone, spans));
         }
         if zones.queue.len() < self.limit {
             zones.queue.push_back(zone);

@@ -14,7 +14,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::{BoxFuture, FutureExt as _, ready};
+use futures::future::BoxFuture;
 use tokio::time::{Instant, sleep_until};
 
 use super::api::PublishZone;
@@ -110,13 +110,12 @@ enum Event {
 }
 
 impl ZoneTask {
-    /// `found` is the zone's first evaluation, if central has sent one.
-    pub(super) fn new(core: Arc<WorkerContext>, guard: TaskGuard, found: Option<Evaluation>) -> Self {
+    pub(super) fn new(core: Arc<WorkerContext>, guard: TaskGuard) -> Self {
         Self {
             core,
             guard,
             evaluate_at: None,
-            evaluation: found.map(|found| ready(Some(Ok(found))).boxed()),
+            evaluation: None,
             failures: 0,
             backoff: Backoff::new(RETRY_FIRST_DELAY, RETRY_MAX_DELAY),
             work: None,
@@ -286,7 +285,6 @@ impl ZoneTask {
     }
 
     async fn accept_work(&mut self, work: PendingWork, is_announced: bool) {
-        self.core.recent_claims.note(&work.zone);
         for span in self.guard.take_spans() {
             span.child_since(None, SpanKind::Internal)
                 .name("publish")

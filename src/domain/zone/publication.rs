@@ -9,7 +9,6 @@
 use std::time::Duration;
 
 use super::batch_window::Window;
-use super::generation::Generation;
 use super::{Zone, ZoneKind};
 use crate::domain::dns::soa;
 use crate::domain::ids::InstanceId;
@@ -99,15 +98,6 @@ fn next_step(facts: &Facts<'_>, is_unclaimed: bool) -> Decision {
     }
 }
 
-/// Returns true for a primary zone that is new, or that was quiet until the one change that waits.
-pub(crate) fn is_lone_change(zone: &Zone, batch_window: Duration, now: Timestamp) -> bool {
-    let progress = zone.progress;
-    let was_quiet = progress.generation.number().checked_sub(progress.propagated.number()) == Some(1)
-        && (progress.generation == Generation::FIRST
-            || Window::of(zone, None).remaining(batch_window, now).is_zero());
-    zone.kind == ZoneKind::Primary && !progress.is_deleting() && was_quiet
-}
-
 /// Returns true for a secondary zone that has no content yet.
 fn awaits_first_transfer(zone: &Zone) -> bool {
     zone.kind == ZoneKind::Secondary && zone.transferred_at.is_none() && !zone.progress.is_deleting()
@@ -126,6 +116,7 @@ pub(crate) fn soa_text(zone: &Zone, pool: &Pool) -> Option<String> {
 mod tests {
     use super::Decision::*;
     use super::*;
+    use crate::domain::zone::generation::Generation;
     use crate::domain::zone::status::Progress;
 
     const NOW: Timestamp = Timestamp::from_micros(1_000_000_000);
@@ -177,18 +168,6 @@ mod tests {
                 [false, true].map(|is_signed| decide(&request(), &Facts { is_signed, ..facts(&zone) }, NOW));
             assert_eq!(decided, [unsigned, signed], "{generations:?}, {published_ago} ms");
         }
-    }
-
-    #[test]
-    fn only_the_first_change_of_a_new_or_quiet_primary_zone_is_lone() {
-        let is_lone = |zone: &Zone| is_lone_change(zone, millis(100), NOW);
-        assert!(is_lone(&zone([1, 1, 0], 0)) && is_lone(&zone([3, 2, 2], 100)));
-        for (generations, published_ago) in
-            [([3, 2, 2], 99), ([4, 2, 2], 100), ([3, 2, 1], 100), ([2, 2, 2], 100)]
-        {
-            assert!(!is_lone(&zone(generations, published_ago)), "{generations:?}, {published_ago} ms");
-        }
-        assert!(!is_lone(&Zone { kind: ZoneKind::Secondary, ..zone([1, 1, 0], 0) }));
     }
 
     #[test]

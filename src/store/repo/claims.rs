@@ -67,17 +67,6 @@ pub async fn release(tx: &mut dyn Tx, zones: &[ZoneId], now: Timestamp) -> Resul
     tx.defer(query.sql, query.args).await
 }
 
-/// Expires the claim on a zone if `worker` holds it.
-pub(crate) async fn release_of(
-    tx: &mut dyn Tx,
-    zone: ZoneId,
-    worker: InstanceId,
-    now: Timestamp,
-) -> Result<(), StoreError> {
-    let sql = "UPDATE zone_claims SET expires_at = $1 WHERE expires_at > $1 AND zone_id = $2 AND worker = $3";
-    tx.run(sql, args![now, zone, worker]).await.map(drop)
-}
-
 /// Returns the worker that has an unexpired claim on the zone.
 pub async fn holder(tx: &mut dyn Tx, zone: ZoneId, now: Timestamp) -> Result<Option<InstanceId>, StoreError> {
     let sql = "SELECT worker FROM zone_claims WHERE zone_id = $1 AND expires_at > $2";

@@ -31,7 +31,6 @@ const PARENT_WAIT: Duration = Duration::from_secs(1);
 
 impl Publishing {
     pub(crate) async fn publish(&self, request: &PublishZones) -> Result<Published, StoreError> {
-        self.recipient.note(request);
         let (reply, remaining) = self.claim(request, false).await?;
         let mut run = Run { publishing: self, request, reply, remaining };
         run.record_restore().await?;

@@ -81,7 +81,13 @@ impl Publishing {
         m: &PublishZones,
         follows_signer: bool,
     ) -> Result<(Published, Remaining), StoreError> {
-        let request = &request_of(m, follows_signer);
+        let request = &Request {
+            worker: m.worker,
+            batch_window: m.batch_window,
+            claim_for: m.claim_for,
+            takes_over: matches!(m.selection, Selection::TakeOver(_)),
+            follows_signer,
+        };
         self.store.transact(|tx| Box::pin(self.claim_in(tx, m, request))).await
     }
 
@@ -96,18 +102,6 @@ impl Publishing {
             Selection::Unlocked(ids) => publishing::load(tx, ids, true, now).await?,
             Selection::One(id) | Selection::TakeOver(id) => publishing::load(tx, &[*id], false, now).await?,
         };
-        self.claim_loaded(tx, m, request, loaded, now).await
-    }
-
-    /// Publishes and claims zones that `tx` has locked.
-    pub(super) async fn claim_loaded(
-        &self,
-        tx: &mut dyn Tx,
-        m: &PublishZones,
-        request: &Request,
-        loaded: Loaded,
-        now: Timestamp,
-    ) -> Result<(Published, Remaining), StoreError> {
         let (mut reply, remaining, mut claimed) = self.decide_all(tx, request, loaded, now).await?;
         let mut versions = Vec::new();
         for Claim { zone, pool, next, .. } in &mut claimed {
@@ -235,14 +229,4 @@ fn by_pool(claimed: &[Claim]) -> BTreeMap<PoolId, (&CachedPool, Vec<Membership>)
         }
     }
     pools
-}
-
-pub(super) const fn request_of(m: &PublishZones, follows_signer: bool) -> Request {
-    Request {
-        worker: m.worker,
-        batch_window: m.batch_window,
-        claim_for: m.claim_for,
-        takes_over: matches!(m.selection, Selection::TakeOver(_)),
-        follows_signer,
-    }
 }

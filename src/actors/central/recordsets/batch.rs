@@ -25,7 +25,6 @@ use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::idempotency::Outcomes;
-use crate::actors::central::publishing::handover::Handover;
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::zone_access::visible;
 use crate::actors::central::zones::lag::Lag;
@@ -181,14 +180,6 @@ impl CentralService {
             .store
             .transact_within(guard, |tx| Box::pin(self.run_batch_in(tx, jobs, wait_for_locks)))
             .await;
-        let (done, handover) = match done {
-            Ok((done, handover)) => (Ok(done), handover),
-            Err(error) => (Err(error), None),
-        };
-        if let (Some(handover), [job]) = (handover, jobs) {
-            job.lag.note_handed_over();
-            self.hand_over(handover).await;
-        }
         batching::split_results(done, jobs.iter().map(|job| &job.cx))
     }
 
@@ -197,7 +188,7 @@ impl CentralService {
         tx: &mut dyn Tx,
         jobs: &[Arc<Job>],
         wait_for_locks: bool,
-    ) -> Result<(Vec<Option<Changed>>, Option<Handover>), StoreError> {
+    ) -> Result<Vec<Option<Changed>>, StoreError> {
         tx.expect_few();
         let end = self.batch_end();
         let contexts = self.load_contexts(tx, jobs, wait_for_locks).await?;
@@ -225,20 +216,10 @@ impl CentralService {
                 Err(CentralError::Store(error)) => return Err(error),
             }
         }
-        let lone = match (jobs, done.as_slice(), zones.values().next()) {
-            ([job], [Some(changed)], Some(zone)) if job.request.changes_zone(changed) => {
-                Some((&job.cx, zone.writer.zone().clone()))
-            }
-            _ => None,
-        };
         let now = self.clock.now();
         ZoneWriter::save_all(tx, zones.into_values().map(|zone| zone.writer).collect(), now).await?;
-        let handover = match lone {
-            Some((cx, zone)) => self.work.publishing.claim_lone(tx, cx, &zone).await?,
-            None => None,
-        };
         outcomes.save(tx, now).await?;
-        Ok((done, handover))
+        Ok(done)
     }
 
     /// Locks the zones and loads each job's context, as it is before the batch. `None` for a missing or skipped zone.

@@ -9,7 +9,6 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tracing::{Instrument as _, Span};
 
@@ -21,7 +20,6 @@ use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::idempotency::Outcomes;
 use crate::actors::central::notifications::Event;
-use crate::actors::central::publishing::handover::Handover;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::ProjectId;
 use crate::domain::time::Timestamp;
@@ -36,15 +34,6 @@ pub(crate) struct Job {
     cx: Cx,
     new: NewZone,
     span: Span,
-}
-
-/// The result of a transaction that creates one zone. It is stored as [`Created`], so a repeated request wakes a worker.
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(transparent)]
-struct CreatedAlone {
-    created: Created,
-    #[serde(skip)]
-    handover: Option<Handover>,
 }
 
 /// A queued job and its reply channel.
@@ -106,21 +95,15 @@ impl CentralService {
 
     async fn create_single(&self, job: &Job) -> Result<Created, Fault> {
         let Job { cx, new, .. } = job;
-        let done = self.once::<CreateZone, _, _>(cx, |tx| {
+        self.once::<CreateZone, _, _>(cx, |tx| {
             Box::pin(async {
                 tx.expect_few();
                 let created = creation::create(tx, new).await?;
                 self.after_create(tx, cx, &created.zone, new.now).await?;
-                let handover = self.work.publishing.claim_lone(tx, cx, &created.zone).await?;
-                Ok(CreatedAlone { created, handover })
+                Ok(created)
             })
-        });
-        let CreatedAlone { mut created, handover } = done.await?;
-        if let Some(handover) = handover {
-            created.touched.retain(|id| *id != created.zone.id);
-            self.hand_over(handover).await;
-        }
-        Ok(created)
+        })
+        .await
     }
 
     /// Creates the admissible zones and returns `None` for the others.

@@ -2,10 +2,9 @@
 //!
 //! A woken worker publishes all changes made until the zone is due, so later wake-ups only guard against a lost one.
 //!
-//! Invariants: the first unpublished change always wakes a worker, as does an unknown count, unless the change was
-//! handed over.
+//! Invariants: the first unpublished change always wakes a worker, as does an unknown count.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::domain::zone::status::Progress;
 
@@ -14,27 +13,18 @@ const WAKE_EVERY: u64 = 16;
 
 /// The number of unpublished changes, as recorded by a transaction's last attempt.
 #[derive(Debug, Default)]
-pub(crate) struct Lag {
-    unpublished: AtomicU64,
-    is_handed_over: AtomicBool,
-}
+pub(crate) struct Lag(AtomicU64);
 
 impl Lag {
     /// Records the zone's progress after the change.
     pub(crate) fn note(&self, progress: Progress) {
         let unpublished = progress.generation.number().saturating_sub(progress.published.number());
-        self.unpublished.store(unpublished, Ordering::Relaxed);
-    }
-
-    /// Records that the change is committed, published and on its way to a worker.
-    pub(crate) fn note_handed_over(&self) {
-        self.is_handed_over.store(true, Ordering::Relaxed);
+        self.0.store(unpublished, Ordering::Relaxed);
     }
 
     pub(crate) fn should_wake_worker(&self) -> bool {
-        let unpublished = self.unpublished.load(Ordering::Relaxed);
-        !self.is_handed_over.load(Ordering::Relaxed)
-            && (unpublished <= 1 || unpublished.is_multiple_of(WAKE_EVERY))
+        let unpublished = self.0.load(Ordering::Relaxed);
+        unpublished <= 1 || unpublished.is_multiple_of(WAKE_EVERY)
     }
 }
 

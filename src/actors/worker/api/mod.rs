@@ -6,8 +6,8 @@
 pub(crate) mod aliases;
 pub(crate) mod audit;
 pub mod dnssec;
-pub(crate) mod handover;
 pub(crate) mod lists;
+pub(crate) mod take_zone;
 
 use serde::{Deserialize, Serialize};
 
@@ -27,7 +27,7 @@ impl Service for Worker {
     const NAME: &'static str = "worker";
 }
 
-tables!(self, aliases, audit, dnssec, handover, lists);
+tables!(self, aliases, audit, dnssec, lists, take_zone);
 
 rpcs! { Worker;
     "publish_zone"   PublishZone   => (),        repeatable, key = zone;

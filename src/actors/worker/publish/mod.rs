@@ -2,6 +2,5 @@
 
 pub(crate) mod announce;
 pub(crate) mod evaluate;
-pub(crate) mod handover;
 pub(crate) mod queue;
 pub(crate) mod throttle;

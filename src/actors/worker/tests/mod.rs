@@ -1,8 +1,8 @@
 //! End-to-end worker tests on a paused clock, from a database change to its report.
 
 mod fixture;
-mod handover;
 mod secondary;
+mod take_zone;
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The message with which central passes on a zone that it has published and claimed for this worker.
+//! The message with which a central of release 0.4.0 passes on a zone that it has published and claimed for this worker.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +10,7 @@ rpcs! { @visibility pub(crate), Worker;
     "take_zone" TakeZone => bool, repeatable;
 }
 
-/// Starts the propagation of a claimed zone. The reply is false if the worker is too busy for more such zones.
+/// Counts as a wake-up. The reply is false, which makes the sender use ordinary wake-ups for a while.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TakeZone {
     pub zone: ClaimedZone,
