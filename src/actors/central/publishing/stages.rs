@@ -24,7 +24,8 @@ const SIGNING_WAIT: Duration = Duration::from_millis(100);
 const SIGNING_RETRY: Duration = Duration::from_millis(10);
 /// How long a batch waits for the lock of a signed parent. Its other zones may belong to other projects.
 const PARENT_LOCK_WAIT: Duration = Duration::from_millis(250);
-/// When the worker asks again for a child whose parent was locked. Waiting would hold one of its few permits to publish.
+/// When the worker asks again for a child whose parent was locked. If each child waited for the lock instead, the
+/// children of one parent could take all database connections.
 const PARENT_RETRY: Duration = Duration::from_secs(1);
 /// How long a batch waits for all its delegations.
 const PARENT_WAIT: Duration = Duration::from_secs(1);

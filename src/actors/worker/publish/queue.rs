@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - A zone's wake-up flag is cleared before its row is read, so no wake-up is lost.
-//! - A zone locked by another transaction does not block the rest of its batch.
+//! - A zone locked by another transaction does not block the rest of its batch, and waits for the lock without a permit.
 //! - Every queued zone gets a result unless the worker stops: each entry requests a permit, and a batch always includes
 //!   the permit holder's own zone.
 
@@ -69,12 +69,14 @@ pub(crate) async fn enqueue(core: Arc<WorkerContext>, zone: ZoneId) -> Option<Ev
     tokio::select! {
         biased;
         found = &mut found => return found.ok(),
-        permit = core.throttle.acquire() => {
-            let tasks = core.ctx.tasks.clone();
-            tasks.spawn_boxed(core.ctx.stop.clone().run_until_cancelled_owned(run_batch(core, permit, zone)));
-        }
+        permit = core.throttle.acquire() => spawn(&core, run_batch(Arc::clone(&core), permit, zone)),
     }
     found.await.ok()
+}
+
+/// Runs `work` until the worker stops.
+fn spawn(core: &WorkerContext, work: impl Future<Output = ()> + Send + 'static) {
+    core.ctx.tasks.spawn_boxed(core.ctx.stop.clone().run_until_cancelled_owned(work));
 }
 
 /// Evaluates one batch, then holds the permit for the throttle delay.
@@ -93,51 +95,48 @@ async fn run_batch(core: Arc<WorkerContext>, permit: PublishPermit, own: ZoneId)
     };
     let evaluate = async {
         zones.iter().for_each(|zone| core.registry.clear_wakeup(*zone));
-        let mut found = evaluate_unlocked(&core, &zones).await.unwrap_or_else(|error| {
-            tracing::debug!(%error, zones = zones.len(), "batch failed; retrying per zone");
-            HashMap::new()
-        });
+        let evaluated = evaluate_unlocked(&core, &zones).await;
         drop(is_running);
-        announce_all(&core, &mut found).await;
-        deliver(&core, batch, found).await
+        match evaluated {
+            Ok(mut found) => {
+                announce_all(&core, &mut found).await;
+                deliver(&core, batch, found)
+            }
+            // Central may be overloaded, so these requests keep the permit, which bounds their number.
+            Err(error) => {
+                tracing::debug!(%error, zones = zones.len(), "batch failed; retrying per zone");
+                join_all(batch.into_iter().map(|entry| evaluate_one(Arc::clone(&core), entry))).await;
+                u32::try_from(zones.len()).unwrap_or(u32::MAX)
+            }
+        }
     };
-    let ((), published) = join(pace, evaluate).await;
-    if published > 0 {
-        core.throttle.hold(permit, published).await;
+    let ((), changed) = join(pace, evaluate).await;
+    if changed > 0 {
+        core.throttle.hold(permit, changed).await;
     }
 }
 
-/// Hands each zone its result, and evaluates those that have none. Returns the number of zones with published changes.
-async fn deliver(
-    core: &Arc<WorkerContext>,
-    batch: Vec<Entry>,
-    mut found: HashMap<ZoneId, Evaluation>,
-) -> u32 {
-    let (mut published, mut others) = (0, Vec::new());
+/// Gives each zone its result, and starts a task for each that has none. Returns the number of changed zones.
+fn deliver(core: &Arc<WorkerContext>, batch: Vec<Entry>, mut found: HashMap<ZoneId, Evaluation>) -> u32 {
+    let mut changed = 0;
     for (zone, sender) in batch {
-        match found.remove(&zone) {
-            Some(finding) => {
-                published += u32::from(finding.is_change());
-                // The receiver may have been dropped.
-                drop(sender.send(Ok(finding)));
-            }
-            None => others.push(evaluate_one(core, zone, sender)),
+        if let Some(evaluation) = found.remove(&zone) {
+            changed += u32::from(evaluation.is_change());
+            // The receiver may have been dropped.
+            drop(sender.send(Ok(evaluation)));
+        } else {
+            // The zone is usually locked by a writer. It counts as changed, so that busy zones are throttled too.
+            changed += 1;
+            spawn(core, evaluate_one(Arc::clone(core), (zone, sender)));
         }
     }
-    published + join_all(others).await.into_iter().map(u32::from).sum::<u32>()
+    changed
 }
 
-/// Evaluates one zone, waiting for its row lock. Returns true if changes were published.
-async fn evaluate_one(
-    core: &Arc<WorkerContext>,
-    zone: ZoneId,
-    sender: oneshot::Sender<EvaluationResult>,
-) -> bool {
+/// Evaluates one zone, waiting for its row lock.
+async fn evaluate_one(core: Arc<WorkerContext>, (zone, sender): Entry) {
     core.registry.clear_wakeup(zone);
-    let found = evaluate_zone(core, zone, false).await;
-    let is_change = found.as_ref().is_ok_and(Evaluation::is_change);
-    drop(sender.send(found));
-    is_change
+    drop(sender.send(evaluate_zone(&core, zone, false).await));
 }
 
 #[cfg(test)]

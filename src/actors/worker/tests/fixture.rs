@@ -157,21 +157,30 @@ impl Fixture {
     }
 
     pub(super) async fn worker_with(&self, config: WorkerConfig) -> Mounted {
-        let endpoint = Worker::endpoint();
         let settings = Settings::from(Config { worker: config, ..Config::default() });
+        self.worker_on(&settings, self.work(&settings)).await
+    }
+
+    /// The part of central that reads and writes the database for workers.
+    pub(super) fn work(&self, settings: &Settings) -> ServiceRef<Central> {
+        ZoneWork::from_settings(settings, self.store.clone(), self.clock, None).into_service()
+    }
+
+    pub(super) async fn worker_on(&self, settings: &Settings, work: ServiceRef<Central>) -> Mounted {
+        let endpoint = Worker::endpoint();
         let dependencies = WorkerDependencies {
             instance: endpoint.instance,
             clock: self.clock,
             exchange: Arc::new(self.net.clone()),
             transfers: Arc::new(SocketExchange::default()),
             backends: Backends::default().with_fake_net(self.net.clone()),
-            work: ZoneWork::from_settings(&settings, self.store.clone(), self.clock, None).into_service(),
+            work,
             central: self.transport.service_ref(),
             mdns: self.transport.service_ref(),
             workers: self.transport.service_ref(),
             telemetry: Telemetry::default(),
         };
-        let service = Arc::new(WorkerService::from_settings(&settings, dependencies).unwrap());
+        let service = Arc::new(WorkerService::from_settings(settings, dependencies).unwrap());
         let executor = Executor::current().unwrap();
         let inbox = Host::start(Arc::clone(&service), api::routes(), HostConfig::default(), &executor);
         Mounted { service, serving: self.transport.serve(endpoint, inbox).await.unwrap() }

@@ -1,6 +1,7 @@
 //! End-to-end worker tests on a paused clock, from a database change to its report.
 
 mod fixture;
+mod locked_zones;
 mod secondary;
 mod take_zone;
 
