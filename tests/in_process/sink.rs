@@ -6,10 +6,12 @@ use std::time::Duration;
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::sink::ApplyResources;
+use ordain::actors::central::{CentralDependencies, CentralService};
 use ordain::actors::sink::{Change, Handler, Handlers, Malformed, Notification, Target};
-use ordain::config::HandlerConfig;
+use ordain::config::{HandlerConfig, Settings};
+use ordain::domain::auth::policy::{Policy, PolicyInForce};
 use ordain::testing::{Failure, Spec, World, run};
-use ordain::transport::Cx;
+use ordain::transport::{Cx, FaultCode, Handle as _};
 use rand::SeedableRng as _;
 use rand::seq::SliceRandom as _;
 use serde_json::{Value, json};
@@ -334,6 +336,34 @@ fn tombstones_expire_and_live_resources_do_not() {
         cloud.world.advance(ttl).await;
         cloud.send(&late).await?;
         cloud.send(&floating_ip_updated("f", 1, "192.0.2.1", false)).await?;
+        assert_eq!(cloud.records().await?, ["192-0-2-1 192.0.2.1", "192-0-2-2 192.0.2.2"]);
+        Ok(())
+    });
+}
+
+#[test]
+fn batch_ends_at_its_deadline_and_keeps_what_it_has_done() {
+    run(async {
+        let (cloud, elsewhere) = (Cloud::start().await?, Cloud::start().await?);
+        let mut states = Vec::new();
+        for event in
+            [floating_ip_updated("f", 2, "192.0.2.1", true), floating_ip_updated("g", 2, "192.0.2.2", true)]
+        {
+            let effects = elsewhere.world.inject(&event).await?.effects;
+            states.extend(effects.into_iter().map(|effect| effect.state));
+        }
+        let apply =
+            ApplyResources { zone_id: cloud.zone.parse()?, states, tombstone_ttl: 60, dry_run: false };
+        // A transport would not deliver an expired message, so the test calls the handler itself.
+        let (world, policy) = (&cloud.world, PolicyInForce::new(Policy::defaults().unwrap()));
+        let dependencies =
+            CentralDependencies::new(world.store().clone(), world.clock(), policy.into(), world.service());
+        let central = CentralService::from_settings(&Settings::default(), dependencies);
+
+        let fault = central.handle(&Cx::system(Duration::ZERO), apply.clone()).await.unwrap_err();
+        assert_eq!(fault.code, FaultCode::Timeout);
+        assert_eq!(cloud.records().await?, ["192-0-2-1 192.0.2.1"]);
+        central.handle(&Cx::system(Duration::from_secs(30)), apply).await?;
         assert_eq!(cloud.records().await?, ["192-0-2-1 192.0.2.1", "192-0-2-2 192.0.2.2"]);
         Ok(())
     });

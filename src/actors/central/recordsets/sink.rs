@@ -3,6 +3,8 @@
 //! Invariants:
 //! - The zone's lock serializes all events of a resource, and its last event is stored with its records.
 //! - Only managed recordsets are changed. A conflict skips one recordset, and the resource's other records are written.
+//! - A batch ends with the event during which its deadline passes. The events until then are committed, so that the
+//!   sink's next attempt gets further.
 //! - Quotas do not apply: the operator chose the zone, and no client would see the refusal.
 
 use std::time::Duration;
@@ -54,12 +56,15 @@ impl Handle<ApplyResources> for CentralService {
             })
         });
         let applied = match done.await {
-            Ok(applied) => applied,
-            Err(Rollback::DryRun(applied)) => return Ok(applied),
+            Ok(applied) | Err(Rollback::DryRun(applied)) => applied,
             Err(Rollback::Failed(error)) => return Err(error.into()),
         };
-        if applied.outcomes.iter().any(|outcome| !outcome.added.is_empty() || !outcome.removed.is_empty()) {
+        let is_change = |outcome: &Outcome| !outcome.added.is_empty() || !outcome.removed.is_empty();
+        if !m.dry_run && applied.outcomes.iter().any(is_change) {
             self.nudge(cx, m.zone_id).await;
+        }
+        if applied.outcomes.len() < m.states.len() {
+            return Err(Fault::timeout());
         }
         Ok(applied)
     }
@@ -86,6 +91,9 @@ impl CentralService {
         let mut outcomes = Vec::with_capacity(m.states.len());
         for state in &m.states {
             outcomes.push(edit.apply(tx, state, expiry).await?);
+            if cx.is_expired() {
+                break;
+            }
         }
         Ok(Applied { zone_name: edit.writer.save(tx, now).await?.name, outcomes })
     }

@@ -13,7 +13,7 @@ rpcs! { Central;
 }
 
 /// Brings the records of resources to the given states, in order and in one transaction. Without states it only checks
-/// that the zone can be written.
+/// that the zone can be written. After a timeout, only the first states may have been applied.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApplyResources {
     /// The zone that holds the records.
