@@ -1,4 +1,4 @@
-//! A level-triggered reconciliation loop, which tolerates lost messages.
+//! The loop that runs all periodic work. It is level-triggered, so it tolerates lost messages.
 //!
 //! Each pass reads the full state from the database, so it takes no input, and a timer tick and a wake-up ("nudge") are
 //! equivalent. Queuing work per change would need durable queues to survive a crash.
@@ -60,6 +60,11 @@ impl Cadence {
         Self { every, jitter: 0.1, pause: Duration::from_millis(10), budget: Duration::from_secs(60) }
     }
 
+    /// Ticks at exactly the given interval, and sets no time limit. It is for a process's own checks.
+    pub(crate) const fn exact(every: Duration) -> Self {
+        Self { every, jitter: 0.0, pause: Duration::ZERO, budget: Duration::MAX }
+    }
+
     fn tick(&self) -> Duration {
         self.every + self.every.mul_f64(self.jitter.clamp(0.0, 1.0) * rng::random::<f64>())
     }
@@ -104,11 +109,7 @@ impl Reconciler {
         stop: &CancellationToken,
         runtime: &Handle,
     ) -> Self {
-        let nudge = Nudge::default();
-        let (progress, passes) = watch::channel(Passes::default());
-        let stop = stop.child_token();
-        let task = runtime.spawn_boxed(run(reconcile, cadence, nudge.clone(), progress, stop.clone()));
-        Self { name: R::NAME, nudge, passes, stop, task: Some(task) }
+        Periodic::of(reconcile, cadence).start(stop, runtime)
     }
 
     #[must_use]
@@ -154,90 +155,151 @@ impl Drop for Reconciler {
     }
 }
 
-/// [`Reconcile`] as a trait object, so that the loop is compiled once.
-trait DynReconcile: Send + Sync {
-    fn name(&self) -> &'static str;
-    fn pass<'a>(&'a self, cx: &'a Cx) -> BoxFuture<'a, Result<(), Fault>>;
-    fn has_more(&self) -> bool;
+/// When a pass that has succeeded wants the next one to start.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Next {
+    AtTick,
+    /// After the minimum pause, because work is left.
+    AtOnce,
+    After(Duration),
 }
 
-impl<R: Reconcile> DynReconcile for R {
-    fn name(&self) -> &'static str {
-        R::NAME
-    }
-
-    fn pass<'a>(&'a self, cx: &'a Cx) -> BoxFuture<'a, Result<(), Fault>> {
-        Box::pin(Reconcile::pass(self, cx))
-    }
-
-    fn has_more(&self) -> bool {
-        Reconcile::has_more(self)
+impl Next {
+    pub(crate) const fn at_once_if(has_more: bool) -> Self {
+        if has_more { Self::AtOnce } else { Self::AtTick }
     }
 }
 
-async fn run(
-    reconcile: Arc<dyn DynReconcile>,
+pub(crate) type Pass<'a> = BoxFuture<'a, Result<Next, Fault>>;
+
+/// A task's state and its function as a trait object, so that the loop is compiled once.
+trait Work: Send {
+    fn pass<'a>(&'a mut self, cx: &'a Cx) -> Pass<'a>;
+}
+
+impl<S: Send, F: for<'a> Fn(&'a mut S, &'a Cx) -> Pass<'a> + Send> Work for (S, F) {
+    fn pass<'a>(&'a mut self, cx: &'a Cx) -> Pass<'a> {
+        let (state, pass) = self;
+        pass(state, cx)
+    }
+}
+
+/// Periodic work that has not started.
+#[must_use]
+pub(crate) struct Periodic {
+    pub(crate) name: &'static str,
     cadence: Cadence,
-    nudge: Nudge,
-    progress: watch::Sender<Passes>,
-    stop: CancellationToken,
-) {
-    let mut complaint = Complaint::default();
-    while !stop.is_cancelled() {
-        progress.send_modify(|passes| passes.begun += 1);
-        let succeeded = pass(&*reconcile, cadence.budget, &mut complaint).await;
-        progress.send_modify(|passes| {
-            passes.ended += 1;
-            passes.failed += u64::from(!succeeded);
-        });
-        let waiting = async {
-            tokio::time::sleep(cadence.pause).await;
-            if succeeded && reconcile.has_more() {
-                return;
-            }
-            // A tick and a wake-up start the same pass.
-            drop(tokio::time::timeout(cadence.tick(), nudge.0.notified()).await);
-        };
-        tokio::select! {
-            biased;
-            () = waiting => {}
-            () = stop.cancelled() => return,
+    is_delayed: bool,
+    work: Box<dyn Work>,
+    /// Limits the rate at which failures are logged.
+    complaint: Complaint,
+}
+
+impl Periodic {
+    /// Every pass gets `state` as the previous one left it, even if that panicked.
+    pub(crate) fn new<S: Send + 'static>(
+        name: &'static str,
+        cadence: Cadence,
+        state: S,
+        pass: impl for<'a> Fn(&'a mut S, &'a Cx) -> Pass<'a> + Send + 'static,
+    ) -> Self {
+        Self {
+            name,
+            cadence,
+            is_delayed: false,
+            work: Box::new((state, pass)),
+            complaint: Complaint::default(),
         }
+    }
+
+    pub(crate) fn of<R: Reconcile>(reconcile: Arc<R>, cadence: Cadence) -> Self {
+        Self::new(R::NAME, cadence, reconcile, |reconcile, cx| {
+            Box::pin(async move {
+                reconcile.pass(cx).await?;
+                Ok(Next::at_once_if(reconcile.has_more()))
+            })
+        })
+    }
+
+    /// Makes the first pass wait for a tick.
+    pub(crate) fn delayed(self) -> Self {
+        Self { is_delayed: true, ..self }
+    }
+
+    /// Spawns the loop. Cancelling `stop` ends it after the current pass.
+    pub(crate) fn start(self, stop: &CancellationToken, runtime: &Handle) -> Reconciler {
+        let (name, nudge, stop) = (self.name, Nudge::default(), stop.child_token());
+        let (progress, passes) = watch::channel(Passes::default());
+        let task = runtime.spawn_boxed(self.run_until(stop.clone(), nudge.clone(), progress));
+        Reconciler { name, nudge, passes, stop, task: Some(task) }
+    }
+
+    /// Runs the loop until the future is dropped, which also ends the current pass.
+    pub(crate) async fn run(self) {
+        self.run_until(CancellationToken::new(), Nudge::default(), watch::Sender::default()).await;
+    }
+
+    async fn run_until(mut self, stop: CancellationToken, nudge: Nudge, progress: watch::Sender<Passes>) {
+        let cadence = self.cadence;
+        if self.is_delayed {
+            stop.run_until_cancelled(wait(Next::AtTick, cadence, &nudge)).await;
+        }
+        while !stop.is_cancelled() {
+            progress.send_modify(|passes| passes.begun += 1);
+            let next = self.pass().await;
+            progress.send_modify(|passes| {
+                passes.ended += 1;
+                passes.failed += u64::from(next.is_none());
+            });
+            stop.run_until_cancelled(wait(next.unwrap_or(Next::AtTick), cadence, &nudge)).await;
+        }
+    }
+
+    /// Runs one pass. Returns `None` if it fails, times out or panics.
+    async fn pass(&mut self) -> Option<Next> {
+        let Self { name, cadence, work, complaint, .. } = self;
+        let cx = Cx::system(cadence.budget);
+        let span = tracing::info_span!("reconcile", of = *name, request_id = %cx.request);
+        async {
+            let begun = Instant::now();
+            let contained = AssertUnwindSafe(async { work.pass(&cx).await }).catch_unwind();
+            match tokio::time::timeout(cadence.budget, contained).await {
+                Ok(Ok(Ok(next))) => {
+                    tracing::debug!(took_us = begun.elapsed().as_micros(), "reconcile pass finished");
+                    if let Some(lasted) = complaint.settled() {
+                        tracing::info!(after = ?lasted, "reconcile pass recovered");
+                    }
+                    return Some(next);
+                }
+                Ok(Ok(Err(fault))) => match complaint.about(&fault.to_string()) {
+                    // The callee may still be starting, or this process may still be connecting to the broker.
+                    Some(Duration::ZERO)
+                        if fault.code == FaultCode::Unreachable || fault.kind == Fault::BROKER_AWAY =>
+                    {
+                        tracing::info!(%fault, "reconcile pass failed");
+                    }
+                    Some(since) => tracing::warn!(%fault, ?since, "reconcile pass failed"),
+                    None => tracing::debug!(%fault, "reconcile pass failed"),
+                },
+                Ok(Err(_panic)) => tracing::error!(task = *name, "reconcile pass panicked"),
+                Err(_elapsed) => tracing::error!("reconcile pass timed out"),
+            }
+            None
+        }
+        .instrument(span)
+        .await
     }
 }
 
-/// Runs one pass, catching panics, and returns whether it succeeded. `complaint` rate-limits failure logs.
-async fn pass(reconcile: &dyn DynReconcile, budget: Duration, complaint: &mut Complaint) -> bool {
-    let cx = Cx::system(budget);
-    let span = tracing::info_span!("reconcile", of = reconcile.name(), request_id = %cx.request);
-    async {
-        let begun = Instant::now();
-        let contained = AssertUnwindSafe(async { reconcile.pass(&cx).await }).catch_unwind();
-        match tokio::time::timeout(budget, contained).await {
-            Ok(Ok(Ok(()))) => {
-                tracing::debug!(took_us = begun.elapsed().as_micros(), "reconcile pass finished");
-                if let Some(lasted) = complaint.settled() {
-                    tracing::info!(after = ?lasted, "reconcile pass recovered");
-                }
-                return true;
-            }
-            Ok(Ok(Err(fault))) => match complaint.about(&fault.to_string()) {
-                // The callee may still be starting, or this process may still be connecting to the broker.
-                Some(Duration::ZERO)
-                    if fault.code == FaultCode::Unreachable || fault.kind == Fault::BROKER_AWAY =>
-                {
-                    tracing::info!(%fault, "reconcile pass failed");
-                }
-                Some(since) => tracing::warn!(%fault, ?since, "reconcile pass failed"),
-                None => tracing::debug!(%fault, "reconcile pass failed"),
-            },
-            Ok(Err(_panic)) => tracing::error!("reconcile pass panicked"),
-            Err(_elapsed) => tracing::error!("reconcile pass timed out"),
-        }
-        false
-    }
-    .instrument(span)
-    .await
+/// Waits until the next pass is due, or a wake-up asks for it.
+async fn wait(next: Next, cadence: Cadence, nudge: &Nudge) {
+    tokio::time::sleep(cadence.pause).await;
+    let delay = match next {
+        Next::AtTick => cadence.tick(),
+        Next::AtOnce => return,
+        Next::After(delay) => delay,
+    };
+    drop(tokio::time::timeout(delay, nudge.0.notified()).await);
 }
 
 #[cfg(test)]
@@ -341,6 +403,32 @@ mod tests {
         let (reconciler, _stop) = start(&counting, EXACT);
         let passes = ended(&reconciler, 4).await;
         assert_eq!((passes.ended, passes.failed), (4, 3), "the fourth pass times out at the gate");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn panic_is_logged_and_the_next_pass_has_the_same_state() {
+        let log = tempfile::NamedTempFile::new().unwrap();
+        let _logging = tracing::subscriber::set_default(
+            tracing_subscriber::fmt().with_ansi(false).with_writer(log.reopen().unwrap()).finish(),
+        );
+        let (begun, start) = (Arc::new(Mutex::new(Vec::new())), Instant::now());
+        let state = (0, Arc::clone(&begun));
+        let task = Periodic::new("fragile", Cadence::exact(EXACT.every), state, move |(count, begun), _| {
+            Box::pin(async move {
+                *count += 1;
+                begun.lock().push(start.elapsed().as_secs());
+                match *count {
+                    1 => panic!("a defect"),
+                    2 => Ok(Next::After(Duration::from_secs(5))),
+                    3 => Ok(Next::AtOnce),
+                    _ => Ok(Next::AtTick),
+                }
+            })
+        });
+        tokio::time::timeout(Duration::from_secs(200), task.delayed().run()).await.unwrap_err();
+        assert_eq!(*begun.lock(), [60, 120, 125, 125, 185]);
+        let log = std::fs::read_to_string(log.path()).unwrap();
+        assert!(log.contains("ERROR") && log.contains("reconcile pass panicked task=\"fragile\""), "{log}");
     }
 
     #[tokio::test(start_paused = true)]

@@ -15,7 +15,6 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use coordinator::{Coordinator, Group, GroupName, Member};
@@ -28,8 +27,9 @@ use self::api::RunTask;
 pub use self::notifier::{AmqpPublisher, LogPublisher, NotificationPublisher, OutboxSettings};
 pub(crate) use self::ownership::GROUP as PRODUCERS;
 use self::ownership::Ownership;
+use self::tasks::Task;
 use crate::actors::central::api::Central;
-use crate::actors::reconcile::{Cadence, Nudge, Reconcile, Reconciler};
+use crate::actors::reconcile::{Cadence, Nudge, Pass, Periodic, Reconcile, Reconciler};
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
 #[doc(hidden)]
@@ -45,8 +45,6 @@ pub const SERVICES: Group = Group::plain(GroupName::literal("services"));
 const LIVENESS_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum interval between checks for the end of an `exists` notification period.
 const EXISTS_POLL_INTERVAL: Duration = Duration::from_secs(60);
-/// Timeout for one pass of a task.
-const PASS_BUDGET: Duration = Duration::from_secs(60);
 
 /// One producer instance, with a trigger for each of its tasks.
 #[derive(Debug)]
@@ -91,89 +89,9 @@ impl ProducerService {
         stop: &CancellationToken,
         runtime: &Runtime,
     ) -> Running {
-        let config = &task_config(settings);
         let ownership = Ownership::default();
-        let start = |name: &TaskName| -> Option<Reconciler> {
-            let ownership = ownership.clone();
-            let (central, worker) = (peers.central.clone(), peers.worker.clone());
-            Some(match name {
-                TaskName::Recovery => {
-                    let task = tasks::Recovery { ownership, worker, config: config.recovery };
-                    reconciler(task, config.recovery.interval, stop, runtime)
-                }
-                TaskName::ZonePurge => {
-                    let task = tasks::ZonePurge { ownership, central, config: config.zone_purge };
-                    reconciler(task, config.zone_purge.interval, stop, runtime)
-                }
-                TaskName::ServiceStatus => {
-                    let task =
-                        tasks::ServiceStatusCheck { ownership, central, config: config.service_status };
-                    reconciler(task, config.service_status.interval, stop, runtime)
-                }
-                TaskName::JournalTrim => {
-                    let task = tasks::JournalTrim {
-                        ownership,
-                        central,
-                        config: config.journal_trim,
-                        has_more: AtomicBool::default(),
-                    };
-                    reconciler(task, config.journal_trim.interval, stop, runtime)
-                }
-                TaskName::PeriodicExists => {
-                    peers.emission.as_ref()?;
-                    let (clock, config) = (peers.clock, config.periodic_exists);
-                    let emitted = Mutex::default();
-                    let task = tasks::PeriodicExists { ownership, central, clock, config, emitted };
-                    // Periods follow the wall clock, and one pass may not cover all zones, so poll more often.
-                    reconciler(task, config.interval.min(EXISTS_POLL_INTERVAL), stop, runtime)
-                }
-                TaskName::InboxTrim => {
-                    let task = tasks::InboxTrim { ownership, central, config: config.inbox_trim };
-                    reconciler(task, config.inbox_trim.interval, stop, runtime)
-                }
-                TaskName::ZoneTasks => {
-                    let task = jobs::ZoneTasks { ownership, central, config: config.zone_tasks };
-                    reconciler(task, config.zone_tasks.interval, stop, runtime)
-                }
-                TaskName::PoolWork => {
-                    let task = jobs::PoolWork { ownership, central };
-                    reconciler(task, config.pool_work.interval, stop, runtime)
-                }
-                TaskName::SecondaryRefresh => {
-                    let task = jobs::SecondaryRefresh { ownership, worker, config: config.secondary_refresh };
-                    reconciler(task, config.secondary_refresh.interval, stop, runtime)
-                }
-                TaskName::ServiceCleanup => {
-                    let task = tasks::ServiceCleanup { ownership, central, config: config.service_cleanup };
-                    reconciler(task, config.service_cleanup.interval, stop, runtime)
-                }
-            })
-        };
-        let mut tasks: Vec<_> = config.enabled_tasks.iter().filter_map(start).collect();
-        if config.enabled_tasks.contains(&TaskName::ServiceStatus) {
-            let (ownership, central) = (ownership.clone(), peers.central.clone());
-            let coordinator = Arc::clone(&coordinator);
-            let task = tasks::Liveness { ownership, central, coordinator, seen: Mutex::default() };
-            tasks.push(reconciler(task, LIVENESS_INTERVAL, stop, runtime));
-        }
-        // These have no names in `enabled_tasks`: a list written before they existed would switch them off.
-        if config.enabled_tasks.contains(&TaskName::Recovery) {
-            let aliases = aliases::Aliases::new(ownership.clone(), peers.worker.clone());
-            let task =
-                audit::Audit::new(ownership.clone(), peers.worker.clone(), peers.clock, settings.audit);
-            let tick = task.tick().max(config.recovery.interval);
-            tasks.push(reconciler(task, tick, stop, runtime));
-            let (ownership, worker) = (ownership.clone(), peers.worker.clone());
-            let task = jobs::Dnssec { ownership, worker, has_more: AtomicBool::default() };
-            tasks.push(reconciler(task, config.recovery.interval, stop, runtime));
-            tasks.push(reconciler(aliases, config.recovery.interval, stop, runtime));
-        }
-        if let Some(emission) = peers.emission.clone() {
-            let (ownership, central, interval) =
-                (ownership.clone(), peers.central.clone(), emission.interval);
-            let outbox = notifier::Outbox { ownership, central, emission };
-            tasks.push(reconciler(outbox, interval, stop, runtime));
-        }
+        let enabled = enabled_tasks(settings, &ownership, &coordinator, peers);
+        let tasks: Vec<_> = enabled.into_iter().map(|task| task.start(stop, runtime)).collect();
         let tell = tasks.iter().map(|task| task.nudge().clone()).collect();
         let membership =
             ownership.maintain_membership(coordinator, me, tell, peers.seat.clone(), stop.clone(), runtime);
@@ -194,6 +112,82 @@ impl ProducerService {
     }
 }
 
+fn enabled_tasks(
+    settings: &Settings,
+    ownership: &Ownership,
+    coordinator: &Arc<dyn Coordinator>,
+    peers: &Peers,
+) -> Vec<Periodic> {
+    let config = &task_config(settings);
+    let every = |name, interval, pass: for<'a> fn(&'a Task, &'a Cx) -> Pass<'a>| {
+        let (central, worker) = (peers.central.clone(), peers.worker.clone());
+        let task = Task { name, ownership: ownership.clone(), central, worker, config: config.clone() };
+        Periodic::new(name, Cadence::every(interval), task, move |task, cx| pass(task, cx))
+    };
+    let named = |task: &TaskName| -> Option<Periodic> {
+        let name = task.word();
+        Some(match task {
+            TaskName::Recovery => {
+                every(name, config.recovery.interval, |task, cx| Box::pin(tasks::recover(task, cx)))
+            }
+            TaskName::ZonePurge => {
+                every(name, config.zone_purge.interval, |task, cx| Box::pin(tasks::purge_zones(task, cx)))
+            }
+            TaskName::ServiceStatus => every(name, config.service_status.interval, |task, cx| {
+                Box::pin(tasks::mark_services_down(task, cx))
+            }),
+            TaskName::ServiceCleanup => every(name, config.service_cleanup.interval, |task, cx| {
+                Box::pin(tasks::remove_services(task, cx))
+            }),
+            TaskName::JournalTrim => {
+                every(name, config.journal_trim.interval, |task, cx| Box::pin(tasks::trim_journals(task, cx)))
+            }
+            TaskName::InboxTrim => {
+                every(name, config.inbox_trim.interval, |task, cx| Box::pin(tasks::trim_inbox(task, cx)))
+            }
+            TaskName::ZoneTasks => every(name, config.zone_tasks.interval, |task, cx| {
+                Box::pin(jobs::resume_zone_tasks(task, cx))
+            }),
+            TaskName::PoolWork => {
+                every(name, config.pool_work.interval, |task, cx| Box::pin(jobs::resume_pools(task, cx)))
+            }
+            TaskName::SecondaryRefresh => every(name, config.secondary_refresh.interval, |task, cx| {
+                Box::pin(jobs::refresh_secondaries(task, cx))
+            }),
+            TaskName::PeriodicExists => {
+                peers.emission.as_ref()?;
+                let (ownership, central) = (ownership.clone(), peers.central.clone());
+                let (clock, config) = (peers.clock, config.periodic_exists);
+                let task =
+                    tasks::PeriodicExists { ownership, central, clock, config, emitted: Mutex::default() };
+                // Periods follow the wall clock, and one pass may not cover all zones, so poll more often.
+                periodic(task, config.interval.min(EXISTS_POLL_INTERVAL))
+            }
+        })
+    };
+    let mut tasks: Vec<_> = config.enabled_tasks.iter().filter_map(named).collect();
+    if config.enabled_tasks.contains(&TaskName::ServiceStatus) {
+        let (ownership, central) = (ownership.clone(), peers.central.clone());
+        let coordinator = Arc::clone(coordinator);
+        let task = tasks::Liveness { ownership, central, coordinator, seen: Mutex::default() };
+        tasks.push(periodic(task, LIVENESS_INTERVAL));
+    }
+    // These have no names in `enabled_tasks`: a list written before they existed would switch them off.
+    if config.enabled_tasks.contains(&TaskName::Recovery) {
+        let interval = config.recovery.interval;
+        let audit = audit::Audit::new(ownership.clone(), peers.worker.clone(), peers.clock, settings.audit);
+        let tick = audit.tick().max(interval);
+        tasks.push(periodic(audit, tick));
+        tasks.push(every("dnssec", interval, |task, cx| Box::pin(jobs::check_dnssec(task, cx))));
+        tasks.push(periodic(aliases::Aliases::new(ownership.clone(), peers.worker.clone()), interval));
+    }
+    if let Some(emission) = peers.emission.clone() {
+        let (ownership, central, interval) = (ownership.clone(), peers.central.clone(), emission.interval);
+        tasks.push(periodic(notifier::Outbox { ownership, central, emission }, interval));
+    }
+    tasks
+}
+
 /// Returns the `[producer]` settings, with time for three heartbeats before an instance counts as DOWN.
 fn task_config(settings: &Settings) -> ProducerConfig {
     let (mut config, heartbeat) = (settings.producer.clone(), settings.heartbeat_interval);
@@ -204,14 +198,8 @@ fn task_config(settings: &Settings) -> ProducerConfig {
     config
 }
 
-fn reconciler<R: Reconcile>(
-    task: R,
-    every: Duration,
-    stop: &CancellationToken,
-    runtime: &Runtime,
-) -> Reconciler {
-    let cadence = Cadence { budget: PASS_BUDGET, ..Cadence::every(every) };
-    Reconciler::start(Arc::new(task), cadence, stop, runtime)
+fn periodic(task: impl Reconcile, interval: Duration) -> Periodic {
+    Periodic::of(Arc::new(task), Cadence::every(interval))
 }
 
 impl Handle<RunTask> for ProducerService {

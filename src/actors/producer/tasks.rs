@@ -1,11 +1,10 @@
-//! The producer's periodic tasks, each run by a reconciler.
+//! The producer's periodic tasks. Each is a function of a [`Task`], or a [`Reconcile`] if it has state of its own.
 //!
 //! Invariants: a task works only on owned shards and passes their fencing tokens to the service that writes. Tasks are
 //! idempotent, so a brief overlap of two producers only wastes work.
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use coordinator::{Coordinator, Epoch, GroupMember};
@@ -19,10 +18,10 @@ use crate::actors::central::api::inbox::ForgetOutcomes;
 use crate::actors::central::api::outbox::{EmitExists, OUTBOX_BUSY};
 use crate::actors::central::api::services::SweepServiceStatuses;
 use crate::actors::central::api::zones::{PurgeZones, TrimJournals};
-use crate::actors::reconcile::Reconcile;
+use crate::actors::reconcile::{Next, Reconcile};
 use crate::actors::worker::api::{RecoverShards, Worker};
 use crate::clock::Clock;
-use crate::config::{ExistsConfig, RecoveryConfig, TaskConfig};
+use crate::config::{ExistsConfig, ProducerConfig};
 use crate::domain::ids::ZoneId;
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
@@ -33,135 +32,96 @@ const LIVENESS_RECHECK_INTERVAL: Duration = Duration::from_secs(15);
 /// Time limit for one journal trim pass, which delays a handover of the shard.
 const MAX_TRIM_TIME: Duration = Duration::from_secs(10);
 
-/// Restarts publishing and propagation of lagging zones, which makes up for lost messages.
+/// What a task works with.
 #[derive(Debug)]
-pub(super) struct Recovery {
+pub(super) struct Task {
+    pub(super) name: &'static str,
     pub(super) ownership: Ownership,
+    pub(super) central: ServiceRef<Central>,
     pub(super) worker: ServiceRef<Worker>,
-    pub(super) config: RecoveryConfig,
+    pub(super) config: ProducerConfig,
 }
 
-impl Reconcile for Recovery {
-    const NAME: &'static str = "recovery";
-
-    async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let work = self.ownership.begin().await;
-        let leases = work.leases().to_vec();
-        if leases.is_empty() {
-            return Ok(());
-        }
-        let message = RecoverShards { leases, limit: self.config.batch_size, tick: work.tick(Self::NAME) };
-        let found = self.worker.call(cx, message).await?;
-        if found.zones > 0 {
-            tracing::info!(zones = found.zones, "recovery resumed lagging zones");
-        }
-        Ok(())
+/// Restarts publishing and propagation of lagging zones, which makes up for lost messages.
+pub(super) async fn recover(task: &Task, cx: &Cx) -> Result<Next, Fault> {
+    let work = task.ownership.begin().await;
+    let leases = work.leases().to_vec();
+    if leases.is_empty() {
+        return Ok(Next::AtTick);
     }
+    let message =
+        RecoverShards { leases, limit: task.config.recovery.batch_size, tick: work.tick(task.name) };
+    let found = task.worker.call(cx, message).await?;
+    if found.zones > 0 {
+        tracing::info!(zones = found.zones, "recovery resumed lagging zones");
+    }
+    Ok(Next::AtTick)
 }
 
 /// Purges the rows of deleted zones after the retention time.
-#[derive(Debug)]
-pub(super) struct ZonePurge {
-    pub(super) ownership: Ownership,
-    pub(super) central: ServiceRef<Central>,
-    pub(super) config: TaskConfig,
-}
-
-impl Reconcile for ZonePurge {
-    const NAME: &'static str = "zone_purge";
-
-    async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let work = self.ownership.begin().await;
-        let limit = self.config.batch_size;
-        loop {
-            let leases = work.leases().to_vec();
-            if leases.is_empty() {
-                return Ok(());
-            }
-            let (older_than, tick) = (self.config.time_threshold.as_secs(), work.tick(Self::NAME));
-            let message = PurgeZones { leases, older_than, limit, tick };
-            let purged = self.central.call(cx, message).await?;
-            tracing::debug!(purged, "purged deleted zones");
-            if purged < u64::from(limit) || cx.is_expired() {
-                return Ok(());
-            }
+pub(super) async fn purge_zones(task: &Task, cx: &Cx) -> Result<Next, Fault> {
+    let work = task.ownership.begin().await;
+    let config = task.config.zone_purge;
+    let (older_than, limit) = (config.time_threshold.as_secs(), config.batch_size);
+    while !work.leases().is_empty() {
+        let message =
+            PurgeZones { leases: work.leases().to_vec(), older_than, limit, tick: work.tick(task.name) };
+        let purged = task.central.call(cx, message).await?;
+        tracing::debug!(purged, "purged deleted zones");
+        if purged < u64::from(limit) || cx.is_expired() {
+            break;
         }
     }
+    Ok(Next::AtTick)
 }
 
 /// Marks services without a recent heartbeat as DOWN.
-#[derive(Debug)]
-pub(super) struct ServiceStatusCheck {
-    pub(super) ownership: Ownership,
-    pub(super) central: ServiceRef<Central>,
-    pub(super) config: TaskConfig,
-}
-
-impl Reconcile for ServiceStatusCheck {
-    const NAME: &'static str = "service_status";
-
-    async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let work = self.ownership.begin().await;
-        let Some(token) = singleton_token(&work) else { return Ok(()) };
-        let down_after = Some(self.config.time_threshold.as_secs());
-        let tick = work.tick(Self::NAME);
-        let message = SweepServiceStatuses { down_after, remove_after: None, leased: None, token, tick };
-        self.central.call(cx, message).await.map(drop)
-    }
+pub(super) async fn mark_services_down(task: &Task, cx: &Cx) -> Result<Next, Fault> {
+    let work = task.ownership.begin().await;
+    let Some(token) = singleton_token(&work) else { return Ok(Next::AtTick) };
+    let down_after = Some(task.config.service_status.time_threshold.as_secs());
+    let tick = work.tick(task.name);
+    let message = SweepServiceStatuses { down_after, remove_after: None, leased: None, token, tick };
+    task.central.call(cx, message).await?;
+    Ok(Next::AtTick)
 }
 
 /// Deletes the statuses of stopped and long-dead services.
-#[derive(Debug)]
-pub(super) struct ServiceCleanup {
-    pub(super) ownership: Ownership,
-    pub(super) central: ServiceRef<Central>,
-    pub(super) config: TaskConfig,
-}
-
-impl Reconcile for ServiceCleanup {
-    const NAME: &'static str = "service_cleanup";
-
-    async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let work = self.ownership.begin().await;
-        let Some(token) = singleton_token(&work) else { return Ok(()) };
-        let remove_after = Some(self.config.time_threshold.as_secs());
-        let tick = work.tick(Self::NAME);
-        let message = SweepServiceStatuses { down_after: None, remove_after, leased: None, token, tick };
-        self.central.call(cx, message).await.map(drop)
-    }
+pub(super) async fn remove_services(task: &Task, cx: &Cx) -> Result<Next, Fault> {
+    let work = task.ownership.begin().await;
+    let Some(token) = singleton_token(&work) else { return Ok(Next::AtTick) };
+    let remove_after = Some(task.config.service_cleanup.time_threshold.as_secs());
+    let tick = work.tick(task.name);
+    let message = SweepServiceStatuses { down_after: None, remove_after, leased: None, token, tick };
+    task.central.call(cx, message).await?;
+    Ok(Next::AtTick)
 }
 
 /// Deletes old journal entries.
-#[derive(Debug)]
-pub(super) struct JournalTrim {
-    pub(super) ownership: Ownership,
-    pub(super) central: ServiceRef<Central>,
-    pub(super) config: TaskConfig,
-    /// The last pass hit its time limit.
-    pub(super) has_more: AtomicBool,
-}
-
-impl Reconcile for JournalTrim {
-    const NAME: &'static str = "journal_trim";
-
-    async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let work = self.ownership.begin().await;
-        let Some(token) = singleton_token(&work) else { return Ok(()) };
-        let (older_than, limit) = (self.config.time_threshold.as_secs(), self.config.batch_size);
-        let started = Instant::now();
-        loop {
-            let message = TrimJournals { token, older_than, limit, tick: work.tick(Self::NAME) };
-            let is_done = self.central.call(cx, message).await? == 0;
-            if is_done || started.elapsed() > MAX_TRIM_TIME {
-                self.has_more.store(!is_done, Ordering::Relaxed);
-                return Ok(());
-            }
+pub(super) async fn trim_journals(task: &Task, cx: &Cx) -> Result<Next, Fault> {
+    let work = task.ownership.begin().await;
+    let Some(token) = singleton_token(&work) else { return Ok(Next::AtTick) };
+    let config = task.config.journal_trim;
+    let (older_than, limit) = (config.time_threshold.as_secs(), config.batch_size);
+    let started = Instant::now();
+    loop {
+        let message = TrimJournals { token, older_than, limit, tick: work.tick(task.name) };
+        let is_done = task.central.call(cx, message).await? == 0;
+        if is_done || started.elapsed() > MAX_TRIM_TIME {
+            return Ok(Next::at_once_if(!is_done));
         }
     }
+}
 
-    fn has_more(&self) -> bool {
-        self.has_more.load(Ordering::Relaxed)
-    }
+/// Deletes expired results of idempotent requests.
+pub(super) async fn trim_inbox(task: &Task, cx: &Cx) -> Result<Next, Fault> {
+    let work = task.ownership.begin().await;
+    let Some(token) = singleton_token(&work) else { return Ok(Next::AtTick) };
+    let config = task.config.inbox_trim;
+    let message =
+        ForgetOutcomes { token, older_than: config.time_threshold.as_secs(), limit: config.batch_size };
+    while task.central.call(cx, message.clone()).await? > 0 && !cx.is_expired() {}
+    Ok(Next::AtTick)
 }
 
 /// Marks services as DOWN within seconds of their lease ending.
@@ -197,27 +157,6 @@ impl Reconcile for Liveness {
         let message = SweepServiceStatuses { down_after: None, remove_after: None, leased, token, tick };
         self.central.call(cx, message).await?;
         *self.seen.lock() = Some((view.epoch, Instant::now()));
-        Ok(())
-    }
-}
-
-/// Deletes expired results of idempotent requests.
-#[derive(Debug)]
-pub(super) struct InboxTrim {
-    pub(super) ownership: Ownership,
-    pub(super) central: ServiceRef<Central>,
-    pub(super) config: TaskConfig,
-}
-
-impl Reconcile for InboxTrim {
-    const NAME: &'static str = "inbox_trim";
-
-    async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let work = self.ownership.begin().await;
-        let Some(token) = singleton_token(&work) else { return Ok(()) };
-        let older_than = self.config.time_threshold.as_secs();
-        let message = ForgetOutcomes { token, older_than, limit: self.config.batch_size };
-        while self.central.call(cx, message.clone()).await? > 0 && !cx.is_expired() {}
         Ok(())
     }
 }
