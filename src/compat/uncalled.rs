@@ -1,5 +1,7 @@
 //! Public functions that Ordain itself does not call.
 
+use tokio_util::sync::CancellationToken;
+
 use crate::dns::authority::unavailable::Missing;
 use crate::dns::tsig::Scope;
 use crate::dns::wire::QName;
@@ -9,6 +11,7 @@ use crate::domain::tenancy::quota::QuotaRules;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::generation::Generation;
+use crate::http::RevocationWatch;
 use crate::store::repo::admin::secrets::{SealReport, seal_readable};
 use crate::store::repo::publishing::{self, PublishContext};
 use crate::store::repo::recordsets::{
@@ -24,6 +27,13 @@ use crate::transport::{FaultCode, Refused};
 #[must_use]
 pub fn is_other_type(text: &str) -> bool {
     MNEMONICS.iter().any(|(_, name)| name.eq_ignore_ascii_case(text))
+}
+
+impl RevocationWatch {
+    /// Runs until `stop` is cancelled.
+    pub async fn run(self, stop: CancellationToken) {
+        stop.run_until_cancelled(self.into_task().run()).await;
+    }
 }
 
 impl Refused {

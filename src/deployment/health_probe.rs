@@ -4,26 +4,24 @@
 
 use std::time::Duration;
 
-use tokio_util::sync::CancellationToken;
-
+use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::health::Condition;
 use crate::store::Store;
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Probes the database until `stop` is cancelled.
-pub(super) async fn database(store: Store, condition: Condition, stop: CancellationToken) {
-    loop {
-        tokio::select! {
-            biased;
-            () = tokio::time::sleep(PROBE_INTERVAL) => {}
-            () = stop.cancelled() => return,
-        }
-        match tokio::time::timeout(PROBE_TIMEOUT, store.check()).await {
-            Ok(Ok(())) => condition.set_healthy(),
-            Ok(Err(error)) => condition.set_unhealthy(error.to_string()),
-            Err(_elapsed) => condition.set_unhealthy("the database health probe timed out"),
-        }
-    }
+pub(super) fn database(store: Store, condition: Condition) -> Periodic {
+    let cadence = Cadence::exact(PROBE_INTERVAL);
+    let task = Periodic::new("database watch", cadence, (store, condition), |(store, condition), _| {
+        Box::pin(async move {
+            match tokio::time::timeout(PROBE_TIMEOUT, store.check()).await {
+                Ok(Ok(())) => condition.set_healthy(),
+                Ok(Err(error)) => condition.set_unhealthy(error.to_string()),
+                Err(_elapsed) => condition.set_unhealthy("the database health probe timed out"),
+            }
+            Ok(Next::AtTick)
+        })
+    });
+    task.delayed()
 }

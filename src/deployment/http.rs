@@ -4,19 +4,29 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use tokio::net::TcpSocket;
-use tokio_util::sync::CancellationToken;
 
 use super::StartError;
 use super::services::Assembly;
 use crate::actors::lifecycle::Tier;
+use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::config::{AuthStrategy, Settings};
 use crate::dns::server::certificate::Certificate;
 use crate::health::Condition;
-use crate::http::{Api, ApiDependencies, ApiServer, Authentication, HealthCheck, HealthServer};
+use crate::http::{
+    Api, ApiDependencies, ApiServer, Authentication, HealthCheck, HealthServer, RevocationWatch,
+};
 use crate::remote::neutron::Neutron;
 use crate::remote::oidc::Provider;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Fault, TransportExt as _};
+
+impl RevocationWatch {
+    pub(crate) fn into_task(self) -> Periodic {
+        Periodic::new("revocations", Cadence::exact(self.period), self, |watch, _| {
+            Box::pin(async move { Ok(Next::After(watch.poll().await)) })
+        })
+    }
+}
 
 /// Fails if a health check address cannot be bound. Runs before anything is started that would need stopping.
 pub(super) fn check_addresses_free(listen: &[SocketAddr]) -> Result<(), StartError> {
@@ -94,9 +104,7 @@ impl Assembly {
             }
         };
         if let Some(watch) = auth.revocations(config, clock) {
-            let stop = CancellationToken::new();
-            let watching = self.runtime().spawn_boxed(watch.run(stop.clone()));
-            self.state.lock().lifecycle.task(Tier::Api, "revocations", stop, watching);
+            self.repeat(Tier::Api, watch.into_task());
         }
         Ok(auth)
     }

@@ -1,20 +1,21 @@
 //! Samples the response counters, and reports their last hour.
 
-use std::sync::Weak;
+use std::sync::Arc;
 
 use super::MdnsService;
 use super::api::queries::{GetQueryCounts, QueryCounts};
+use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::domain::service::query_history::{SAMPLE_INTERVAL, Sample};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 impl MdnsService {
-    /// Takes samples for as long as the service exists.
-    pub(crate) async fn sample_queries(service: Weak<Self>) {
-        loop {
-            tokio::time::sleep(SAMPLE_INTERVAL).await;
-            let Some(service) = service.upgrade() else { return };
+    pub(crate) fn sample_queries(self: &Arc<Self>) -> Periodic {
+        let cadence = Cadence::exact(SAMPLE_INTERVAL);
+        let task = Periodic::new("query samples", cadence, Arc::clone(self), |service, _| {
             service.history.lock().push(service.sample());
-        }
+            Box::pin(async { Ok(Next::AtTick) })
+        });
+        task.delayed()
     }
 
     fn sample(&self) -> Sample {

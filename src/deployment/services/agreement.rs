@@ -3,14 +3,14 @@
 //!
 //! Invariant: only a mismatch stops a service. DNS never waits for the broker or for central.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::Assembly;
 use crate::actors::central::{Membership, read_findings};
-use crate::actors::lifecycle::Tier;
+use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::deployment::StartError;
 use crate::deployment::comparison::{Comparison, own_user};
 use crate::deployment::original::{Search, shown_masters};
@@ -24,7 +24,6 @@ use crate::domain::service::{alarm, beacon};
 use crate::health::Condition;
 use crate::store::Store;
 use crate::store::repo::admin::deployment;
-use crate::sync::spawn::SpawnBoxed as _;
 
 /// How long a process that can work without the broker waits for it, or for an answer.
 const SHORT_WAIT: Duration = Duration::from_secs(2);
@@ -169,43 +168,20 @@ impl Assembly {
         store: &Store,
         central: Option<Membership>,
     ) {
-        let Agreement(Some(mut watch)) = agreement else { return };
-        // A weak reference, so that a dropped deployment stops.
-        let (assembly, store, interval) =
-            (Arc::downgrade(self), store.clone(), self.config.heartbeat_interval);
-        let own = central.as_ref().map_or_else(|| own_user(&self.config), |central| central.user.clone());
-        let clock = self.dependencies.clock;
-        let watch = async move {
-            let (mut delay, mut logged) = (RETRY_DELAY / 8, Vec::new());
-            loop {
-                let serving_for =
-                    central.as_ref().map(|central| central.started.elapsed()).unwrap_or_default();
-                let answers = watch.ask(&ProcessDatabase { serving_for, ..own.clone() }).await;
-                let Some(assembly) = assembly.upgrade() else { return };
-                watch.standing = watch.standing.while_running(&answers);
-                assembly.show(&watch.standing);
-                assembly.hold_instances(watch.standing.held).await;
-                drop(assembly);
-                if watch.standing.held != Held::Nothing {
-                    delay = delay.min(RETRY_DELAY);
-                } else if central.is_some()
-                    && let Ok(mut found) =
-                        store.read(|tx| Box::pin(read_findings(tx, clock.now(), interval))).await
-                {
-                    found.retain(|one| !alarm::CHECKS.contains(&one.check.as_str()));
-                    log_changes(&logged, &found);
-                    logged = found;
-                }
-                tokio::time::sleep(delay).await;
-                delay = interval.min(delay * 2);
-            }
+        let Agreement(Some(watch)) = agreement else { return };
+        let monitor = Monitor {
+            assembly: Arc::downgrade(self),
+            watch,
+            store: store.clone(),
+            own: central.as_ref().map_or_else(|| own_user(&self.config), |central| central.user.clone()),
+            central,
+            delay: RETRY_DELAY / 8,
+            logged: Vec::new(),
         };
-        let stop = self.draining.child_token();
-        let stopped = stop.clone();
-        let task = self.runtime().spawn_boxed(async move {
-            stopped.run_until_cancelled(watch).await;
-        });
-        self.state.lock().lifecycle.task(Tier::Hearts, "database comparison", stop, task);
+        let cadence = Cadence::exact(self.config.heartbeat_interval);
+        self.repeat_until_drain(Periodic::new("database comparison", cadence, monitor, |monitor, _| {
+            Box::pin(async move { Ok(monitor.compare().await) })
+        }));
     }
 
     /// Reports the standing in the health check. A process on the wrong database also stops answering DNS
@@ -228,6 +204,45 @@ impl Assembly {
             condition.set_healthy();
             condition.remove();
         }
+    }
+}
+
+/// The comparisons of a process whose services have started.
+struct Monitor {
+    /// A weak reference, so that a dropped deployment stops.
+    assembly: Weak<Assembly>,
+    watch: Watch,
+    store: Store,
+    own: ProcessDatabase,
+    central: Option<Membership>,
+    /// The pause after the next comparison. It doubles up to the heartbeat interval.
+    delay: Duration,
+    logged: Vec<Finding>,
+}
+
+impl Monitor {
+    async fn compare(&mut self) -> Next {
+        let Self { assembly, watch, store, own, central, delay, logged } = self;
+        let serving_for = central.as_ref().map(|central| central.started.elapsed()).unwrap_or_default();
+        let answers = watch.ask(&ProcessDatabase { serving_for, ..own.clone() }).await;
+        let Some(assembly) = assembly.upgrade() else { return Next::AtTick };
+        let (clock, interval) = (assembly.dependencies.clock, assembly.config.heartbeat_interval);
+        watch.standing = watch.standing.clone().while_running(&answers);
+        assembly.show(&watch.standing);
+        assembly.hold_instances(watch.standing.held).await;
+        drop(assembly);
+        if watch.standing.held != Held::Nothing {
+            *delay = RETRY_DELAY.min(*delay);
+        } else if central.is_some()
+            && let Ok(mut found) = store.read(|tx| Box::pin(read_findings(tx, clock.now(), interval))).await
+        {
+            found.retain(|one| !alarm::CHECKS.contains(&one.check.as_str()));
+            log_changes(logged, &found);
+            *logged = found;
+        }
+        let next = Next::After(*delay);
+        *delay = interval.min(*delay * 2);
+        next
     }
 }
 

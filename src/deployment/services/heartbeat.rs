@@ -24,7 +24,6 @@ use crate::domain::service::query_history::COUNTS_QUERIES;
 use crate::domain::service::setup::{CERTIFICATE, CLOCK, COORDINATOR, POLICY, POOL, PROBLEM, SOLO};
 use crate::domain::service::status::Health;
 use crate::domain::service::update_limits::{APPLIES_UPDATE_LIMITS, UpdateLimits};
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Cx, Endpoint, Service as _, TransportExt};
 
 const SHUTDOWN_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -163,29 +162,20 @@ impl Assembly {
         let name = MemberId::new(format!("{service}:{instance}"));
         let name = name.unwrap_or_else(|_| MemberId::literal("service"));
         let me = Member::new(name, self.config.node.host.clone()).with_ttl(self.config.coordinator.lease_ttl);
-        let stop = CancellationToken::new();
-        let (stopped, coordinator) = (stop.clone(), self.coordinator.clone());
-        let task = self.runtime().spawn_boxed(async move {
-            let hold = async {
-                loop {
-                    // The coordinator is opened during service start-up and may not exist yet.
-                    if let Some(coordinator) = coordinator.get()
-                        && let Ok(membership) = coordinator.join(&SERVICES, me.clone()).await
-                    {
-                        leased.store(true, Ordering::Relaxed);
-                        let lost = membership.lost().await;
-                        leased.store(false, Ordering::Relaxed);
-                        tracing::info!(service, %lost, "service lease lost; reacquiring");
-                    }
-                    tokio::time::sleep(LEASE_RETRY_DELAY).await;
+        let coordinator = self.coordinator.clone();
+        self.spawn_until(CancellationToken::new(), Tier::Hearts, "lease", async move {
+            loop {
+                // The coordinator is opened during service start-up and may not exist yet.
+                if let Some(coordinator) = coordinator.get()
+                    && let Ok(membership) = coordinator.join(&SERVICES, me.clone()).await
+                {
+                    leased.store(true, Ordering::Relaxed);
+                    let lost = membership.lost().await;
+                    leased.store(false, Ordering::Relaxed);
+                    tracing::info!(service, %lost, "service lease lost; reacquiring");
                 }
-            };
-            tokio::select! {
-                biased;
-                () = hold => {}
-                () = stopped.cancelled() => {}
+                tokio::time::sleep(LEASE_RETRY_DELAY).await;
             }
         });
-        self.state.lock().lifecycle.task(Tier::Hearts, "lease", stop, task);
     }
 }

@@ -3,23 +3,21 @@
 use std::sync::Arc;
 
 use tokio::time::Instant;
-use tokio_util::task::AbortOnDropHandle;
 
 use super::Assembly;
 use super::update_limits::UpdateLimitPoller;
 use crate::actors::lifecycle::Tier;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::mdns::{self, MdnsService};
-use crate::actors::reconcile::{Cadence, Reconciler};
+use crate::actors::reconcile::{Cadence, Next, Periodic, Reconciler};
 use crate::config::Settings;
 use crate::deployment::StartError;
 use crate::deployment::startup_retry::retry_with_backoff;
-use crate::dns::server::certificate::Certificate;
+use crate::dns::server::certificate::{Certificate, RELOAD_INTERVAL};
 use crate::dns::server::encrypted::{EncryptedAddresses, EncryptedServer};
 use crate::dns::server::{Limits, Responder, Server};
 use crate::health::Condition;
 use crate::store::Store;
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Fault, Service, TransportExt};
 
 /// A name server that answers queries, but is not mounted and does not follow changes yet.
@@ -69,9 +67,7 @@ impl Assembly {
         Listening { service, limit_poller }: Listening,
     ) -> Result<(), StartError> {
         let follower = Arc::clone(service.follower());
-        let sampler = MdnsService::sample_queries(Arc::downgrade(&service));
-        let sampling = AbortOnDropHandle::new(self.runtime().spawn_boxed(sampler));
-        self.on_shutdown(Tier::Mdns, "query samples", async move { drop(sampling) });
+        self.repeat(Tier::Mdns, service.sample_queries());
         self.mount(Tier::Mdns, Mdns::endpoint(), service, mdns::api::all_routes).await?;
         let cadence = Cadence::every(self.config.mdns.follow_interval);
         let following = Reconciler::start(follower, cadence, &self.draining, self.runtime());
@@ -91,9 +87,16 @@ impl Assembly {
         let listen = EncryptedAddresses { https: &tls.listen_https, quic: &tls.listen_quic };
         let server = EncryptedServer::bind(listen, &resolver, Arc::clone(responder), idle)?;
         let grace = self.config.node.graceful_shutdown_timeout;
-        let following = AbortOnDropHandle::new(self.runtime().spawn_boxed(certificate.follow()));
+        let (cadence, state) =
+            (Cadence::exact(RELOAD_INTERVAL), (certificate, Condition::alone("mdns certificate")));
+        let following = Periodic::new("mdns certificate", cadence, state, |(certificate, readable), _| {
+            Box::pin(async move {
+                certificate.follow(readable).await;
+                Ok(Next::AtTick)
+            })
+        });
+        self.repeat(Tier::Mdns, following.delayed());
         self.on_shutdown(Tier::Mdns, "encrypted dns listeners", async move {
-            drop(following);
             tokio::join!(server.close(), over_tls.drain(Instant::now() + grace));
         });
         Ok(())

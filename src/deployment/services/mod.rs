@@ -25,6 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{Coordinator, LockName, Replica};
+use futures::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{OnceCell, watch};
@@ -37,6 +38,7 @@ use super::{
     Dependencies, ServiceName, StartError, connect, health_probe, pools, singleton, telemetry, token_floor,
 };
 use crate::actors::lifecycle::{Ended, Lifecycle, Tier};
+use crate::actors::reconcile::Periodic;
 use crate::config::{CoordinatorKind, Settings};
 use crate::dns::server::Responder;
 use crate::dns::server::certificate::Certificate;
@@ -344,10 +346,7 @@ impl Assembly {
         self.state.lock().store = Some(store.clone());
         let observed = store.clone();
         self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
-        let stop = CancellationToken::new();
-        let probe =
-            self.runtime().spawn_boxed(health_probe::database(store.clone(), condition, stop.clone()));
-        self.state.lock().lifecycle.task(Tier::Ground, "database watch", stop, probe);
+        self.repeat(Tier::Ground, health_probe::database(store.clone(), condition));
         Ok(store)
     }
 
@@ -387,6 +386,28 @@ impl Assembly {
             Ok(coordinator)
         });
         opened.await.cloned()
+    }
+
+    /// Runs `task` until the shutdown reaches `tier`.
+    pub(super) fn repeat(&self, tier: Tier, task: Periodic) {
+        self.spawn_until(CancellationToken::new(), tier, task.name, task.run());
+    }
+
+    /// Runs `task` until the shutdown begins.
+    fn repeat_until_drain(&self, task: Periodic) {
+        self.spawn_until(self.draining.child_token(), Tier::Hearts, task.name, task.run());
+    }
+
+    /// Runs `work` until `stop` is cancelled, which the shutdown does when it reaches `tier`.
+    fn spawn_until(
+        &self,
+        stop: CancellationToken,
+        tier: Tier,
+        part: &'static str,
+        work: impl Future<Output = ()> + Send + 'static,
+    ) {
+        let task = self.runtime().spawn_boxed(stop.clone().run_until_cancelled_owned(work).map(drop));
+        self.state.lock().lifecycle.task(tier, part, stop, task);
     }
 
     /// Runs `work` when the shutdown reaches `tier`.

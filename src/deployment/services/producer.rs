@@ -12,7 +12,6 @@ use crate::actors::producer::{self, Peers, ProducerService};
 use crate::deployment::operator::{Operator, OperatorError};
 use crate::deployment::{StartError, notifications, token_floor};
 use crate::health::Condition;
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Service, TransportExt};
 
 impl Assembly {
@@ -64,12 +63,9 @@ impl Assembly {
     /// Raises the coordinator's fencing tokens above those the database has seen.
     fn raise_tokens(&self) {
         let Some(replica) = self.state.lock().replica.clone() else { return };
-        let (central, stop) = (self.transport.service_ref(), self.draining.child_token());
-        let raising = stop.clone();
-        let raising = self.runtime().spawn_boxed(async move {
-            let _ended =
-                raising.run_until_cancelled(token_floor::raise_above_database(&*replica, &central)).await;
+        let central = self.transport.service_ref();
+        self.spawn_until(self.draining.child_token(), Tier::Producer, "token floor", async move {
+            token_floor::raise_above_database(&*replica, &central).await;
         });
-        self.state.lock().lifecycle.task(Tier::Producer, "token floor", stop, raising);
     }
 }

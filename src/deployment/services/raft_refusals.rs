@@ -10,10 +10,9 @@ use coordinator::cluster::{Call, Link as _, LinkError, Peer, Request};
 use futures::future::join_all;
 
 use super::Assembly;
-use crate::actors::lifecycle::Tier;
+use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::config::CoordinatorKind;
 use crate::deployment::{StartError, cluster};
-use crate::sync::spawn::SpawnBoxed as _;
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -34,25 +33,22 @@ impl Assembly {
             (cluster::network(&self.config).await?, cluster::peers(&self.config.coordinator.raft));
         let (health, condition) = (self.health.clone(), self.health.condition("raft peers"));
         condition.remove();
-        let watch = async move {
-            loop {
-                tokio::time::sleep(PROBE_INTERVAL).await;
-                let probed = if health.is_missing("coordinator") { peers.as_slice() } else { &[] };
-                let refusals = join_all(probed.iter().map(|peer| refusal(&network, peer))).await;
-                let refusals: Vec<String> = refusals.into_iter().flatten().collect();
-                if refusals.is_empty() {
-                    condition.remove();
-                } else {
-                    condition.set_unhealthy(refusals.join("; "));
-                }
-            }
-        };
-        let stop = self.draining.child_token();
-        let stopped = stop.clone();
-        let task = self.runtime().spawn_boxed(async move {
-            let _stopped: Option<()> = stopped.run_until_cancelled(watch).await;
-        });
-        self.state.lock().lifecycle.task(Tier::Producer, "raft refusals", stop, task);
+        let (cadence, state) = (Cadence::exact(PROBE_INTERVAL), (network, peers, health, condition));
+        let task =
+            Periodic::new("raft refusals", cadence, state, |(network, peers, health, condition), _| {
+                Box::pin(async move {
+                    let probed = if health.is_missing("coordinator") { peers.as_slice() } else { &[] };
+                    let refusals = join_all(probed.iter().map(|peer| refusal(network, peer))).await;
+                    let refusals: Vec<String> = refusals.into_iter().flatten().collect();
+                    if refusals.is_empty() {
+                        condition.remove();
+                    } else {
+                        condition.set_unhealthy(refusals.join("; "));
+                    }
+                    Ok(Next::AtTick)
+                })
+            });
+        self.repeat_until_drain(task.delayed());
         Ok(())
     }
 }

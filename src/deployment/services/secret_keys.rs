@@ -8,12 +8,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::Assembly;
 use crate::actors::lifecycle::Tier;
+use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::deployment::StartError;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::health::Condition;
 use crate::store::Store;
 use crate::store::key_check::{self, Role};
-use crate::sync::spawn::SpawnBoxed as _;
 
 const WAIT_INTERVAL: Duration = Duration::from_secs(2);
 const WATCH_INTERVAL: Duration = Duration::from_secs(5);
@@ -30,33 +30,33 @@ impl Assembly {
         }
         condition.set_healthy();
         condition.remove();
-        let stop = CancellationToken::new();
-        let watching = stop.clone().run_until_cancelled_owned(watch(store.clone(), role, condition));
-        let task = self.runtime().spawn_boxed(async move {
-            watching.await;
+        let (store, task) = (store.clone(), watch(store.clone(), role, condition));
+        self.spawn_until(CancellationToken::new(), Tier::Ground, task.name, async move {
+            warn_of_lesser_problems(&store, role).await;
+            task.delayed().run().await;
         });
-        self.state.lock().lifecycle.task(Tier::Ground, "secrets keys watch", stop, task);
         Ok(())
     }
 }
 
 /// Database errors are left to the health probe.
-async fn watch(store: Store, role: Role, condition: Condition) {
-    warn_of_lesser_problems(&store, role).await;
-    let mut disagrees = false;
-    loop {
-        tokio::time::sleep(WATCH_INTERVAL).await;
-        let Ok(found) = key_check::recheck(&store, role).await else { continue };
-        match &found {
-            Some(disagreement) => condition.set_unhealthy(disagreement.to_string()),
-            None if disagrees => {
-                condition.set_healthy();
-                condition.remove();
+fn watch(store: Store, role: Role, condition: Condition) -> Periodic {
+    let (cadence, state) = (Cadence::exact(WATCH_INTERVAL), (store, condition, false));
+    Periodic::new("secrets keys watch", cadence, state, move |(store, condition, disagrees), _| {
+        Box::pin(async move {
+            let Ok(found) = key_check::recheck(store, role).await else { return Ok(Next::AtTick) };
+            match &found {
+                Some(disagreement) => condition.set_unhealthy(disagreement.to_string()),
+                None if *disagrees => {
+                    condition.set_healthy();
+                    condition.remove();
+                }
+                None => {}
             }
-            None => {}
-        }
-        disagrees = found.is_some();
-    }
+            *disagrees = found.is_some();
+            Ok(Next::AtTick)
+        })
+    })
 }
 
 /// Logs single unreadable secrets, or the keys that an mdns will need once there is a TSIG or update key.

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::actors::central::read_findings;
+use crate::actors::reconcile::Next;
 use crate::clock::Clock;
 use crate::domain::service::setup;
 use crate::domain::time::Timestamp;
@@ -95,6 +96,7 @@ pub(super) struct Gauges {
     store: Store,
     clock: Clock,
     latest: Arc<Mutex<Samples>>,
+    complaint: Complaint,
 }
 
 impl Gauges {
@@ -102,26 +104,23 @@ impl Gauges {
         let latest = Arc::<Mutex<Samples>>::default();
         let cached = Arc::clone(&latest);
         metrics.add_collector(move |samples| samples.extend(&cached.lock()));
-        Self { store, clock, latest }
+        Self { store, clock, latest, complaint: Complaint::default() }
     }
 
-    /// Reads the gauges until it is dropped. After a failure the previous values stay.
-    pub(super) async fn run(self, interval: Duration, heartbeat_interval: Duration) {
-        let mut complaint = Complaint::default();
-        loop {
-            let (started, now) = (Instant::now(), self.clock.now());
-            match self.store.read(|tx| Box::pin(read(tx, now, heartbeat_interval))).await {
-                Ok(samples) => {
-                    *self.latest.lock() = samples;
-                    complaint.settled();
-                }
-                Err(error) if complaint.about(&error.to_string()).is_some() => {
-                    tracing::info!(%error, "failed to read the gauges from the database");
-                }
-                Err(_) => {}
+    /// Reads the gauges. After a failure the previous values stay.
+    pub(super) async fn update(&mut self, interval: Duration, heartbeat_interval: Duration) -> Next {
+        let (started, now) = (Instant::now(), self.clock.now());
+        match self.store.read(|tx| Box::pin(read(tx, now, heartbeat_interval))).await {
+            Ok(samples) => {
+                *self.latest.lock() = samples;
+                self.complaint.settled();
             }
-            tokio::time::sleep(pause(interval, started.elapsed())).await;
+            Err(error) if self.complaint.about(&error.to_string()).is_some() => {
+                tracing::info!(%error, "failed to read the gauges from the database");
+            }
+            Err(_) => {}
         }
+        Next::After(pause(interval, started.elapsed()))
     }
 }
 

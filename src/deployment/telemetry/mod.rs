@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 use super::StartError;
 use super::services::Assembly;
 use crate::actors::lifecycle::Tier;
+use crate::actors::reconcile::{Cadence, Periodic};
 use crate::clock::Clock;
 use crate::config::Settings;
 use crate::health::Health;
@@ -62,13 +63,13 @@ impl Assembly {
         if self.telemetry.metrics.is_enabled() {
             let gauges =
                 database::Gauges::new(store.clone(), self.dependencies.clock, &self.telemetry.metrics);
-            let stop = CancellationToken::new();
-            let (stopped, interval) = (stop.clone(), self.config.metrics.database_interval);
-            let run = gauges.run(interval, self.config.heartbeat_interval);
-            let task = self.runtime().spawn_boxed(async move {
-                stopped.run_until_cancelled(run).await;
-            });
-            self.state.lock().lifecycle.task(Tier::Ground, "database gauges", stop, task);
+            let (interval, heartbeat) =
+                (self.config.metrics.database_interval, self.config.heartbeat_interval);
+            let task =
+                Periodic::new("database gauges", Cadence::exact(interval), gauges, move |gauges, _| {
+                    Box::pin(async move { Ok(gauges.update(interval, heartbeat).await) })
+                });
+            self.repeat(Tier::Ground, task);
         }
     }
 }

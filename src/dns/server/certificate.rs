@@ -16,7 +16,7 @@ use rustls::sign::CertifiedKey;
 use crate::health::Condition;
 use crate::tls;
 
-const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
+pub(crate) const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(crate) struct Certificate {
@@ -44,27 +44,19 @@ impl Certificate {
         read(self.prefix, &self.cert_file, &self.key_file).map(|new| self.current.store(Arc::new(new)))
     }
 
-    /// Picks up changes of the files. Never returns.
-    pub(crate) async fn follow(self: Arc<Self>) {
-        let readable = Condition::alone("mdns certificate");
-        loop {
-            tokio::time::sleep(RELOAD_INTERVAL).await;
-            let this = Arc::clone(&self);
-            match tokio::task::spawn_blocking(move || read(this.prefix, &this.cert_file, &this.key_file))
-                .await
-            {
-                Ok(Ok(new)) => {
-                    readable.set_healthy();
-                    if new.cert != self.current.load().cert {
-                        tracing::info!(file = %self.cert_file.display(), "loaded a new certificate");
-                        self.current.store(Arc::new(new));
-                    }
+    /// Picks up a change of the files, and tells `readable` whether they can be used.
+    pub(crate) async fn follow(self: &Arc<Self>, readable: &Condition) {
+        let this = Arc::clone(self);
+        match tokio::task::spawn_blocking(move || read(this.prefix, &this.cert_file, &this.key_file)).await {
+            Ok(Ok(new)) => {
+                readable.set_healthy();
+                if new.cert != self.current.load().cert {
+                    tracing::info!(file = %self.cert_file.display(), "loaded a new certificate");
+                    self.current.store(Arc::new(new));
                 }
-                Ok(Err(error)) => {
-                    readable.set_unhealthy(format!("keeping the previous certificate: {error}"));
-                }
-                Err(_shutting_down) => {}
             }
+            Ok(Err(error)) => readable.set_unhealthy(format!("keeping the previous certificate: {error}")),
+            Err(_shutting_down) => {}
         }
     }
 }

@@ -6,11 +6,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{MissedTickBehavior, interval};
-use tokio_util::sync::CancellationToken;
+use tokio::time::Instant;
 
 use super::cache::TokenCache;
 use crate::clock::Clock;
+use crate::domain::time::Timestamp;
 use crate::remote::keystone::{Keystone, KeystoneError};
 
 /// Overlap between polls, to cover clock skew with Keystone and delayed events.
@@ -24,58 +24,43 @@ const NOT_FOUND_BACKOFF: u32 = 6;
 pub struct RevocationWatch {
     keystone: Arc<Keystone>,
     cache: TokenCache,
-    period: Duration,
+    pub(crate) period: Duration,
     clock: Clock,
+    /// The start of the last successful poll.
+    since: Timestamp,
+    /// A failure has been logged since then.
+    has_logged: bool,
 }
 
 impl RevocationWatch {
-    pub(super) const fn new(
-        keystone: Arc<Keystone>,
-        cache: TokenCache,
-        period: Duration,
-        clock: Clock,
-    ) -> Self {
-        Self { keystone, cache, period, clock }
+    pub(super) fn new(keystone: Arc<Keystone>, cache: TokenCache, period: Duration, clock: Clock) -> Self {
+        Self { keystone, cache, period, clock, since: clock.now(), has_logged: false }
     }
 
-    /// Runs until `stop` is cancelled.
-    pub async fn run(self, stop: CancellationToken) {
-        let mut ticker = interval(self.period);
-        ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut since = self.clock.now();
-        let mut logged = false;
-        loop {
-            tokio::select! {
-                () = stop.cancelled() => return,
-                _ = ticker.tick() => {}
+    /// Polls once, and returns the time until the next poll.
+    pub(crate) async fn poll(&mut self) -> Duration {
+        let (started, now) = (Instant::now(), self.clock.now());
+        match self.keystone.revoked_since(self.since.minus(OVERLAP)).await {
+            Ok(revocations) => {
+                self.cache.evict_revoked(&revocations);
+                (self.since, self.has_logged) = (now, false);
             }
-            let now = self.clock.now();
-            let poll = self.keystone.revoked_since(since.minus(OVERLAP));
-            let answer = tokio::select! {
-                () = stop.cancelled() => return,
-                answer = poll => answer,
-            };
-            match answer {
-                Ok(revocations) => {
-                    self.cache.evict_revoked(&revocations);
-                    (since, logged) = (now, false);
+            Err(KeystoneError::Unexpected { status: 404, .. }) => {
+                if !self.has_logged {
+                    tracing::info!(
+                        "keystone has no revocation events endpoint; tokens are revalidated after cache_ttl"
+                    );
                 }
-                Err(KeystoneError::Unexpected { status: 404, .. }) => {
-                    if !logged {
-                        tracing::info!(
-                            "keystone has no revocation events endpoint; tokens are revalidated after cache_ttl"
-                        );
-                    }
-                    logged = true;
-                    // Keep polling, less often: the 404 may have come from a proxy.
-                    ticker.reset_after(self.period * NOT_FOUND_BACKOFF);
-                }
-                Err(error) if !logged => {
-                    tracing::warn!(%error, "failed to poll keystone for revocations");
-                    logged = true;
-                }
-                Err(_) => {}
+                self.has_logged = true;
+                // Keep polling, less often: the 404 may have come from a proxy.
+                return self.period * NOT_FOUND_BACKOFF;
             }
+            Err(error) if !self.has_logged => {
+                tracing::warn!(%error, "failed to poll keystone for revocations");
+                self.has_logged = true;
+            }
+            Err(_) => {}
         }
+        self.period.saturating_sub(started.elapsed())
     }
 }

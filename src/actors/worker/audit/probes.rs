@@ -11,6 +11,7 @@ use std::time::Duration;
 use futures::stream::{self, StreamExt as _};
 
 use crate::actors::central::api::alarms::{FindServerProbes, ReportServer, ServerProbe};
+use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::actors::worker::WorkerService;
 use crate::actors::worker::propagate::context::PropagationContext;
 use crate::dns::client::PollAnswer;
@@ -29,27 +30,26 @@ impl WorkerService {
     /// Probes the name servers until this worker stops.
     pub(crate) fn probe_servers(&self, heartbeat_interval: Duration) {
         let interval = heartbeat_interval.saturating_mul(HEARTBEATS_PER_PROBE).max(MIN_INTERVAL);
-        let (ctx, stop) = (Arc::clone(&self.core.ctx), self.core.ctx.stop.clone());
-        self.core.ctx.tasks.spawn_boxed(async move {
-            stop.run_until_cancelled(run(ctx, interval)).await;
-        });
+        let ctx = &self.core.ctx;
+        let task =
+            Periodic::new("server probes", Cadence::exact(interval), Arc::clone(ctx), move |ctx, _| {
+                Box::pin(async move { Ok(probe_all(ctx, interval).await) })
+            });
+        ctx.tasks.spawn_boxed(ctx.stop.clone().run_until_cancelled_owned(task.delayed().run()));
     }
 }
 
-async fn run(ctx: Arc<PropagationContext>, interval: Duration) {
-    loop {
-        tokio::time::sleep(interval).await;
-        match ctx.central.call(FindServerProbes).await {
-            Ok(Open(found)) => {
-                let probes: Vec<_> =
-                    found.into_iter().map(|one| probe(Arc::clone(&ctx), one, interval)).collect();
-                stream::iter(probes).buffer_unordered(MAX_CONCURRENT_SERVERS).collect::<Vec<()>>().await;
-            }
-            // This is only logged for debugging: the health check already reports an unreachable central, and a central
-            // of an earlier release lacks the message.
-            Err(fault) => tracing::debug!(%fault, "failed to list the name servers to probe"),
+async fn probe_all(ctx: &Arc<PropagationContext>, interval: Duration) -> Next {
+    match ctx.central.call(FindServerProbes).await {
+        Ok(Open(found)) => {
+            let probes: Vec<_> = found.into_iter().map(|one| probe(Arc::clone(ctx), one, interval)).collect();
+            stream::iter(probes).buffer_unordered(MAX_CONCURRENT_SERVERS).collect::<Vec<()>>().await;
         }
+        // This is only logged for debugging: the health check already reports an unreachable central, and a central of
+        // an earlier release lacks the message.
+        Err(fault) => tracing::debug!(%fault, "failed to list the name servers to probe"),
     }
+    Next::AtTick
 }
 
 /// Reports nothing if the answers prove nothing: a server need not have a zone that is not ACTIVE.
