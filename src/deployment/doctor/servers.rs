@@ -99,9 +99,13 @@ pub(super) async fn name_server(process: &Process<'_>, survey: &PoolSurvey, serv
             return Report::problem(NAME_SERVER, format!("{place}: {problem}"), fix);
         }
     };
-    let expected: Vec<_> = survey.samples.iter().filter(|sample| !sample.is_pending).collect();
+    let mut samples: Vec<_> = survey.samples.iter().filter(|sample| !sample.is_pending).map(Some).collect();
+    if samples.is_empty() {
+        // One query without a zone still shows whether the server answers.
+        samples.push(None);
+    }
     let mut report = Report::passed(NAME_SERVER, format!("{place} answers; there is no zone to ask it for"));
-    for sample in expected.iter().copied().map(Some).chain(expected.is_empty().then_some(None)) {
+    for sample in samples {
         report = match (client.ask(at, sample, tcp, |_| true).await, sample) {
             (PollAnswer::NoAnswer(error), _) => {
                 if transfers::is_stopped_mdns(process, at, &error).await {

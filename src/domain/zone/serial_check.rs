@@ -40,7 +40,7 @@ pub(crate) struct SerialCheck {
     pub(crate) is_due: bool,
     /// A name server has DNSSEC keys that the database lacks; see [`crate::domain::dnssec::newer_copy`].
     pub(crate) is_held: bool,
-    /// The serials that the rounds skip in which they were not asked; see [`serials_to_skip`].
+    /// How many serials to skip: the sum of [`serials_to_skip`] over the rounds since the name servers were last asked.
     pub(crate) gap: u32,
     /// The next serial must be newer than this one.
     pub(crate) floor: Option<Serial>,
