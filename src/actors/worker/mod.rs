@@ -18,6 +18,7 @@ mod propagate;
 mod publish;
 mod recover;
 mod reports;
+mod restore_reports;
 mod secondary;
 mod task_registry;
 mod zone_task;

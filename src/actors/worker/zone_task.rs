@@ -28,10 +28,11 @@ use super::propagate::push::PushAction;
 use super::publish::announce::announce;
 use super::publish::evaluate::{CLAIM_MARGIN, Evaluation, evaluate_zone};
 use super::publish::queue::{EvaluationResult, enqueue};
+use super::restore_reports::RestoreReports;
 use super::task_registry::TaskGuard;
 use crate::actors::central::api::propagation::ReportProblems;
 use crate::actors::central::api::status::ReportZone;
-use crate::actors::central::api::work::{ClaimedZone, PoolVersion};
+use crate::actors::central::api::work::ClaimedZone;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{InstanceId, NameserverId};
@@ -76,17 +77,9 @@ pub(super) struct ZoneTask {
     problem_check: Option<(Generation, Instant)>,
     /// The name and the published serial of the zone in flight, unless it is being deleted.
     published: Option<(Name, Serial)>,
-    /// The zone has unpublished changes or is in ERROR, so central may be holding it back until it learns which
-    /// versions all servers have.
-    owes_survey: bool,
-    /// The version of the pool for which this task has last reported all servers' versions. A restore changes the
-    /// pool's version, so the task then reports them again.
-    surveyed: Option<PoolVersion>,
+    restore_reports: RestoreReports,
     /// The problems that this task reported last.
     problems: Vec<Problem>,
-    /// The claimed zone has unpublished changes. Central may hold them back until it has the servers' answers, so those
-    /// are reported even if the problems have not changed.
-    owes_answers: bool,
     /// The spans of traced changes that are published and wait for a propagation.
     spans: Vec<Span>,
 }
@@ -125,10 +118,8 @@ impl ZoneTask {
             since: None,
             problem_check: None,
             published: None,
-            owes_survey: false,
-            surveyed: None,
+            restore_reports: RestoreReports::default(),
             problems: Vec::new(),
-            owes_answers: false,
             spans: Vec::new(),
         }
     }
@@ -342,8 +333,7 @@ impl ZoneTask {
             return self.hand_over_spans(generation);
         }
         let version = (generation, zone.serial);
-        self.owes_answers = zone.progress.is_unpublished();
-        self.owes_survey = self.owes_answers || zone.progress.status == Status::Error;
+        self.restore_reports.note_claim(zone.progress);
         let soa = zone.soa.as_ref().and_then(|text| soa_record(&zone.name, text));
         match &mut self.propagation {
             Some((_, propagation))
@@ -448,7 +438,7 @@ impl ZoneTask {
             return true;
         };
         let (ctx, zone_id, answers) = (&self.core.ctx, self.guard.zone(), propagation.answers());
-        let surveys = self.owes_survey && self.surveyed != Some(bound_pool.version());
+        let surveys = self.restore_reports.is_survey_due(bound_pool.version());
         let copies = if surveys {
             ctx.survey_copies(&bound_pool.pool, name, *serial, &answers).await
         } else {
@@ -456,7 +446,7 @@ impl ZoneTask {
         };
         let reported = ctx.report_newer_copies(vec![(zone_id, copies)]).await;
         if surveys && reported.is_ok() {
-            self.surveyed = Some(bound_pool.version());
+            self.restore_reports.note_survey_sent(bound_pool.version());
         }
         reported
             .inspect_err(|fault| tracing::warn!(%zone_id, %fault, "failed to report a newer copy to central"))
@@ -467,7 +457,7 @@ impl ZoneTask {
     async fn report_problems(&mut self, generation: Generation, lagging: bool) {
         let Some((_, propagation)) = &self.propagation else { return };
         let (zone_id, problems) = (self.guard.zone(), propagation.problems(lagging));
-        if problems == self.problems && !(lagging && self.owes_answers) {
+        if problems == self.problems && !(lagging && self.restore_reports.are_answers_due()) {
             return;
         }
         let message =
@@ -475,7 +465,7 @@ impl ZoneTask {
         match self.core.central.call(&Cx::system(PROBLEM_INTERVAL), message).await {
             Ok(()) => {
                 self.problems = problems;
-                self.owes_answers = false;
+                self.restore_reports.note_answers_sent();
             }
             Err(fault) => {
                 tracing::debug!(%zone_id, %fault, "failed to report propagation problems to central");
