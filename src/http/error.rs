@@ -265,7 +265,7 @@ impl Serialize for Violations<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut list = serializer.serialize_seq(Some(self.0.len()))?;
         for violation in self.0 {
-            list.serialize_element(&Finding {
+            list.serialize_element(&ViolationView {
                 path: Path(&violation.path),
                 message: &violation.message,
                 validator: &violation.validator,
@@ -280,7 +280,7 @@ impl Serialize for Violations<'_> {
 }
 
 #[derive(Serialize)]
-struct Finding<'a> {
+struct ViolationView<'a> {
     path: Path<'a>,
     message: &'a str,
     validator: &'a str,

@@ -37,7 +37,8 @@ pub struct HealthCheck {
 
 /// The result of one check.
 #[derive(Serialize, JsonSchema)]
-struct Finding {
+#[schemars(rename = "Finding")]
+struct CheckResult {
     #[serde(rename = "class")]
     part: &'static str,
     details: String,
@@ -99,24 +100,24 @@ struct Reasons {
 #[expect(dead_code, reason = "only its schema is used")]
 enum Reason {
     Short(String),
-    Long(Finding),
+    Long(CheckResult),
 }
 
 async fn ready(request: HttpRequest, check: web::Data<HealthCheck>) -> HttpResponse {
-    let mut findings = check.traffic_checks().await;
+    let mut results = check.traffic_checks().await;
     let Report { parts, .. } = check.health.report();
-    findings.extend(parts.into_iter().map(|(part, failure)| Finding {
+    results.extend(parts.into_iter().map(|(part, failure)| CheckResult {
         part,
         is_healthy: failure.is_none(),
         reason: String::from(if failure.is_none() { "OK" } else { "MISSING" }),
         details: failure.unwrap_or_default(),
     }));
-    check.answer(&request, findings)
+    check.answer(&request, results)
 }
 
 async fn traffic(request: HttpRequest, check: web::Data<HealthCheck>) -> HttpResponse {
-    let findings = check.traffic_checks().await;
-    check.answer(&request, findings)
+    let results = check.traffic_checks().await;
+    check.answer(&request, results)
 }
 
 async fn live(request: HttpRequest, check: web::Data<HealthCheck>) -> HttpResponse {
@@ -125,25 +126,25 @@ async fn live(request: HttpRequest, check: web::Data<HealthCheck>) -> HttpRespon
 
 impl HealthCheck {
     /// Runs the checks that decide whether the process should receive traffic.
-    async fn traffic_checks(&self) -> Vec<Finding> {
+    async fn traffic_checks(&self) -> Vec<CheckResult> {
         let disabled = match &self.disable_by_file {
             Some(file) => tokio::fs::try_exists(file).await.unwrap_or(false),
             None => false,
         };
-        let finding = |part, reason: &str, is_healthy: bool| Finding {
+        let result = |part, reason: &str, is_healthy: bool| CheckResult {
             part,
             reason: String::from(if is_healthy { "OK" } else { reason }),
             details: String::new(),
             is_healthy,
         };
         vec![
-            finding("disable_by_file", "DISABLED BY FILE", !disabled),
-            finding("withdrawal", "WITHDRAWN", !self.health.is_withdrawn()),
+            result("disable_by_file", "DISABLED BY FILE", !disabled),
+            result("withdrawal", "WITHDRAWN", !self.health.is_withdrawn()),
         ]
     }
 
-    fn answer(&self, request: &HttpRequest, findings: Vec<Finding>) -> HttpResponse {
-        let is_healthy = findings.iter().all(|finding| finding.is_healthy);
+    fn answer(&self, request: &HttpRequest, results: Vec<CheckResult>) -> HttpResponse {
+        let is_healthy = results.iter().all(|result| result.is_healthy);
         let status = if is_healthy { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
         let mut response = HttpResponse::build(status);
         let text = accepts(request.headers(), &[TEXT]) || !accepts(request.headers(), &[JSON]);
@@ -151,24 +152,24 @@ impl HealthCheck {
             Method::HEAD if is_healthy => HttpResponse::NoContent().finish(),
             Method::HEAD => response.finish(),
             Method::GET if text => {
-                response.content_type("text/plain; charset=UTF-8").body(self.reasons(&findings).join("\n"))
+                response.content_type("text/plain; charset=UTF-8").body(self.reasons(&results).join("\n"))
             }
             Method::GET if self.detailed => {
-                json(&mut response, &HealthBody { detailed: true, reasons: findings })
+                json(&mut response, &HealthBody { detailed: true, reasons: results })
             }
             Method::GET => {
-                json(&mut response, &HealthBody { detailed: false, reasons: self.reasons(&findings) })
+                json(&mut response, &HealthBody { detailed: false, reasons: self.reasons(&results) })
             }
             _ => not_allowed("GET, HEAD"),
         }
     }
 
     /// Returns the failure reasons, or just "OK".
-    fn reasons(&self, findings: &[Finding]) -> Vec<String> {
-        let failures: Vec<_> = findings
+    fn reasons(&self, results: &[CheckResult]) -> Vec<String> {
+        let failures: Vec<_> = results
             .iter()
-            .filter(|finding| !finding.is_healthy)
-            .map(|Finding { part, details, reason, .. }| match (self.detailed, reason.as_str()) {
+            .filter(|result| !result.is_healthy)
+            .map(|CheckResult { part, details, reason, .. }| match (self.detailed, reason.as_str()) {
                 (true, "MISSING") => format!("{part}: {details}"),
                 (false, "MISSING") => format!("{part} is missing"),
                 (_, reason) => reason.to_owned(),

@@ -73,7 +73,7 @@ struct Tally {
 }
 
 /// What the comparison of one zone found.
-enum Finding {
+enum ZoneComparison {
     Equal,
     /// The zone is not ACTIVE, or changed meanwhile.
     Skipped,
@@ -155,15 +155,15 @@ impl Verifier {
             let mut findings = stream::iter(findings).buffered(CONCURRENT_ZONES);
             while let Some((zone, finding)) = findings.next().await {
                 match finding? {
-                    Finding::Equal => equal += 1,
-                    Finding::Skipped => {
+                    ZoneComparison::Equal => equal += 1,
+                    ZoneComparison::Skipped => {
                         skipped += 1;
                         print(&format!(
                             "{}: not compared, because it is not ACTIVE or has just changed",
                             zone.name
                         ));
                     }
-                    Finding::Differs { lines, answers } => {
+                    ZoneComparison::Differs { lines, answers } => {
                         differing += 1;
                         lines.iter().for_each(|line| print(line));
                         if repair {
@@ -202,12 +202,12 @@ impl Verifier {
         Ok(silent + if repair { 0 } else { differing })
     }
 
-    async fn compare(&self, zone: &Zone) -> Result<Finding, StoreError> {
+    async fn compare(&self, zone: &Zone) -> Result<ZoneComparison, StoreError> {
         if zone.progress.status != Status::Active {
-            return Ok(Finding::Skipped);
+            return Ok(ZoneComparison::Skipped);
         }
         let content = self.store.read(|tx| Box::pin(Content::published(tx, zone.id))).await?;
-        let Some(content) = content else { return Ok(Finding::Skipped) };
+        let Some(content) = content else { return Ok(ZoneComparison::Skipped) };
         let compared =
             join_all(self.servers.iter().map(|server| self.compare_on(server, &zone.name, &content))).await;
         let answers =
@@ -215,11 +215,11 @@ impl Verifier {
         let answers = answers.collect();
         let lines: Vec<String> = compared.into_iter().flat_map(|(_, lines)| lines).collect();
         if lines.is_empty() {
-            return Ok(Finding::Equal);
+            return Ok(ZoneComparison::Equal);
         }
         let now = self.store.read(|tx| Box::pin(zones::get_any(tx, zone.id))).await?;
         let is_same = now.is_some_and(|now| now.progress == zone.progress);
-        Ok(if is_same { Finding::Differs { lines, answers } } else { Finding::Skipped })
+        Ok(if is_same { ZoneComparison::Differs { lines, answers } } else { ZoneComparison::Skipped })
     }
 
     /// Returns a server's answer to the SOA query, and the lines that describe how it differs.

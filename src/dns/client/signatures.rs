@@ -17,7 +17,7 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dnssec::newer_copy::ServedKeys;
-use crate::domain::dnssec::served::{Expected, Finding};
+use crate::domain::dnssec::served::{Discrepancy, Expected};
 use crate::domain::time::Timestamp;
 
 /// The size that resolvers ask for, which avoids fragments.
@@ -39,27 +39,27 @@ pub(crate) async fn check_served(
     expected: &Expected,
     tcp: bool,
     timeout: Duration,
-) -> Result<(), Finding> {
+) -> Result<(), Discrepancy> {
     let ask = async |name: &Name, kind: RecordType| {
-        let name = wire_name(name).map_err(|_| Finding::NotServed)?;
+        let name = wire_name(name).map_err(|_| Discrepancy::NotServed)?;
         let request = DnsRequest { message: query(&name, kind), tcp, signed_by: signed_by.clone(), timeout };
-        Answer::of(name, kind, &exchange.exchange(server, &request).await.map_err(|_| Finding::Silent)?)
+        Answer::of(name, kind, &exchange.exchange(server, &request).await.map_err(|_| Discrepancy::Silent)?)
     };
     // The SOA record comes first, so that the other answers are of at least its version.
     let soa = ask(&expected.zone, RecordType::SOA).await?;
     let Some(RData::SOA(data)) = soa.records.first().map(|record| &record.data) else {
-        return Err(Finding::NotServed);
+        return Err(Discrepancy::NotServed);
     };
     if !Serial::new(data.serial).is_at_least(expected.serial) {
-        return Err(Finding::Behind);
+        return Err(Discrepancy::Behind);
     } else if expected.dnskeys.is_empty() {
         return Ok(());
     } else if soa.signatures.is_empty() {
-        return Err(Finding::Unsigned);
+        return Err(Discrepancy::Unsigned);
     }
     let keys = ask(&expected.zone, RecordType::DNSKEY).await?;
     if keys.data() != expected.dnskeys {
-        return Err(Finding::OtherKeys);
+        return Err(Discrepancy::OtherKeys);
     }
     // The times of signatures are serial numbers, which wrap.
     let now = Serial::new(expected.now.seconds() as u32);
@@ -68,7 +68,7 @@ pub(crate) async fn check_served(
     let Some((child, wanted)) = &expected.delegation else { return Ok(()) };
     let ds = ask(child, RecordType::DS).await?;
     if ds.data() != *wanted {
-        return Err(Finding::OtherDs);
+        return Err(Discrepancy::OtherDs);
     }
     if wanted.is_empty() { Ok(()) } else { ds.verify(&expected.data_signers, now) }
 }
@@ -107,11 +107,11 @@ fn decode(kind: RecordType, data: &[u8]) -> Option<DNSSECRData> {
 }
 
 impl Answer {
-    fn of(name: rr::Name, kind: RecordType, message: &Message) -> Result<Self, Finding> {
+    fn of(name: rr::Name, kind: RecordType, message: &Message) -> Result<Self, Discrepancy> {
         let code = message.metadata.response_code;
         if !message.metadata.authoritative || !matches!(code, ResponseCode::NoError | ResponseCode::NXDomain)
         {
-            return Err(Finding::NotServed);
+            return Err(Discrepancy::NotServed);
         }
         let of_type = |kind: RecordType| {
             let name = &name;
@@ -141,24 +141,24 @@ impl Answer {
     }
 
     /// Requires a valid signature by each of the keys.
-    fn verify(&self, keys: &[Vec<u8>], now: Serial) -> Result<(), Finding> {
+    fn verify(&self, keys: &[Vec<u8>], now: Serial) -> Result<(), Discrepancy> {
         if self.signatures.is_empty() {
-            return Err(Finding::Unsigned);
+            return Err(Discrepancy::Unsigned);
         }
         for key in keys {
             let Some(DNSSECRData::DNSKEY(key)) = decode(RecordType::DNSKEY, key) else {
-                return Err(Finding::OtherKeys);
+                return Err(Discrepancy::OtherKeys);
             };
             let tag = key.calculate_key_tag().ok();
             let verifies = |signature: &&RRSIG| {
                 Some(signature.input().key_tag) == tag
                     && key.verify_rrsig(&self.name, DNSClass::IN, signature, self.records.iter()).is_ok()
             };
-            let input = self.signatures.iter().find(verifies).ok_or(Finding::BadSignature)?.input();
+            let input = self.signatures.iter().find(verifies).ok_or(Discrepancy::BadSignature)?.input();
             let [from, until] =
                 [input.sig_inception, input.sig_expiration].map(|time| Serial::new(time.get()));
             if !now.is_at_least(from) || !until.is_at_least(now) {
-                return Err(Finding::Untimely);
+                return Err(Discrepancy::Untimely);
             }
         }
         Ok(())

@@ -44,7 +44,8 @@ impl Expected {
 
 /// How a server's answers differ from what is [`Expected`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Finding {
+#[serde(rename = "Finding")]
+pub(crate) enum Discrepancy {
     Silent,
     /// It is not authoritative for the zone, or fails.
     NotServed,
@@ -57,8 +58,8 @@ pub(crate) enum Finding {
     OtherDs,
 }
 
-impl Finding {
-    /// True if validators would reject this server's answers. The other findings pass with time.
+impl Discrepancy {
+    /// True if validators would reject this server's answers. The other discrepancies pass with time.
     pub(crate) const fn is_fault(self) -> bool {
         !matches!(self, Self::Silent | Self::NotServed | Self::Behind)
     }
@@ -88,32 +89,37 @@ pub(crate) struct Obstacle {
     /// The zone itself, or its hosted parent.
     pub(crate) zone: Name,
     pub(crate) server: HostPort,
-    pub(crate) finding: Finding,
+    #[serde(rename = "finding")]
+    pub(crate) discrepancy: Discrepancy,
 }
 
 impl Obstacle {
-    /// Chooses the finding to report: the first fault, or else the first finding of any kind.
+    /// Chooses the discrepancy to report: the first fault, or else the first discrepancy of any kind.
     ///
     /// `known` is the obstacle of the previous check. If it is a fault and there is no new one, it is kept for as long
-    /// as its server has any finding. A server that is silent or behind has not shown that its fault is corrected.
-    pub(crate) fn of(zone: &Name, findings: &[(HostPort, Finding)], known: Option<Self>) -> Option<Self> {
-        let new = |(server, finding): &(HostPort, Finding)| Self {
+    /// as its server has any discrepancy. A server that is silent or behind has not shown that its fault is corrected.
+    pub(crate) fn of(
+        zone: &Name,
+        discrepancies: &[(HostPort, Discrepancy)],
+        known: Option<Self>,
+    ) -> Option<Self> {
+        let new = |(server, discrepancy): &(HostPort, Discrepancy)| Self {
             zone: zone.clone(),
             server: server.clone(),
-            finding: *finding,
+            discrepancy: *discrepancy,
         };
         let stands = |known: &Self| {
-            known.finding.is_fault()
+            known.discrepancy.is_fault()
                 && known.zone == *zone
-                && findings.iter().any(|(at, _)| *at == known.server)
+                && discrepancies.iter().any(|(at, _)| *at == known.server)
         };
-        let fault = findings.iter().find(|(_, finding)| finding.is_fault()).map(new);
-        fault.or_else(|| known.filter(stands)).or_else(|| findings.first().map(new))
+        let fault = discrepancies.iter().find(|(_, discrepancy)| discrepancy.is_fault()).map(new);
+        fault.or_else(|| known.filter(stands)).or_else(|| discrepancies.first().map(new))
     }
 
     /// A sentence for the zone's owner, without the full stop.
     pub(crate) fn describe(&self) -> String {
-        format!("The name server {} of {} {}", self.server, self.zone, self.finding.cause())
+        format!("The name server {} of {} {}", self.server, self.zone, self.discrepancy.cause())
     }
 }
 

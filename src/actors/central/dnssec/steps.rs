@@ -96,7 +96,7 @@ impl CentralService {
         // A repair publishes the zone, so the delay starts short then.
         let delay = (quiet_time(&zone, at.now) / 4).clamp(FAULT_RETRY.0, FAULT_RETRY.1);
         let recheck =
-            state.obstacle.as_ref().filter(|known| known.finding.is_fault()).map(|_| at.now.plus(delay));
+            state.obstacle.as_ref().filter(|known| known.discrepancy.is_fault()).map(|_| at.now.plus(delay));
         let due = [lifecycle.next_check(at.now, &at.policy), renew_at, recheck].into_iter().flatten().min();
         dnssec::put(tx, id, &state, due).await?;
         Ok(event.is_some())

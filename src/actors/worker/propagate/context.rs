@@ -16,7 +16,7 @@ use crate::dns::client::{
 use crate::dns::tsig::SignedBy;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
-use crate::domain::dnssec::served::{Expected, Finding};
+use crate::domain::dnssec::served::{Discrepancy, Expected};
 use crate::domain::ids::TsigKeyId;
 use crate::domain::pool::Nameserver;
 
@@ -76,8 +76,12 @@ impl PropagationContext {
     }
 
     /// Checks a name server's answers for a signed zone.
-    pub(crate) async fn check_served(&self, server: &Nameserver, expected: &Expected) -> Result<(), Finding> {
-        let by = self.signers.get(server.tsigkey_id).await.map_err(|_| Finding::Silent)?;
+    pub(crate) async fn check_served(
+        &self,
+        server: &Nameserver,
+        expected: &Expected,
+    ) -> Result<(), Discrepancy> {
+        let by = self.signers.get(server.tsigkey_id).await.map_err(|_| Discrepancy::Silent)?;
         let (tcp, timeout) = (self.config.all_tcp, self.config.poll_timeout.min(MAX_CHECK_TIMEOUT));
         check_served(self.exchange.as_ref(), (&server.at, by), expected, tcp, timeout).await
     }

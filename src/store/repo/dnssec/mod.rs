@@ -54,7 +54,7 @@ impl State {
 
     /// A name server on which the zone, whose name is `apex`, fails validation.
     pub(crate) fn fault(&self, apex: &Name) -> Option<&Obstacle> {
-        self.obstacle.as_ref().filter(|obstacle| obstacle.finding.is_fault() && obstacle.zone == *apex)
+        self.obstacle.as_ref().filter(|obstacle| obstacle.discrepancy.is_fault() && obstacle.zone == *apex)
     }
 }
 

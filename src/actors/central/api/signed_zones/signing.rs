@@ -12,7 +12,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dnssec::Role;
 use crate::domain::dnssec::move_in::Choices;
-use crate::domain::dnssec::served::{Expected, Finding};
+use crate::domain::dnssec::served::{Discrepancy, Expected};
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::Nameserver;
 use crate::domain::service::shard_lease::ShardLease;
@@ -109,7 +109,7 @@ pub(crate) struct Checked {
     pub(crate) id: ZoneId,
     pub(crate) revision: u64,
     /// The zone that was asked for, and the servers that did not answer as expected.
-    pub(crate) served: Option<(Name, Vec<(HostPort, Finding)>)>,
+    pub(crate) served: Option<(Name, Vec<(HostPort, Discrepancy)>)>,
     pub(crate) parent: Option<Observation>,
 }
 
@@ -126,5 +126,5 @@ pub(crate) struct RepairSignatures {
 pub(crate) struct FaultyZone {
     pub(crate) id: ZoneId,
     pub(crate) serial: Serial,
-    pub(crate) faults: Vec<(HostPort, Finding)>,
+    pub(crate) faults: Vec<(HostPort, Discrepancy)>,
 }
