@@ -101,7 +101,7 @@ impl CentralService {
         if zone.kind == ZoneKind::Secondary {
             refreshes::ask(tx, zone.id, true, now).await?;
         } else {
-            zone = republish(tx, zone, &pool, now).await?;
+            zone = publish_undeleted(tx, zone, &pool, now).await?;
         }
         self.emit(tx, cx, Event::ZoneCreated(&zone), now).await?;
         Ok(Created { touched: std::iter::once(zone.id).chain(children).collect(), zone })
@@ -127,7 +127,12 @@ async fn lock_deleted(tx: &mut dyn Tx, seen: &Zone, now: Timestamp) -> Result<Zo
 }
 
 /// Updates the managed records of an undeleted primary zone, and publishes it unless it must be signed first.
-async fn republish(tx: &mut dyn Tx, zone: Zone, pool: &Pool, now: Timestamp) -> Result<Zone, StoreError> {
+async fn publish_undeleted(
+    tx: &mut dyn Tx,
+    zone: Zone,
+    pool: &Pool,
+    now: Timestamp,
+) -> Result<Zone, StoreError> {
     let other_serials = deleted::serials_of_same_name_zones(tx, &zone).await?;
     let check = serial_checks::of_zone(tx, &zone).await?.undeleted(zone.serial, other_serials);
     serial_checks::put(tx, &zone, check).await?;
