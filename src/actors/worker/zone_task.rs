@@ -218,7 +218,7 @@ impl ZoneTask {
     async fn on_evaluated(&mut self, mut result: EvaluationResult) {
         self.evaluation = None;
         let zone_id = self.guard.zone();
-        if let Ok(Evaluation::HeldBy(holder)) = result {
+        if let Ok(Evaluation::ClaimedBy(holder)) = result {
             if self.forward(holder).await {
                 self.abandon(true);
                 return;
@@ -226,7 +226,7 @@ impl ZoneTask {
             result = evaluate_zone(&self.core, zone_id, true).await;
         }
         match result {
-            Ok(Evaluation::Settled | Evaluation::HeldBy(_)) => self.abandon(true),
+            Ok(Evaluation::Settled | Evaluation::ClaimedBy(_)) => self.abandon(true),
             Ok(Evaluation::Gone) => self.abandon(false),
             Ok(Evaluation::TooSoon(wait)) => self.evaluate_at = Some(Instant::now() + wait),
             Ok(Evaluation::NoPool(generation)) => {

@@ -19,7 +19,7 @@ use crate::deployment::startup_retry::retry_with_backoff;
 use crate::domain::service::database::{Mismatch, ProcessDatabase, Timeline};
 use crate::domain::service::finding::Finding;
 use crate::domain::service::setup::{self, DEPLOYMENT};
-use crate::domain::service::standing::{ComparisonResult, Held, Standing};
+use crate::domain::service::standing::{ComparisonResult, HeldBack, Standing};
 use crate::domain::service::{alarm, beacon};
 use crate::health::Condition;
 use crate::store::Store;
@@ -67,7 +67,7 @@ impl Watch {
             self.accompanied_at = Instant::now();
         }
         answers.is_long_alone = self.accompanied_at.elapsed() >= self.quiet_period;
-        if self.standing.held != Held::Nothing {
+        if self.standing.held_back != HeldBack::Nothing {
             answers.timeline = self.comparison.timeline().await.unwrap_or_default();
         }
         answers
@@ -104,8 +104,8 @@ impl Assembly {
             (own_user(&self.config), Instant::now() + if has_mdns { SHORT_WAIT } else { LONG_WAIT });
         loop {
             // Silence delays the start only until the deadline. A process that has found a mismatch waits without one.
-            let answers = match watch.standing.held {
-                Held::Nothing => tokio::time::timeout_at(deadline, watch.ask(&own)).await,
+            let answers = match watch.standing.held_back {
+                HeldBack::Nothing => tokio::time::timeout_at(deadline, watch.ask(&own)).await,
                 _ => Ok(watch.ask(&own).await),
             };
             let Ok(answers) = answers else { break };
@@ -149,14 +149,14 @@ impl Assembly {
                     if sighting.confirms(*first.get_or_insert(sighting)) {
                         until = Some(Instant::now() + beacon::quiet_period(search.heartbeat_interval));
                     }
-                    self.hold_all(true, Some(beacon::finding(&at, until.is_some())));
+                    self.hold_back_all(true, Some(beacon::finding(&at, until.is_some())));
                 }
                 None => {}
             }
             search.is_expected = true;
             tokio::time::sleep(RETRY_DELAY).await;
         }
-        self.hold_all(false, None);
+        self.hold_back_all(false, None);
         Ok(())
     }
 
@@ -187,13 +187,17 @@ impl Assembly {
     /// Reports the standing in the health check. A process on the wrong database also stops answering DNS
     /// requests and sending messages.
     fn show(&self, standing: &Standing) {
-        self.hold_all(standing.held == Held::All, standing.mismatch.as_ref().map(Mismatch::finding));
+        self.hold_back_all(
+            standing.held_back == HeldBack::All,
+            standing.mismatch.as_ref().map(Mismatch::finding),
+        );
     }
 
-    fn hold_all(&self, is_held: bool, finding: Option<Finding>) {
-        self.holds_all.send_if_modified(|held| std::mem::replace(held, is_held) != is_held);
+    fn hold_back_all(&self, is_held_back: bool, finding: Option<Finding>) {
+        self.all_held_back
+            .send_if_modified(|held_back| std::mem::replace(held_back, is_held_back) != is_held_back);
         if let Some(responder) = self.responder() {
-            responder.suspend(is_held);
+            responder.suspend(is_held_back);
         }
         if let Some(finding) = finding {
             self.health.condition(DEPLOYMENT).set_unhealthy(finding.to_string());
@@ -229,9 +233,9 @@ impl Monitor {
         let (clock, interval) = (assembly.dependencies.clock, assembly.config.heartbeat_interval);
         watch.standing = watch.standing.clone().while_running(&answers);
         assembly.show(&watch.standing);
-        assembly.hold_instances(watch.standing.held).await;
+        assembly.hold_back_instances(watch.standing.held_back).await;
         drop(assembly);
-        if watch.standing.held != Held::Nothing {
+        if watch.standing.held_back != HeldBack::Nothing {
             *delay = RETRY_DELAY.min(*delay);
         } else if central.is_some()
             && let Ok(mut found) = store.read(|tx| Box::pin(read_findings(tx, clock.now(), interval))).await

@@ -145,7 +145,7 @@ impl Assembly {
     /// Sends heartbeats to central, and reports the instance as stopped at shutdown.
     pub(super) fn start_heartbeat(&self, heartbeat: Heartbeat) {
         if self.config.coordinator.kind == CoordinatorKind::Raft {
-            self.hold_lease(&heartbeat);
+            self.maintain_lease(&heartbeat);
         }
         let sender = heartbeat.start(self.config.heartbeat_interval, &self.draining, self.runtime());
         self.on_shutdown(Tier::Hearts, "shutdown report", async move {
@@ -156,8 +156,8 @@ impl Assembly {
         self.state.lock().lifecycle.reconcile(Tier::Hearts, sender);
     }
 
-    /// Holds a membership in the services group for the instance, so that a crash is detected when its lease expires.
-    fn hold_lease(&self, heartbeat: &Heartbeat) {
+    /// Maintains a membership in the services group for the instance, so that a crash is detected when its lease expires.
+    fn maintain_lease(&self, heartbeat: &Heartbeat) {
         let (leased, (service, instance)) = (heartbeat.leased(), heartbeat.instance());
         let name = MemberId::new(format!("{service}:{instance}"));
         let name = name.unwrap_or_else(|_| MemberId::literal("service"));

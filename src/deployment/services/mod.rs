@@ -60,7 +60,7 @@ pub(super) struct Assembly {
     /// The transport for heartbeats, which also a process that holds back sends.
     ungated: Arc<dyn Transport>,
     /// True while all services hold back. They then send no message.
-    holds_all: watch::Sender<bool>,
+    all_held_back: watch::Sender<bool>,
     /// `None` without a broker.
     peers: Option<Peers>,
     setup: Arc<Mutex<Setup>>,
@@ -115,7 +115,7 @@ impl Assembly {
         let policy = PolicyInForce::new(policy);
         let setup = Setup { policy: digest, update_limits: config.api.update_limits(), ..Setup::default() };
         let executor = Executor::current()?;
-        let (ungated, (holds_all, is_closed)) = (Arc::clone(&transport), watch::channel(false));
+        let (ungated, (all_held_back, is_closed)) = (Arc::clone(&transport), watch::channel(false));
         // Without a broker, a process that holds back has no central to call.
         let transport =
             if peers.is_some() { Arc::new(Gate { inner: transport, is_closed }) } else { transport };
@@ -125,7 +125,7 @@ impl Assembly {
             config,
             transport,
             ungated,
-            holds_all,
+            all_held_back,
             peers,
             setup: Arc::new(Mutex::new(setup)),
             dependencies,

@@ -10,7 +10,7 @@ use super::Assembly;
 use crate::actors::central::api::Central;
 use crate::actors::lifecycle::Tier;
 use crate::deployment::StartError;
-use crate::domain::service::standing::Held;
+use crate::domain::service::standing::HeldBack;
 use crate::transport::{Endpoint, Host, HostConfig, Inbox, QueueLimits, Routes, Service as _};
 
 /// The time for the requests of an instance that begins to hold back.
@@ -75,11 +75,11 @@ impl Assembly {
     }
 
     /// Unmounts the instances that hold back, and mounts the others again. One that fails is left to the next call.
-    pub(super) async fn hold_instances(&self, held: Held) {
+    pub(super) async fn hold_back_instances(&self, held_back: HeldBack) {
         let mounts = self.state.lock().mounts.clone();
         for mount in mounts {
             let name = mount.at.service;
-            if held == Held::All || held == Held::Central && name == Central::NAME {
+            if held_back == HeldBack::All || held_back == HeldBack::Central && name == Central::NAME {
                 let serving = self.state.lock().lifecycle.take_serving(name);
                 if let Some(serving) = serving {
                     serving.drain(Instant::now() + DRAIN_TIMEOUT).await;

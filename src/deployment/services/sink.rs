@@ -77,10 +77,10 @@ impl Assembly {
             let listener = Listener { broker, config: config.clone(), condition, dead_letters };
             let stop = self.draining.child_token();
             let stopped = stop.clone();
-            let holds_all = self.holds_all.subscribe();
+            let all_held_back = self.all_held_back.subscribe();
             let task = self
                 .runtime()
-                .spawn_boxed(async move { listen(&listener, &service, holds_all, &stopped).await });
+                .spawn_boxed(async move { listen(&listener, &service, all_held_back, &stopped).await });
             self.state.lock().lifecycle.task(Tier::Producer, "sink queues", stop, task);
         }
         self.health.condition(Sink::NAME).set_healthy();
@@ -92,15 +92,15 @@ impl Assembly {
 async fn listen(
     listener: &Listener,
     service: &SinkService,
-    mut holds_all: watch::Receiver<bool>,
+    mut all_held_back: watch::Receiver<bool>,
     stop: &CancellationToken,
 ) {
     while let Some(true) =
-        stop.run_until_cancelled(async { holds_all.wait_for(|held| !held).await.is_ok() }).await
+        stop.run_until_cancelled(async { all_held_back.wait_for(|held| !held).await.is_ok() }).await
     {
         let pause = stop.child_token();
         let until_held = async {
-            pause.run_until_cancelled(async { drop(holds_all.wait_for(|held| *held).await) }).await;
+            pause.run_until_cancelled(async { drop(all_held_back.wait_for(|held| *held).await) }).await;
             pause.cancel();
         };
         tokio::join!(listener.run(service, &pause), until_held);

@@ -30,18 +30,21 @@ pub(crate) struct Schedule {
     /// The validity that every served signature has left.
     reserve: Duration,
     /// How long a secondary and then a cache can hold a signature.
-    held: Duration,
+    cached_for: Duration,
 }
 
 impl Schedule {
     pub(crate) fn new(soa_expire: u32, greatest_ttl: u32) -> Self {
-        let held = u64::from(soa_expire).min(MAX_EXPIRE_SECONDS) + u64::from(greatest_ttl);
-        Self { reserve: Duration::from_secs((held + DAY).max(7 * DAY)), held: Duration::from_secs(held) }
+        let cached_for = u64::from(soa_expire).min(MAX_EXPIRE_SECONDS) + u64::from(greatest_ttl);
+        Self {
+            reserve: Duration::from_secs((cached_for + DAY).max(7 * DAY)),
+            cached_for: Duration::from_secs(cached_for),
+        }
     }
 
     /// True if a signature that expires at `expiry` outlives every copy of a version that is published at `now`.
     pub(crate) fn outlives_copies(self, expiry: Timestamp, now: Timestamp) -> bool {
-        expiry > now.plus(self.held)
+        expiry > now.plus(self.cached_for)
     }
 
     /// Inception and expiration of a new signature.

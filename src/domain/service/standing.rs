@@ -29,7 +29,7 @@ impl ComparisonResult {
 
 /// Which services of a process hold back.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Held {
+pub(crate) enum HeldBack {
     #[default]
     Nothing,
     Central,
@@ -45,7 +45,7 @@ pub(crate) struct Standing {
     is_established: bool,
     /// The mismatch that the process reports in its health check.
     pub(crate) mismatch: Option<Mismatch>,
-    pub(crate) held: Held,
+    pub(crate) held_back: HeldBack,
 }
 
 impl Standing {
@@ -59,8 +59,10 @@ impl Standing {
             one.is_on_promoted() != Some(true) && (self.has_central || !one.central_looks_misconfigured())
         };
         match answers.mismatches.iter().find(bars) {
-            Some(mismatch) => Self { mismatch: Some(mismatch.clone()), held: Held::All, ..self },
-            None if self.held == Held::Nothing || self.may_resume(answers) => self.resumed(answers.agreement),
+            Some(mismatch) => Self { mismatch: Some(mismatch.clone()), held_back: HeldBack::All, ..self },
+            None if self.held_back == HeldBack::Nothing || self.may_resume(answers) => {
+                self.resumed(answers.agreement)
+            }
             None => self,
         }
     }
@@ -72,13 +74,13 @@ impl Standing {
     /// so the process starts and compares later.
     pub(crate) fn may_start(&self, answers: &ComparisonResult, is_broker_connected: bool) -> bool {
         let is_conclusive = answers.agreement || answers.failure.is_none();
-        self.held == Held::Nothing && (is_conclusive || !is_broker_connected)
+        self.held_back == HeldBack::Nothing && (is_conclusive || !is_broker_connected)
     }
 
     /// The standing of a process whose services have started.
     pub(crate) fn while_running(self, answers: &ComparisonResult) -> Self {
-        let loses = |one: &&Mismatch| match (self.has_central, self.held) {
-            (true, Held::Nothing) => one.must_stop_serving(),
+        let loses = |one: &&Mismatch| match (self.has_central, self.held_back) {
+            (true, HeldBack::Nothing) => one.must_stop_serving(),
             _ => one.is_on_promoted() != Some(true),
         };
         // A process without a central, such as an mdns, ignores mismatches as long as some central uses its database.
@@ -86,20 +88,20 @@ impl Standing {
         if let Some(mismatch) = lost {
             let keeps_answering =
                 mismatch.central_looks_misconfigured() || mismatch.is_copy() && self.is_established;
-            let held = match (keeps_answering, self.has_central) {
-                (true, true) => Held::Central,
-                (true, false) => Held::Nothing,
-                (false, _) => Held::All,
+            let held_back = match (keeps_answering, self.has_central) {
+                (true, true) => HeldBack::Central,
+                (true, false) => HeldBack::Nothing,
+                (false, _) => HeldBack::All,
             };
-            return Self { mismatch: Some(mismatch.clone()), held, ..self };
+            return Self { mismatch: Some(mismatch.clone()), held_back, ..self };
         }
         let is_alone = answers.failure.is_none() && answers.mismatches.is_empty();
-        match self.held {
-            Held::Nothing if answers.agreement || answers.failure.is_none() => {
+        match self.held_back {
+            HeldBack::Nothing if answers.agreement || answers.failure.is_none() => {
                 let is_confirmed = answers.agreement || self.has_central && is_alone;
                 self.resumed(is_confirmed)
             }
-            Held::Central | Held::All if self.may_resume(answers) => self.resumed(answers.agreement),
+            HeldBack::Central | HeldBack::All if self.may_resume(answers) => self.resumed(answers.agreement),
             _ => self,
         }
     }
@@ -186,30 +188,30 @@ mod tests {
 
     #[test]
     fn running_process_holds_back_no_more_and_no_longer_than_it_must() {
-        for (has_central, events, held, is_reported) in [
-            (true, "agrees left-behind", Held::Nothing, false),
-            (true, "agrees promoted", Held::Central, true),
-            (true, "agrees promoted agrees", Held::Nothing, false),
-            (true, "agrees promoted alone-on-1", Held::Central, true),
-            (true, "agrees promoted alone-on-2", Held::Nothing, false),
-            (true, "agrees promoted silent", Held::Central, true),
-            (true, "agrees moved left-behind", Held::Nothing, false),
-            (true, "production", Held::All, true),
-            (true, "stranger alone-on-1", Held::All, true),
-            (false, "agrees moved", Held::Nothing, true),
-            (false, "agrees moved alone-on-1", Held::Nothing, false),
-            (false, "agrees promoted", Held::Nothing, true),
-            (false, "left-behind", Held::Nothing, false),
-            (false, "moved", Held::All, true),
-            (false, "promoted alone-on-2", Held::Nothing, false),
-            (false, "agrees stranger", Held::All, true),
-            (false, "agrees stranger agrees", Held::Nothing, false),
+        for (has_central, events, held_back, is_reported) in [
+            (true, "agrees left-behind", HeldBack::Nothing, false),
+            (true, "agrees promoted", HeldBack::Central, true),
+            (true, "agrees promoted agrees", HeldBack::Nothing, false),
+            (true, "agrees promoted alone-on-1", HeldBack::Central, true),
+            (true, "agrees promoted alone-on-2", HeldBack::Nothing, false),
+            (true, "agrees promoted silent", HeldBack::Central, true),
+            (true, "agrees moved left-behind", HeldBack::Nothing, false),
+            (true, "production", HeldBack::All, true),
+            (true, "stranger alone-on-1", HeldBack::All, true),
+            (false, "agrees moved", HeldBack::Nothing, true),
+            (false, "agrees moved alone-on-1", HeldBack::Nothing, false),
+            (false, "agrees promoted", HeldBack::Nothing, true),
+            (false, "left-behind", HeldBack::Nothing, false),
+            (false, "moved", HeldBack::All, true),
+            (false, "promoted alone-on-2", HeldBack::Nothing, false),
+            (false, "agrees stranger", HeldBack::All, true),
+            (false, "agrees stranger agrees", HeldBack::Nothing, false),
         ] {
             let step = |standing: Standing, event| standing.while_running(&answers(event));
             let standing = events.split(' ').fold(Standing::new(has_central), step);
             assert_eq!(
-                (standing.held, standing.mismatch.is_some()),
-                (held, is_reported),
+                (standing.held_back, standing.mismatch.is_some()),
+                (held_back, is_reported),
                 "{has_central} {events}"
             );
         }
@@ -217,22 +219,22 @@ mod tests {
 
     #[test]
     fn failed_comparison_is_repeated_only_while_the_broker_is_connected() {
-        for (held, agreement, has_failed, is_broker_connected, may_start) in [
-            (Held::Nothing, false, false, true, true),
-            (Held::Nothing, true, false, true, true),
-            (Held::Nothing, true, true, true, true),
-            (Held::Nothing, false, true, true, false),
-            (Held::Nothing, false, true, false, true),
-            (Held::All, false, false, true, false),
-            (Held::All, false, true, false, false),
+        for (held_back, agreement, has_failed, is_broker_connected, may_start) in [
+            (HeldBack::Nothing, false, false, true, true),
+            (HeldBack::Nothing, true, false, true, true),
+            (HeldBack::Nothing, true, true, true, true),
+            (HeldBack::Nothing, false, true, true, false),
+            (HeldBack::Nothing, false, true, false, true),
+            (HeldBack::All, false, false, true, false),
+            (HeldBack::All, false, true, false, false),
         ] {
             let failure = has_failed.then(|| String::from("timeout"));
             let answers = ComparisonResult { agreement, failure, ..ComparisonResult::default() };
-            let standing = Standing { held, ..Standing::new(true) };
+            let standing = Standing { held_back, ..Standing::new(true) };
             assert_eq!(
                 standing.may_start(&answers, is_broker_connected),
                 may_start,
-                "{held:?} {answers:?} {is_broker_connected}"
+                "{held_back:?} {answers:?} {is_broker_connected}"
             );
         }
     }
@@ -254,7 +256,7 @@ mod tests {
         ] {
             let step = |standing: Standing, event| standing.before_start(&answers(event));
             let standing = events.split(' ').fold(Standing::new(true), step);
-            assert_eq!(standing.held == Held::Nothing, may_start, "{events}");
+            assert_eq!(standing.held_back == HeldBack::Nothing, may_start, "{events}");
         }
     }
 }

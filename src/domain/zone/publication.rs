@@ -48,7 +48,7 @@ pub(crate) enum Decision {
     Settled,
     /// The batch window is open for this much longer.
     Wait(Duration),
-    HeldBy(InstanceId),
+    ClaimedBy(InstanceId),
     NoPool,
     /// The signer must publish the waiting changes.
     SignFirst,
@@ -75,7 +75,7 @@ pub(crate) fn decide(request: &Request, facts: &Facts<'_>, now: Timestamp) -> De
         return Decision::Wait(remaining);
     }
     match facts.holder {
-        Some(holder) if holder != request.worker && !request.takes_over => Decision::HeldBy(holder),
+        Some(holder) if holder != request.worker && !request.takes_over => Decision::ClaimedBy(holder),
         _ if !facts.has_pool => Decision::NoPool,
         _ => step,
     }
@@ -182,10 +182,10 @@ mod tests {
     #[test]
     fn only_a_take_over_passes_the_claim_of_another_worker() {
         let (zone, own, other) = (zone([3, 2, 2], 100), request(), InstanceId::random());
-        let held_by = |worker| Facts { holder: Some(worker), ..facts(&zone) };
-        assert_eq!(decide(&own, &held_by(other), NOW), HeldBy(other));
-        assert_eq!(decide(&own, &held_by(own.worker), NOW), PublishAndClaim);
-        assert_eq!(decide(&Request { takes_over: true, ..own }, &held_by(other), NOW), PublishAndClaim);
+        let claimed_by = |worker| Facts { holder: Some(worker), ..facts(&zone) };
+        assert_eq!(decide(&own, &claimed_by(other), NOW), ClaimedBy(other));
+        assert_eq!(decide(&own, &claimed_by(own.worker), NOW), PublishAndClaim);
+        assert_eq!(decide(&Request { takes_over: true, ..own }, &claimed_by(other), NOW), PublishAndClaim);
         assert_eq!(decide(&own, &Facts { has_pool: false, ..facts(&zone) }, NOW), NoPool);
     }
 

@@ -68,7 +68,7 @@ impl Handle<CreateTokenBy> for CentralService {
         let creator_name = creator.name.as_deref();
         let created = self.once::<CreateToken, _, _>(cx, |tx| {
             Box::pin(async move {
-                zones::hold_tokens(tx, &token.project_id).await?;
+                zones::lock_tokens(tx, &token.project_id).await?;
                 check_rules(tx, &token.project_id, token.rules.as_deref().unwrap_or_default()).await?;
                 if api_tokens::count(tx, &token.project_id).await? >= u64::from(max) {
                     let message = format!("A project can have at most {max} tokens, expired ones included");

@@ -163,7 +163,7 @@ impl Publishing {
             match (decide(request, &facts, now), pool) {
                 (Decision::Settled, _) => reply.zones.push((id, ZoneState::Settled)),
                 (Decision::Wait(time), _) => reply.zones.push((id, ZoneState::TooSoon(time))),
-                (Decision::HeldBy(holder), _) => reply.zones.push((id, ZoneState::HeldBy(holder))),
+                (Decision::ClaimedBy(holder), _) => reply.zones.push((id, ZoneState::HeldBy(holder))),
                 (Decision::NoPool, _) | (_, None) => {
                     reply.zones.push((id, ZoneState::NoPool(zone.progress.generation)));
                 }

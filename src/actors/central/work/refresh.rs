@@ -27,9 +27,9 @@ use crate::sync::uploads::UploadError;
 use crate::transport::{Cx, Fault, Handle, Service as _};
 
 /// How long a claimed zone may be queued in a worker before it becomes due again.
-const QUEUE_HOLD: Duration = Duration::from_secs(60);
+const QUEUE_LEASE: Duration = Duration::from_secs(60);
 /// How far the due time is moved ahead during a refresh.
-const REFRESH_HOLD: Duration = Duration::from_secs(15);
+const REFRESH_LEASE: Duration = Duration::from_secs(15);
 
 impl Handle<ClaimRefreshes> for ZoneWork {
     async fn handle(&self, _cx: &Cx, m: ClaimRefreshes) -> Result<Vec<ZoneId>, Fault> {
@@ -47,7 +47,7 @@ impl Handle<ClaimRefreshes> for ZoneWork {
                 if !idempotency::claim(tx, m.tick.as_str(), now).await? {
                     return Ok(Vec::new());
                 }
-                refreshes::hold(tx, due, now.plus(QUEUE_HOLD)).await?;
+                refreshes::hold(tx, due, now.plus(QUEUE_LEASE)).await?;
                 Ok(due.clone())
             })
         });
@@ -57,7 +57,7 @@ impl Handle<ClaimRefreshes> for ZoneWork {
 
 impl Handle<BeginRefresh> for ZoneWork {
     async fn handle(&self, _cx: &Cx, BeginRefresh(id): BeginRefresh) -> Result<Option<RefreshJob>, Fault> {
-        let held = self.clock.now().plus(REFRESH_HOLD);
+        let held = self.clock.now().plus(REFRESH_LEASE);
         let job = self.store.transact(|tx| {
             Box::pin(async move {
                 let Some((zone, refresh)) = lock_secondary(tx, id).await? else { return Ok(None) };
@@ -78,7 +78,7 @@ impl Handle<BeginRefresh> for ZoneWork {
 
 impl Handle<ExtendRefresh> for ZoneWork {
     async fn handle(&self, _cx: &Cx, m: ExtendRefresh) -> Result<Option<Timestamp>, Fault> {
-        let until = self.clock.now().plus(REFRESH_HOLD);
+        let until = self.clock.now().plus(REFRESH_LEASE);
         let extended = self.store.transact(|tx| Box::pin(refreshes::extend_lease(tx, m.zone, m.held, until)));
         Ok(extended.await.map_err(fault)?.then_some(until))
     }

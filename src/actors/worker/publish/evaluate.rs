@@ -26,7 +26,7 @@ pub(crate) enum Evaluation {
     /// The batch window is open for this much longer, or the zone is being signed.
     TooSoon(Duration),
     /// Another worker has claimed the zone.
-    HeldBy(InstanceId),
+    ClaimedBy(InstanceId),
     NoPool(Generation),
     /// The published version or the deletion must be propagated.
     Claimed {
@@ -89,7 +89,7 @@ async fn evaluate(
     let evaluation = |state| match state {
         ZoneState::Settled => Evaluation::Settled,
         ZoneState::TooSoon(wait) => Evaluation::TooSoon(wait),
-        ZoneState::HeldBy(holder) => Evaluation::HeldBy(holder),
+        ZoneState::HeldBy(holder) => Evaluation::ClaimedBy(holder),
         ZoneState::NoPool(generation) => Evaluation::NoPool(generation),
         ZoneState::Claimed(zone) => {
             core.throttle.record_publish(zone.changes, zone.since_last_publish);

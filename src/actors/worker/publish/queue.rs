@@ -79,7 +79,7 @@ fn spawn(core: &WorkerContext, work: impl Future<Output = ()> + Send + 'static) 
     core.ctx.tasks.spawn_boxed(core.ctx.stop.clone().run_until_cancelled_owned(work));
 }
 
-/// Evaluates one batch, then holds the permit for the throttle delay.
+/// Evaluates one batch, then keeps the permit idle for the throttle delay.
 async fn run_batch(core: Arc<WorkerContext>, permit: PublishPermit, own: ZoneId) {
     let queue = &core.publish_queue;
     let batch_lock = queue.batch_lock.lock().await;
@@ -112,7 +112,7 @@ async fn run_batch(core: Arc<WorkerContext>, permit: PublishPermit, own: ZoneId)
     };
     let ((), changed) = join(pace, evaluate).await;
     if changed > 0 {
-        core.throttle.hold(permit, changed).await;
+        core.throttle.idle(permit, changed).await;
     }
 }
 

@@ -101,8 +101,8 @@ impl Throttle {
         averages.latency += (took.min(MAX_DELAY).as_secs_f64() - averages.latency) / SMOOTHING;
     }
 
-    /// Holds the permit for the throttle delay after `zones` updated zones were published.
-    pub(crate) async fn hold(&self, permit: PublishPermit, zones: u32) {
+    /// Keeps the permit idle for the throttle delay after `zones` updated zones were published.
+    pub(crate) async fn idle(&self, permit: PublishPermit, zones: u32) {
         let mut waiting = self.waiting.subscribe();
         let burst = waiting.borrow().saturating_add(BURST_SIZE);
         let burst_arrived = waiting.wait_for(|waiting| *waiting >= burst);
@@ -211,7 +211,7 @@ mod tests {
         };
         let mut before = enqueue(5);
         assert_eq!(delay_for(&throttle, 100, Some(1000), 500), 1000);
-        let mut delay = Box::pin(throttle.hold(permits.pop().unwrap(), 1));
+        let mut delay = Box::pin(throttle.idle(permits.pop().unwrap(), 1));
         assert!((&mut delay).now_or_never().is_none());
         let _some = enqueue(BURST_SIZE - 1);
         assert!((&mut delay).now_or_never().is_none(), "earlier waiters do not count");

@@ -1,4 +1,4 @@
-//! One refresh of a secondary zone: holds the zone while its masters are queried, and has central store the result.
+//! One refresh of a secondary zone: leases the zone while its masters are queried, and has central store the result.
 //!
 //! Invariants: the zone has a next due time whatever the outcome. Changes that central cannot apply lead to an AXFR.
 
@@ -25,7 +25,7 @@ use crate::domain::time::Timestamp;
 use crate::transport::{Cx, Fault};
 
 /// Interval at which central is asked to keep other workers off the zone.
-const HOLD_RENEW_INTERVAL: Duration = Duration::from_secs(5);
+const LEASE_RENEW_INTERVAL: Duration = Duration::from_secs(5);
 const RPC_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Refreshes a zone, trying the master `hint` first, has central store the result, and propagates it.
@@ -41,7 +41,7 @@ pub(super) async fn attempt(
     let mut is_newer = true;
     let outcome = loop {
         let receiving = receive(core, id, project, &job, hint.as_ref(), incremental);
-        let received = holding(core, id, &mut held, receiving).await?;
+        let received = with_lease(core, id, &mut held, receiving).await?;
         if let Some(instruments) = core.telemetry.metrics.instruments() {
             instruments.refresh(received.outcome());
         }
@@ -98,7 +98,7 @@ pub(super) async fn attempt(
 }
 
 /// Runs `work` while keeping the zone's due time, `held`, ahead.
-async fn holding<T>(
+async fn with_lease<T>(
     core: &WorkerContext,
     id: ZoneId,
     held: &mut Timestamp,
@@ -109,10 +109,10 @@ async fn holding<T>(
         tokio::select! {
             biased;
             done = &mut work => return done,
-            () = sleep(HOLD_RENEW_INTERVAL) => {
+            () = sleep(LEASE_RENEW_INTERVAL) => {
                 match core.ctx.central.call(ExtendRefresh { zone: id, held: *held }).await {
                     Ok(until) => *held = until.unwrap_or(*held),
-                    Err(fault) => tracing::debug!(%fault, "failed to extend the refresh hold"),
+                    Err(fault) => tracing::debug!(%fault, "failed to extend the refresh lease"),
                 }
             }
         }

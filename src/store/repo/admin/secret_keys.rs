@@ -15,7 +15,7 @@ use thiserror::Error;
 use super::stored_secrets::{self, Filter, Kind, Stored};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
-use crate::store::repo::zones::hold_secret_keys;
+use crate::store::repo::zones::lock_secret_keys;
 use crate::store::value::args;
 use crate::store::vault::Vault;
 
@@ -156,7 +156,7 @@ pub(crate) async fn register(
 ) -> Result<Option<Disagreement>, StoreError> {
     let (vault, mut known) = (tx.vault().clone(), recorded(tx).await?);
     if vault.keys().iter().any(|key| !matches!(known.get(key.name()), Some(Some(_)))) {
-        hold_secret_keys(tx).await?;
+        lock_secret_keys(tx).await?;
         known = recorded(tx).await?;
     }
     let Comparison { disagreements, unrecorded } = compare(tx, &known, Role::Writer).await?;
@@ -179,7 +179,7 @@ pub(crate) async fn expect_agreement(tx: &mut dyn Tx) -> Result<(), StoreError> 
 
 /// Removes the check value of a name, and notes that no process needs its key.
 pub(super) async fn forget(tx: &mut dyn Tx, name: &str) -> Result<(), StoreError> {
-    hold_secret_keys(tx).await?;
+    lock_secret_keys(tx).await?;
     put(tx, name, None).await
 }
 

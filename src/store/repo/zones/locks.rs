@@ -80,12 +80,12 @@ pub async fn hold_key_names(tx: &mut dyn Tx) -> Result<(), StoreError> {
 }
 
 /// Serializes the changes to the check values of `[secrets] keys`.
-pub(crate) async fn hold_secret_keys(tx: &mut dyn Tx) -> Result<(), StoreError> {
+pub(crate) async fn lock_secret_keys(tx: &mut dyn Tx) -> Result<(), StoreError> {
     acquire(tx, &[(key("secrets keys", ""), LockMode::Exclusive)]).await
 }
 
 /// Serializes the counting of a project's tokens.
-pub(crate) async fn hold_tokens(tx: &mut dyn Tx, project: &ProjectId) -> Result<(), StoreError> {
+pub(crate) async fn lock_tokens(tx: &mut dyn Tx, project: &ProjectId) -> Result<(), StoreError> {
     acquire(tx, &[(key("tokens", project.as_str()), LockMode::Exclusive)]).await
 }
 

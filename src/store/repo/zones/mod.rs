@@ -27,7 +27,7 @@ pub(crate) use self::feed::feed_end;
 pub use self::find::find;
 pub use self::hidden::{discard, hide, reveal};
 pub use self::locks::{hold_for_create, hold_for_delete, hold_key_names, hold_pools};
-pub(crate) use self::locks::{hold_secret_keys, hold_tokens, limit_lock_waits};
+pub(crate) use self::locks::{limit_lock_waits, lock_secret_keys, lock_tokens};
 pub use self::maintenance::{
     Lagging, Published, append_to_feed, empty, in_pool, in_shards, lagging, mark_pending, purge, purgeable,
     schedule,

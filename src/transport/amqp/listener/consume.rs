@@ -60,7 +60,7 @@ impl Session<'_> {
             };
             for (delivery, rejection) in batch.into_iter().zip(rejections) {
                 if let Some(reason) = rejection {
-                    dead_letters.hold(delivery, &reason);
+                    dead_letters.push(delivery, &reason);
                 } else {
                     bounded(&what, delivery.ack(BasicAckOptions::default())).await?;
                 }

@@ -3,7 +3,7 @@
 //! Closing the consuming channel counts against the delivery limit of every message in flight, after which a quorum
 //! queue drops it. So dead letters have their own channel, which a refusal may close, and wait without blocking others.
 //!
-//! Invariant: a held message is unacknowledged, so the consumer's prefetch count bounds their number.
+//! Invariant: a waiting message is unacknowledged, so the consumer's prefetch count bounds their number.
 
 use std::collections::VecDeque;
 
@@ -14,7 +14,7 @@ use lapin::{BasicProperties, Channel, Confirmation};
 use tokio::time::{Instant, sleep_until};
 
 use super::queues::{Session, bounded, permitted, short};
-use super::{MAX_HOLD, RETRY_DELAYS};
+use super::{MAX_RETRY_TIME, RETRY_DELAYS};
 use crate::sync::backoff::Backoff;
 
 /// Maximum characters of a reason. Headers must fit into one frame.
@@ -26,7 +26,7 @@ pub(super) struct DeadLetters<'a> {
     session: Session<'a>,
     queue: &'a str,
     channel: Option<Channel>,
-    held: VecDeque<Rejected>,
+    waiting: VecDeque<Rejected>,
     delays: Backoff,
     next_attempt: Instant,
 }
@@ -40,37 +40,37 @@ struct Rejected {
 
 impl<'a> DeadLetters<'a> {
     pub(super) fn new(session: Session<'a>, queue: &'a str) -> Self {
-        let (held, next_attempt) = (VecDeque::new(), Instant::now());
-        Self { session, queue, channel: None, held, delays: RETRY_DELAYS, next_attempt }
+        let (waiting, next_attempt) = (VecDeque::new(), Instant::now());
+        Self { session, queue, channel: None, waiting, delays: RETRY_DELAYS, next_attempt }
     }
 
-    pub(super) fn hold(&mut self, delivery: Delivery, reason: &str) {
+    pub(super) fn push(&mut self, delivery: Delivery, reason: &str) {
         let reason = reason.chars().take(MAX_REASON_LEN).collect();
-        self.held.push_back(Rejected { delivery, reason, at: Instant::now() });
+        self.waiting.push_back(Rejected { delivery, reason, at: Instant::now() });
     }
 
     /// Resolves when [`Self::publish`] should be tried again.
     pub(super) async fn due(&self) {
-        if self.held.is_empty() {
+        if self.waiting.is_empty() {
             std::future::pending::<()>().await;
         }
         sleep_until(self.next_attempt).await;
     }
 
-    /// Publishes and acknowledges the held messages until the broker refuses one. After that it does nothing until
-    /// the next attempt is due. Fails if a message was held for too long.
+    /// Publishes and acknowledges the waiting messages until the broker refuses one. After that it does nothing until
+    /// the next attempt is due. Fails if a message has waited for too long.
     pub(super) async fn publish(&mut self) -> Result<(), String> {
-        if self.held.is_empty() || Instant::now() < self.next_attempt {
+        if self.waiting.is_empty() || Instant::now() < self.next_attempt {
             return Ok(());
         }
         let condition = &self.session.listener.dead_letters;
-        while let Some(rejected) = self.held.pop_front() {
+        while let Some(rejected) = self.waiting.pop_front() {
             if let Err(failure) = self.send(&rejected).await {
-                if rejected.at.elapsed() >= MAX_HOLD {
+                if rejected.at.elapsed() >= MAX_RETRY_TIME {
                     return Err(failure);
                 }
                 condition.set_unhealthy(failure);
-                self.held.push_front(rejected);
+                self.waiting.push_front(rejected);
                 self.next_attempt = Instant::now() + self.delays.next_delay();
                 return Ok(());
             }

@@ -30,7 +30,7 @@ const RETRY_DELAYS: Backoff = Backoff::new(Duration::from_millis(100), Duration:
 /// A connection that lasted this long resets the backoff.
 const STABLE_AFTER: Duration = Duration::from_secs(10);
 /// How long a message is retried before it returns to the queue. RabbitMQ closes the channel after 30 minutes.
-const MAX_HOLD: Duration = Duration::from_secs(20 * 60);
+const MAX_RETRY_TIME: Duration = Duration::from_secs(20 * 60);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Processes the messages of a [`Listener`].

@@ -3,7 +3,7 @@
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::{MAX_HOLD, RETRY_DELAYS, Receiver};
+use super::{MAX_RETRY_TIME, RETRY_DELAYS, Receiver};
 use crate::health::Condition;
 use crate::sync::backoff::jitter;
 
@@ -29,7 +29,7 @@ pub(super) async fn offer(
                 rejections.extend(rejected);
                 waiting = rest;
             }
-            Err(fault) if began.elapsed() >= MAX_HOLD => return Err(fault.to_string()),
+            Err(fault) if began.elapsed() >= MAX_RETRY_TIME => return Err(fault.to_string()),
             Err(fault) => {
                 condition.set_unhealthy(fault.to_string());
                 part_size = part.len().div_ceil(2);
@@ -102,7 +102,7 @@ mod tests {
     async fn batch_that_is_never_taken_returns_to_the_queue() {
         let began = Instant::now();
         Slow::new(0).offer(&CancellationToken::new()).await.unwrap_err();
-        assert!(began.elapsed() >= MAX_HOLD);
+        assert!(began.elapsed() >= MAX_RETRY_TIME);
     }
 
     #[tokio::test(start_paused = true)]
