@@ -330,7 +330,7 @@ impl ZoneTask {
             let started =
                 Propagation::for_deletion(ctx, Arc::clone(&bound_pool), spec, generation, hard, was_served);
             self.replace_propagation(bound_pool, started);
-            return self.hand_over_spans(generation);
+            return self.observe_propagation(generation);
         }
         let version = (generation, zone.serial);
         self.restore_reports.note_claim(zone.progress);
@@ -357,7 +357,7 @@ impl ZoneTask {
                 self.replace_propagation(bound_pool, started);
             }
         }
-        self.hand_over_spans(generation);
+        self.observe_propagation(generation);
     }
 
     fn replace_propagation(&mut self, bound_pool: Arc<BoundPool>, mut started: Propagation) {
@@ -368,7 +368,7 @@ impl ZoneTask {
     }
 
     /// Has the propagation record its metrics, and continue the waiting traces until `generation` is reported.
-    fn hand_over_spans(&mut self, generation: Generation) {
+    fn observe_propagation(&mut self, generation: Generation) {
         if let Some((_, propagation)) = &mut self.propagation {
             propagation.observer.follow(
                 &self.core.telemetry.metrics,

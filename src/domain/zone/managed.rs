@@ -36,7 +36,7 @@ pub(crate) enum Mode {
     /// Any recordset is written again, even if equal, with this description and in the zone's project.
     Overwrite(Option<String>),
     /// Like `Maintain`, and the result belongs to the user.
-    HandOver,
+    GiveToUser,
 }
 
 impl Wanted {
@@ -62,12 +62,13 @@ pub(crate) fn plan(zone: &Zone, stored: Vec<Recordset>, wanted: Vec<Wanted>, now
     for Wanted { name, kind, ttl, records, mode } in wanted.into_iter().filter(|one| !one.records.is_empty())
     {
         let before = surplus.remove(&(name.key(), kind.to_string()));
-        if before.as_ref().is_some_and(|set| !set.managed) && matches!(mode, Mode::Maintain | Mode::HandOver)
+        if before.as_ref().is_some_and(|set| !set.managed)
+            && matches!(mode, Mode::Maintain | Mode::GiveToUser)
         {
             continue;
         }
         let base = before.clone().unwrap_or_else(|| Recordset::managed(zone, name, kind, now));
-        let mut after = Recordset { ttl, records, managed: mode != Mode::HandOver, ..base };
+        let mut after = Recordset { ttl, records, managed: mode != Mode::GiveToUser, ..base };
         if let Mode::Overwrite(description) = mode {
             after.description = description;
             after.project_id.clone_from(&zone.project_id);
@@ -129,7 +130,7 @@ mod tests {
             (Mode::Maintain, "", ""),
             (Mode::Enforce, "u>w*", ""),
             (Mode::Overwrite(None), "u>w*", "w*>w*"),
-            (Mode::HandOver, "", "w*>w"),
+            (Mode::GiveToUser, "", "w*>w"),
         ] {
             let new = [wanted("www", &["w"], mode)];
             assert_eq!(writes(&[stored("www", "u", false)], &new).concat(), over_user, "{new:?}");

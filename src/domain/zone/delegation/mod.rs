@@ -115,7 +115,7 @@ impl Delegation {
             Some(child) => is_in_use.then_some((child, Mode::Maintain)),
             None => {
                 let child = self.zones.iter().find(is_own).or_else(|| self.zones.first())?;
-                is_in_use.then_some((child, Mode::HandOver))
+                is_in_use.then_some((child, Mode::GiveToUser))
             }
         }
     }

@@ -5,7 +5,7 @@
 import { ApiError, request } from './lib/api.js';
 import { fill, h } from './lib/dom.js';
 import { refreshTimes } from './lib/format.js';
-import { handOverPage } from './lib/resume.js';
+import { leftEditsPage } from './lib/resume.js';
 import { button, dialog, empty, failure, iconButton, loading } from './lib/ui.js';
 import { deletedPage } from './pages/deleted.js';
 import { importPage } from './pages/import.js';
@@ -105,7 +105,7 @@ function drawHeader(current) {
 function route([name, id, tab], context) {
   if (name === 'api') return referencePage(context);
   if (!session) return signInPage({ strategy, oidc }, () => show());
-  const question = handOverPage(session.user_id ?? '', show);
+  const question = leftEditsPage(session.user_id ?? '', show);
   if (question) return question;
   const page = { ...context, session };
   if (name === 'zones' && !id) return zonesPage(page);

@@ -46,7 +46,7 @@ export function resume(open) {
  * @param {string} user
  * @param {() => unknown} done
  */
-export function handOverPage(user, done) {
+export function leftEditsPage(user, done) {
   const author = sessionStorage.getItem('author') ?? user;
   const left = Object.keys(sessionStorage).filter((key) => /^(draft|interrupted) /.test(key) && sessionStorage.getItem(key) !== '[]');
   const adopt = () => sessionStorage.setItem('author', user);

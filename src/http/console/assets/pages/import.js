@@ -15,7 +15,7 @@ const MAX_LINE_LENGTH = 500;
  * The files that were dropped on another page.
  * @type {File[]}
  */
-let handedOver = [];
+let pendingFiles = [];
 
 /**
  * Opens the import page with these files.
@@ -23,7 +23,7 @@ let handedOver = [];
  * @param {string} [zoneId] The zone that they must be for.
  */
 export function importFiles(files, zoneId) {
-  handedOver = files;
+  pendingFiles = files;
   location.hash = zoneId ? `#/import?zone=${zoneId}` : '#/import';
 }
 
@@ -146,7 +146,7 @@ async function take(file, element, options) {
 
 /** @param {Page} page */
 export async function importPage({ session, query, signal }) {
-  const [files, id] = [handedOver.splice(0), query.get('zone')];
+  const [files, id] = [pendingFiles.splice(0), query.get('zone')];
   /** @type {Zone | null} */
   const zone = id ? await request('GET', `v2/zones/${encodeURIComponent(id)}`, { allProjects: session.is_admin, signal }) : null;
   const title = h('h1', {}, zone ? `Apply a file to ${readable(zone.name)}` : 'Import zone files');
