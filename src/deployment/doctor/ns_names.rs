@@ -70,8 +70,7 @@ async fn in_own_zones(
     pool: &Pool,
     name: &Name,
 ) -> Result<Option<(Name, BTreeSet<IpAddr>)>, StoreError> {
-    let mut around = zones::by_name(tx, name).await?;
-    around.extend(zones::ancestors(tx, name).await?);
+    let around = zones::enclosing(tx, name).await?;
     let live = around.into_iter().filter(|zone| !zone.progress.is_deleting());
     let Some(zone) = live.max_by_key(|zone| (zone.name.label_count(), zone.pool_id == pool.id)) else {
         return Ok(None);

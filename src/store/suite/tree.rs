@@ -37,6 +37,9 @@ pub async fn ancestors_are_nearest_first(bench: Bench) {
     let found =
         bench.read(|tx| Box::pin(async { zones::ancestors(tx, &name("A.B.example.ORG.")).await })).await;
     assert_eq!(names(&found), ["b.example.org.", "Example.org.", "example.org."]);
+    let found =
+        bench.read(|tx| Box::pin(async { zones::enclosing(tx, &name("A.B.example.ORG.")).await })).await;
+    assert_eq!(names(&found), ["a.b.example.org.", "b.example.org.", "Example.org.", "example.org."]);
     let none = bench.read(|tx| Box::pin(async { zones::ancestors(tx, &name("example.com.")).await })).await;
     assert!(none.is_empty());
 }

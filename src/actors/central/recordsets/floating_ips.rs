@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::reverse_zones::{closest_zone, enclosing_zones};
+use super::reverse_zones::closest_zone;
 use crate::actors::central::api::floating_ips::{FindPtrs, Gone, SetPtr, UnsetPtr};
 use crate::actors::central::api::neutron_ptrs::ReplaceNeutronPtr;
 use crate::actors::central::api::zones::CreateZone;
@@ -199,7 +199,7 @@ impl CentralService {
                 .await?;
         let mut context = context.ok_or_else(refusals::zone_not_found)?;
         // A closer zone may have been created while this request waited for the lock.
-        if enclosing_zones(tx, &name).await?.iter().any(|other| other.parent_id == Some(zone_id)) {
+        if zones::enclosing(tx, &name).await?.iter().any(|other| other.parent_id == Some(zone_id)) {
             return Err(tx.stale("reverse zone").into());
         }
         let zone = &context.zone;
@@ -290,7 +290,7 @@ impl CentralService {
         let name = ptr_name(ip)?;
         let usual = ip.address.zone_name().map_err(|error| name_fault(&error))?;
         let managed_project = &self.config.managed_resource_tenant_id;
-        let enclosing = enclosing_zones(tx, &name).await?;
+        let enclosing = zones::enclosing(tx, &name).await?;
         let pool = self.pool_of_new_zones(tx).await?;
         let Some(zone) = closest_zone(&enclosing, &usual, pool, managed_project) else { return Ok(None) };
         // A wider zone that is being deleted must not keep the record from being set.

@@ -1,18 +1,8 @@
 //! Finds the reverse zone that answers for a floating IP's address, among the zones of all pools.
 
-use crate::actors::central::error::CentralError;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{PoolId, ProjectId};
 use crate::domain::zone::Zone;
-use crate::store::Tx;
-use crate::store::repo::zones;
-
-/// Returns the zones at and above a name, in all pools, closest first.
-pub(super) async fn enclosing_zones(tx: &mut dyn Tx, name: &Name) -> Result<Vec<Zone>, CentralError> {
-    let mut enclosing = zones::by_name(tx, name).await?;
-    enclosing.extend(zones::ancestors(tx, name).await?);
-    Ok(enclosing)
-}
 
 /// Picks the closest zone of one pool from zones that are sorted closest first, then oldest first. That pool is `pool`,
 /// unless it has none of the zones: then the service's own zone named `usual` decides, or the oldest of that name.

@@ -69,8 +69,7 @@ pub(crate) async fn outdated(
     let (listed, mut found) = (listed_in(attributes, names), Vec::new());
     for name in names {
         let Some(addresses) = listed.get(&name.key()) else { continue };
-        let mut around = zones::by_name(tx, name).await?;
-        around.extend(zones::ancestors(tx, name).await?);
+        let around = zones::enclosing(tx, name).await?;
         for zone in around.iter().filter(|zone| zone.pool_id == pool && !zone.progress.is_deleting()) {
             let hosts = hosts(tx, zone, vec![name.clone()]).await?;
             found.extend(hosts.iter().flat_map(|host| host.outdated(&zone.name, addresses)));
@@ -88,8 +87,7 @@ async fn hosts(tx: &mut dyn Tx, zone: &Zone, mut names: Vec<Name>) -> Result<Vec
     names.retain(|name| zone.kind == ZoneKind::Primary && name.is_within(&zone.name));
     let mut found = Vec::new();
     for name in names {
-        let mut around = zones::by_name(tx, &name).await?;
-        around.extend(zones::ancestors(tx, &name).await?);
+        let around = zones::enclosing(tx, &name).await?;
         let is_child = |other: &Zone| other.pool_id == zone.pool_id && other.name.is_below(&zone.name);
         let cuts = occlusion::cuts_above(tx, zone.id, &zone.name, &[&name]).await?;
         if around.iter().any(is_child) || cuts.is_elsewhere(&name) {

@@ -161,8 +161,7 @@ pub(super) async fn server_names(tx: &mut dyn Tx, pool: PoolId) -> Result<Vec<(H
 
 /// The A and AAAA records of a name in the closest zones that contain it, in one pool or in all.
 async fn addresses(tx: &mut dyn Tx, name: &Name, pool: Option<PoolId>) -> Result<Vec<String>, StoreError> {
-    let mut around = zones::by_name(tx, name).await?;
-    around.extend(zones::ancestors(tx, name).await?);
+    let mut around = zones::enclosing(tx, name).await?;
     around.retain(|zone| pool.is_none_or(|pool| zone.pool_id == pool));
     let closest = around.first().map(|zone| zone.name.clone());
     let mut found = Vec::new();

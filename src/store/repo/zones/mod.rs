@@ -33,10 +33,10 @@ pub use self::maintenance::{
     schedule,
 };
 pub(crate) use self::maintenance::{feed_page, schedule_free};
-pub(crate) use self::tree::ancestors_of_all;
 pub use self::tree::{
     Around, ancestors, by_name, children_count, children_of_project, descendants, last_serial, reparent,
 };
+pub(crate) use self::tree::{ancestors_of_all, enclosing};
 
 pub(super) use self::find::{LISTED, NOT_ACTIVE};
 pub(crate) use self::find::{list, list_among};

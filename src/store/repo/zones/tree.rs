@@ -99,6 +99,12 @@ pub async fn ancestors(tx: &mut dyn Tx, name: &Name) -> Result<Vec<Zone>, StoreE
     read_all(tx.rows(sql, args).await?)
 }
 
+/// Returns the zones at and above this name, in all pools, nearest first and then oldest first.
+pub(crate) async fn enclosing(tx: &mut dyn Tx, name: &Name) -> Result<Vec<Zone>, StoreError> {
+    let (sql, args) = named_query(name.ancestors().map(|name| name.key()).chain([name.key()]));
+    read_all(tx.rows(sql, args).await?)
+}
+
 /// Like [`ancestors`], for the zones above any of `names`.
 pub(crate) async fn ancestors_of_all(tx: &mut dyn Tx, names: Vec<&Name>) -> Result<Vec<Zone>, StoreError> {
     let keys: BTreeSet<String> = names.into_iter().flat_map(Name::ancestors).map(|name| name.key()).collect();

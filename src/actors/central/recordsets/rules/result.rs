@@ -39,9 +39,10 @@ impl<'a> Surroundings<'a> {
     ) -> Result<Self, StoreError> {
         let mut children = HashMap::new();
         if context.has_children {
-            let (id, mut around) = (context.zone.id, zones::by_name(tx, name).await?);
-            around.extend(zones::ancestors(tx, name).await?);
-            for child in around.into_iter().filter(|zone| zone.parent_id == Some(id)) {
+            let id = context.zone.id;
+            for child in
+                zones::enclosing(tx, name).await?.into_iter().filter(|zone| zone.parent_id == Some(id))
+            {
                 let delegation = recordsets::by_name_type(tx, id, &child.name, RecordType::Ns).await?;
                 children.insert(child.name, delegation.map(|set| set.records).unwrap_or_default());
             }
