@@ -17,6 +17,7 @@ pub mod floating_ip;
 pub mod generation;
 pub mod history;
 pub(crate) mod journal_share;
+pub(crate) mod lookup;
 pub(crate) mod managed;
 pub(crate) mod occlusion;
 pub(crate) mod powerdns;

@@ -197,14 +197,6 @@ pub(crate) async fn chain_end(
     tx.row(sql, args![zone, name.key()]).await?.map(|mut row| row.name("chain_end")).transpose()
 }
 
-/// Whether `zone` has records at `name`, or a child zone starts there. A wildcard above does not apply then.
-pub(crate) async fn name_exists(tx: &mut dyn Tx, zone: ZoneId, name: &Name) -> Result<bool, StoreError> {
-    let sql = "SELECT 1 AS n WHERE EXISTS (SELECT 1 FROM recordsets WHERE zone_id = $1 AND name_key = $2 \
-               AND records <> '[]' AND kind <> $3) \
-               OR EXISTS (SELECT 1 FROM zones WHERE parent_id = $1 AND name_key = $2 AND deleted = '0')";
-    Ok(tx.row(sql, args![zone, name.key(), RecordType::ALIAS]).await?.is_some())
-}
-
 pub(crate) async fn count_in_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError> {
     tx.count("SELECT count(*) AS n FROM aliases WHERE zone_id = $1", args![zone]).await
 }

@@ -1,4 +1,4 @@
-//! Reads the recordsets that the rules of [`crate::domain::zone::occlusion`] depend on.
+//! Reads the recordsets that [`crate::domain::zone::occlusion`] and [`lookup`] depend on.
 //!
 //! Invariants: only recordsets with records are returned. No index orders names by their suffix, so [`find_within`]
 //! reads all names of the zone; the other functions read by key.
@@ -10,10 +10,12 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::zone::delta::{JournalEntry, RrSet};
+use crate::domain::zone::lookup::{self, PathOwners};
 use crate::domain::zone::occlusion::{Cuts, Served};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::recordsets::RecordsetKey;
+use crate::store::repo::zones;
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::args;
@@ -169,6 +171,24 @@ pub(crate) async fn find_at<T: Send>(
         }
     }
     Ok(found)
+}
+
+/// Loads what [`lookup::locate`] needs for one name.
+pub(crate) async fn load_path(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    apex: &Name,
+    name: &Name,
+) -> Result<PathOwners, StoreError> {
+    let children =
+        zones::enclosing(tx, name).await?.into_iter().filter(|child| child.parent_id == Some(zone));
+    let mut path =
+        PathOwners { kinds: HashMap::new(), child_zones: children.map(|child| child.name).collect() };
+    let keys = lookup::needed_names(apex, name).iter().map(Name::key).collect();
+    for set in find_at(tx, zone, keys, usize::MAX, |set| Some(set.clone())).await? {
+        path.kinds.entry(set.name).or_default().insert(set.kind);
+    }
+    Ok(path)
 }
 
 /// The names and owners of a zone's direct children.

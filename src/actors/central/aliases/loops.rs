@@ -6,7 +6,9 @@ use std::collections::HashSet;
 
 use crate::domain::dns::name::Name;
 use crate::domain::zone::alias::refresh::Lookup;
+use crate::domain::zone::lookup::{self, Located};
 use crate::store::repo::aliases::{self, Stored};
+use crate::store::repo::occlusion;
 use crate::store::{StoreError, Tx};
 
 /// Maximum aliases that are followed.
@@ -37,15 +39,9 @@ pub(super) async fn is_loop(
 /// Whether the alias is a wildcard that answers for `name`.
 async fn matches_wildcard(tx: &mut dyn Tx, stored: &Stored, name: &Name) -> Result<bool, StoreError> {
     let own = &stored.alias.name;
-    let Some(parent) = own.parent().filter(|parent| own.is_wildcard() && name.is_below(parent)) else {
+    if !own.is_wildcard() || !own.parent().is_some_and(|parent| name.is_below(&parent)) {
         return Ok(false);
-    };
-    let mut closer = Some(name.clone());
-    while let Some(name) = closer.filter(|name| name.is_below(&parent)) {
-        if aliases::name_exists(tx, stored.zone_id, &name).await? {
-            return Ok(false);
-        }
-        closer = name.parent();
     }
-    Ok(true)
+    let path = occlusion::load_path(tx, stored.zone_id, &stored.apex, name).await?;
+    Ok(lookup::locate(&stored.apex, name, &path) == Located::Owner(own.clone()))
 }

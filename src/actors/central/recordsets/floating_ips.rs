@@ -35,6 +35,7 @@ use crate::domain::pool::scheduler::Filter;
 use crate::domain::tenancy::quota::QuotaRules;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::floating_ip::{FloatingIp, Ptr};
+use crate::domain::zone::lookup::{self, Cut};
 use crate::domain::zone::managed::{Mode, Wanted};
 use crate::domain::zone::occlusion::Served;
 use crate::domain::zone::recordset::Recordset;
@@ -298,11 +299,9 @@ impl CentralService {
             return Ok(None);
         }
         // A wider zone that delegates the network does not answer for it.
-        for cut in name.ancestors() {
-            if usual.is_within(&cut)
-                && cut.is_below(&zone.name)
-                && recordsets::by_name_type(tx, zone.id, &cut, RecordType::Ns).await?.is_some()
-            {
+        if usual.is_below(&zone.name) {
+            let path = occlusion::load_path(tx, zone.id, &zone.name, &usual).await?;
+            if matches!(lookup::cut(&zone.name, &usual, &path), Some(Cut::Delegation(_))) {
                 return Ok(None);
             }
         }

@@ -25,6 +25,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::alias::refresh::Lookup;
 use crate::domain::zone::alias::{self, ADDRESS_TYPES, MAX_ADDRESSES};
+use crate::domain::zone::lookup::{self, Located};
 use crate::domain::zone::occlusion::{Served, Write};
 use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::{occlusion, recordsets};
@@ -117,14 +118,11 @@ impl Targets {
             Some(((set.name.clone(), set.kind), after.map(|set| set.records.as_slice()).unwrap_or_default()))
         });
         let (written, mut starts) = (written.collect(), HashMap::new());
-        let (mut followed, mut children) = (HashMap::<Name, Start>::new(), Vec::new());
+        let mut followed = HashMap::<Name, Start>::new();
         for set in aliases {
             let Ok(target) = alias::target(&set.name, &set.records) else { continue };
             if target.is_within(&apex) && !followed.contains_key(&target) && followed.len() < MAX_FOLLOWED {
-                if followed.is_empty() {
-                    children.extend(occlusion::child_zones(tx, id).await?.into_iter().map(|(name, _)| name));
-                }
-                followed.insert(target.clone(), follow(tx, set, &written, &children).await?);
+                followed.insert(target.clone(), follow(tx, set, &written).await?);
             }
             starts.insert(set.name.clone(), followed.get(&target).cloned().unwrap_or(Start::Lookup(target)));
         }
@@ -145,16 +143,11 @@ type Written<'a> = HashMap<(Name, RecordType), &'a [String]>;
 
 /// Follows the target of an alias for as long as its own zone has records for it, because a resolver cannot know yet
 /// what the same request writes.
-async fn follow(
-    tx: &mut dyn Tx,
-    set: &Recordset,
-    written: &Written<'_>,
-    children: &[Name],
-) -> Result<Start, StoreError> {
+async fn follow(tx: &mut dyn Tx, set: &Recordset, written: &Written<'_>) -> Result<Start, StoreError> {
     let mut next = alias::target(&set.name, &set.records).ok();
     for _ in 0..MAX_CHAIN {
         let Some(name) = next.take() else { break };
-        let Some(owner) = answering_owner(tx, set, &name, written, children).await? else {
+        let Some(owner) = answering_owner(tx, set, &name, written).await? else {
             return Ok(Start::Lookup(name));
         };
         let mut sets = Vec::new();
@@ -184,40 +177,27 @@ async fn answering_owner(
     set: &Recordset,
     name: &Name,
     written: &Written<'_>,
-    children: &[Name],
 ) -> Result<Option<Name>, StoreError> {
     let apex = &set.zone_name;
-    if !name.is_within(apex) || children.iter().any(|child| name.is_within(child)) {
+    if !name.is_within(apex) {
         return Ok(None);
     }
-    let above = Vec::from_iter(name.ancestors().take_while(|parent| parent.is_within(apex)));
-    let wildcard = |parent: &Name| Name::parse(&format!("*.{parent}")).ok();
-    let path = Vec::from_iter(above.iter().chain([name]).cloned());
-    let names: HashSet<Name> = path.iter().cloned().chain(above.iter().filter_map(wildcard)).collect();
-    let unwritten =
-        |set: &Served| Some((set.name.clone(), set.kind)).filter(|key| !written.contains_key(key));
-    let kept =
-        occlusion::find_at(tx, set.zone_id, names.iter().map(Name::key).collect(), usize::MAX, unwritten)
-            .await?
-            .into_iter();
-    let added = written
-        .iter()
-        .filter(|((owner, _), records)| !records.is_empty() && names.contains(owner))
-        .map(|(key, _)| key.clone());
-    let served: HashSet<(Name, RecordType)> = kept.chain(added).collect();
-    let has = |owner: &Name, kind| served.contains(&(owner.clone(), kind));
-    if path.iter().any(|owner| owner != apex && has(owner, RecordType::Ns))
-        || above.iter().any(|owner| has(owner, RecordType::DNAME))
-    {
-        return Ok(None);
+    let mut path = occlusion::load_path(tx, set.zone_id, apex, name).await?;
+    let needed = HashSet::<Name>::from_iter(lookup::needed_names(apex, name));
+    for ((owner, kind), records) in written.iter().filter(|((owner, _), _)| needed.contains(owner)) {
+        let kinds = path.kinds.entry(owner.clone()).or_default();
+        if records.is_empty() {
+            kinds.remove(kind);
+        } else {
+            kinds.insert(*kind);
+        }
     }
-    let owners: HashSet<&Name> = served.iter().map(|(owner, _)| owner).collect();
-    if owners.contains(name) {
-        return Ok(Some(name.clone()));
-    }
-    let wildcard_below = |parent: &Name| wildcard(parent).filter(|owner| owners.contains(owner));
-    let encloser = above.iter().find(|parent| owners.contains(parent) || wildcard_below(parent).is_some());
-    Ok(encloser.and_then(wildcard_below).filter(|owner| written.keys().any(|(own, _)| own == owner)))
+    Ok(match lookup::locate(apex, name, &path) {
+        Located::Owner(owner) if owner == *name || written.keys().any(|(own, _)| *own == owner) => {
+            Some(owner)
+        }
+        _ => None,
+    })
 }
 
 impl CentralService {

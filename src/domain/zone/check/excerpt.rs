@@ -11,6 +11,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::read_stored;
+use crate::domain::zone::lookup::Owners;
 
 /// The records of a recordset that are parsed for [`Contents::records`].
 const MAX_RECORDS: usize = 64;
@@ -77,7 +78,7 @@ impl Excerpt {
     }
 }
 
-impl Contents for Excerpt {
+impl Owners for Excerpt {
     fn exists(&self, name: &Name) -> bool {
         !self.node(name).is_empty()
     }
@@ -86,15 +87,17 @@ impl Contents for Excerpt {
         self.node(name).iter().any(|(own, _)| *own == kind)
     }
 
+    fn is_child_zone(&self, name: &Name) -> bool {
+        self.child_zones.contains(name)
+    }
+}
+
+impl Contents for Excerpt {
     fn records(&self, name: &Name, kind: RecordType) -> Vec<RData> {
         self.node(name)
             .iter()
             .filter(|(own, _)| *own == kind)
             .flat_map(|(_, records)| records.clone())
             .collect()
-    }
-
-    fn is_child_zone(&self, name: &Name) -> bool {
-        self.child_zones.contains(name)
     }
 }

@@ -9,6 +9,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::alias::ADDRESS_TYPES;
+use crate::domain::zone::lookup::{self, Cut, Located, Owners};
 
 /// CNAME records that are followed in search of a loop.
 const MAX_CHAIN: usize = 8;
@@ -19,14 +20,10 @@ const CREATED_LATER: [&str; 2] = ["_acme-challenge", "_domainkey"];
 /// Top-level domains that are rarely labels within a zone.
 const COMMON_TLDS: [&str; 4] = ["com", "net", "org", "io"];
 
-/// Looks up the recordsets of a zone. One without records does not exist.
-pub(crate) trait Contents {
-    fn exists(&self, name: &Name) -> bool;
-    fn has(&self, name: &Name, kind: RecordType) -> bool;
+/// Looks up the recordsets of a zone, with their records.
+pub(crate) trait Contents: Owners {
     /// The CNAME, NS or TXT records of a name, or the first few dozen of them.
     fn records(&self, name: &Name, kind: RecordType) -> Vec<RData>;
-    /// Whether a hosted zone below this one has the name.
-    fn is_child_zone(&self, name: &Name) -> bool;
 }
 
 /// The name that a CNAME, MX, NS or SRV record points to.
@@ -70,54 +67,18 @@ struct Zone<'a> {
     contents: &'a dyn Contents,
 }
 
-/// A name at which the zone stops answering.
-enum Cut {
-    Delegation(Name),
-    Dname(Name),
-    /// A hosted zone that has no NS records here.
-    ChildZone,
-}
-
 impl Zone<'_> {
     fn can_judge(&self, target: &Name) -> bool {
         target.is_within(&self.site.apex)
             && target.label_count() <= self.site.apex.label_count() + MAX_TARGET_DEPTH
     }
 
-    /// A name and its ancestors, up to the apex.
-    fn path(&self, name: &Name) -> Vec<Name> {
-        std::iter::successors(Some(name.clone()), Name::parent)
-            .take_while(|one| one.is_within(&self.site.apex))
-            .collect()
-    }
-
-    /// The highest cut that applies to a name.
     fn cut(&self, name: &Name) -> Option<Cut> {
-        self.path(name).into_iter().rev().find_map(|above| {
-            if above != self.site.apex && self.contents.has(&above, RecordType::Ns) {
-                Some(Cut::Delegation(above))
-            } else if above != *name && self.contents.has(&above, RecordType::DNAME) {
-                Some(Cut::Dname(above))
-            } else {
-                self.contents.is_child_zone(&above).then_some(Cut::ChildZone)
-            }
-        })
+        lookup::cut(&self.site.apex, name, self.contents)
     }
 
-    /// The owner of the records that answer for a name: itself, or a wildcard. Names without records of their own are
-    /// not known, so a wildcard is taken to apply below them.
-    fn source(&self, name: &Name) -> Option<Name> {
-        let exists = |name: &Name| *name == self.site.apex || self.contents.exists(name);
-        if exists(name) {
-            return Some(name.clone());
-        }
-        for parent in self.path(name).iter().skip(1) {
-            let wildcard = Name::parse(&format!("*.{parent}")).ok().filter(exists);
-            if wildcard.is_some() || exists(parent) {
-                return wildcard;
-            }
-        }
-        None
+    fn locate(&self, name: &Name) -> Located {
+        lookup::locate(&self.site.apex, name, self.contents)
     }
 
     fn has_address(&self, name: &Name) -> bool {
@@ -175,12 +136,11 @@ impl Zone<'_> {
             let harm = "the name server is inside the delegated zone and has no address here, so resolvers cannot reach it";
             return (!self.has_address(target))
                 .then(|| set.warning(Code::MissingGlue, harm, format!("add A or AAAA records at {target}")));
-        } else if self.cut(target).is_some() {
-            return None;
         }
-        match self.source(target) {
-            Some(owner) if self.has_address(&owner) => None,
-            Some(owner) if self.contents.has(&owner, RecordType::Cname) => {
+        match self.locate(target) {
+            Located::Cut(_) => None,
+            Located::Owner(owner) if self.has_address(&owner) => None,
+            Located::Owner(owner) if self.contents.has(&owner, RecordType::Cname) => {
                 let harm = match set.kind {
                     RecordType::Ns => {
                         "the target is a CNAME, which resolvers do not follow for a name server"
@@ -197,21 +157,30 @@ impl Zone<'_> {
 
     /// Unlike a host, the target of an ALIAS may be a CNAME.
     fn alias(&self, set: &Set, target: &Name) -> Option<Warning> {
-        let answers = |owner: Name| self.has_address(&owner) || self.contents.has(&owner, RecordType::Cname);
-        (self.cut(target).is_none() && !self.source(target).is_some_and(answers))
-            .then(|| self.missing(set, target, Code::TargetWithoutAddress, "has no A or AAAA record"))
+        match self.locate(target) {
+            Located::Cut(_) => None,
+            Located::Owner(owner)
+                if self.has_address(&owner) || self.contents.has(&owner, RecordType::Cname) =>
+            {
+                None
+            }
+            _ => Some(self.missing(set, target, Code::TargetWithoutAddress, "has no A or AAAA record")),
+        }
     }
 
     fn cname(&self, set: &Set, target: &Name) -> Option<Warning> {
         let mut next = target.clone();
         for hop in 0..MAX_CHAIN {
-            if !self.can_judge(&next) || self.cut(&next).is_some() {
+            if !self.can_judge(&next) {
                 return None;
             }
-            let Some(owner) = self.source(&next) else {
+            let owner = match self.locate(&next) {
+                Located::Owner(owner) => owner,
                 // A later CNAME of the chain gets a warning of its own.
-                return (hop == 0 && !self.may_dangle(&set.name, target))
-                    .then(|| self.missing(set, target, Code::DanglingCname, "does not exist"));
+                Located::Nowhere if hop == 0 && !self.may_dangle(&set.name, target) => {
+                    return Some(self.missing(set, target, Code::DanglingCname, "does not exist"));
+                }
+                Located::Nowhere | Located::Cut(_) => return None,
             };
             if owner == set.name {
                 let harm = "the CNAME records lead back to this one, so resolvers fail";

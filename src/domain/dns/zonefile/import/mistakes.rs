@@ -11,6 +11,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::check::{self, Code, Contents, Set, Site};
+use crate::domain::zone::lookup::Owners;
 use crate::domain::zone::recordset_rules::Volume;
 
 /// The records of a recordset that are parsed for each record that refers to it.
@@ -92,7 +93,7 @@ impl File<'_> {
     }
 }
 
-impl Contents for File<'_> {
+impl Owners for File<'_> {
     fn exists(&self, name: &Name) -> bool {
         self.index.has_owner(name)
     }
@@ -101,6 +102,12 @@ impl Contents for File<'_> {
         self.index.find(name, kind).next().is_some()
     }
 
+    fn is_child_zone(&self, name: &Name) -> bool {
+        self.children.contains(name)
+    }
+}
+
+impl Contents for File<'_> {
     fn records(&self, name: &Name, kind: RecordType) -> Vec<RData> {
         if kind == RecordType::Ns && name == self.apex {
             return self.servers.iter().cloned().map(RData::Ns).collect();
@@ -115,9 +122,5 @@ impl Contents for File<'_> {
         let slots = self.index.find(name, kind).take(MAX_LOOKED_UP);
         let parse = || slots.filter_map(|slot| Some(self.index.record(slot)?.1)).collect();
         parsed.entry((name.clone(), kind)).or_insert_with(parse).clone()
-    }
-
-    fn is_child_zone(&self, name: &Name) -> bool {
-        self.children.contains(name)
     }
 }
