@@ -142,6 +142,26 @@ fn ns_names_need_addresses_and_a_native_pool_the_port_of_mdns() {
 }
 
 #[test]
+fn wildcard_gives_no_address_to_an_ns_name_below_a_closer_name_or_a_dname() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let names = ["ns1.dns.example.org.", "ns2.old.example.org."];
+    let server = Server::serve(folder, "", |port| native_pool(&names, port));
+    let recordsets = create_zone(&server, "example.org.") + "/recordsets";
+    for (name, kind, data) in [
+        ("*.example.org.", "A", "192.0.2.1"),
+        ("dns.example.org.", "A", "192.0.2.2"),
+        ("old.example.org.", "DNAME", "new.example.org."),
+    ] {
+        server.post(&recordsets, json!({"name": name, "type": kind, "records": [data]})).is(202);
+    }
+    let diagnosis = doctor(folder, "--config ordain.toml");
+    for name in names {
+        diagnosis.finds("NS names", &format!("{name} has no A or AAAA record"), "change `ns_records`");
+    }
+}
+
+#[test]
 fn listeners_need_an_address_of_the_host_and_a_port_of_their_own() {
     let folder = tempfile::tempdir().unwrap();
     let (folder, api) = (folder.path(), free_port());

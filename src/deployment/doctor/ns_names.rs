@@ -7,10 +7,10 @@ use std::net::IpAddr;
 use super::{Process, Report, all, limited, resolve};
 use crate::deployment::native_pool;
 use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
 use crate::domain::pool::survey::PoolSurvey;
 use crate::domain::pool::{Pool, ns_addresses};
-use crate::store::repo::{recordsets, zones};
+use crate::domain::zone::lookup::{self, Cut, Located};
+use crate::store::repo::{occlusion, recordsets, zones};
 use crate::store::{StoreError, Tx};
 
 const CHECK: &str = "NS names";
@@ -75,22 +75,16 @@ async fn in_own_zones(
     let Some(zone) = live.max_by_key(|zone| (zone.name.label_count(), zone.pool_id == pool.id)) else {
         return Ok(None);
     };
-    let mut source = (!recordsets::kinds_at(tx, zone.id, name).await?.is_empty()).then(|| name.clone());
-    let within: Vec<Name> = [name.clone()].into_iter().chain(name.ancestors()).collect();
-    for owner in within.iter().filter(|owner| owner.is_below(&zone.name)) {
-        if recordsets::kinds_at(tx, zone.id, owner).await?.contains(&RecordType::Ns) {
-            return Ok(None);
-        }
-        let wildcard = owner.parent().and_then(|parent| Name::parse(&format!("*.{parent}")).ok());
-        if let Some(wildcard) = wildcard.filter(|_| source.is_none())
-            && !recordsets::kinds_at(tx, zone.id, &wildcard).await?.is_empty()
-        {
-            source = Some(wildcard);
-        }
-    }
+    let path = occlusion::load_path(tx, zone.id, &zone.name, name).await?;
+    let owner = match lookup::locate(&zone.name, name, &path) {
+        Located::Owner(owner) => owner,
+        // A DNAME yields a CNAME, which resolvers do not follow for a name server.
+        Located::Nowhere | Located::Cut(Cut::Dname(_)) => return Ok(Some((zone.name, BTreeSet::new()))),
+        Located::Cut(Cut::Delegation(_) | Cut::ChildZone) => return Ok(None),
+    };
     let mut served = BTreeSet::new();
     for kind in ns_addresses::KINDS {
-        let set = recordsets::by_name_type(tx, zone.id, source.as_ref().unwrap_or(name), kind).await?;
+        let set = recordsets::by_name_type(tx, zone.id, &owner, kind).await?;
         served.extend(set.iter().flat_map(|set| &set.records).filter_map(|text| text.parse::<IpAddr>().ok()));
     }
     Ok(Some((zone.name, served)))
