@@ -12,7 +12,7 @@ use crate::actors::central::api::powerdns::{
 use crate::actors::central::api::signing::Request;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::token_rules::check_write;
-use crate::actors::central::recordsets::prepared::{Prepared, needs_more};
+use crate::actors::central::recordsets::prepared::Prepared;
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::zones::creation::{self, Created, NewZone};
@@ -38,15 +38,10 @@ struct Patch<'a> {
 impl Handle<PatchRrsets> for CentralService {
     async fn handle(&self, cx: &Cx, m: PatchRrsets) -> Result<(), Fault> {
         let (patch, lag) = (self.prepare_patch(cx, m.zone_id, &m.changes).await?, Lag::default());
-        let is_changed = loop {
-            match self
-                .once::<PatchRrsets, _, _>(cx, |tx| Box::pin(self.patch_in(tx, cx, m.zone_id, &patch, &lag)))
-                .await
-            {
-                Err(fault) if needs_more(&fault) => self.prepare_more(cx, &patch.prepared).await?,
-                outcome => break outcome?,
-            }
+        let attempt = || {
+            self.once::<PatchRrsets, _, _>(cx, |tx| Box::pin(self.patch_in(tx, cx, m.zone_id, &patch, &lag)))
         };
+        let is_changed = self.run_prepared(cx, &patch.prepared, attempt).await?;
         if is_changed {
             self.nudge_for(cx, m.zone_id, &lag).await;
         }

@@ -20,7 +20,7 @@ use tokio::sync::oneshot;
 use tracing::{Instrument as _, Span};
 
 use super::job::{Change, Changed, Job, Request};
-use super::prepared::{Prepared, needs_more};
+use super::prepared::Prepared;
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
 use crate::actors::central::error::CentralError;
@@ -101,14 +101,12 @@ impl CentralService {
     async fn submit(&self, cx: &Cx, prepared: Prepared, request: Request) -> Result<Changed, Fault> {
         let job =
             Arc::new(Job { cx: cx.clone(), prepared, request, lag: Lag::default(), span: Span::current() });
-        let changed = loop {
+        let attempt = || async {
             let (reply, outcome) = oneshot::channel();
             self.run_batched(ChangeQueue::Shared, (Arc::clone(&job), reply)).await;
-            match batching::outcome(outcome).await {
-                Err(fault) if needs_more(&fault) => self.prepare_more(cx, &job.prepared).await?,
-                outcome => break outcome?,
-            }
+            batching::outcome(outcome).await
         };
+        let changed = self.run_prepared(cx, &job.prepared, attempt).await?;
         if job.request.changes_zone(&changed) {
             self.nudge_for(cx, job.request.zone(), &job.lag).await;
         }

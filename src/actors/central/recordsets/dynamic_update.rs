@@ -82,19 +82,15 @@ impl Handle<ApplyUpdate> for CentralService {
             Err(error) => return Ok(Some(error)),
         };
         let job = Arc::new(Job { cx: cx.clone(), prepared, message });
-        loop {
-            let outcome = if job.prepared.is_large() {
-                self.update_alone(zone, &job).await?
-            } else {
-                let (reply, outcome) = oneshot::channel();
-                self.run_batched(UpdateQueue(zone), (Arc::clone(&job), reply)).await;
-                batching::outcome(outcome).await?
-            };
-            match outcome {
-                Err(_) if job.prepared.scan.is_wanted() => self.prepare_more(cx, &job.prepared).await?,
-                outcome => return Ok(outcome.err()),
+        let attempt = || async {
+            if job.prepared.is_large() {
+                return self.update_alone(zone, &job).await;
             }
-        }
+            let (reply, outcome) = oneshot::channel();
+            self.run_batched(UpdateQueue(zone), (Arc::clone(&job), reply)).await;
+            batching::outcome(outcome).await
+        };
+        Ok(self.run_prepared(cx, &job.prepared, attempt).await?.err())
     }
 }
 

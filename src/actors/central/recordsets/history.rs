@@ -1,6 +1,5 @@
 //! Handlers for [`crate::actors::central::api::changes`].
 
-use super::prepared::needs_more;
 use super::rules::Source;
 use crate::actors::central::api::changes::{ApplyChangeset, FindZoneChanges, RollbackZone};
 use crate::actors::central::api::details::FindPreviousSerials;
@@ -42,8 +41,8 @@ impl CentralService {
             return self.apply_batched(cx, prepared, m).await;
         }
         let (prepared, m, lag) = (&prepared, &m, &Lag::default());
-        let applied = loop {
-            let outcome = match m.dry_run {
+        let attempt = || async {
+            match m.dry_run {
                 true => self
                     .store
                     .transact(|tx| Box::pin(self.apply_in(tx, cx, prepared, m, lag)))
@@ -55,12 +54,9 @@ impl CentralService {
                     })
                     .await
                 }
-            };
-            match outcome {
-                Err(fault) if needs_more(&fault) => self.prepare_more(cx, prepared).await?,
-                outcome => break outcome?,
             }
         };
+        let applied = self.run_prepared(cx, prepared, attempt).await?;
         self.nudge_if_changed(cx, m.zone_id, &applied, lag).await;
         Ok(applied)
     }
@@ -72,8 +68,8 @@ impl Handle<RollbackZone> for CentralService {
         let prepared = self.prepare_write(cx, m.zone_id, usize::MAX, 0).await?;
         let earlier = &self.differences(cx, &m).await;
         let (prepared, m, lag) = (&prepared, &m, &Lag::default());
-        let applied = loop {
-            let outcome = match m.dry_run {
+        let attempt = || async {
+            match m.dry_run {
                 true => self
                     .store
                     .transact(|tx| Box::pin(self.roll_back_in(tx, cx, prepared, m, earlier, lag)))
@@ -85,12 +81,9 @@ impl Handle<RollbackZone> for CentralService {
                     })
                     .await
                 }
-            };
-            match outcome {
-                Err(fault) if needs_more(&fault) => self.prepare_more(cx, prepared).await?,
-                outcome => break outcome?,
             }
         };
+        let applied = self.run_prepared(cx, prepared, attempt).await?;
         self.nudge_if_changed(cx, m.zone_id, &applied, lag).await;
         Ok(applied)
     }

@@ -9,7 +9,7 @@
 //! - Only a few large writes of a project run at a time. The others wait here, and not ahead of other projects in the
 //!   queue for SQLite's write connection.
 //! - A transaction can ask for more preparation, a [scan](super::scan) or [lookups](super::targets), each at most once.
-//!   The fault that says so never reaches the client.
+//!   The write is refused until it has had that, so it can safely be tried again. The refusal never reaches the client.
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -37,15 +37,9 @@ const MAX_SMALL_BYTES: usize = 64 << 10;
 /// permits, which all projects share.
 const MAX_LARGE_WRITES: usize = 16;
 
-const MORE_NEEDED: &str = "preparation_needed";
-
-/// The refusal of a write that must be tried again after [`CentralService::prepare_more`].
+/// The refusal of a write that [`CentralService::run_prepared`] must try again.
 pub(super) fn more_needed() -> Fault {
-    Fault::new(FaultCode::Internal, MORE_NEEDED)
-}
-
-pub(crate) fn needs_more(fault: &Fault) -> bool {
-    fault.kind == MORE_NEEDED
+    Fault::new(FaultCode::Internal, "preparation_needed")
 }
 
 /// The limit on each project's large writes. A project runs two at a time on SQLite, so that one can work while the
@@ -89,6 +83,11 @@ impl Prepared {
 
     pub(super) const fn is_large(&self) -> bool {
         self.is_large
+    }
+
+    /// Whether a transaction has asked for more preparation.
+    pub(super) fn wants_more(&self) -> bool {
+        self.scan.is_wanted() || self.targets.are_wanted()
     }
 
     /// Matches a recordset against the caller's rules, and lets other tasks run after that.
@@ -146,12 +145,24 @@ impl CentralService {
         Ok(prepared)
     }
 
+    /// Runs a write, and again after each further preparation that it asks for.
+    pub(crate) async fn run_prepared<T, F: Future<Output = Result<T, Fault>>>(
+        &self,
+        cx: &Cx,
+        prepared: &Prepared,
+        attempt: impl Fn() -> F,
+    ) -> Result<T, Fault> {
+        loop {
+            let outcome = attempt().await;
+            if !prepared.wants_more() {
+                return outcome;
+            }
+            self.prepare_more(cx, prepared).await?;
+        }
+    }
+
     /// Does what a transaction has asked for. A scan counts as a large write. Boxed, because few writes need it.
-    pub(crate) fn prepare_more<'a>(
-        &'a self,
-        cx: &'a Cx,
-        prepared: &'a Prepared,
-    ) -> BoxFuture<'a, Result<(), Fault>> {
+    fn prepare_more<'a>(&'a self, cx: &'a Cx, prepared: &'a Prepared) -> BoxFuture<'a, Result<(), Fault>> {
         Box::pin(async move {
             if !prepared.targets.are_wanted() {
                 return self.scan(cx, prepared).await;

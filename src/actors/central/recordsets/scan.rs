@@ -61,7 +61,6 @@ impl Scan {
         Self { wanted: Mutex::default(), done: OnceLock::from(Scanned::default()) }
     }
 
-    /// Like [`prepared::needs_more`], for a refused write whose fault is not at hand.
     pub(super) fn is_wanted(&self) -> bool {
         self.wanted.lock().is_some()
     }

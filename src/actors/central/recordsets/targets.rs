@@ -16,7 +16,6 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::prepared;
 use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::writer::{FirstAddresses, ZoneWriter};
@@ -81,8 +80,8 @@ impl Targets {
         !self.wanted.lock().is_empty()
     }
 
-    /// Fails if valid writes must be tried again after [`CentralService::look_up_targets`].
-    pub(super) async fn require(
+    /// Decides where the new aliases of valid writes get their first addresses, and notes the lookups that this needs.
+    pub(super) async fn plan(
         &self,
         tx: &mut dyn Tx,
         writer: &mut ZoneWriter,
@@ -134,7 +133,7 @@ impl Targets {
             *self.wanted.lock() = outside.collect();
         }
         *self.starts.lock() = starts;
-        if self.are_wanted() { Err(prepared::more_needed().into()) } else { Ok(()) }
+        Ok(())
     }
 }
 

@@ -15,7 +15,7 @@ mod result;
 
 use self::result::Resulting;
 pub(crate) use self::result::Surroundings;
-use super::prepared::Prepared;
+use super::prepared::{Prepared, more_needed};
 use super::{occlusion, record_bytes};
 use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
@@ -149,8 +149,8 @@ impl CentralService {
         }
         self.check_added_aliases(tx, writer.zone(), &sides).await?;
         record_bytes::check(tx, writer, around.quotas, &sides).await?;
-        prepared.targets.require(tx, writer, &sides).await?;
-        Ok(Vec::new())
+        prepared.targets.plan(tx, writer, &sides).await?;
+        if prepared.wants_more() { Err(more_needed().into()) } else { Ok(Vec::new()) }
     }
 
     /// Like [`Self::validate`], for a request that reports only its first error.
