@@ -1,13 +1,19 @@
 //! DNAME conflicts in a zone that is too large to scan under its lock, and in large dynamic updates.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
+use ordain::domain::ids::{FloatingIpId, ProjectId};
+use ordain::domain::zone::floating_ip::FloatingIp;
 use ordain::store::Mode;
+use ordain::store::repo::recordsets::{self, managed};
+use ordain::store::repo::zones;
 use ordain::testing::run;
 use serde_json::json;
 
 use super::{APEX, GUEST, OWNER, Set, SharedZone, body, changeset, data};
 use crate::support::client::Client as _;
+use crate::support::zones::import;
 
 const HOSTS: usize = 1001;
 
@@ -54,6 +60,38 @@ fn every_way_to_write_finds_the_names_below_a_dname() {
         zone.api(OWNER).post("/recordsets", body(("", "DNAME"))).await.is(400);
         let replacement = changeset(&[(("old.", "DNAME"), true), (("x.y.old.", "A"), false)]);
         zone.api(OWNER).post("/changesets", replacement).await.is(202);
+        Ok(())
+    });
+}
+
+/// A new reverse zone is large from the start if it copies many PTR records of floating IPs from its parent.
+#[test]
+fn large_new_zone_of_the_powerdns_api_can_have_a_dname() {
+    run(async {
+        let world = SharedZone::with_hosts(&[], 1).await?.world;
+        let (api, owner) = (world.member_of(OWNER), ProjectId::new(OWNER));
+        let lines = (0..HOSTS).map(|n| format!("{}.{}.0 PTR host.example.org.\n", n % 256, n / 256));
+        let soa = "$ORIGIN 10.in-addr.arpa.\n@ 300 SOA ns. admin.example.org. 1 3600 600 86400 60\n";
+        let parent = import(&world, &api, &format!("{soa}{}", String::from_iter(lines))).await?;
+        let id = parent["zone_id"].as_str().unwrap().parse()?;
+        let mut tx = world.store().begin(Mode::Write).await?;
+        let parent = zones::get_any(&mut *tx, id).await?.unwrap();
+        let sets = recordsets::page_after(&mut *tx, &parent, None, 2000).await?;
+        for set in sets.iter().filter(|set| set.name != parent.name) {
+            let address = IpAddr::from([10, 0, 0, 1]).into();
+            let ip = FloatingIp { region: "R1".into(), id: FloatingIpId::random(), address };
+            managed::assign(&mut *tx, set, &owner, &ip, world.clock().now()).await?;
+        }
+        tx.commit().await?;
+
+        let create = |labels: &str| {
+            let dname = json!({"name": format!("{labels}.0.10.in-addr.arpa."), "type": "DNAME", "ttl": 60,
+                "records": [{"content": data("DNAME")}]});
+            let zone = json!({"name": "0.10.in-addr.arpa.", "kind": "Native", "rrsets": [dname]});
+            api.post("/api/v1/servers/localhost/zones", zone)
+        };
+        create("1").await.is(422).mentions("no records below it");
+        create("200").await.is(201);
         Ok(())
     });
 }

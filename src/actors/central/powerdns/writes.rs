@@ -53,10 +53,13 @@ impl Handle<CreatePowerdnsZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreatePowerdnsZone) -> Result<(), Fault> {
         let new = self.prepare_zone(cx, m.zone.clone()).await?;
         let patch = self.prepare_patch(cx, new.id, &m.changes).await?;
-        let created = self.once::<CreatePowerdnsZone, _, _>(cx, |tx| {
-            Box::pin(self.create_filled(tx, cx, &new, &m, &patch))
-        });
-        self.announce_zone(cx, &created.await?).await;
+        let attempt = || {
+            self.once::<CreatePowerdnsZone, _, _>(cx, |tx| {
+                Box::pin(self.create_filled(tx, cx, &new, &m, &patch))
+            })
+        };
+        let created = self.run_prepared(cx, &patch.prepared, attempt).await?;
+        self.announce_zone(cx, &created).await;
         Ok(())
     }
 }
