@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use crate::actors::central::api::Central;
-use crate::actors::central::remote_policy::{ask, questions};
+use crate::actors::central::remote_policy::Asked;
 use crate::actors::central::{CentralDependencies, CentralService, Emitter};
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
@@ -69,16 +69,14 @@ where
 {
     async fn handle(&self, cx: &Cx, message: M) -> Result<M::Reply, Fault> {
         // One call site for the handler, so that its code is not inlined twice.
-        let (mut message, mut asked) = (message, Vec::new());
+        let (mut message, mut asked) = (message, Asked::default());
         loop {
             let copy = self.0.policy.asks_others().then(|| message.clone());
             let outcome = self.0.handle(cx, message).await;
             let (Some(copy), Err(fault)) = (copy, &outcome) else { return outcome };
-            let Some(pending) = questions(fault) else { return outcome };
-            asked.extend(pending.iter().cloned());
-            ask(&self.0, cx, pending).await?;
-            // The queries of a large change set can take longer than a decision is cached, and the next run needs all.
-            self.0.policy.renew(&asked);
+            if !asked.resolve(&self.0, cx, fault).await? {
+                return outcome;
+            }
             message = copy;
         }
     }

@@ -34,7 +34,7 @@ pub(crate) fn combine_queries<'a>(faults: impl Iterator<Item = &'a Fault>) -> Op
 }
 
 /// The remote decisions that `fault` requests, if it requests any.
-pub(crate) fn questions(fault: &Fault) -> Option<Vec<Question>> {
+fn questions(fault: &Fault) -> Option<Vec<Question>> {
     let lines = fault.message.as_deref().filter(|_| fault.kind == PENDING_QUERY)?;
     lines.split('\n').map(|json| serde_json::from_str(json).ok()).collect()
 }
@@ -52,24 +52,43 @@ pub(crate) fn with_remote_policy(
     }
     let run = Arc::clone(run);
     Box::pin(async move {
-        let mut asked = Vec::new();
+        let mut asked = Asked::default();
         loop {
             let copy = body.duplicate();
             let outcome = run(Arc::clone(&central), cx.clone(), body).await;
-            let pending = outcome.as_ref().err().and_then(questions);
-            let Some((copy, pending)) = copy.zip(pending) else { return outcome };
-            asked.extend(pending.iter().cloned());
-            ask(&central, &cx, pending).await?;
-            // The queries of a large change set can take longer than a decision is cached, and the next run needs all.
-            central.policy.renew(&asked);
+            let (Some(copy), Err(fault)) = (copy, &outcome) else { return outcome };
+            if !asked.resolve(&central, &cx, fault).await? {
+                return outcome;
+            }
             body = copy;
         }
     })
 }
 
+/// The remote policy queries of one request so far.
+#[derive(Debug, Default)]
+pub(crate) struct Asked(Vec<Question>);
+
+impl Asked {
+    /// Gets the decisions that `fault` requests. Returns true if it requests any, so that the handler must run again.
+    pub(crate) async fn resolve(
+        &mut self,
+        central: &CentralService,
+        cx: &Cx,
+        fault: &Fault,
+    ) -> Result<bool, Fault> {
+        let Some(pending) = questions(fault) else { return Ok(false) };
+        self.0.extend(pending.iter().cloned());
+        ask(central, cx, pending).await?;
+        // The queries of a large change set can take longer than a decision is cached, and the next run needs all.
+        central.policy.renew(&self.0);
+        Ok(true)
+    }
+}
+
 /// Queries the policy server, whose decisions are then cached. Boxed, so that it is compiled once.
 #[inline(never)]
-pub(crate) fn ask<'a>(
+fn ask<'a>(
     central: &'a CentralService,
     cx: &'a Cx,
     pending: Vec<Question>,
