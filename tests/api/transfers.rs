@@ -115,6 +115,10 @@ fn request_visibility_depends_on_project(wire: &Wire) {
         three.get(&path(&meant)).await.refused(403, "forbidden");
         let untargeted = three.get(&path(&open)).await;
         assert_eq!((untargeted.status, untargeted.body.get("key")), (200, None));
+        // With the key, a reader could give the zone to any project in which it is a member.
+        let reader = rig.of("p1", "reader");
+        assert_eq!(reader.get(&path(&open)).await.body, untargeted.body);
+        assert_eq!(reader.get(REQUESTS).await.body["transfer_requests"], json!([short, untargeted.body]));
         let unknown = format!("{REQUESTS}/{UNKNOWN}");
         let message = "Could not find ZoneTransferRequest";
         three.get(&unknown).await.refused_saying(404, "zone_transfer_request_not_found", message);

@@ -177,7 +177,7 @@ rules! {
     CreateZoneTransferRequest "create_zone_transfer_request" = MEMBER;
     FindZoneTransferRequests "find_zone_transfer_requests" = AUTHENTICATED;
     GetZoneTransferRequest "get_zone_transfer_request" = TRANSFER_PARTY;
-    GetZoneTransferRequestDetailed "get_zone_transfer_request_detailed" = READER;
+    GetZoneTransferRequestDetailed "get_zone_transfer_request_detailed" = MEMBER;
     UpdateZoneTransferRequest "update_zone_transfer_request" = MEMBER;
     DeleteZoneTransferRequest "delete_zone_transfer_request" = MEMBER;
     CreateZoneTransferAccept "create_zone_transfer_accept" = TRANSFER_ACCEPTOR;
