@@ -52,6 +52,8 @@ const MAX_RESPONSE_BYTES: usize = 1 << 30;
 const FIRST_POLL_DELAY: Duration = Duration::from_millis(10);
 const MAX_POLL_DELAY: Duration = Duration::from_secs(1);
 const ZONE_FILE: HeaderValue = HeaderValue::from_static("text/dns");
+const ALL_PROJECTS: (HeaderName, HeaderValue) =
+    (HeaderName::from_static("x-auth-all-projects"), HeaderValue::from_static("true"));
 
 /// Where the API is, and how to print its answers.
 #[derive(Debug, Args)]
@@ -100,8 +102,7 @@ fn read_token(path: &Path) -> anyhow::Result<String> {
 impl Connection {
     /// Makes the requests act on all projects if `all_projects` is set, and otherwise on the token's project.
     fn covering(self, all_projects: bool) -> Self {
-        let all = (HeaderName::from_static("x-auth-all-projects"), HeaderValue::from_static("true"));
-        Self { project_header: all_projects.then_some(all), ..self }
+        Self { project_header: all_projects.then_some(ALL_PROJECTS), ..self }
     }
 
     fn run(self, command: impl AsyncFnOnce(&Client) -> anyhow::Result<()>) -> anyhow::Result<()> {

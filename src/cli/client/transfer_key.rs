@@ -1,17 +1,17 @@
 //! `ordain zone transfer-key`: TSIG keys with the scope of one zone.
 
-use anyhow::{Context as _, ensure};
+use anyhow::{bail, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Subcommand;
-use hyper::Method;
+use hyper::{Method, StatusCode};
 use ordain::domain::dns::name::Name;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::reply::nullable;
 use super::update_key::KeyWithSecret;
-use super::{Connection, absolute, path};
+use super::{ALL_PROJECTS, Client, Connection, absolute, path};
 
 #[derive(Debug, Subcommand)]
 pub(in crate::cli) enum TransferKeyRequest {
@@ -76,17 +76,25 @@ impl TransferKeyRequest {
                 client.print(&key, || key.file())
             }),
             Self::Delete { zone, name, all_projects, api } => api.covering(all_projects).run(async |client| {
-                let id = Some(client.zone(&zone).await?.id.clone());
-                let is_meant = |key: &TsigKey| {
-                    key.resource_id == id
-                        && absolute(&key.name).eq_ignore_ascii_case(&absolute(&name))
-                };
+                let id = client.zone(&zone).await?.id.clone();
                 let filters = [("scope", Some("ZONE"))];
                 let keys = client.list::<TsigKey>("/tsigkeys", &filters, ("tsigkeys", "id")).await?;
-                let key = keys.iter().find(|key| is_meant(key));
-                let key = key.with_context(|| format!("the zone {zone} has no transfer key {name}"))?;
-                client.delete(&path("/tsigkeys", &key.id)).await
+                for key in keys.iter().filter(|key| absolute(&key.name).eq_ignore_ascii_case(&absolute(&name))) {
+                    // The key of a deleted zone stays, and blocks its name.
+                    if let Some(own) = &key.resource_id
+                        && (*own == id || is_deleted(client, own).await?)
+                    {
+                        return client.delete(&path("/tsigkeys", &key.id)).await;
+                    }
+                }
+                bail!("the zone {zone} has no transfer key {name}")
             }),
         }
     }
+}
+
+/// Asks for the zone in all projects, because the API also answers 404 for another project's zone.
+async fn is_deleted(client: &Client, zone_id: &str) -> anyhow::Result<bool> {
+    let response = client.send(Method::GET, &path("/zones", zone_id), Some(ALL_PROJECTS), None).await?;
+    Ok(response.status == StatusCode::NOT_FOUND)
 }

@@ -335,7 +335,21 @@ fn transfer_key_reaches_the_zone_of_another_project() {
     let refusal = host.run(1, "zone transfer-key create example.net xfr --token-file etc/admin.token", "");
     assert!(refusal.contains("there is no zone"), "{refusal}");
     host.as_admin("zone transfer-key create example.net xfr --all-projects");
+    let refusal = host.run(1, "zone transfer-key delete example.org xfr --token-file etc/admin.token", "");
+    assert!(refusal.contains("has no transfer key"), "{refusal}");
     host.as_admin("zone transfer-key delete example.net xfr --all-projects");
+}
+
+#[test]
+fn transfer_key_of_a_deleted_zone_can_be_deleted() {
+    let (host, _server) = first_server();
+    host.as_admin("zone create example.net");
+    for option in ["", " --all-projects"] {
+        host.as_admin("zone transfer-key create example.net xfr");
+        host.as_admin("zone delete example.net --wait");
+        host.as_admin("zone create example.net");
+        host.as_admin(&format!("zone transfer-key delete example.net xfr{option}"));
+    }
 }
 
 #[tokio::test]
