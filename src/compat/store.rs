@@ -3,7 +3,7 @@
 
 pub(crate) mod recordsets {
     pub use crate::compat::uncalled::{
-        set_generated, try_load_change_contexts, try_load_change_contexts as free_grounds,
+        reassign_all, set_generated, try_load_change_contexts, try_load_change_contexts as free_grounds,
     };
     pub use crate::store::repo::recordsets::{
         ChangeContext as Ground, ChangesetContext as Spread, RecordsetKey as Place,

@@ -123,6 +123,12 @@ pub async fn seal_all(tx: &mut dyn Tx) -> Result<u64, StoreError> {
     refusal.or(unreadable).map_or(Ok(sealed), |reason| Err(StoreError::corrupt("secret", &reason)))
 }
 
+/// Reassigns all recordsets of a zone to a project.
+pub async fn reassign_all(tx: &mut dyn Tx, zone: ZoneId, project: &ProjectId) -> Result<u64, StoreError> {
+    let sql = "UPDATE recordsets SET project_id = $1, version = version + 1 WHERE zone_id = $2";
+    tx.run(sql, vec![project.into(), zone.into()]).await
+}
+
 /// Lists the projects that a zone is shared with, oldest share first.
 pub async fn targets_of(tx: &mut dyn Tx, zone: ZoneId) -> Result<Vec<ProjectId>, StoreError> {
     let sql = "SELECT target_project_id FROM shares WHERE zone_id = $1 ORDER BY created_at, id";

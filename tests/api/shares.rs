@@ -15,6 +15,7 @@ on_every_wire!(
     shares_emit_notifications,
     former_owner_cannot_manage_shares,
     new_owner_ends_a_share_that_is_in_use,
+    only_guests_keep_their_recordsets_in_a_transfer,
 );
 
 const UNKNOWN: &str = "11111111-2222-4333-8444-555555555555";
@@ -185,6 +186,29 @@ fn new_owner_ends_a_share_that_is_in_use(wire: &Wire) {
         assert_eq!(guest.get("/v2/zones").await.column("zones", "id"), [below.as_str()]);
         assert_eq!(guest.get("/v2/recordsets?type=MX").await.body["metadata"], json!({"total_count": 0}));
         assert_eq!(two.get("/v2/recordsets?type=MX").await.column("recordsets", "project_id"), ["p2"]);
+    });
+}
+
+fn only_guests_keep_their_recordsets_in_a_transfer(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let (one, two, guest) = (rig.member(), rig.of("p2", "member,reader"), rig.of("p3", "member,reader"));
+        let admin = rig.of("p9", "admin").with("X-Auth-All-Projects", "1");
+        let zone = one.zone("example.org.").await;
+        one.post(&format!("/v2/zones/{zone}/shares"), json!({"target_project_id": "p3"})).await.is(201);
+        for (caller, name) in
+            [(&one, "a.example.org."), (&admin, "b.example.org."), (&guest, "c.example.org.")]
+        {
+            caller.recordset(&zone, name, "A", &["192.0.2.1"]).await;
+        }
+        let offer = one.post(&format!("/v2/zones/{zone}/tasks/transfer_requests"), json!({})).await.body;
+        let accepting = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
+        two.post("/v2/zones/tasks/transfer_accepts", accepting).await.is(201);
+        let path = format!("/v2/zones/{zone}/recordsets");
+        let sets = two.get(&format!("{path}?type=A&sort_key=name")).await;
+        assert_eq!(sets.column("recordsets", "project_id"), ["p2", "p2", "p3"]);
+        let own = sets.body["recordsets"][2]["id"].as_str().unwrap();
+        guest.put(&format!("{path}/{own}"), json!({"ttl": 60})).await.is(202);
     });
 }
 

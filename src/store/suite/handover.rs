@@ -141,7 +141,7 @@ pub async fn accept_is_deleted_with_its_request(bench: Bench) {
     assert!(get(of("p2")).await.is_none());
 }
 
-/// `recordsets::reassign_all` reassigns every recordset of a zone.
+/// A zone's recordsets are reassigned, with or without those of its guests.
 pub async fn recordsets_are_reassigned(bench: Bench) {
     let zone = zone("a.example.");
     insert(&bench, &zone, at(1)).await;
@@ -154,4 +154,10 @@ pub async fn recordsets_are_reassigned(bench: Bench) {
     let given = bench.read(|tx| Box::pin(recordsets::by_name_type(tx, zone.id, owner, RecordType::A))).await;
     let given = given.unwrap();
     assert_eq!((given.project_id, given.version), (Some(project("p2")), 2));
+
+    let (share, next) = (ShareId::random().uuid(), &project("p3"));
+    bench.write(|tx| Box::pin(shares::insert(tx, share, zone.id, next, new, at(2)))).await;
+    assert_eq!(bench.write(|tx| Box::pin(recordsets::reassign_except_guests(tx, zone.id, next))).await, 0);
+    bench.write(|tx| Box::pin(shares::delete_with(tx, zone.id, new))).await;
+    assert_eq!(bench.write(|tx| Box::pin(recordsets::reassign_except_guests(tx, zone.id, next))).await, 2);
 }

@@ -84,7 +84,8 @@ impl Handle<FindTransferAccepts> for CentralService {
 }
 
 impl CentralService {
-    /// Moves the zone and its recordsets to the new owner, after checking request status, key, offer and quota.
+    /// Moves the zone and its recordsets to the new owner, after checking request status, key, offer and quota. The
+    /// targets of shares keep their recordsets.
     async fn transfer_ownership(
         &self,
         tx: &mut dyn Tx,
@@ -116,7 +117,7 @@ impl CentralService {
         }
         zone.project_id = Some(owner.clone());
         zones::update(tx, &mut zone, now).await?;
-        recordsets::reassign_all(tx, zone.id, owner).await?;
+        recordsets::reassign_except_guests(tx, zone.id, owner).await?;
         delegations::update_around(tx, &zone, Vec::new(), now).await?;
         // A zone cannot be shared with its owner.
         shares::delete_with(tx, zone.id, owner).await?;

@@ -255,8 +255,13 @@ pub(crate) async fn reassign(
     tx.run(sql, args![to, zone, from]).await
 }
 
-/// Reassigns all recordsets of a zone to a project.
-pub async fn reassign_all(tx: &mut dyn Tx, zone: ZoneId, project: &ProjectId) -> Result<u64, StoreError> {
-    let sql = "UPDATE recordsets SET project_id = $1, version = version + 1 WHERE zone_id = $2";
-    tx.run(sql, args![project, zone]).await
+/// Reassigns the recordsets of a zone to a project, except those of the projects that the zone is shared with.
+pub(crate) async fn reassign_except_guests(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    to: &ProjectId,
+) -> Result<u64, StoreError> {
+    let sql = "UPDATE recordsets SET project_id = $1, version = version + 1 WHERE zone_id = $2 AND NOT EXISTS \
+               (SELECT 1 FROM shares s WHERE s.zone_id = $2 AND s.target_project_id = recordsets.project_id)";
+    tx.run(sql, args![to, zone]).await
 }
