@@ -161,8 +161,9 @@ fn former_owner_cannot_manage_shares(wire: &Wire) {
         let offer = one.post(&format!("/v2/zones/{zone}/tasks/transfer_requests"), json!({})).await.body;
         let accepting = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
         two.post("/v2/zones/tasks/transfer_accepts", accepting).await.is(201);
-        one.get(&share).await.refused(403, "forbidden");
-        one.delete(&share).await.refused(403, "forbidden");
+        one.get(&shares).await.has("shared_zones", json!([]));
+        one.get(&share).await.refused(404, "shared_zone_not_found");
+        one.delete(&share).await.refused(404, "shared_zone_not_found");
         rig.of("p3", "member,reader").get(&format!("/v2/zones/{zone}")).await.is(200);
         two.delete(&share).await.is(204);
     });

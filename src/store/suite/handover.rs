@@ -20,7 +20,7 @@ async fn insert(bench: &Bench, zone: &Zone, now: Timestamp) {
     bench.write(|tx| Box::pin(zones::insert(tx, zone, now))).await;
 }
 
-/// A share is visible to its creator, its target and the zone's owner.
+/// A share is visible to its target and the zone's owner, whoever created it.
 pub async fn share_visibility_follows_the_scope(bench: Bench) {
     let zone = zone("example.org.");
     insert(&bench, &zone, at(1)).await;
@@ -34,9 +34,8 @@ pub async fn share_visibility_follows_the_scope(bench: Bench) {
         let found = bench.read(|tx| Box::pin(shares::find(tx, zone.id, &scope, target, page))).await;
         found.items.iter().map(|share| share.id).collect::<Vec<_>>()
     };
-    for project in ["p0", "p1"] {
-        assert_eq!(seen(of(project), None).await, [two, three], "{project}");
-    }
+    assert_eq!(seen(of("p0"), None).await, []);
+    assert_eq!(seen(of("p1"), None).await, [two, three]);
     assert_eq!(seen(of("p2"), None).await, [two]);
     assert_eq!(seen(of("p9"), None).await, []);
     assert_eq!(seen(Scope::Project(None), None).await, []);

@@ -57,7 +57,7 @@ pub async fn has_any(tx: &mut dyn Tx, zone: ZoneId) -> Result<bool, StoreError> 
     Ok(tx.row("SELECT 1 AS one FROM shares WHERE zone_id = $1 LIMIT 1", args![zone]).await?.is_some())
 }
 
-/// Returns a share if the caller's project created it, is its target or owns the zone.
+/// Returns a share if the caller's project is its target or owns the zone.
 pub async fn get(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -85,7 +85,7 @@ pub async fn find(
     if let Scope::Project(project) = scope {
         let project = former.argument(project.as_ref());
         former.push(&format!(
-            " AND (s.project_id = {project} OR s.target_project_id = {project} \
+            " AND (s.target_project_id = {project} \
              OR (SELECT z.project_id FROM zones z WHERE z.id = s.zone_id) = {project})"
         ));
     }
@@ -117,8 +117,7 @@ fn visible(zone: ZoneId, scope: &Scope) -> Query {
             query.push(" AND z.project_id IS NULL");
         }
         Scope::Project(Some(project)) => {
-            query.push(" AND (s.project_id = ").bind(project);
-            query.push(" OR s.target_project_id = ").bind(project);
+            query.push(" AND (s.target_project_id = ").bind(project);
             query.push(" OR z.project_id = ").bind(project).push(")");
         }
     }
