@@ -57,7 +57,9 @@ impl Reading {
     /// Reads an included file. BIND takes a relative name from its working folder, so the roots are searched first.
     fn include(&self, main: &Path, name: &str, from: &Path) -> anyhow::Result<(PathBuf, String)> {
         let folder = |file: &Path| Path::new(".").join(file.parent().unwrap_or(file));
-        let roots = Vec::from_iter(self.include_root.clone().into_iter().chain([folder(main)]));
+        // Standard input and other pipes have no folder.
+        let own_folder = main.is_file().then(|| folder(main));
+        let roots = Vec::from_iter(self.include_root.clone().into_iter().chain(own_folder));
         let mut places = roots.iter().cloned().chain([folder(from)]).map(|folder| folder.join(name));
         let path = places.find(|path| path.is_file()).with_context(|| {
             format!(

@@ -1,6 +1,9 @@
 //! Warnings on the command line, `$INCLUDE`, and files without an SOA record.
 
+use std::process::Command;
+
 use super::Shell;
+use crate::support::part::program;
 
 const SOA: &str = "$TTL 60\n@ SOA ns.example. a.example.org. 1 3600 600 86400 60\n";
 
@@ -62,6 +65,23 @@ fn included_files_are_read_here_and_keep_their_lines() {
     let refused = shell.run(1, "zone apply zones/example.org.zone");
     assert!(refused.contains("outside the zone file's folder") && !refused.contains("words"), "{refused}");
     shell.expect(1, "zone check zones/example.org.zone --include-root .", "line 1 of secret: 'words'");
+}
+
+#[test]
+fn standard_input_includes_only_files_below_the_include_root() {
+    let shell = Shell::new();
+    shell.write("given", &format!("$ORIGIN example.org.\n{SOA}$INCLUDE private/hosts\n"));
+    shell.write("private/hosts", "a A 192.0.2.2\n");
+    let check = |options: &[&str]| {
+        let given = std::fs::File::open(shell.folder.path().join("given")).unwrap();
+        let mut command = Command::new(program());
+        command.args(["zone", "check", "-"]).args(options).env_clear();
+        command.current_dir(shell.folder.path()).stdin(given).output().unwrap()
+    };
+    let refused = check(&[]);
+    let message = String::from_utf8_lossy(&refused.stderr);
+    assert!(!refused.status.success() && message.contains("allow it with --include-root"), "{refused:?}");
+    assert!(check(&["--include-root", "."]).status.success());
 }
 
 #[test]
