@@ -53,7 +53,7 @@ pub fn to_zone_file(rtype: RecordType, text: &str) -> Cow<'_, str> {
         |text: &str| parse_zone_file_rdata(rtype, text).is_some_and(|read| read.to_wire() == data.to_wire());
     // The API accepts spellings of the other types that some name servers do not.
     let is_portable = !matches!(data, RData::Other(_)) && RData::parse(rtype, text).is_ok();
-    if is_portable && !text.contains(['\n', '\r']) && is_equivalent(text) {
+    if is_portable && !text.contains(char::is_control) && is_equivalent(text) {
         return Cow::Borrowed(text);
     }
     let text = data.to_string();
@@ -116,6 +116,17 @@ mod tests {
         }
         for text in ["\"two words\"", "word"] {
             assert_eq!(to_zone_file(RecordType::Txt, text), text);
+        }
+    }
+
+    #[test]
+    fn zone_file_conversion_escapes_control_characters() {
+        for (rtype, text, expected) in [
+            (RecordType::Txt, "\"a\u{1b}[2J\"", r#""a\027[2J""#),
+            (RecordType::Txt, "a\u{9b}b", r#""a\194\155b""#),
+            (RecordType::Spf, "a\u{7f}", r#""a\127""#),
+        ] {
+            assert_eq!(to_zone_file(rtype, text), expected);
         }
     }
 
