@@ -401,7 +401,7 @@ mod tests {
             "[0].targets[1].type: \"dynect\" is not supported: Oracle has announced the retirement of that service",
             "[0].targets[2].type: unknown driver \"bind10\"; known: akamai_v2, bind9, catalog, designate, fake, infoblox, \
              native, ns1, nsd4, pdns4",
-            "[0].targets[2].options.list: expected a single value, found [1]",
+            "[0].targets[2].options.list: expected a single value",
             "[0].targets[2].options.port: expected a port from 1 to 65535, found \"x\"",
             "[0].targets[2].options.rndc_port: expected a port from 1 to 65535, found \"99999\"",
             "[0].targets[2].options: unknown option \"rndc_prt\"; known: rndc_host, rndc_port, rndc_timeout, rndc_config_file, \

@@ -295,8 +295,9 @@ impl<'f> Section<'f> {
             let text = match value {
                 Value::String(text) => text,
                 Value::Bool(_) | Value::Number(_) => value.to_string(),
-                other => {
-                    self.check(&join(key, &name), false, || expected("a single value", &other));
+                // The error omits the value, which may be a secret.
+                _ => {
+                    self.check(&join(key, &name), false, || String::from("expected a single value"));
                     continue;
                 }
             };

@@ -45,8 +45,8 @@ impl fmt::Display for PostgresUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (scheme, mut rest) = self.0.split_once("://").unwrap_or(("postgresql", &self.0));
         write!(f, "{scheme}://")?;
-        // The driver treats everything before the first `@` as user and password, whatever it contains.
-        if let Some((userinfo, location)) = rest.split_once('@') {
+        // A password may contain any character unescaped, so everything before the last `@` may be a part of it.
+        if let Some((userinfo, location)) = rest.rsplit_once('@') {
             let user = userinfo.split([':', '?', '/']).next().unwrap_or_default();
             f.write_str(user)?;
             // An `@` in a parameter: a password may stand on either side of it.
@@ -56,10 +56,6 @@ impl fmt::Display for PostgresUrl {
             rest = location;
             if user != userinfo {
                 f.write_str(":***")?;
-                // The password may itself contain `@`: skip to the last one in the authority.
-                let authority = location.find(['/', '?']).unwrap_or(location.len());
-                let after = location.get(..authority).and_then(|authority| authority.rfind('@'));
-                rest = after.and_then(|at| location.get(at + 1..)).unwrap_or(location);
             }
             f.write_str("@")?;
         }
@@ -157,10 +153,11 @@ mod tests {
             ("postgresql://h/db?password=s3@cret", "postgresql://h:***"),
             ("postgresql://h/db?user=a@b&password=s3cret", "postgresql://h:***"),
             ("postgresql://h/db?pass%77ord=s3cret", "postgresql://h/db?password=***"),
-            (
-                "postgresql://u@h/db?password=s3cret&options=a@b",
-                "postgresql://u@h/db?password=***&options=a@b",
-            ),
+            ("postgresql://u@h/db?password=s3cret&options=a@b", "postgresql://u@h:***"),
+            ("postgresql://u:s@3/cret@h/db", "postgresql://u:***@h/db"),
+            ("postgresql://u:s@3?cret@h/db", "postgresql://u:***@h/db"),
+            ("postgresql://u:x@h/db?password=s3@cret", "postgresql://u:***"),
+            ("postgresql://u@site:s3cret@h/db", "postgresql://u@site:***@h/db"),
         ] {
             let read = DatabaseUrl::read(&json!(url)).unwrap();
             assert_eq!(read.print(), format!("\"{shown}\""));
