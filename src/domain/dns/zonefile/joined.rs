@@ -17,7 +17,8 @@ use crate::domain::dns::record_type::RecordType;
 const MAX_DEPTH: usize = 16;
 /// Files that include each other twice would otherwise multiply.
 const MAX_FILES: usize = 10_000;
-const MAX_INCLUDED_BYTES: usize = 1 << 30;
+/// The size of the largest import that a server accepts by default.
+const MAX_INCLUDED_BYTES: usize = 128 << 20;
 
 /// Given the name in an `$INCLUDE` and the file that has it, returns the path and the text of the included file.
 type Read<'a> = dyn FnMut(&str, &Path) -> Result<(PathBuf, String), String> + 'a;
@@ -217,7 +218,7 @@ impl Joined {
                 path.display()
             ));
         } else if self.files.len() > MAX_FILES || self.included_bytes > MAX_INCLUDED_BYTES {
-            return Err(format!("more than {MAX_FILES} files, or more than 1 GiB, are included"));
+            return Err(format!("more than {MAX_FILES} files, or more than 128 MiB, are included"));
         }
         let unnamed = || {
             String::from("the origin at this $INCLUDE is not known; name the zone, or add $ORIGIN above it")
@@ -256,6 +257,7 @@ mod tests {
                 "nested" => "\n$include \"hosts\" lab\n",
                 "ownerless" => " MX 10 mail\n$ORIGIN z.example\n",
                 "ttl" => "$TTL 1\n",
+                "huge" => return Ok((PathBuf::from(name), " ".repeat(128 << 20))),
                 "loop" => "$INCLUDE loop\n",
                 _ => return Err(format!("no {name}")),
             };
@@ -313,6 +315,8 @@ mod tests {
     fn errors_name_the_file_and_the_line() {
         assert_eq!(join("\n$INCLUDE other").unwrap_err(), "line 2 of main: no other");
         assert!(join("$INCLUDE loop").unwrap_err().contains("line 1 of loop: loop includes itself"));
+        let too_much = join("$INCLUDE ttl\n$INCLUDE huge").err().unwrap();
+        assert_eq!(too_much, "line 2 of main: more than 10000 files, or more than 128 MiB, are included");
         assert!(join("$INCLUDE").unwrap_err().contains("expected $INCLUDE <file>"));
     }
 
