@@ -11,6 +11,7 @@ mod dname;
 mod dnssec;
 mod exports;
 mod extra_ns;
+mod fairness;
 mod faults;
 mod filter_case;
 mod gophercloud;

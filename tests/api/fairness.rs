@@ -1,0 +1,48 @@
+//! One project's requests wait for each other, and not in front of another project's.
+
+use std::time::Duration;
+
+use futures::future::{join, join_all};
+use ordain::store::Mode;
+use ordain::testing::Wire;
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use crate::support::Rig;
+use crate::support::client::Client as _;
+use crate::support::zones::IMPORTS;
+
+#[test]
+fn backlog_of_writes_delays_no_read_and_is_served_in_the_end() {
+    Wire::Typed.run(async {
+        let rig = Rig::configured(&Wire::Typed, |config| config.central.quotas.zones = -1).await;
+        let (busy, other) = (rig.member(), rig.of("p2", "member,reader"));
+        let only_writer = rig.store.begin(Mode::Write).await.unwrap();
+        let create =
+            |n| busy.post("/v2/zones", json!({"name": format!("z{n}.example."), "email": "a@example.org"}));
+        let reads = async {
+            // The clock is paused, so this ends once all writes wait.
+            sleep(Duration::from_secs(1)).await;
+            let begun = Instant::now();
+            other.get("/v2/zones").await.is(200);
+            busy.get("/v2/zones").await.is(200);
+            assert!(begun.elapsed() < Duration::from_secs(1));
+            only_writer.rollback().await;
+        };
+        let (writes, ()) = join(join_all((0..128).map(create)), reads).await;
+        assert_eq!(writes.iter().filter(|reply| reply.status == 202).count(), 128);
+    });
+}
+
+#[test]
+fn policy_is_checked_before_a_large_zone_file_is_buffered() {
+    Wire::Typed.run(async {
+        let rig = Rig::on(&Wire::Typed).await;
+        // Only a caller whose whole body is read can learn that it is no JSON.
+        let body = " ".repeat(2 << 20) + "{";
+        for (path, refused) in [(IMPORTS, "reader"), ("/v2/zones/tasks/plan", "none")] {
+            rig.of("p1", refused).upload("POST", path, "application/json", &body).await.is(403);
+            rig.member().upload("POST", path, "application/json", &body).await.is(400);
+        }
+    });
+}
