@@ -99,14 +99,14 @@ pub async fn free(tx: &mut dyn Tx, now: Timestamp, limit: u32) -> Result<Vec<Tas
     Ok(free_with_projects(tx, now, limit).await?.into_iter().map(|(id, _)| id).collect())
 }
 
-/// Like [`free`], with the project of each job.
+/// Like [`free`], with the project of each job. Projects take turns, so that one's backlog cannot fill the list.
 pub(crate) async fn free_with_projects(
     tx: &mut dyn Tx,
     now: Timestamp,
     limit: u32,
 ) -> Result<Vec<(TaskId, Option<ProjectId>)>, StoreError> {
     let sql = "SELECT id, project_id FROM tasks WHERE status = 'PENDING' AND (expires_at <= $1 OR expires_at > $2) \
-               ORDER BY expires_at, id LIMIT $3";
+               ORDER BY ROW_NUMBER() OVER (PARTITION BY project_id ORDER BY expires_at, id), expires_at, id LIMIT $3";
     let rows = tx.rows(sql, args![now, now.plus(MAX_LEASE), limit]).await?;
     rows.into_iter()
         .map(|mut row| Ok((row.id("id")?, row.text_opt("project_id")?.map(ProjectId::new))))

@@ -106,6 +106,12 @@ pub async fn job_has_one_lease_holder(bench: Bench) {
     assert!(finish(3).await.is_none(), "a job finishes once");
     assert!(hold(99, 100).await.is_none());
     assert_eq!(free(99).await, [later.id]);
+
+    let (backlog, other) = (&task(TaskKind::Import, "p1", 10), &task(TaskKind::Import, "p2", 11));
+    for one in [backlog, other] {
+        bench.write(|tx| Box::pin(tasks::insert(tx, one, ""))).await;
+    }
+    assert_eq!(free(99).await, [later.id, other.id, backlog.id], "projects take turns");
 }
 
 /// A hidden zone is invisible and does not reserve its name until it is revealed. A superseded lease cannot save
