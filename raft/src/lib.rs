@@ -32,6 +32,8 @@ pub mod machine;
 mod names;
 mod replica;
 mod rng;
+#[cfg(test)]
+mod slow;
 mod solo;
 mod spawn;
 mod suspension;

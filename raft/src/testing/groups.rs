@@ -217,10 +217,15 @@ pub async fn a_watcher_never_goes_back_and_gets_the_end(nodes: &Nodes) {
 
 /// At any group size, shard counts differ by at most one, and a join or leave moves at most one share (S4).
 pub async fn every_size_is_fair_and_moves_little(nodes: &Nodes) {
+    sizes_are_fair_and_move_little(nodes, (1..=24).chain([23, 17, 16, 3, 2, 1])).await;
+}
+
+/// Takes a group through these sizes. Each join makes every member hand over, so the cost grows with their square.
+pub(crate) async fn sizes_are_fair_and_move_little(nodes: &Nodes, sizes: impl Iterator<Item = usize> + Send) {
     let mut watch = nodes.at(0).watch(&GROUP);
     let mut members: Vec<Membership> = Vec::new();
     let mut before: Option<Arc<View>> = None;
-    for size in (1..=100).chain([99, 65, 64, 3, 2, 1]) {
+    for size in sizes {
         let step = members.len().abs_diff(size);
         while members.len() > size {
             members.swap_remove(0).leave().await.expect("leave");
