@@ -16,9 +16,12 @@ use crate::support::{Caller, Rig, on_every_wire};
 
 on_every_wire!(unpublished_entries_stay_and_cost_no_other_project, entries_count_for_the_present_owner);
 
+/// Seconds. The paused clock runs every timer on its way, so a day would take half a minute.
+const MAX_AGE: u64 = 600;
+
 async fn trim(rig: &Rig, run: u64) -> u64 {
     let tick = Tick::new("test", &[], 0, run);
-    let message = TrimJournals { token: u64::from(u32::MAX), older_than: 86_400, limit: 1, tick };
+    let message = TrimJournals { token: u64::from(u32::MAX), older_than: MAX_AGE, limit: 1, tick };
     rig.world.service::<Central>().call(&Cx::system(Duration::from_secs(30)), message).await.unwrap()
 }
 
@@ -64,7 +67,7 @@ fn unpublished_entries_stay_and_cost_no_other_project(wire: &Wire) {
         assert_eq!((trim(&rig, 2).await, trim(&rig, 3).await), (1, 0));
         assert_eq!((changes(one, &quiet).await, changes(two, &busy).await), (3, 5));
 
-        rig.wait(2 * 86_400).await;
+        rig.wait(2 * MAX_AGE).await;
         trim(&rig, 4).await;
         assert_eq!(
             (changes(one, &quiet).await, changes(two, &busy).await),
