@@ -16,7 +16,7 @@ use std::path::Path;
 use ordain::testing::Failure;
 use ordain::transport::run_threaded;
 use scene::PolicyWorld;
-use table::{Operation, Relation};
+use table::Relation;
 
 /// The kinds of caller: name, roles, and token scope or privileged header.
 const CALLERS: [(&str, &str, Switch); 9] = [
@@ -46,15 +46,6 @@ fn path() -> std::path::PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/in_process/policy_matrix/table.txt")
 }
 
-/// The status codes of one operation, in the order of [`CALLERS`].
-async fn codes(scene: &mut PolicyWorld, operation: &Operation, relation: Relation) -> Vec<String> {
-    let mut codes = Vec::new();
-    for (_, roles, switch) in CALLERS {
-        codes.push(scene.play(operation, relation, roles, switch).await);
-    }
-    codes
-}
-
 #[test]
 fn permissions_match_table() {
     // Runs in real time because the fake Neutron is a separate process.
@@ -69,7 +60,7 @@ fn permissions_match_table() {
         let mut wrong = Vec::new();
         for (at, operation) in operations.iter().enumerate() {
             for (&relation, expected) in &operation.expected {
-                let got = codes(&mut scene, operation, relation).await;
+                let got = scene.row(operation, relation).await;
                 for ((caller, ..), (got, expected)) in CALLERS.iter().zip(got.iter().zip(expected.iter())) {
                     if got != expected {
                         wrong

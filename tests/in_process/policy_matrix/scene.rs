@@ -1,4 +1,5 @@
-//! Fixture for the matrix. Each attempt gets a fresh zone and recordset, so callers cannot affect each other.
+//! Fixture for the matrix. The callers of a row share their resources until one may have changed them, so they
+//! cannot affect each other.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -11,8 +12,8 @@ use ordain::store::repo::ownership::shares;
 use ordain::testing::{ApiClient, Spec, World};
 use serde_json::{Value, json};
 
-use super::Switch;
 use super::table::{self, Operation, Relation};
+use super::{CALLERS, Switch};
 use crate::support::neutron::Neutron;
 
 const OWNER: &str = "owner";
@@ -91,34 +92,51 @@ impl PolicyWorld {
             .collect()
     }
 
-    /// Runs the operation and returns its table cell.
-    pub(crate) async fn play(
-        &mut self,
+    /// The status codes of one operation, in the order of [`CALLERS`].
+    pub(crate) async fn row(&mut self, operation: &Operation, relation: Relation) -> Vec<String> {
+        let (mut cells, mut unchanged) = (Vec::new(), None);
+        for (_, roles, switch) in CALLERS {
+            let (props, before) = match unchanged.take() {
+                Some(unchanged) => unchanged,
+                None => {
+                    let props = self.props(operation, relation).await;
+                    let before = self.everything(&props).await;
+                    (props, before)
+                }
+            };
+            let (status, cell) = self.cell(operation, relation, &props, roles, switch).await;
+            if status >= 400 {
+                assert_eq!(
+                    self.everything(&props).await,
+                    before,
+                    "{} was rejected but changed state",
+                    operation.line
+                );
+            }
+            cells.push(cell);
+            unchanged = (status >= 400 || operation.method == "GET").then_some((props, before));
+        }
+        cells
+    }
+
+    /// Runs the operation as one caller, and returns its status and its table cell.
+    async fn cell(
+        &self,
         operation: &Operation,
         relation: Relation,
+        props: &Props,
         roles: &str,
         switch: Switch,
-    ) -> String {
-        let owner = if relation == Relation::Own { CALLER } else { OWNER };
-        let props = self.props(operation, owner, relation).await;
+    ) -> (u16, String) {
         let project = if matches!(switch, Switch::NoProject | Switch::System) { "" } else { CALLER };
         let caller = self.world.api().clone().caller(project, roles);
         let caller = match switch {
             Switch::Nothing | Switch::NoProject => caller,
             Switch::System => caller.with("OpenStack-System-Scope", "all"),
             Switch::AllProjects => caller.with("X-Auth-All-Projects", "true"),
-            Switch::Sudo => caller.with("X-Auth-Sudo-Project-ID", owner),
+            Switch::Sudo => caller.with("X-Auth-Sudo-Project-ID", props.word("owner").unwrap()),
         };
-        let before = self.everything(&props).await;
-        let (status, answer) = ask(&caller, operation, &props).await;
-        if status >= 400 {
-            assert_eq!(
-                self.everything(&props).await,
-                before,
-                "{} was rejected but changed state",
-                operation.line
-            );
-        }
+        let (status, answer) = ask(&caller, operation, props).await;
         let id = OWNER_ONLY.iter().rev().find(|word| operation.path.contains(&format!("{{{word}}}")));
         if let (Relation::Foreign, Switch::Nothing, Some(word)) = (relation, switch, id) {
             let (known, unknown) = (props.word(word).unwrap().to_owned(), uuid::Uuid::new_v4().to_string());
@@ -132,19 +150,21 @@ impl PolicyWorld {
                     "{}: a foreign {word} is distinguishable from a missing one",
                     operation.line
                 );
-                return status.to_string();
+                return (status, status.to_string());
             }
         }
         let is_list = operation.method == "GET" && !operation.path.contains("{zone}");
         let fip = props.word("fip").unwrap();
-        match (is_list, status, answer.contains(&props.zone) || answer.contains(fip)) {
+        let cell = match (is_list, status, answer.contains(&props.zone) || answer.contains(fip)) {
             (true, 200, true) => String::from("200+"),
             (true, 200, false) => String::from("200-"),
             _ => status.to_string(),
-        }
+        };
+        (status, cell)
     }
 
-    async fn props(&mut self, operation: &Operation, owner: &str, relation: Relation) -> Props {
+    async fn props(&mut self, operation: &Operation, relation: Relation) -> Props {
+        let owner = if relation == Relation::Own { CALLER } else { OWNER };
         self.made += 1;
         let name = format!("z{}.example.", self.made);
         let owned = self.world.api().clone().member_of(owner);
