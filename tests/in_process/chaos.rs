@@ -7,6 +7,8 @@ use ordain::testing::chaos::{Mutant, Report, play};
 
 /// Default number of seeds.
 pub(crate) const SEEDS: u64 = 4;
+/// The first seeds run twice, in a test of their own.
+const REPLAYED: u64 = 2;
 
 /// Runs seeds until one has a violation and returns its report.
 pub(crate) fn first_failure(seeds: impl IntoIterator<Item = u64>, mutant: Option<Mutant>) -> Option<Report> {
@@ -15,7 +17,9 @@ pub(crate) fn first_failure(seeds: impl IntoIterator<Item = u64>, mutant: Option
 
 #[test]
 fn seeds_run_without_violations() {
-    assert_no_violations(0..std::env::var("ORDAIN_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap()));
+    assert_no_violations(
+        REPLAYED..std::env::var("ORDAIN_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap()),
+    );
 }
 
 pub(crate) fn assert_no_violations(seeds: Range<u64>) {
@@ -29,10 +33,11 @@ pub(crate) fn assert_no_violations(seeds: Range<u64>) {
 }
 
 #[test]
-fn seed_is_deterministic() {
+fn first_seeds_run_without_violations_and_replay_exactly() {
     let mut hashes = Vec::new();
-    for seed in 0..2 {
+    for seed in 0..REPLAYED {
         let (one, other) = (play(seed, None), play(seed, None));
+        assert!(one.violations.is_empty(), "seed {seed}: {:#?}", one.violations);
         assert_eq!(one.trace, other.trace);
         assert_eq!((one.hash, one.messages, one.commits), (other.hash, other.messages, other.commits));
         assert!(
