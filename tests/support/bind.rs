@@ -17,7 +17,7 @@ use ordain::domain::dns::host_port::HostPort;
 use ordain::domain::dns::name::Name;
 
 use super::ports::free_port;
-use super::wait::LIMIT;
+use super::wait::{LIMIT, pause_since};
 
 /// Name of the control key; its algorithm is hmac-sha256.
 pub(crate) const KEY_NAME: &str = "ordain";
@@ -79,11 +79,16 @@ impl Bind {
         std::fs::read_to_string(self.log_file()).unwrap()
     }
 
-    /// Polls a zone's SOA without delay until the answer satisfies `wanted`.
+    /// Polls a zone's SOA until the answer satisfies `wanted`.
     pub(crate) async fn until_answer(&self, zone: &Name, wanted: impl Fn(&PollAnswer) -> bool) {
         let (exchange, at) = (SocketExchange::default(), HostPort::new("127.0.0.1", self.dns.port()));
         let poll = || poll_serial(&exchange, &at, zone, false, Duration::from_secs(1));
-        let polls = async { while !wanted(&poll().await) {} };
+        let begun = tokio::time::Instant::now();
+        let polls = async {
+            while !wanted(&poll().await) {
+                tokio::time::sleep(pause_since(begun)).await;
+            }
+        };
         assert!(tokio::time::timeout(LIMIT, polls).await.is_ok(), "{}", self.log());
     }
 

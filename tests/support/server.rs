@@ -17,10 +17,10 @@ use super::client::{Client, Request};
 use super::part::program;
 use super::ports::free_port;
 use super::reply::Reply;
-use super::wait::LIMIT;
+use super::wait::{LIMIT, pause_since};
 use super::zones::IMPORTS;
 
-/// Poll interval.
+/// Poll interval while the server starts.
 const PAUSE: Duration = Duration::from_millis(2);
 
 #[derive(Debug)]
@@ -175,14 +175,14 @@ impl Server {
 
     /// Polls a resource until the response satisfies `wanted`.
     pub(crate) fn until(&self, path: &str, wanted: impl Fn(u16, &Value) -> bool) -> Value {
-        let deadline = Instant::now() + LIMIT;
+        let begun = Instant::now();
         loop {
             let reply = self.get(path);
             if wanted(reply.status, &reply.body) {
                 return reply.body;
             }
-            assert!(Instant::now() < deadline, "timed out: {reply:?}");
-            thread::sleep(PAUSE);
+            assert!(begun.elapsed() < LIMIT, "timed out: {reply:?}");
+            thread::sleep(pause_since(begun));
         }
     }
 

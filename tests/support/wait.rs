@@ -9,16 +9,22 @@ use tokio::time::{Instant, sleep, timeout};
 pub(crate) const LIMIT: Duration = Duration::from_secs(180);
 const PAUSE: Duration = Duration::from_millis(20);
 
+/// The pause between two polls of a wait that began at `begun`. It grows with the wait, because a debug build takes
+/// milliseconds to answer, so that steady polling would keep a core busy.
+pub(crate) fn pause_since(begun: Instant) -> Duration {
+    (begun.elapsed() / 20).clamp(Duration::from_millis(2), Duration::from_millis(100))
+}
+
 /// Polls until the closure returns `Some`.
 #[track_caller]
 pub(crate) fn until_some<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + LIMIT;
+    let begun = Instant::now();
     loop {
         if let Some(found) = poll() {
             return found;
         }
-        assert!(Instant::now() < deadline, "timed out waiting for: {what}");
-        thread::sleep(PAUSE);
+        assert!(begun.elapsed() < LIMIT, "timed out waiting for: {what}");
+        thread::sleep(pause_since(begun).max(PAUSE));
     }
 }
 
