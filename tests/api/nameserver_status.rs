@@ -14,6 +14,7 @@ use ordain::transport::Fake;
 use serde_json::{Value, json};
 
 use crate::support::client::{Client as _, Scope as _};
+use crate::support::idle::with_fewer_ticks;
 use crate::support::zones::{add, apply_pools, callers, create, settled};
 
 async fn status(client: &ApiClient, zone: &str) -> Value {
@@ -23,7 +24,7 @@ async fn status(client: &ApiClient, zone: &str) -> Value {
 #[test]
 fn silent_server_is_named_from_its_first_failure_until_it_recovers() {
     run(async {
-        let world = World::start(Spec::all_in_one().nameservers(2)).await?;
+        let world = World::start(with_fewer_ticks().nameservers(2)).await?;
         let (api, zone) = (world.api(), world.api().create_zone("example.org.").await?.id);
         world.zone_becomes(&zone, "ACTIVE").await?;
         let good = status(api, &zone).await;
@@ -130,7 +131,7 @@ fn recheck_heals_a_zone_in_error_within_seconds() {
         [90, 110, 170, 250, 400].into_iter().flat_map(|wait| [(wait, false), (wait, true)])
     {
         run(async move {
-            let world = World::start(Spec::all_in_one().nameservers(1)).await?;
+            let world = World::start(with_fewer_ticks().nameservers(1)).await?;
             let (api, zone) = (world.api(), world.api().create_zone("example.org.").await?.id);
             world.zone_becomes(&zone, "ACTIVE").await?;
             let pool = world.store().read(|tx| Box::pin(pools::list(tx))).await?.remove(0);

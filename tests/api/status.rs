@@ -13,11 +13,12 @@ use ordain::transport::Cx;
 use serde_json::json;
 
 use crate::support::client::{Client as _, Scope as _};
+use crate::support::idle::with_fewer_ticks;
 
 #[test]
 fn overview_names_the_lagging_server_and_the_failed_zone_until_they_recover() {
     run(async {
-        let world = World::start(Spec::all_in_one().nameservers(2)).await?;
+        let world = World::start(with_fewer_ticks().nameservers(2)).await?;
         let owner = world.member_of("owner");
         let zone = owner.create_zone("example.org.").await?.id;
         owner.create_zone("quiet.example.").await?;
@@ -54,7 +55,7 @@ fn overview_names_the_lagging_server_and_the_failed_zone_until_they_recover() {
 #[test]
 fn activity_counts_changes_and_measures_the_slowest_server() {
     run(async {
-        let world = World::start(Spec::all_in_one().nameservers(2)).await?;
+        let world = World::start(with_fewer_ticks().nameservers(2)).await?;
         let zone = world.api().create_zone("example.org.").await?.id;
         world.advance(Duration::from_secs(700)).await;
         world.nameserver(2).lag(Duration::from_secs(3));
@@ -75,7 +76,7 @@ fn activity_counts_changes_and_measures_the_slowest_server() {
 #[test]
 fn queries_are_counted_by_response_code_for_an_hour() {
     run(async {
-        let world = World::start(Spec::all_in_one()).await?;
+        let world = World::start(with_fewer_ticks()).await?;
         world.advance(Duration::from_secs(90)).await;
         for _ in 0..3 {
             world.dig("elsewhere.example.", RecordType::A).await?;

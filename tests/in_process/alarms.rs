@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use ordain::testing::{ServerBehaviour, Spec, World, run};
+use ordain::testing::{ServerBehaviour, World, run};
 
 use crate::support::client::Client as _;
+use crate::support::idle::with_fewer_ticks;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -17,7 +18,7 @@ async fn problems(world: &World, check: &str) -> Vec<String> {
 #[test]
 fn silent_server_of_an_idle_pool_is_a_finding_within_two_minutes() {
     run(async {
-        let world = World::start(Spec::all_in_one().nameservers(2)).await?;
+        let world = World::start(with_fewer_ticks().nameservers(2)).await?;
         let zone = world.api().create_zone("example.org.").await?.id;
         world.zone_becomes(&zone, "ACTIVE").await?;
 
@@ -52,7 +53,7 @@ fn silent_server_of_an_idle_pool_is_a_finding_within_two_minutes() {
 fn missing_backup_is_a_finding_only_if_backups_are_expected() {
     for (max_age, expected) in [(None, 0), (Some(MINUTE * 10), 1)] {
         run(async move {
-            let spec = Spec::all_in_one().with_settings(|settings| settings.backup.max_age = max_age);
+            let spec = with_fewer_ticks().with_settings(|settings| settings.backup.max_age = max_age);
             let world = World::start(spec).await?;
             world.advance(MINUTE * 8).await;
             assert!(problems(&world, "backup").await.is_empty());

@@ -76,7 +76,7 @@ mod slow {
 
     #[test]
     fn zones_validate_under_many_mixes_of_features() {
-        let accepted = crate::dnssec::model::run_seeds(4..104);
+        let accepted = crate::dnssec::model::run_seeds(2..104);
         assert!(accepted.values().all(|count| *count > 0), "an operation never took effect: {accepted:?}");
     }
 }

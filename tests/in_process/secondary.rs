@@ -19,6 +19,7 @@ use ordain::transport::Fake;
 use serde_json::{Value, json};
 
 use crate::support::client::{Client as _, Scope as _};
+use crate::support::idle::with_fewer_ticks;
 
 mod lower_serial;
 
@@ -34,7 +35,7 @@ fn zone(serial: u32, more: &str) -> String {
 }
 
 fn spec() -> Spec {
-    Spec::all_in_one().nameservers(2)
+    with_fewer_ticks().nameservers(2)
 }
 
 async fn create(world: &World, masters: &[&str]) -> Result<String, Failure> {

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use ordain::config::Settings;
-use ordain::testing::{ApiClient, RecordType, Spec, World};
+use ordain::testing::{ApiClient, RecordType, World};
 use serde_json::{Value, json};
 
 use super::changes::upsert;
 use super::client::{Client as _, Scope as _, Scoped};
+use super::idle::with_fewer_ticks;
 use super::reply::Reply;
 
 pub(crate) const APEX: &str = "example.org.";
@@ -31,7 +32,7 @@ impl AliasZone {
     }
 
     pub(crate) async fn with(change: impl FnOnce(&mut Settings)) -> Self {
-        let world = World::start(Spec::all_in_one().with_aliases().with_settings(change)).await.unwrap();
+        let world = World::start(with_fewer_ticks().with_aliases().with_settings(change)).await.unwrap();
         let site = Self { zone: world.api().create_zone(APEX).await.unwrap().id, world };
         site.target(&["192.0.2.1"]);
         site

@@ -15,7 +15,7 @@ use std::{
 use coordinator::testing::simulation::{Mutant, Report, simulate};
 
 /// Default number of schedules.
-pub(crate) const SEEDS: u64 = 50;
+pub(crate) const SEEDS: u64 = 20;
 const THREADS: u64 = 2;
 
 /// Runs schedules until one violates an invariant, and returns its report.

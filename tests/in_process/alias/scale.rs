@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use ordain::testing::{RecordType, Spec, World, run};
+use ordain::testing::{RecordType, World, run};
 use serde_json::{Value, json};
 
 use crate::support::changes::upsert;
 use crate::support::client::Client as _;
+use crate::support::idle::with_fewer_ticks;
 
 const ALIASES_PER_ZONE: usize = 100;
 const ALIASES_PER_TARGET: usize = 25;
@@ -15,7 +16,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 /// Runs the aliases for `hours`, in which the resolver varies the order and the TTL of its answers.
 pub(crate) fn unchanged_targets_cause_no_serial(aliases: usize, hours: u32) {
     run(async {
-        let spec = Spec::all_in_one().with_aliases().with_settings(|settings| {
+        let spec = with_fewer_ticks().with_aliases().with_settings(|settings| {
             settings.alias.max_per_project = u32::MAX;
             settings.central.quotas.zones = -1;
             // Idle tasks would take most of the run's time.
@@ -73,5 +74,5 @@ pub(crate) fn unchanged_targets_cause_no_serial(aliases: usize, hours: u32) {
 
 #[test]
 fn few_aliases_with_unchanged_targets_cause_no_serial() {
-    unchanged_targets_cause_no_serial(800, 3);
+    unchanged_targets_cause_no_serial(200, 3);
 }

@@ -5,17 +5,18 @@ use std::time::Duration;
 use hickory_proto::rr::RecordType;
 use hickory_proto::serialize::binary::BinEncodable as _;
 use ordain::domain::time::Timestamp;
-use ordain::testing::{Failure, Spec, World, run};
+use ordain::testing::{Failure, World, run};
 use serde_json::{Value, json};
 
 use super::{HOUR, SETTLE, later, status, switch};
 use crate::support::client::{Client as _, Scope as _};
+use crate::support::idle::with_fewer_ticks;
 
 const DAY: i64 = 86_400;
 
 /// A signed zone with this many names besides its apex.
 async fn start(names: usize) -> Result<(World, String), Failure> {
-    let spec = Spec::all_in_one().nameservers(1).configured(|config| {
+    let spec = with_fewer_ticks().nameservers(1).configured(|config| {
         config.central.quotas.zone_recordsets = 5000;
         config.central.quotas.zone_records = 5000;
     });

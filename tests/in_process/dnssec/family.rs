@@ -8,12 +8,13 @@ use ordain::domain::time::Timestamp;
 use ordain::domain::zone::recordset::Recordset;
 use ordain::store::repo::{recordsets, zones};
 use ordain::store::{Mode, StoreError};
-use ordain::testing::{ApiClient, Failure, Spec, World};
+use ordain::testing::{ApiClient, Failure, World};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::validator::{Validator, Verdict};
 use crate::support::client::{Client as _, Scope as _, Scoped};
+use crate::support::idle::with_fewer_ticks;
 use crate::support::zones::{IMPORTS, accept, apply_pools, export, finished};
 
 pub(super) const TOP: &str = "example.org.";
@@ -63,7 +64,7 @@ pub(super) fn offered(status: &Value) -> Vec<String> {
 impl Family {
     /// Starts with the top zone and these zones, all signed, in the default pool and the first project.
     pub(super) async fn start(names: &[&str]) -> Result<Self, Failure> {
-        let spec = Spec::all_in_one().with_aliases().with_settings(|settings| {
+        let spec = with_fewer_ticks().with_aliases().with_settings(|settings| {
             settings.alias.rewrite_interval = Duration::ZERO;
             settings.powerdns.enabled = true;
             settings.central.default_ttl = TTL;

@@ -16,10 +16,11 @@ use std::time::Duration;
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::pools::apply::{Options, apply};
 use ordain::config::files::pool_file;
-use ordain::testing::{Failure, ServerBehaviour, Spec, World, run};
+use ordain::testing::{Failure, ServerBehaviour, World, run};
 use serde_json::{Value, json};
 
 use crate::support::client::{Client as _, Scope as _};
+use crate::support::idle::with_fewer_ticks;
 use crate::support::reply::Reply;
 use crate::support::zones::transfer;
 
@@ -51,7 +52,7 @@ async fn records(world: &World, zone: &str, name: &str, kind: &str) -> Value {
 #[test]
 fn ds_is_offered_only_after_all_servers_and_caches_have_the_signed_zone() {
     run(async {
-        let world = World::start(Spec::all_in_one().nameservers(2)).await?;
+        let world = World::start(with_fewer_ticks().nameservers(2)).await?;
         let zone = world.api().create_zone("example.org.").await?.id;
         world.zone_becomes(&zone, "ACTIVE").await?;
         assert_eq!(status(&world, &zone).await["state"], "unsigned");
@@ -96,7 +97,7 @@ fn ds_is_offered_only_after_all_servers_and_caches_have_the_signed_zone() {
 #[test]
 fn switch_off_from_before_a_restore_must_be_confirmed_again() {
     run(async {
-        let world = World::start(Spec::all_in_one()).await?;
+        let world = World::start(with_fewer_ticks()).await?;
         let zone = world.api().create_zone("example.org.").await?.id;
         switch(&world, &zone, true).await.is(200);
         world.advance(SETTLE).await;
@@ -119,7 +120,7 @@ fn switch_off_from_before_a_restore_must_be_confirmed_again() {
 #[test]
 fn hosted_children_are_delegated_while_they_exist() {
     run(async {
-        let world = World::start(Spec::all_in_one()).await?;
+        let world = World::start(with_fewer_ticks()).await?;
         let (api, other) = (world.api(), world.api().clone().with("X-Auth-Sudo-Project-ID", "other"));
         let parent = api.create_zone("example.org.").await?.id;
         let (before, own) =
@@ -168,7 +169,7 @@ fn hosted_children_are_delegated_while_they_exist() {
 #[test]
 fn pool_signs_new_zones_until_the_owner_objects() {
     run(async {
-        let world = World::start(Spec::all_in_one()).await?;
+        let world = World::start(with_fewer_ticks()).await?;
         let pool = |value: &str| {
             pool_file::parse(&format!("[{{name: default, attributes: {{sign_new_zones: {value}}}}}]"))
         };
@@ -188,7 +189,7 @@ fn pool_signs_new_zones_until_the_owner_objects() {
 #[test]
 fn large_zone_is_renewed_in_slices() {
     run(async {
-        let spec = Spec::all_in_one().configured(|config| {
+        let spec = with_fewer_ticks().configured(|config| {
             config.central.quotas.zone_recordsets = 5000;
             config.central.quotas.zone_records = 5000;
         });
@@ -219,7 +220,7 @@ fn large_zone_is_renewed_in_slices() {
 #[test]
 fn delegation_above_many_nsec3_labels_signs_the_whole_zone() {
     run(async {
-        let world = World::start(Spec::all_in_one().nameservers(1)).await?;
+        let world = World::start(with_fewer_ticks().nameservers(1)).await?;
         let zone = world.api().create_zone("example.org.").await?.id;
         let set = |name: String| json!({"op": "create", "name": name, "type": "TXT", "records": ["x"]});
         // The names share their labels, so that few signatures are needed.

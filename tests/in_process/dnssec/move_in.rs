@@ -3,13 +3,14 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use hickory_proto::rr::RecordType;
-use ordain::testing::{Failure, Spec, World, run};
+use ordain::testing::{Failure, World, run};
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde_json::{Value, json};
 
 use super::{HOUR, SETTLE, later, status, switch};
 use crate::support::changes::{delete, upsert};
 use crate::support::client::{Client as _, Scope as _};
+use crate::support::idle::with_fewer_ticks;
 use crate::support::reply::Reply;
 use crate::support::zones::{IMPORTS, accept};
 
@@ -53,7 +54,7 @@ async fn sign(world: &World, zone: &str, mut body: Value) -> Reply {
 #[test]
 fn imported_zone_is_never_served_unsigned() {
     run(async {
-        let world = World::start(Spec::all_in_one().nameservers(1)).await?;
+        let world = World::start(with_fewer_ticks().nameservers(1)).await?;
         let keys = json!({"keys": [files(1, 257), files(2, 256)], "denial": "nsec3"});
         // Signing cannot commit while this trigger exists.
         let sql =
@@ -94,7 +95,7 @@ fn imported_zone_is_never_served_unsigned() {
 #[test]
 fn keys_that_a_restore_has_lost_can_be_imported_again() {
     run(async {
-        let world = World::start(Spec::all_in_one().nameservers(1)).await?;
+        let world = World::start(with_fewer_ticks().nameservers(1)).await?;
         let zone = world.api().create_zone(ZONE).await?.id;
         switch(&world, &zone, true).await.is(200);
         world.zone_becomes(&zone, "ACTIVE").await?;
@@ -138,7 +139,7 @@ fn keys_that_a_restore_has_lost_can_be_imported_again() {
 #[test]
 fn imported_keys_count_as_known_to_the_parent() {
     run(async {
-        let world = World::start(Spec::all_in_one()).await?;
+        let world = World::start(with_fewer_ticks()).await?;
         let zone = world.api().create_zone(ZONE).await?.id;
         // As saved on Windows. A lone key may lack the SEP flag.
         let windows = |text: &Value| format!("\u{feff}{}", text.as_str().unwrap().replace('\n', "\r\n"));
@@ -160,7 +161,7 @@ fn imported_keys_count_as_known_to_the_parent() {
 #[test]
 fn bad_keys_are_refused_without_being_quoted() {
     run(async {
-        let world = World::start(Spec::all_in_one()).await?;
+        let world = World::start(with_fewer_ticks()).await?;
         let zone = world.api().create_zone(ZONE).await?.id;
         let pair =
             |dnskey: String, private: String| json!({"keys": [{"dnskey": dnskey, "private": private}]});
@@ -193,7 +194,7 @@ fn bad_keys_are_refused_without_being_quoted() {
 #[test]
 fn import_fails_if_a_key_of_the_file_would_vanish() {
     run(async {
-        let world = World::start(Spec::all_in_one()).await?;
+        let world = World::start(with_fewer_ticks()).await?;
         let lines = format!("@ DNSKEY {}\n@ DNSKEY {}\n", public(1, 257), public(2, 256));
         let task = import(&world, &lines, json!({"keys": [files(2, 256)]})).await;
         let task = finished(&world, task).await;
@@ -208,7 +209,7 @@ fn import_fails_if_a_key_of_the_file_would_vanish() {
 #[test]
 fn transfer_names_the_extra_keys_and_the_new_owner_removes_them() {
     run(async {
-        let world = World::start(Spec::all_in_one()).await?;
+        let world = World::start(with_fewer_ticks()).await?;
         let zone = world.api().create_zone(ZONE).await?.id;
         let buyer = world.api().clone().with("X-Auth-Project-ID", "p2").with("X-Roles", "member,reader");
         let keys = json!([public(8, 256), public(9, 256)]);
@@ -234,7 +235,7 @@ fn transfer_names_the_extra_keys_and_the_new_owner_removes_them() {
 #[test]
 fn extra_keys_pause_rollovers_and_cds() {
     run(async {
-        let world = World::start(Spec::all_in_one()).await?;
+        let world = World::start(with_fewer_ticks()).await?;
         let zone = world.api().create_zone(ZONE).await?.id;
         sign(&world, &zone, json!({"algorithm": "ed25519", "key_scheme": "split"})).await;
         let world = later(world, 2 * HOUR).await?;
@@ -284,7 +285,7 @@ fn keys_that_resolvers_cannot_have_do_not_sign() {
         (&both, vec![retired(2, 256, inactive)], "only published", 1),
     ] {
         run(async {
-            let world = World::start(Spec::all_in_one()).await?;
+            let world = World::start(with_fewer_ticks()).await?;
             let keys = [others, vec![files(1, 257)]].concat();
             let task = finished(&world, import(&world, lines, json!({ "keys": keys })).await).await;
             assert!(task["status"] == "COMPLETE" && task["message"].to_string().contains(note), "{task}");
@@ -307,7 +308,7 @@ fn keys_that_resolvers_cannot_have_do_not_sign() {
 fn zsk_without_times_signs_only_on_request() {
     for (scheme, roles, extra) in [(None, json!(["csk"]), 1), (Some("split"), json!(["ksk", "zsk"]), 0)] {
         run(async {
-            let world = World::start(Spec::all_in_one()).await?;
+            let world = World::start(with_fewer_ticks()).await?;
             let zone = world.api().create_zone(ZONE).await?.id;
             let mut body = json!({"keys": [files(1, 257), files(2, 256)]});
             if let Some(scheme) = scheme {
@@ -344,7 +345,7 @@ async fn import_child(world: &World, mut body: Value) -> Value {
 #[test]
 fn key_exchange_is_refused_while_a_hosted_parent_has_ds_records() {
     run(async {
-        let world = World::start(Spec::all_in_one()).await?;
+        let world = World::start(with_fewer_ticks()).await?;
         let parent = parent_with_ds(&world).await?;
         let body = json!({"dnssec": {"extra_dnskeys": [public(1, 257)]}});
         let task = import_child(&world, body.clone()).await;
@@ -367,7 +368,7 @@ fn import_warns_unless_the_ds_of_a_hosted_parent_names_its_key() {
     for (body, warns) in [(json!({}), true), (with_new_keys, true), (with_key(2), true), (with_key(1), false)]
     {
         run(async {
-            let world = World::start(Spec::all_in_one()).await?;
+            let world = World::start(with_fewer_ticks()).await?;
             parent_with_ds(&world).await?;
             let task = import_child(&world, body).await;
             assert_eq!(task["status"], "COMPLETE", "{task}");
@@ -392,7 +393,7 @@ fn import_warns_unless_its_ds_names_a_key_of_the_hosted_child() {
         (json!({}), without_ds, false),
     ] {
         run(async {
-            let world = World::start(Spec::all_in_one()).await?;
+            let world = World::start(with_fewer_ticks()).await?;
             assert_eq!(import_child(&world, child).await["status"], "COMPLETE");
             let task = finished(&world, import(&world, lines, json!({"denial": "nsec"})).await).await;
             assert_eq!(task["status"], "COMPLETE", "{task}");

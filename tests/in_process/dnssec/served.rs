@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use hickory_proto::rr::RecordType;
-use ordain::testing::{Failure, ServerBehaviour, Spec, World, run};
+use ordain::testing::{Failure, ServerBehaviour, World, run};
 use serde_json::{Value, json};
 
 use super::{HOUR, SETTLE, later, status, switch};
 use crate::support::client::{Client as _, Scope as _};
+use crate::support::idle::with_fewer_ticks;
 use crate::support::reply::Reply;
 use crate::support::zones::apply_pools;
 
@@ -16,7 +17,7 @@ const AUDIT_INTERVAL: Duration = Duration::from_secs(300);
 
 async fn start() -> Result<(World, String), Failure> {
     let spec =
-        Spec::all_in_one().nameservers(2).with_settings(|settings| settings.audit.interval = AUDIT_INTERVAL);
+        with_fewer_ticks().nameservers(2).with_settings(|settings| settings.audit.interval = AUDIT_INTERVAL);
     let world = World::start(spec).await?;
     let zone = world.api().create_zone(ZONE).await?.id;
     world.zone_becomes(&zone, "ACTIVE").await?;

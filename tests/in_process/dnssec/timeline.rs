@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ordain::domain::dns::name::Name;
 use ordain::domain::dns::serial::Serial;
-use ordain::testing::{Failure, FakeServer, ServerBehaviour, Spec, World, run};
+use ordain::testing::{Failure, FakeServer, ServerBehaviour, World, run};
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use super::caches::{Delegation, Served};
 use super::status;
 use crate::support::client::{Client as _, Scope as _};
+use crate::support::idle::with_fewer_ticks;
 
 const DAY: i64 = 86_400;
 const NAMES: [&str; 2] = ["example.org.", "child.example.org."];
@@ -89,7 +90,7 @@ impl Observer {
 pub(crate) fn simulate(days: i64, pause: i64) {
     run(async {
         let (mut rng, mut seen) = (StdRng::seed_from_u64(days.unsigned_abs()), Observer::default());
-        let mut world = World::start(Spec::all_in_one().nameservers(2)).await?;
+        let mut world = World::start(with_fewer_ticks().nameservers(2)).await?;
         let mut ids = Vec::new();
         for name in NAMES {
             let id = world.api().create_zone(name).await?.id;

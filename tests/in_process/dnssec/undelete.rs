@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::{Record, RecordType};
 use ordain::domain::dns::name::Name;
-use ordain::testing::{Failure, Spec, World, run};
+use ordain::testing::{Failure, World, run};
 
 use super::caches::Served;
 use super::{HOUR, SETTLE, later, status, switch};
+use crate::support::idle::with_fewer_ticks;
 use crate::support::zones::{remove, try_undelete, undelete};
 
 const PARENT: &str = "example.org.";
@@ -42,7 +43,7 @@ async fn signed(world: &World, name: &str) -> Result<(String, u16), Failure> {
 
 /// A world that keeps deleted zones for longer than signatures are valid.
 async fn start() -> Result<World, Failure> {
-    let spec = Spec::all_in_one().nameservers(1);
+    let spec = with_fewer_ticks().nameservers(1);
     World::start(spec.configured(|config| config.producer.zone_purge.time_threshold = 1000 * HOUR)).await
 }
 

@@ -3,6 +3,7 @@
 use ordain::store::repo::versions;
 
 use super::*;
+use crate::support::idle::with_fewer_ticks;
 
 async fn www(world: &World) -> Result<Vec<String>, Failure> {
     world.resolve("www.example.org.", RecordType::A).await
@@ -34,7 +35,7 @@ fn zone_expires_and_is_transferred_again() {
     // The second serial is lower only in the arithmetic of RFC 1982.
     for (old, new) in [(2_026_122_601, 2_026_010_101), (5, 4_000_000_000)] {
         run(async {
-            let world = World::start(Spec::all_in_one()).await?;
+            let world = World::start(with_fewer_ticks()).await?;
             let master = world.master(MASTER)?;
             master.serve(ORIGIN, &zone(old, "www A 192.0.2.1\n"))?;
             let id = create(&world, &[MASTER]).await?;
@@ -64,7 +65,7 @@ fn zone_expires_and_is_transferred_again() {
 #[test]
 fn xfr_task_accepts_lower_and_equal_serials() {
     run(async {
-        let world = World::start(Spec::all_in_one()).await?;
+        let world = World::start(with_fewer_ticks()).await?;
         let master = world.master(MASTER)?;
         master.serve(ORIGIN, &zone(5, "www A 192.0.2.1\n"))?;
         let id = create(&world, &[MASTER]).await?;

@@ -120,5 +120,5 @@ impl Model {
 
 #[test]
 fn zones_validate_under_mixed_features() {
-    run_seeds(0..4);
+    run_seeds(0..2);
 }

@@ -1,0 +1,15 @@
+//! A cheaper deployment for tests that let hours pass on the paused clock.
+
+use std::time::Duration;
+
+use ordain::config::TaskName;
+use ordain::testing::Spec;
+
+/// Like [`Spec::all_in_one`], without the loops that run every second and would take most of such a test's time. The
+/// change feed and the check of other processes' leases have their own tests.
+pub(crate) fn with_fewer_ticks() -> Spec {
+    Spec::all_in_one().configured(|config| {
+        config.mdns.follow_interval = Duration::from_secs(20);
+        config.producer.enabled_tasks.retain(|task| *task != TaskName::ServiceStatus);
+    })
+}
