@@ -12,6 +12,7 @@ mod failover;
 mod lists;
 mod serve;
 mod singletons;
+mod sizes;
 mod standby;
 mod store;
 #[path = "../support/mod.rs"]
