@@ -20,6 +20,7 @@ use crate::domain::auth::credentials::Catalogue;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::auth::policy::{Decision, Target};
 use crate::domain::ids::ProjectId;
+use crate::domain::service::setup::DEPLOYMENT;
 use crate::remote::http::Token;
 use crate::sync::fair_limit::Permit;
 use crate::transport::frame::UNREADABLE_FRAME;
@@ -53,10 +54,31 @@ pub(super) struct Ctx {
     pub(super) connection: Option<Arc<Connection>>,
 }
 
+impl Api {
+    /// If central has not answered and this process knows why, returns a 503 that names the failing part.
+    pub(super) fn with_cause(&self, fault: Fault) -> Fault {
+        let lacks = |condition| self.health.health.is_missing(condition);
+        let (kind, message) = match fault.code {
+            FaultCode::Unreachable if lacks(DEPLOYMENT) => {
+                ("held_back", "The server refuses to serve, because its database is a copy or the wrong one")
+            }
+            FaultCode::Unreachable if lacks("secrets") => {
+                ("held_back", "The server refuses to serve until its secrets key fits its database")
+            }
+            FaultCode::Unreachable if lacks("database") => {
+                ("database_unavailable", "The database is unavailable")
+            }
+            FaultCode::Timeout if lacks(Central::NAME) => ("unreachable", "central is unreachable"),
+            _ => return fault,
+        };
+        Fault { maybe_done: fault.maybe_done, ..Fault::unavailable(kind, message) }
+    }
+}
+
 impl Ctx {
     /// Sends an RPC to central on behalf of the caller.
     pub(super) async fn central<M: Message<To = Central>>(&self, message: M) -> Result<M::Reply, ApiError> {
-        Ok(self.api.central.call(&self.cx, message).await.map_err(|fault| self.map_timeout(fault))?)
+        Ok(self.api.central.call(&self.cx, message).await.map_err(|fault| self.explain(fault))?)
     }
 
     /// Like [`Self::central`], for an addition to a response. It is empty if central is too old to know the message.
@@ -73,7 +95,7 @@ impl Ctx {
         message: M,
     ) -> Result<M::Reply, ApiError> {
         let cx = self.cx.detached(self.api.settings.call_timeout);
-        Ok(self.api.central.call(&cx, message).await.map_err(|fault| self.map_timeout(fault))?)
+        Ok(self.api.central.call(&cx, message).await.map_err(|fault| self.explain(fault))?)
     }
 
     /// Rejects non-admin callers. Call this before any lookup.
@@ -118,20 +140,16 @@ impl Ctx {
         }
     }
 
-    /// Turns two faults into a 503 that the client can retry: a timeout while central is known to be down, and the
-    /// refusal of a central that is too old for the caller's token.
-    fn map_timeout(&self, fault: Fault) -> Fault {
+    /// Turns the refusal of a central that is too old for the caller's token into a 503 that the client can retry, and
+    /// says why central does not answer.
+    fn explain(&self, fault: Fault) -> Fault {
         if fault.kind == UNREADABLE_FRAME && !fault.maybe_done && self.cx.caller.is_restricted() {
             return Fault::unavailable(
                 "identity_unavailable",
                 "A central of an earlier release refused this token",
             );
         }
-        if fault.code == FaultCode::Timeout && self.api.health.health.is_missing(Central::NAME) {
-            let unreachable = Fault::unavailable("unreachable", "central is unreachable");
-            return Fault { maybe_done: fault.maybe_done, ..unreachable };
-        }
-        fault
+        self.api.with_cause(fault)
     }
 
     fn from_prepared(request: &HttpRequest, offers: &[Media]) -> Result<Self, ApiError> {

@@ -45,6 +45,7 @@ use tokio::time::timeout_at;
 pub use self::backup::{backup_sqlite, backup_sqlite_with};
 pub use self::connections::Connections;
 use self::disk_full::DiskFull;
+pub(crate) use self::disk_full::is_disk_full;
 pub use self::driver::{Dialect, Driver, Mode, Must, Tx};
 pub use self::error::StoreError;
 pub use self::row::Row;

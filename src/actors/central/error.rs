@@ -3,8 +3,8 @@
 use thiserror::Error;
 
 use super::refusals;
-use crate::store::StoreError;
 use crate::store::repo::zones;
+use crate::store::{StoreError, is_disk_full};
 use crate::transport::Fault;
 
 /// The reason a transaction was rolled back.
@@ -33,18 +33,20 @@ impl From<CentralError> for Fault {
 }
 
 fn store_fault(error: StoreError) -> Fault {
+    // Other reasons can name internal addresses and files, so only the log has them.
+    let cause = if is_disk_full(&error) { ", because its disk is full or has failed" } else { "" };
     match error {
         late if late == StoreError::deadline_passed() => Fault::timeout(),
         StoreError::MarkerNotFound => refusals::marker_not_found(),
         StoreError::Retry { reason } | StoreError::Unavailable { reason } => {
             tracing::warn!(reason, "database unavailable");
-            Fault::unavailable("database_unavailable", "The database is unavailable")
+            Fault::unavailable("database_unavailable", format!("The database is unavailable{cause}"))
         }
         StoreError::Unsettled { reason } => {
             tracing::warn!(reason, "commit outcome unknown");
             Fault::unavailable(
                 "database_unavailable",
-                "The database failed during the request; its outcome is unknown",
+                format!("The database failed during the request{cause}; its outcome is unknown"),
             )
             .and_maybe_done()
         }

@@ -28,7 +28,7 @@ impl TokenSource for ApiTokens {
         let message = AuthenticateToken { hash: TokenHash::of(token) };
         let found = self.central.call(&Cx::system(self.timeout), message).await.map_err(|fault| {
             tracing::warn!(%fault, "failed to look up API token in central");
-            SourceUnavailable
+            SourceUnavailable(Some(fault))
         })?;
         Ok(found.map(|token| Verified {
             identity: token.identity(),

@@ -29,6 +29,7 @@ use crate::domain::auth::credentials::{Revocation, Verified};
 use crate::domain::time::Timestamp;
 use crate::sync::bounded::Bounded;
 use crate::sync::spawn::SpawnBoxed as _;
+use crate::transport::Fault;
 
 /// How long a stale entry is served after a failed revalidation before the next attempt.
 const REVALIDATION_BACKOFF: Duration = Duration::from_secs(2);
@@ -43,9 +44,9 @@ pub(crate) trait TokenSource: fmt::Debug + Send + Sync + 'static {
     -> Result<Option<Verified>, SourceUnavailable>;
 }
 
-/// The token source failed, so the token's validity is unknown.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct SourceUnavailable;
+/// The token source failed, so the token's validity is unknown. If the source is central, this has its fault.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct SourceUnavailable(pub(crate) Option<Fault>);
 
 /// Result of a lookup. `Ok(None)` means the token is invalid.
 pub(crate) type Outcome = Result<Option<Arc<Verified>>, SourceUnavailable>;
@@ -220,9 +221,11 @@ impl TokenCache {
                 // One validation may need several HTTP requests, each with its own timeout.
                 Ok(Some(_permits)) => {
                     let pending = cache.source.validate(&token, allow_expired);
-                    timeout(cache.limits.request_timeout * 3, pending).await.unwrap_or(Err(SourceUnavailable))
+                    timeout(cache.limits.request_timeout * 3, pending)
+                        .await
+                        .unwrap_or(Err(SourceUnavailable(None)))
                 }
-                _ => Err(SourceUnavailable),
+                _ => Err(SourceUnavailable(None)),
             };
             cache.store(key, answer, allow_expired, started)
         });
@@ -230,7 +233,7 @@ impl TokenCache {
         let outcome = task.map(move |ended| {
             ended.unwrap_or_else(|_| {
                 cache.state.lock().in_flight.remove(&key);
-                Err(SourceUnavailable)
+                Err(SourceUnavailable(None))
             })
         });
         let outcome = outcome.boxed().shared();
@@ -309,12 +312,12 @@ impl CacheInner {
                 state.invalid.put(key, now + self.limits.negative_ttl);
                 Ok(None)
             }
-            Err(SourceUnavailable) => match state.valid.get_mut(&key) {
+            Err(failure) => match state.valid.get_mut(&key) {
                 Some(entry) if self.in_grace(entry) => {
                     (entry.fresh_until, entry.source_failed) = (now + REVALIDATION_BACKOFF, true);
                     Ok(Some(Arc::clone(&entry.verified)))
                 }
-                _ => Err(SourceUnavailable),
+                _ => Err(failure),
             },
         }
     }

@@ -15,7 +15,7 @@ impl TokenSource for Keystone {
     ) -> Result<Option<Verified>, SourceUnavailable> {
         self.validate(token, allow_expired).await.map_err(|error| {
             tracing::warn!(%error, "failed to validate token with keystone");
-            SourceUnavailable
+            SourceUnavailable(None)
         })
     }
 }

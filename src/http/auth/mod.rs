@@ -257,7 +257,10 @@ impl Api {
                 token: None,
             }),
             Kind::Tokens(gate) => {
-                let caller = gate.caller(request, header).await?;
+                let caller = gate.caller(request, header).await.map_err(|error| match error {
+                    ApiError::Fault(fault) => self.with_cause(fault).into(),
+                    other => other,
+                })?;
                 api_tokens::check_networks(self, &caller.identity, request)?;
                 Ok(caller)
             }
@@ -311,7 +314,13 @@ impl TokenAuth {
         match cache.look_up(token, allow_expired && !SecretToken::is_for_api(token)).await {
             Ok(Some(verified)) => Ok(verified),
             Ok(None) => Err(self.unauthorized()),
-            Err(cache::SourceUnavailable) => Err(identity_unavailable()),
+            Err(cache::SourceUnavailable(None)) => Err(identity_unavailable()),
+            // Whatever has failed in central, the request has not begun, and the client may send it again.
+            Err(cache::SourceUnavailable(Some(fault))) => Err(match fault.code.status() {
+                503 => Fault { maybe_done: false, ..fault }.into(),
+                504 => Fault::unreachable("central").into(),
+                _ => identity_unavailable(),
+            }),
         }
     }
 

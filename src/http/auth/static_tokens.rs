@@ -25,7 +25,7 @@ impl TokenSource for StaticTokens {
         let message = FindStaticToken { hash: TokenHash::of(token) };
         let found = self.central.call(&Cx::system(self.timeout), message).await.map_err(|fault| {
             tracing::warn!(%fault, "failed to look up static token in central");
-            SourceUnavailable
+            SourceUnavailable(Some(fault))
         })?;
         Ok(found.map(|token| Verified {
             identity: Identity {

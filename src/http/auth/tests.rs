@@ -36,7 +36,7 @@ impl TokenSource for FakeIdentity {
         let end = self.valid.lock().get(token).copied();
         sleep(latency).await;
         if unavailable {
-            return Err(SourceUnavailable);
+            return Err(SourceUnavailable(None));
         }
         Ok(end.map(|end| Verified {
             identity: Identity {
