@@ -29,6 +29,8 @@ use crate::domain::pool::ownership::Evidence;
 use crate::domain::rng;
 
 const DEFAULT_KEY_FILE: &str = "/etc/bind/rndc.key";
+/// BIND's own zones, of the class CHAOS.
+const BUILT_IN_ZONES: [&str; 4] = ["authors.bind.", "hostname.bind.", "version.bind.", "id.server."];
 /// How long BIND gets to ask the responsive masters for a zone's SOA. No command shows whether it has done so.
 const REFRESH_TIME: Duration = Duration::from_millis(300);
 
@@ -127,6 +129,12 @@ impl Bind9 {
                 shown => Ok(Some(shown.unwrap_or_default())),
             },
             ReplyKind::NoSuchZone => Ok(None),
+            // BIND has the zone, but no settings to show.
+            ReplyKind::Failed
+                if BUILT_IN_ZONES.contains(&zone.name.as_str().to_ascii_lowercase().as_str()) =>
+            {
+                Err(BackendError::not_secondary(zone))
+            }
             outcome => Err(outcome.error(&shown)),
         }
     }
