@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 
+use super::ixfr::RRSIG;
 use crate::actors::central::api::work::{TransferredSet as Set, TransferredSoa};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
@@ -104,8 +105,9 @@ impl Set {
             records.sort_unstable();
             records
         };
+        // Each signature is served with its own Original TTL. The TTL of their row depends on earlier transfers.
         !row.managed
-            && row.ttl == Some(self.ttl)
+            && (row.ttl == Some(self.ttl) || row.kind == RRSIG)
             && row.name.as_str() == self.name.as_str()
             && (row.records == self.records || sorted(&row.records) == sorted(&self.records))
     }

@@ -30,7 +30,7 @@ use crate::store::repo::recordsets::{self, RecordsetKey};
 use crate::store::repo::zones;
 use crate::transport::{Cx, Fault, Handle};
 
-const RRSIG: RecordType = RecordType::Other(46);
+pub(super) const RRSIG: RecordType = RecordType::Other(46);
 
 impl Handle<FinishIxfr> for CentralService {
     async fn handle(&self, cx: &Cx, m: FinishIxfr) -> Result<RefreshOutcome, Fault> {

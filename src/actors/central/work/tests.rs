@@ -83,3 +83,21 @@ async fn a_project_pauses_between_its_large_transfers() {
     let _next = work.large_transfer_permit(Some(project("a"))).await;
     assert!(started.elapsed() >= Duration::from_secs(20));
 }
+
+#[test]
+fn another_ttl_is_a_difference_except_for_signatures() {
+    let zone = zone("s.example.");
+    for (kind, is_same) in [(RecordType::A, false), (super::ixfr::RRSIG, true)] {
+        let difference = |seconds, rows| {
+            let set = TransferredSet {
+                name: zone.name.clone(),
+                kind,
+                ttl: ttl(seconds),
+                records: vec!["data".into()],
+            };
+            let content = Content::new(version(&zone, 1, 0..0).soa, [set].into_iter());
+            content.difference(&zone, rows, zone.progress.generation, at(1))
+        };
+        assert_eq!(difference(60, difference(300, Vec::new()).new).is_empty(), is_same, "{kind}");
+    }
+}
