@@ -107,12 +107,24 @@ impl From<&MdnsConfig> for Limits {
 
 /// An address that cannot be listened on.
 #[derive(Debug, Error)]
-#[error("cannot listen on {address} ({protocol})")]
+#[error("cannot listen on {address} ({protocol}){}", self.advice())]
 pub struct BindError {
     pub address: SocketAddr,
     /// UDP or TCP.
     pub protocol: &'static str,
     pub source: io::Error,
+}
+
+impl BindError {
+    fn advice(&self) -> &'static str {
+        match self.source.kind() {
+            io::ErrorKind::AddrNotAvailable => {
+                ", which is no address of this host (if that has changed since `ordain init`, run `ordain pool \
+                 change-address OLD NEW`)"
+            }
+            _ => "",
+        }
+    }
 }
 
 /// Running listeners. Dropping the value closes them; [`Self::drain`] closes them gracefully.
