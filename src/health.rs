@@ -13,6 +13,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+/// The reason of a condition that has not been checked yet.
+pub(crate) const STARTING: &str = "starting";
 /// Interval at which a persisting failure is logged again.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(60);
 /// Number of distinct failure reasons remembered for rate limiting.
@@ -63,7 +65,7 @@ impl Health {
     /// Returns the named condition. A new one is unhealthy, with the reason "starting".
     #[must_use]
     pub fn condition(&self, name: &'static str) -> Condition {
-        let initial = Part { failure: Some(String::from("starting")), complaint: Complaint::default() };
+        let initial = Part { failure: Some(String::from(STARTING)), complaint: Complaint::default() };
         self.0.parts.lock().entry(name).or_insert(initial);
         Condition { health: self.clone(), name }
     }
@@ -225,7 +227,7 @@ mod tests {
         assert!(health.report().is_ready());
         let (database, broker) = (health.condition("database"), health.condition("broker"));
         broker.set_healthy();
-        assert_eq!(health.report().parts, [("broker", None), ("database", Some(String::from("starting")))]);
+        assert_eq!(health.report().parts, [("broker", None), ("database", Some(String::from(STARTING)))]);
         database.set_unhealthy("refused");
         assert!(!health.report().is_ready());
         assert!(health.is_missing("database") && !health.is_missing("broker") && !health.is_missing("other"));

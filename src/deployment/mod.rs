@@ -26,6 +26,7 @@ mod peers;
 pub mod policy;
 mod pool_history;
 mod pools;
+mod raft_findings;
 mod service_list;
 mod services;
 pub mod singleton;
@@ -73,6 +74,8 @@ use crate::config::files::pool_file::PoolSpec;
 use crate::config::{AuthStrategy, Config, DatabaseUrl, Settings};
 use crate::dns::client::{Exchange, SocketExchange, Transfers};
 use crate::dns::server::Responder;
+use crate::domain::service::check::Check;
+use crate::domain::service::finding::Finding;
 use crate::health::Health;
 use crate::http::Api;
 use crate::store::Store;
@@ -335,18 +338,29 @@ pub fn file_warnings(config: &Config) -> Result<Vec<String>, StartError> {
     warnings.extend(specs.iter().flat_map(PoolSpec::warnings));
     // A pool without an id gets the default pool's, unless the database has that pool already.
     let ids: Option<Vec<_>> = specs.iter().map(|spec| spec.id).collect();
-    warnings.extend(ids.and_then(|ids| pools::missing_default(config, &ids, "in the pool file")));
+    warnings.extend(
+        ids.and_then(|ids| pools::missing_default(config, &ids, "in the pool file"))
+            .map(|one| one.to_string()),
+    );
     Ok(warnings)
 }
 
 /// Returns a warning if other machines could use the API without authentication.
 #[must_use]
 pub fn open_api_warning(config: &Config) -> Option<String> {
+    open_api_finding(config).as_ref().map(Finding::to_string)
+}
+
+fn open_api_finding(config: &Config) -> Option<Finding> {
     let exposed = config.api.listen.iter().find(|at| !at.ip().to_canonical().is_loopback())?;
     (config.auth.strategy == AuthStrategy::None).then(|| {
-        format!(
-            "every client that can reach the API has admin rights: [auth] strategy is none and [api] listen has \
-             {exposed}; set the strategy to \"token\" or \"keystone\", or listen on loopback"
+        Finding::new(
+            Check::Authentication,
+            format!(
+                "every client that can reach the API has admin rights: [auth] strategy is none and [api] listen has \
+                 {exposed}"
+            ),
+            "set the strategy to \"token\" or \"keystone\", or listen on loopback",
         )
     })
 }

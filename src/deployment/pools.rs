@@ -16,6 +16,8 @@ use crate::config::files::pool_file::{self, PoolFileError, PoolSpec};
 use crate::config::{Config, SchedulerFilter, ValidationError};
 use crate::domain::ids::PoolId;
 use crate::domain::pool;
+use crate::domain::service::check::Check;
+use crate::domain::service::finding::Finding;
 use crate::domain::service::setup;
 use crate::store::repo::pools;
 use crate::store::{Store, StoreError};
@@ -139,19 +141,22 @@ async fn apply_specs(
     }
     let ids: Vec<PoolId> = known.iter().map(|pool| pool.id).collect();
     if let Some(problem) = missing_default(config, &ids, "in the database") {
-        tracing::warn!(problem, "default pool is missing");
+        tracing::warn!(%problem, "default pool is missing");
     }
     Ok(true)
 }
 
 /// The warning if the scheduler needs the default pool, and there are only other pools.
-pub(super) fn missing_default(config: &Config, ids: &[PoolId], place: &str) -> Option<String> {
+pub(super) fn missing_default(config: &Config, ids: &[PoolId], place: &str) -> Option<Finding> {
     let (default, first) = (config.central.default_pool_id, ids.first()?);
     let needs_it = |filter| matches!(filter, &SchedulerFilter::DefaultPool | &SchedulerFilter::Fallback);
     (config.central.scheduler_filters.iter().any(needs_it) && !ids.contains(&default)).then(|| {
-        format!(
-            "no pool {place} has the default_pool_id {default}, so new zones get no_valid_pool_found; set \
-             [central] default_pool_id to the id of a pool, such as {first}"
+        Finding::new(
+            Check::Pools,
+            format!(
+                "no pool {place} has the default_pool_id {default}, so new zones get no_valid_pool_found"
+            ),
+            format!("set [central] default_pool_id to the id of a pool, such as {first}"),
         )
     })
 }

@@ -7,6 +7,8 @@ pub(crate) use super::repo::admin::secret_keys::{Disagreement, Role};
 use super::repo::admin::secrets::describe;
 use super::repo::admin::stored_secrets::{self, Filter};
 use super::{Store, StoreError, Tx};
+use crate::domain::service::check::Check;
+use crate::domain::service::finding::Finding;
 
 /// The schema version that added the check values.
 const CHECK_VALUES_SINCE: u32 = 23;
@@ -40,9 +42,9 @@ pub(crate) async fn recheck(store: &Store, role: Role) -> Result<Option<Disagree
     found.await
 }
 
-/// Returns one sentence, with cause and remedy, for each problem that a central with these keys would have. Reads
+/// Returns each problem that a central with these keys would have. Reads
 /// every secret, and changes nothing.
-pub(crate) async fn check_keys(store: &Store) -> Result<Vec<String>, StoreError> {
+pub(crate) async fn check_keys(store: &Store) -> Result<Vec<Finding>, StoreError> {
     let Secrets { problems, advice, .. } = unreadable_secrets(store).await?;
     Ok(problems.into_iter().chain(advice).collect())
 }
@@ -52,8 +54,8 @@ pub(crate) async fn check_keys(store: &Store) -> Result<Vec<String>, StoreError>
 pub(crate) struct Secrets {
     pub(crate) count: usize,
     /// Why a central would not start, or could not use a secret.
-    pub(crate) problems: Vec<String>,
-    advice: Option<String>,
+    pub(crate) problems: Vec<Finding>,
+    advice: Option<Finding>,
 }
 
 /// Like [`check_keys`], but a secret in plain text is no problem.
@@ -65,26 +67,30 @@ pub(crate) async fn unreadable_secrets(store: &Store) -> Result<Secrets, StoreEr
 async fn problems(tx: &mut dyn Tx, has_check_values: bool) -> Result<Secrets, StoreError> {
     let recorded = if has_check_values { secret_keys::recorded(tx).await? } else { Recorded::new() };
     let disagreements = secret_keys::compare(tx, &recorded, Role::Writer).await?.disagreements;
-    let mut problems: Vec<String> = disagreements.iter().map(ToString::to_string).collect();
+    let mut problems: Vec<Finding> = disagreements.iter().map(Disagreement::finding).collect();
     let secrets = stored_secrets::find(tx, Filter::All).await?;
     let (readable, unreadable): (Vec<_>, Vec<_>) =
         secrets.iter().partition(|secret| secret.is_readable(tx.vault()));
     if let Some(example) = unreadable.first() {
-        problems.push(format!(
-            "no key in [secrets] keys opens {} of the {} secrets, such as the {}; add the key that encrypted them \
-             under a new name and run `ordain db seal`, which also lists them, or replace them",
-            unreadable.len(),
-            secrets.len(),
-            describe(example),
+        problems.push(Finding::new(
+            Check::Secrets,
+            format!(
+                "no key in [secrets] keys opens {} of the {} secrets, such as the {}",
+                unreadable.len(),
+                secrets.len(),
+                describe(example),
+            ),
+            "add the key that encrypted them under a new name and run `ordain db seal`, which also lists them, or \
+             replace them",
         ));
     }
     let plain = readable.iter().filter(|secret| secret.key_name().is_none()).count();
     let advice = (plain > 0 && tx.vault().has_keys()).then(|| {
-        format!(
-            "the database has {plain} of its {} secrets in plain text, although [secrets] keys is set; run `ordain \
-             db seal`",
+        let problem = format!(
+            "the database has {plain} of its {} secrets in plain text, although [secrets] keys is set",
             secrets.len(),
-        )
+        );
+        Finding::new(Check::Secrets, problem, "run `ordain db seal`")
     });
     Ok(Secrets { count: secrets.len(), problems, advice })
 }
@@ -122,7 +128,10 @@ mod tests {
         ] {
             let found = check_keys(&with(keys)).await.unwrap();
             assert_eq!(found.len(), expected.len(), "{found:?}");
-            assert!(found.iter().zip(expected).all(|(found, part)| found.contains(part)), "{found:?}");
+            assert!(
+                found.iter().zip(expected).all(|(found, part)| found.problem.contains(part)),
+                "{found:?}"
+            );
         }
         assert_eq!(store.read(|tx| Box::pin(secret_keys::recorded(tx))).await.unwrap().len(), 1);
     }

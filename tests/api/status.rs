@@ -166,7 +166,13 @@ fn restart_is_no_finding_but_a_missing_producer_is() {
             );
         }
         let world = World::start(Spec::held()).await?;
-        assert_eq!(world.api().read("/v2/status/findings").await["findings"][0]["check"], "coordinator");
+        world.advance(Duration::from_secs(1)).await;
+        let found = world.api().read("/v2/status/findings").await;
+        let mut findings = found["findings"].as_array().unwrap().iter();
+        assert!(
+            findings.any(|one| one["problem"] == "no producer is UP" && one["level"] == "CRITICAL"),
+            "{found}"
+        );
         Ok(())
     });
 }

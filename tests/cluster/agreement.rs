@@ -18,6 +18,7 @@ use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::proxy::Wire;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
+use crate::support::server::run;
 use crate::support::wait::{eventually, until, until_async};
 
 const ZONE: &str = "example.org.";
@@ -181,6 +182,13 @@ async fn processes_on_a_wrong_database_or_a_copy_wait_even_while_the_right_centr
     until("the API to find central", || plan.api.get("/v2/zones")["zones"].is_array());
     plan.assert_lists_are_right();
     drop(misconfigured);
+    // They were killed, so they are DOWN until an operator says that they are gone.
+    plan.until_finding("instance", "central on stray is DOWN");
+    until("the list to be cleaned", || {
+        let config = plan.folder.path().join("central1.toml");
+        run(&["service", "clean", "--config", config.to_str().unwrap()]).unwrap();
+        plan.api.get("/v2/status/findings")["findings"] == json!([])
+    });
     plan.until_no_findings().await;
 }
 

@@ -74,7 +74,7 @@ fn no_file_is_created_or_changed() {
     doctor(folder, "--config ordain.toml")
         .expect_clean()
         .passes("database", "has schema version")
-        .skips("deployment", "`ordain status` shows its findings");
+        .skips("deployment", "has not been started");
     assert!(contents(folder) == before);
 
     std::fs::write(folder.join("ordain.db"), "not a database, but long enough to be read as one").unwrap();

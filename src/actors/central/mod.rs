@@ -46,7 +46,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use self::admin::alarms::check_backup;
-pub(crate) use self::admin::deployment::{MAX_MISSED_HEARTBEATS, Membership, read_findings};
+pub(crate) use self::admin::deployment::Membership;
+pub(crate) use self::admin::findings::FindingsReader;
 pub(crate) use self::admin::overview::read_overview;
 use self::batching::Queues;
 pub(crate) use self::dnssec::restored_keys::take_over_keys;

@@ -63,7 +63,7 @@ pub fn drill<'a>(
         let mut problems = read_zones(&store, print).await?;
         let secrets = key_check::unreadable_secrets(&store).await?;
         print(&format!("{} secrets found", secrets.count));
-        problems.extend(secrets.problems);
+        problems.extend(secrets.problems.iter().map(ToString::to_string));
         problems.iter().for_each(|problem| print(&format!("problem: {problem}")));
         let mut server = None;
         if let Some(at) = listen {

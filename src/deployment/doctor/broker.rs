@@ -7,10 +7,11 @@ use futures::future::join_all;
 use super::{PROBE_TIMEOUT, Report, all, limited, with_causes};
 use crate::config::{AmqpConfig, BrokerUrl, NotificationDriver, Settings, TransportKind};
 use crate::deployment::ServiceName;
+use crate::domain::service::check::Check;
 use crate::transport::amqp::inspect::Inspector;
 use crate::transport::{Amqp, Transport};
 
-const CHECK: &str = "broker";
+const CHECK: Check = Check::Broker;
 const URLS: &str = "[transport.amqp] urls";
 
 /// Also returns the transport, if a central is there. Its exchanges then exist, so opening it declares nothing new.

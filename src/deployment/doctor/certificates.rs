@@ -1,6 +1,5 @@
 //! Checks the certificate files that the services use: readable, matching their keys, and valid for some more time.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
@@ -11,29 +10,20 @@ use crate::clock::Clock;
 use crate::config::{AuthStrategy, CoordinatorKind, Settings};
 use crate::deployment::ServiceName;
 use crate::dns::server::certificate::Certificate;
+use crate::domain::service::check::Check;
+use crate::domain::service::finding::Finding;
 use crate::tls;
 
-const CHECK: &str = "certificates";
+const CHECK: Check = Check::Certificates;
 /// A certificate is about to expire in this time, or in the last quarter of its life if that is shorter.
 const RENEWAL_TIME: Duration = Duration::from_secs(14 * 86_400);
-
-/// The start of the fix for a certificate whose dates are the problem.
-const RENEW: &str = "renew ";
 
 /// The start and the end of a certificate's validity, since the epoch.
 type Validity = (Duration, Duration);
 
-/// Describes the certificates that are not valid now or soon expire, by configuration key.
-pub(in crate::deployment) fn expiring(
-    settings: &Settings,
-    services: &[ServiceName],
-) -> BTreeMap<String, String> {
-    let found = check(settings, services).into_findings();
-    let dated = found.iter().filter(|one| one.fix.starts_with(RENEW));
-    dated
-        .filter_map(|one| one.problem.split_once(' '))
-        .map(|(key, problem)| (key.to_owned(), problem.to_owned()))
-        .collect()
+/// The problems alone, for the periodic check of a running process.
+pub(in crate::deployment) fn findings(settings: &Settings, services: &[ServiceName]) -> Vec<Finding> {
+    check(settings, services).into_findings()
 }
 
 pub(super) fn check(settings: &Settings, services: &[ServiceName]) -> Report {
@@ -77,11 +67,13 @@ fn pair(prefix: &'static str, cert: &Path, key: &Path, now: Duration) -> Report 
             let first_to_end = |chain: Vec<Validity>| chain.into_iter().min_by_key(|(_, end)| *end);
             dates(&format!("{prefix}cert_file"), cert, now, first_to_end)
         }
-        Err(error) => Report::problem(
+        Err(error) => Finding::new(
             CHECK,
             error.to_string(),
             format!("set {prefix}cert_file and {prefix}key_file to a readable PEM certificate and its key"),
-        ),
+        )
+        .about(prefix)
+        .into(),
     }
 }
 
@@ -98,7 +90,7 @@ fn dates(
         Ok(validity) => validity,
         Err(error) => {
             let fix = format!("set {key} to a readable PEM file");
-            return Report::problem(CHECK, format!("{place}: {error}"), fix);
+            return Finding::new(CHECK, format!("{place}: {error}"), fix).about(key).into();
         }
     };
     let problem = if now < start {
@@ -110,11 +102,10 @@ fn dates(
     } else {
         return Report::passed(CHECK, format!("{place} is valid until {}", date(end)));
     };
-    Report::problem(
-        CHECK,
-        format!("{place} {problem}"),
-        format!("{RENEW}{key}, or correct this host's clock"),
-    )
+    let action = if key.starts_with("api.") { "reload" } else { "restart" };
+    let fix =
+        format!("renew {key} and run `systemctl {action}` for the service, or correct this host's clock");
+    Finding::new(CHECK, format!("{place} {problem}"), fix).about(key).into()
 }
 
 fn read(file: &Path) -> Result<Vec<Validity>, String> {

@@ -1,38 +1,37 @@
-//! Compares the process with the running deployment, and reports that deployment's findings.
+//! Compares the process with the running deployment.
 
 use std::sync::Arc;
 
 use super::{PROBE_TIMEOUT, Process, Report, limited};
 use crate::actors::central::api::Central;
-use crate::actors::central::api::deployment::{DescribeDatabase, GetFindings};
+use crate::actors::central::api::deployment::DescribeDatabase;
 use crate::actors::central::api::services::FindServiceStatuses;
 use crate::clock::Clock;
 use crate::deployment::comparison::{Comparison, own_user};
 use crate::deployment::{ServiceName, policy, pool_history, pools};
 use crate::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
+use crate::domain::service::check::Check;
 use crate::domain::service::setup;
 use crate::store::repo::admin::statuses;
 use crate::transport::{Cx, ServiceRef, TransportExt};
 
-const IDENTITY: &str = "database identity";
-const DEPLOYMENT: &str = "deployment";
-const CLOCK: &str = "clock";
-const POLICY: &str = "policy";
-const POOL_FILE: &str = "pool file";
+const IDENTITY: Check = Check::DatabaseIdentity;
+const CLOCK: Check = Check::Clock;
+const POLICY: Check = Check::Policy;
+const POOL_FILE: Check = Check::PoolFile;
 /// The running instances whose policy is compared.
-const MAX_INSTANCES: u64 = 1000;
+pub(super) const MAX_INSTANCES: u64 = 1000;
 
 pub(super) async fn check(process: &Process<'_>) -> Report {
     let central = process.transport.as_ref().map(TransportExt::service_ref::<Central>);
     let central = central.as_ref();
-    let (identity, clock, policy, pool_file, findings) = tokio::join!(
+    let (identity, clock, policy, pool_file) = tokio::join!(
         identity(process),
         clock(process, central),
         same_policy(process, central),
         pool_file(process),
-        findings(central),
     );
-    Report::from_iter([identity, clock, policy, pool_file, findings])
+    Report::from_iter([identity, clock, policy, pool_file])
 }
 
 async fn identity(process: &Process<'_>) -> Report {
@@ -45,9 +44,10 @@ async fn identity(process: &Process<'_>) -> Report {
     match answers.mismatches.first() {
         Some(mismatch) => mismatch.finding().into(),
         None if answers.agreement => Report::passed(IDENTITY, "the running centrals use the same database"),
-        None => {
-            Report::skipped(IDENTITY, answers.failure.unwrap_or_else(|| String::from("no central answers")))
-        }
+        None => match answers.failure {
+            Some(failure) => Report::unanswered(IDENTITY, failure),
+            None => Report::skipped(IDENTITY, "no central answers"),
+        },
     }
 }
 
@@ -83,7 +83,7 @@ async fn same_policy(process: &Process<'_>, central: Option<&ServiceRef<Central>
     let page = PageRequest { limit: MAX_INSTANCES, marker: None, sort_key, direction };
     let running = match central.call(&Cx::system(PROBE_TIMEOUT), FindServiceStatuses { filter, page }).await {
         Ok(found) => found.items,
-        Err(fault) => return Report::skipped(POLICY, fault.to_string()),
+        Err(fault) => return Report::unanswered(POLICY, fault.to_string()),
     };
     match running.iter().find(|one| one.capabilities.get(setup::POLICY).is_some_and(|theirs| *theirs != own))
     {
@@ -111,22 +111,8 @@ async fn pool_file(process: &Process<'_>) -> Report {
         match limited(pool_history::is_outdated(store, settings, file, spec)).await {
             Ok(true) => report.add(setup::pool_finding(&settings.node.host, &spec.name).into()),
             Ok(false) => {}
-            Err(error) => return Report::skipped(POOL_FILE, error),
+            Err(error) => return Report::unanswered(POOL_FILE, error),
         }
     }
     report.or_passed(POOL_FILE, "no newer file has replaced it")
-}
-
-async fn findings(central: Option<&ServiceRef<Central>>) -> Report {
-    let Some(central) = central else {
-        let reason = "no central can be asked, so the running server is not checked; `ordain status` shows its findings";
-        return Report::skipped(DEPLOYMENT, reason);
-    };
-    match central.call(&Cx::system(PROBE_TIMEOUT), GetFindings).await {
-        Ok(found) => {
-            let report: Report = found.into_iter().map(Report::from).collect();
-            report.or_passed(DEPLOYMENT, "the running processes agree with each other")
-        }
-        Err(fault) => Report::skipped(DEPLOYMENT, format!("central does not give its findings: {fault}")),
-    }
 }

@@ -5,11 +5,14 @@ use crate::actors::sink::Handlers;
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
 use crate::config::{AuthStrategy, CoordinatorKind, DatabaseUrl, Settings, TransportKind};
-use crate::deployment::{ServiceName, SinkOptions, StartError, file_warnings, open_api_warning, pools};
+use crate::deployment::{
+    ServiceName, SinkOptions, StartError, file_warnings, open_api_finding, open_api_warning, pools,
+};
+use crate::domain::service::check::Check;
 
-const FILES: &str = "files";
-const AUTHENTICATION: &str = "authentication";
-const LAYOUT: &str = "layout";
+const FILES: Check = Check::Files;
+const AUTHENTICATION: Check = Check::Authentication;
+const LAYOUT: Check = Check::Layout;
 
 pub(super) fn check(settings: &Settings, services: &[ServiceName]) -> Report {
     let authentication = services.contains(&ServiceName::Api).then(|| authentication(settings));
@@ -53,8 +56,8 @@ fn files(settings: &Settings, services: &[ServiceName]) -> Report {
 }
 
 fn authentication(settings: &Settings) -> Report {
-    if let Some(warning) = open_api_warning(settings) {
-        return Report::from_warning(AUTHENTICATION, &warning);
+    if let Some(finding) = open_api_finding(settings) {
+        return finding.into();
     }
     match settings.auth.strategy {
         AuthStrategy::None => {

@@ -8,10 +8,11 @@ use futures::future::join_all;
 
 use super::{PROBE_TIMEOUT, Report, with_causes};
 use crate::config::{CoordinatorKind, Settings};
-use crate::deployment::cluster;
-use crate::deployment::operator::{Operator, Overview};
+use crate::deployment::operator::Operator;
+use crate::deployment::{cluster, raft_findings};
+use crate::domain::service::check::Check;
 
-const CHECK: &str = "coordinator";
+const CHECK: Check = Check::Coordinator;
 
 pub(super) async fn check(settings: &Settings) -> Report {
     if settings.coordinator.kind != CoordinatorKind::Raft {
@@ -26,13 +27,13 @@ pub(super) async fn check(settings: &Settings) -> Report {
     let identities = join_all(peers.iter().map(|peer| identify(&network, peer)));
     let (overview, identities) = tokio::join!(overview, identities);
     let (mut report, mut answering) = (Report::default(), Vec::new());
-    for (peer, identity) in peers.iter().zip(identities) {
+    for identity in identities {
         match identity {
-            Ok(identity) => answering.push((peer, identity)),
+            Ok(identity) => answering.push(identity),
             Err(error) => report.add(Report::problem(CHECK, &error, fix_for(&error))),
         }
     }
-    if answering.iter().filter_map(|(_, one)| one.cluster).collect::<HashSet<_>>().len() > 1 {
+    if answering.iter().filter_map(|one| one.cluster).collect::<HashSet<_>>().len() > 1 {
         report.add(Report::problem(
             CHECK,
             "the peers belong to different clusters",
@@ -40,7 +41,9 @@ pub(super) async fn check(settings: &Settings) -> Report {
         ));
     }
     match overview {
-        Ok(overview) => report.add(membership(&overview, &peers, &answering)),
+        Ok(overview) => {
+            report.add(raft_findings::of(&overview, &peers).into_iter().map(Report::from).collect())
+        }
         Err(error) if report.is_clean() => report.add(Report::problem(CHECK, error.to_string(), fix_for(""))),
         Err(_same_cause) => {}
     }
@@ -66,51 +69,4 @@ fn fix_for(error: &str) -> &'static str {
     } else {
         "start that producer, or correct [coordinator.raft] peers; `ordain cluster replace` replaces a lost one"
     }
-}
-
-fn membership(
-    Overview { status, answering: probed }: &Overview,
-    peers: &[Peer],
-    answering: &[(&Peer, Identity)],
-) -> Report {
-    if status.cluster.is_none() {
-        let fix = "start a producer at every address of [coordinator.raft] peers, all with the same secret";
-        return Report::problem(CHECK, "the cluster has not formed", fix);
-    }
-    let mut report = Report::default();
-    let answers = |node| probed.iter().any(|one| one.identity.as_ref().is_some_and(|it| it.node == node));
-    let (up, down): (Vec<_>, Vec<_>) =
-        status.members.iter().filter(|member| member.voter).partition(|voter| answers(voter.node));
-    for voter in &down {
-        let address = &voter.peer.address;
-        let is_reported = peers.iter().any(|peer| peer.address == *address)
-            && !answering.iter().any(|(peer, _)| peer.address == *address);
-        if !is_reported {
-            report.add(Report::problem(
-                CHECK,
-                format!("the voter {} does not answer", voter.peer),
-                fix_for(""),
-            ));
-        }
-    }
-    // An isolated leader still calls itself the leader.
-    if up.len() <= down.len() || !up.iter().any(|voter| Some(voter.node) == status.leader) {
-        let problem = format!("there is no leader: {} of {} voters answer", up.len(), up.len() + down.len());
-        report.add(Report::problem(
-            CHECK,
-            problem,
-            "bring a majority back; `ordain cluster status` lists them",
-        ));
-    } else if let Some(trouble) = &status.trouble {
-        report.add(Report::problem(CHECK, trouble, format!("look in the log of {}", status.peer.name)));
-    }
-    for (peer, identity) in answering {
-        let fix = match status.members.iter().find(|member| member.node == identity.node) {
-            Some(member) if member.voter => continue,
-            Some(member) => format!("run `ordain cluster promote {}`", member.peer.name),
-            None => format!("run `ordain cluster add {}`, or take it out of the peers", peer.address),
-        };
-        report.add(Report::problem(CHECK, format!("the peer {} is not a voter", peer.address), fix));
-    }
-    report
 }

@@ -6,12 +6,13 @@ use std::path::Path;
 use super::{Process, Report, fail_over, limited, with_causes};
 use crate::config::{DatabaseUrl, PostgresUrl, Settings};
 use crate::deployment::{ServiceName, connect};
+use crate::domain::service::check::Check;
 use crate::store::driver::SqliteDriver;
 use crate::store::rights::Rights;
 use crate::store::{Store, Vault, key_check};
 
-const CHECK: &str = "database";
-const SECRETS: &str = "secrets";
+const CHECK: Check = Check::Database;
+const SECRETS: Check = Check::Secrets;
 /// Tables that a finding names.
 const MAX_TABLES: usize = 3;
 
@@ -37,9 +38,9 @@ pub(super) async fn check_keys(process: &Process<'_>) -> Report {
     };
     let problems = match limited(key_check::check_keys(store)).await {
         Ok(problems) => problems,
-        Err(error) => return Report::skipped(SECRETS, format!("they could not all be read: {error}")),
+        Err(error) => return Report::unanswered(SECRETS, format!("they could not all be read: {error}")),
     };
-    let report: Report = problems.iter().map(|problem| Report::from_warning(SECRETS, problem)).collect();
+    let report: Report = problems.into_iter().map(Report::from).collect();
     report.or_passed(SECRETS, "[secrets] keys agree with the database")
 }
 
@@ -88,7 +89,8 @@ fn expect_usable(
             CHECK,
             format!("{url}: the schema must be migrated, but the role {role} may not create or alter tables"),
             format!(
-                "make {role} the owner of the database and its tables, or run `ordain db migrate` as the owner"
+                "make {role} the owner of the database and its tables, and run `GRANT CREATE ON SCHEMA public TO \
+                 {role}` if another role owns that schema; or run `ordain db migrate` as the owner"
             ),
         ));
     }
@@ -116,7 +118,7 @@ fn fix_for(error: &str) -> &'static str {
     } else if error.contains("(3D000)") {
         "create the database, or correct its name in [database] url"
     } else if error.contains("(42501)") {
-        "make the role the owner of the database and its tables"
+        "make the role the owner of the database and its tables, and run `GRANT CREATE ON SCHEMA public` for it"
     } else {
         "start PostgreSQL, or correct [database] url"
     }

@@ -1,11 +1,12 @@
 //! Checks whether a fail-over of PostgreSQL can lose acknowledged changes, and how far the standbys lag.
 
 use super::{Report, limited};
+use crate::domain::service::check::Check;
 use crate::domain::service::replication::{Protection, Replication};
 use crate::store::{Store, replication};
 
-const CHECK: &str = "fail-over";
-const STANDBY: &str = "standby";
+const CHECK: Check = Check::FailOver;
+const STANDBY: Check = Check::Standby;
 
 /// `role` is the one that `store` connects as.
 pub(super) async fn check(store: &Store, role: &str) -> Report {

@@ -10,8 +10,9 @@ use std::os::unix::fs::MetadataExt as _;
 use super::{Report, user};
 use crate::config::Settings;
 use crate::deployment::ServiceName;
+use crate::domain::service::check::Check;
 
-const CHECK: &str = "listeners";
+const CHECK: Check = Check::Listeners;
 
 /// A transport protocol, as `/proc/net` has it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -90,7 +91,11 @@ fn judge(listener: &Listener, own: u32, service: Option<u32>) -> Report {
     let mut any_port = at;
     any_port.set_port(0);
     if let Err(error) = UdpSocket::bind(any_port) {
-        let fix = format!("set {key} to an address of this host");
+        let fix = format!(
+            "set {key} to an address of this host; if that has changed since `ordain init`, `ordain pool \
+             change-address {} NEW` corrects every place",
+            at.ip()
+        );
         return Report::problem(CHECK, format!("{key} {at} cannot be bound: {error}"), fix);
     }
     let place = format!("{key} {at}/{}", protocol.name);

@@ -3,7 +3,8 @@
 //! Invariants:
 //! - Nothing is changed: no file, row, queue, zone or Raft member is created.
 //! - Every probe has a time limit, and probes that do not depend on each other run concurrently.
-//! - A check that applies to the services but cannot run is reported as skipped, with the reason.
+//! - A check that applies to the services but cannot run is reported as skipped, with the reason. One that gets no
+//!   answer is a problem.
 
 mod broker;
 mod certificates;
@@ -11,6 +12,7 @@ mod cluster;
 mod configuration;
 mod coordinator;
 mod database;
+mod deployment;
 mod fail_over;
 mod listeners;
 mod ns_names;
@@ -28,7 +30,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::future::LocalBoxFuture;
 
-pub(super) use self::certificates::expiring as expiring_certificates;
+pub(super) use self::certificates::findings as certificate_findings;
 pub use self::configuration::warnings;
 pub use self::report::Report;
 pub use self::user::become_service_user;
@@ -75,12 +77,16 @@ async fn run_checks(settings: &Settings, services: &[ServiceName]) -> Report {
             tokio::join!(broker::check(settings, services), database::check(settings, services));
         let process = Process { settings, services, transport, store };
         // The checks that need a connection.
-        let (keys, pools, cluster) =
-            tokio::join!(database::check_keys(&process), pools::check(&process), cluster::check(&process));
+        let (keys, pools, cluster, deployment) = tokio::join!(
+            database::check_keys(&process),
+            pools::check(&process),
+            cluster::check(&process),
+            deployment::check(&process)
+        );
         if let Some(transport) = &process.transport {
             transport.close().await;
         }
-        Report::from_iter([broker, database, keys, pools, cluster])
+        Report::from_iter([broker, database, keys, pools, cluster, deployment])
     };
     let (connected, coordinator, single_sign_on) =
         tokio::join!(connected, coordinator::check(settings), single_sign_on::check(settings, services));
@@ -88,6 +94,7 @@ async fn run_checks(settings: &Settings, services: &[ServiceName]) -> Report {
         (configuration::check(settings, services), certificates::check(settings, services));
     let listeners = listeners::check(settings, services);
     Report::from_iter([configuration, certificates, listeners, single_sign_on, connected, coordinator])
+        .conclude()
 }
 
 /// Runs probes concurrently, and joins their reports in order.

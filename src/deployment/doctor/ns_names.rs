@@ -9,11 +9,12 @@ use crate::deployment::native_pool;
 use crate::domain::dns::name::Name;
 use crate::domain::pool::survey::PoolSurvey;
 use crate::domain::pool::{Pool, ns_addresses};
+use crate::domain::service::check::Check;
 use crate::domain::zone::lookup::{self, Cut, Located};
 use crate::store::repo::{occlusion, recordsets, zones};
 use crate::store::{StoreError, Tx};
 
-const CHECK: &str = "NS names";
+const CHECK: Check = Check::NsNames;
 
 pub(super) async fn check(process: &Process<'_>, surveys: &[PoolSurvey]) -> Report {
     let pools = surveys.iter().map(|survey| &survey.pool);
@@ -60,7 +61,7 @@ async fn check_name(process: &Process<'_>, pool: &Pool, name: &Name) -> Report {
                 format!("give it an A or AAAA record where its zone is hosted, or {rename}"),
             ),
         },
-        Err(error) => Report::skipped(CHECK, format!("{place}: {error}")),
+        Err(error) => Report::unanswered(CHECK, format!("{place}: {error}")),
     }
 }
 

@@ -12,10 +12,11 @@ use crate::clock::Clock;
 use crate::deployment::{ServiceName, pools};
 use crate::domain::ids::PoolId;
 use crate::domain::pool::survey::PoolSurvey;
+use crate::domain::service::check::Check;
 use crate::store::repo::survey;
 use crate::transport::{Cx, ServiceRef};
 
-const CHECK: &str = "pools";
+const CHECK: Check = Check::Pools;
 /// Follows the name of a pool that is not stored like this yet.
 pub(super) const UNAPPLIED: &str = " (as in the pool file)";
 
@@ -32,7 +33,9 @@ pub(super) async fn check(process: &Process<'_>) -> Report {
         Ok(stored) if stored.is_empty() => (Report::skipped(CHECK, "the database has no pool yet"), stored),
         Ok(stored) => (Report::default(), stored),
         Err(reason) => {
-            (Report::skipped(CHECK, format!("the stored pools are unknown: {reason}")), Vec::new())
+            let was_asked = process.store.is_some() || process.transport.is_some();
+            let report = if was_asked { Report::unanswered } else { Report::skipped };
+            (report(CHECK, format!("the stored pools are unknown: {reason}")), Vec::new())
         }
     };
     if central {
@@ -40,7 +43,7 @@ pub(super) async fn check(process: &Process<'_>) -> Report {
         all.extend(unapplied);
         let ids: Vec<PoolId> = all.iter().map(|survey| survey.pool.id).collect();
         if let Some(warning) = pools::missing_default(process.settings, &ids, "in the database") {
-            report.add(Report::from_warning(CHECK, &warning));
+            report.add(warning.into());
         }
     }
     let for_service = |is_run: bool| if is_run { all.as_slice() } else { &[] };

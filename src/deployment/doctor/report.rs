@@ -2,22 +2,31 @@
 
 use std::fmt;
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
-use crate::domain::service::finding::Finding;
+use crate::domain::service::check::Check;
+use crate::domain::service::finding::{Finding, ShownFinding};
 
 /// What is wrong, what is right, and what could not be checked.
 #[derive(Debug, Default, Serialize)]
 #[must_use]
 pub struct Report {
+    #[serde(serialize_with = "with_levels")]
     findings: Vec<Finding>,
     passed: Vec<Note>,
     skipped: Vec<Note>,
+    /// The checks that got no answer, until [`Self::conclude`].
+    #[serde(skip)]
+    unanswered: Vec<Note>,
+}
+
+fn with_levels<S: Serializer>(findings: &[Finding], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(findings.iter().cloned().map(ShownFinding::from))
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct Note {
-    check: &'static str,
+    check: Check,
     detail: String,
 }
 
@@ -28,33 +37,56 @@ impl Report {
         self.findings.is_empty()
     }
 
-    pub(super) fn problem(check: &'static str, problem: impl Into<String>, fix: impl Into<String>) -> Self {
+    pub(super) fn problem(check: Check, problem: impl Into<String>, fix: impl Into<String>) -> Self {
         Finding::new(check, problem, fix).into()
     }
 
-    /// A finding from a text of the form `problem; fix`.
-    pub(super) fn from_warning(check: &'static str, warning: &str) -> Self {
-        let (problem, fix) = warning.split_once("; ").unwrap_or((warning, "correct the configuration"));
-        Self::problem(check, problem, fix)
-    }
-
-    pub(super) fn passed(check: &'static str, detail: impl Into<String>) -> Self {
+    pub(super) fn passed(check: Check, detail: impl Into<String>) -> Self {
         Self { passed: vec![Note { check, detail: detail.into() }], ..Self::default() }
     }
 
-    pub(super) fn skipped(check: &'static str, reason: impl Into<String>) -> Self {
+    pub(super) fn skipped(check: Check, reason: impl Into<String>) -> Self {
         Self { skipped: vec![Note { check, detail: reason.into() }], ..Self::default() }
+    }
+
+    /// A check that has timed out, or whose request to the database or to central has failed.
+    pub(super) fn unanswered(check: Check, reason: impl Into<String>) -> Self {
+        Self { unanswered: vec![Note { check, detail: reason.into() }], ..Self::default() }
+    }
+
+    /// Makes each unanswered check a problem, unless another problem names the cause.
+    pub(super) fn conclude(mut self) -> Self {
+        let is_explained = self.findings.iter().any(|one| one.check.stops_a_process());
+        for Note { check, detail } in std::mem::take(&mut self.unanswered) {
+            let fix =
+                "run `ordain doctor` again; if that fails too, read the logs of central and of the database";
+            self.add(match is_explained {
+                true => Self::skipped(check, detail),
+                false => Self::problem(check, format!("it could not be checked: {detail}"), fix),
+            });
+        }
+        self
     }
 
     /// Appends what `other` adds. Several pools can share a server, which is reported once.
     pub(super) fn add(&mut self, other: Self) {
-        append_new(&mut self.findings, other.findings);
+        for finding in other.findings {
+            // The deployment may have found the same. Only its own host knows the subject.
+            if !self
+                .findings
+                .iter()
+                .any(|known| (known.check, &known.problem) == (finding.check, &finding.problem))
+            {
+                self.findings.push(finding);
+            }
+        }
+        append_new(&mut self.unanswered, other.unanswered);
         append_new(&mut self.passed, other.passed);
         append_new(&mut self.skipped, other.skipped);
     }
 
     /// Notes that the check has passed, unless there is a finding.
-    pub(super) fn or_passed(mut self, check: &'static str, detail: impl Into<String>) -> Self {
+    pub(super) fn or_passed(mut self, check: Check, detail: impl Into<String>) -> Self {
         if self.is_clean() {
             self.add(Self::passed(check, detail));
         }
@@ -93,11 +125,11 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (label, notes) in [("ok", &self.passed), ("skipped", &self.skipped)] {
             for Note { check, detail } in notes {
-                writeln!(f, "{label:<8} {check}: {detail}")?;
+                writeln!(f, "{label:<8} {}: {detail}", check.name())?;
             }
         }
-        for Finding { check, problem, fix } in &self.findings {
-            writeln!(f, "PROBLEM  {check}: {problem}\n         fix: {fix}")?;
+        for Finding { check, problem, fix, .. } in &self.findings {
+            writeln!(f, "PROBLEM  {}: {problem}\n         fix: {fix}", check.name())?;
         }
         match self.findings.len() {
             0 => write!(f, "\nno problems")?,

@@ -14,10 +14,12 @@ use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{TsigKeyId, ZoneId};
 use crate::domain::pool::survey::{PoolSurvey, SampleZone};
 use crate::domain::pool::{Nameserver, Target};
+use crate::domain::service::check::Check;
+use crate::domain::service::servers::{KEY_FIX, ProbeFailure};
 
-const CONTROL: &str = "control channel";
-const NAME_SERVER: &str = "name server";
-const MASTERS: &str = "masters";
+const CONTROL: Check = Check::ControlChannel;
+const NAME_SERVER: Check = Check::NameServer;
+const MASTERS: Check = Check::Masters;
 /// A datagram may be lost, and mdns may be one poll of the database behind.
 const ATTEMPTS: u32 = 3;
 const RETRY_DELAY: Duration = Duration::from_millis(700);
@@ -96,7 +98,7 @@ pub(super) async fn name_server(process: &Process<'_>, survey: &PoolSurvey, serv
         Ok(client) => client,
         Err(problem) => {
             let fix = "correct the name server's tsigkey_id in the pool file, or [secrets] keys";
-            return Report::problem(NAME_SERVER, format!("{place}: {problem}"), fix);
+            return Report::problem(Check::TsigKey, format!("{place}: {problem}"), fix);
         }
     };
     let mut samples: Vec<_> = survey.samples.iter().filter(|sample| !sample.is_pending).map(Some).collect();
@@ -114,9 +116,18 @@ pub(super) async fn name_server(process: &Process<'_>, survey: &PoolSurvey, serv
                         format!("{place} is this mdns, which is not running"),
                     );
                 }
-                let fix =
-                    "start the server, or correct its host and port under `nameservers` in the pool file";
-                return Report::problem(NAME_SERVER, format!("{place} does not answer: {error}"), fix);
+                let failure = ProbeFailure::from(&error);
+                let fix = match failure.check() {
+                    Check::TsigKey => KEY_FIX,
+                    _ => {
+                        "start the server, or correct its host and port under `nameservers` in the pool file"
+                    }
+                };
+                return Report::problem(
+                    failure.check(),
+                    format!("{place} {}: {error}", failure.summary),
+                    fix,
+                );
             }
             (_, None) => return report,
             (PollAnswer::Serial(_), Some(zone)) => {

@@ -4,9 +4,10 @@ use super::Report;
 use crate::clock::Clock;
 use crate::config::Settings;
 use crate::deployment::ServiceName;
+use crate::domain::service::check::Check;
 use crate::remote::oidc::Provider;
 
-const CHECK: &str = "single sign-on";
+const CHECK: Check = Check::SingleSignOn;
 
 pub(super) async fn check(settings: &Settings, services: &[ServiceName]) -> Report {
     if !services.contains(&ServiceName::Api) {

@@ -11,8 +11,9 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::Target;
 use crate::domain::pool::survey::PoolSurvey;
 use crate::domain::pool::visibility::{PoolSummary, Visibility};
+use crate::domain::service::check::Check;
 
-const CHECK: &str = "transfers";
+const CHECK: Check = Check::Transfers;
 /// The drivers of servers that normally transfer from the address at which they get NOTIFY.
 const OWN_SERVERS: [&str; 4] = ["bind9", "catalog", "nsd4", "pdns4"];
 

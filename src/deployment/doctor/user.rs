@@ -12,8 +12,9 @@ use nix::unistd::{self, Gid, Uid, User};
 use super::Report;
 use crate::config::{DatabaseUrl, Settings};
 use crate::deployment::ServiceName;
+use crate::domain::service::check::Check;
 
-const CHECK: &str = "user";
+const CHECK: Check = Check::User;
 
 /// If this process runs as root, makes it the owner of the services' data, and checks that it can still read the
 /// configuration `file`. This cannot be undone, and applies to all threads.

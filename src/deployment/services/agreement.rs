@@ -9,18 +9,18 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Assembly;
-use crate::actors::central::{Membership, read_findings};
+use crate::actors::central::Membership;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::deployment::StartError;
 use crate::deployment::comparison::{Comparison, own_user};
 use crate::deployment::original::{Search, shown_masters};
 use crate::deployment::peers::Peers;
 use crate::deployment::startup_retry::retry_with_backoff;
+use crate::domain::service::beacon;
 use crate::domain::service::database::{Mismatch, ProcessDatabase, Timeline};
 use crate::domain::service::finding::Finding;
-use crate::domain::service::setup::{self, DEPLOYMENT};
+use crate::domain::service::setup::DEPLOYMENT;
 use crate::domain::service::standing::{ComparisonResult, HeldBack, Standing};
-use crate::domain::service::{alarm, beacon};
 use crate::health::Condition;
 use crate::store::Store;
 use crate::store::repo::admin::deployment;
@@ -162,21 +162,14 @@ impl Assembly {
 
     /// Repeats the comparison, because centrals can start together or while the broker is down, and a fail-over can
     /// reach them at different times.
-    pub(super) fn watch_agreement(
-        self: &Arc<Self>,
-        agreement: Agreement,
-        store: &Store,
-        central: Option<Membership>,
-    ) {
+    pub(super) fn watch_agreement(self: &Arc<Self>, agreement: Agreement, central: Option<Membership>) {
         let Agreement(Some(watch)) = agreement else { return };
         let monitor = Monitor {
             assembly: Arc::downgrade(self),
             watch,
-            store: store.clone(),
             own: central.as_ref().map_or_else(|| own_user(&self.config), |central| central.user.clone()),
             central,
             delay: RETRY_DELAY / 8,
-            logged: Vec::new(),
         };
         let cadence = Cadence::exact(self.config.heartbeat_interval);
         self.repeat_until_drain(Periodic::new("database comparison", cadence, monitor, |monitor, _| {
@@ -216,51 +209,28 @@ struct Monitor {
     /// A weak reference, so that a dropped deployment stops.
     assembly: Weak<Assembly>,
     watch: Watch,
-    store: Store,
     own: ProcessDatabase,
     central: Option<Membership>,
     /// The pause after the next comparison. It doubles up to the heartbeat interval.
     delay: Duration,
-    logged: Vec<Finding>,
 }
 
 impl Monitor {
     async fn compare(&mut self) -> Next {
-        let Self { assembly, watch, store, own, central, delay, logged } = self;
+        let Self { assembly, watch, own, central, delay } = self;
         let serving_for = central.as_ref().map(|central| central.started.elapsed()).unwrap_or_default();
         let answers = watch.ask(&ProcessDatabase { serving_for, ..own.clone() }).await;
         let Some(assembly) = assembly.upgrade() else { return Next::AtTick };
-        let (clock, interval) = (assembly.dependencies.clock, assembly.config.heartbeat_interval);
+        let interval = assembly.config.heartbeat_interval;
         watch.standing = watch.standing.clone().while_running(&answers);
         assembly.show(&watch.standing);
         assembly.hold_back_instances(watch.standing.held_back).await;
         drop(assembly);
         if watch.standing.held_back != HeldBack::Nothing {
             *delay = RETRY_DELAY.min(*delay);
-        } else if central.is_some()
-            && let Ok(mut found) = store.read(|tx| Box::pin(read_findings(tx, clock.now(), interval))).await
-        {
-            found.retain(|one| !alarm::CHECKS.contains(&one.check.as_str()));
-            log_changes(logged, &found);
-            *logged = found;
         }
         let next = Next::After(*delay);
         *delay = interval.min(*delay * 2);
         next
-    }
-}
-
-/// Logs each finding that was not there `before`, and that the last one has gone.
-fn log_changes(before: &[Finding], now: &[Finding]) {
-    for one in now.iter().filter(|one| !before.iter().any(|known| setup::is_same_problem(known, one))) {
-        tracing::warn!(
-            check = one.check,
-            problem = one.problem,
-            fix = one.fix,
-            "deployment is misconfigured"
-        );
-    }
-    if now.is_empty() && !before.is_empty() {
-        tracing::info!("deployment has no findings any more");
     }
 }

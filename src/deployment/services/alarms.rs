@@ -1,16 +1,29 @@
-//! The periodic checks for an overdue backup and for certificates that soon expire.
+//! The periodic checks of backups, certificates, disks and the Raft cluster.
 
-use std::sync::Arc;
+use std::os::unix::fs::MetadataExt as _;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use nix::sys::statvfs::statvfs;
+use tokio::time::Instant;
+
 use super::Assembly;
+use super::heartbeat::CoordinatorName;
 use crate::actors::central::check_backup;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
-use crate::deployment::ServiceName;
-use crate::deployment::doctor::expiring_certificates;
+use crate::config::{DatabaseUrl, Settings};
+use crate::deployment::doctor::certificate_findings;
+use crate::deployment::operator::Operator;
+use crate::deployment::{ServiceName, cluster, raft_findings};
+use crate::domain::service::alarm::{self, GRACE_HEARTBEATS};
+use crate::domain::service::check::Check;
+use crate::domain::service::finding::{Finding, Streaks};
+use crate::domain::service::setup::on_host;
 use crate::store::Store;
 
 const HEARTBEATS_PER_CHECK: u32 = 6;
+const REMOVED: &str =
+    "this producer was removed from the cluster; stop it, or readmit it with `ordain cluster add`";
 
 impl Assembly {
     /// Checks the age of the last backup, if backups are expected.
@@ -30,31 +43,80 @@ impl Assembly {
         self.repeat_until_drain(task);
     }
 
-    /// Checks the certificate files of this process. Its heartbeats carry the result.
-    pub(super) fn watch_certificates(&self, services: Vec<ServiceName>) {
+    /// Checks the certificates and disks of this process. Its heartbeats carry the result.
+    pub(super) fn watch_files(&self, services: Vec<ServiceName>) {
         let cadence = Cadence::exact(self.check_interval());
         let state = (self.config.clone(), services, Arc::clone(&self.setup));
-        let task = Periodic::new("certificate check", cadence, state, |(settings, services, setup), _| {
+        let task = Periodic::new("file check", cadence, state, |(settings, services, setup), _| {
             Box::pin(async move {
-                let found = expiring_certificates(settings, services);
-                let before = std::mem::replace(&mut setup.lock().certificates, found.clone());
-                for (key, problem) in &found {
-                    if before.get(key) != Some(problem) {
-                        tracing::warn!(%key, %problem, "certificate needs renewal");
-                    }
-                }
-                for key in before.keys() {
-                    if !found.contains_key(key) {
-                        tracing::info!(%key, "certificate no longer needs renewal");
-                    }
-                }
+                let found = certificate_findings(settings, services)
+                    .into_iter()
+                    .chain(full_disks(settings, services));
+                setup.lock().file_findings = found.map(|one| on_host(one, &settings.node.host)).collect();
                 Ok(Next::AtTick)
             })
         });
         self.repeat_until_drain(task);
     }
 
+    /// Checks the Raft cluster and this process's node. Its heartbeats carry the problems that outlast a restart.
+    pub(super) fn watch_raft(&self, operator: Arc<Operator>) {
+        let node = match &self.setup.lock().coordinator {
+            Some(CoordinatorName::Raft(node)) => node.clone(),
+            _ => Weak::new(),
+        };
+        let membership = self.health.condition("raft membership");
+        membership.remove();
+        let peers = cluster::peers(&self.config.coordinator.raft);
+        let interval = self.config.heartbeat_interval;
+        let state = (operator, peers, node, membership, Streaks::default(), Arc::clone(&self.setup));
+        let task = Periodic::new("raft check", Cadence::exact(interval), state, move |state, _| {
+            Box::pin(async move {
+                let (operator, peers, node, membership, streaks, setup) = state;
+                let begun = Instant::now();
+                // If no node answers, the health condition `coordinator` says so.
+                let overview = operator.overview().await.ok();
+                let mut found: Vec<_> =
+                    overview.iter().flat_map(|one| raft_findings::of(one, peers)).collect();
+                if let Some(own) = node.upgrade().map(|node| node.status()) {
+                    found.extend(own.trouble.map(|trouble| node_finding(&own.peer.name, &trouble)));
+                    let led = overview.map(|one| one.status).filter(|status| status.leader.is_some());
+                    let is_out =
+                        led.is_some_and(|led| led.members.iter().all(|member| member.node != own.node));
+                    match is_out && own.cluster.is_some() {
+                        true => membership.set_unhealthy(REMOVED),
+                        false => membership.remove(),
+                    }
+                }
+                setup.lock().raft_findings = streaks.lasting(found, GRACE_HEARTBEATS);
+                Ok(Next::After(interval.saturating_sub(begun.elapsed())))
+            })
+        });
+        self.repeat_until_drain(task.delayed());
+    }
+
     fn check_interval(&self) -> Duration {
         self.config.heartbeat_interval.saturating_mul(HEARTBEATS_PER_CHECK)
     }
+}
+
+fn node_finding(name: &str, trouble: &str) -> Finding {
+    let fix = "free or repair the disk of its [coordinator] state_path, or start the voters that are down; \
+               `ordain cluster status` shows the result";
+    Finding::new(Check::Coordinator, format!("the Raft member {name} reports \"{trouble}\""), fix).about(name)
+}
+
+fn full_disks(settings: &Settings, services: &[ServiceName]) -> Vec<Finding> {
+    let database = match &settings.database.url {
+        DatabaseUrl::SqliteFile(file) if services.contains(&ServiceName::Central) => Some(file),
+        _ => None,
+    };
+    let mut paths: Vec<_> = database.into_iter().chain(&settings.coordinator.state_path).collect();
+    paths.dedup_by_key(|path| path.metadata().map(|found| found.dev()).ok());
+    let finding = |path: &std::path::PathBuf| {
+        let disk = statvfs(path).ok()?;
+        let bytes = |blocks: u64| blocks.saturating_mul(disk.fragment_size());
+        alarm::disk_finding(&path.to_string_lossy(), bytes(disk.blocks_available()), bytes(disk.blocks()))
+    };
+    paths.into_iter().filter_map(finding).collect()
 }

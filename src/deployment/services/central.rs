@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout};
 use super::Assembly;
 use crate::actors::central::api::Central;
 use crate::actors::central::repair::restore;
-use crate::actors::central::{CentralDependencies, CentralService, Membership};
+use crate::actors::central::{CentralDependencies, CentralService, FindingsReader, Membership};
 use crate::actors::lifecycle::Tier;
 use crate::clock::Clock;
 use crate::config::Settings;
@@ -20,7 +20,7 @@ use crate::domain::auth::policy::PolicyInForce;
 use crate::domain::service::database::{ProcessDatabase, Timeline};
 use crate::health::Condition;
 use crate::remote::policy::PolicyEnforcer;
-use crate::store::repo::admin::deployment;
+use crate::store::repo::admin::{deployment, statuses};
 use crate::store::{Store, StoreError};
 use crate::transport::{
     Executor, Host, HostConfig, InProcess, Service, ServiceRef, Serving, Transport, TransportExt,
@@ -51,13 +51,22 @@ impl Assembly {
             user: ProcessDatabase { instance: Some(at.instance), state, ..own_user(&self.config) },
             first_timeline,
             started: Instant::now(),
-            heartbeat_interval: self.config.heartbeat_interval,
+            findings: FindingsReader::new(&self.config),
+            host: self.config.node.host.clone(),
+            health: self.health.clone(),
         };
         // Before the first request, so that zones are not shown as ACTIVE on the word of a backup.
         let noticed = timeout(NOTICE_LIMIT, restore::notice(store, self.dependencies.clock.now())).await;
         let too_slow = |_| StoreError::Unavailable { reason: "a synchronous standby may be missing".into() };
         if let Err(error) = noticed.map_err(too_slow).and_then(|noticed| noticed) {
             tracing::warn!(%error, "failed to check whether the database was restored; the first publish will");
+        }
+        // One process on SQLite is the whole deployment, so any other host is an earlier name of this one.
+        if self.peers.is_none() && !store.is_remote() {
+            let host = &membership.host;
+            if let Err(error) = store.transact(|tx| Box::pin(statuses::stop_other_hosts(tx, host))).await {
+                tracing::warn!(%error, "failed to mark the services of earlier host names as stopped");
+            }
         }
         let dependencies = CentralDependencies {
             store: store.clone(),

@@ -14,7 +14,7 @@ pub(super) struct ReportingProducer {
     pub(super) service: Arc<ProducerService>,
     pub(super) coordinator: Arc<dyn Coordinator>,
     /// `None` for the solo coordinator.
-    pub(super) operator: Option<Operator>,
+    pub(super) operator: Option<Arc<Operator>>,
 }
 
 impl Handle<RunTask> for ReportingProducer {

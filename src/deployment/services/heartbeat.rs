@@ -20,8 +20,9 @@ use crate::actors::producer::api::Producer;
 use crate::config::CoordinatorKind;
 use crate::domain::ids::InstanceId;
 use crate::domain::service::announcements::READS_LISTS;
+use crate::domain::service::finding::Finding;
 use crate::domain::service::query_history::COUNTS_QUERIES;
-use crate::domain::service::setup::{CERTIFICATE, CLOCK, COORDINATOR, POLICY, POOL, PROBLEM, SOLO};
+use crate::domain::service::setup::{CLOCK, COORDINATOR, POLICY, POOL, PROBLEM, SOLO, to_capability};
 use crate::domain::service::status::Health;
 use crate::domain::service::update_limits::{APPLIES_UPDATE_LIMITS, UpdateLimits};
 use crate::transport::{Cx, Endpoint, Service as _, TransportExt};
@@ -43,8 +44,10 @@ pub(super) struct Setup {
     pub(super) update_limits: UpdateLimits,
     /// The digest of each pool in the pool file.
     pub(super) pools: BTreeMap<String, String>,
-    /// The problem of each certificate that soon expires, by configuration key.
-    pub(super) certificates: BTreeMap<String, String>,
+    /// The problems of this process's certificates and disks.
+    pub(super) file_findings: Vec<Finding>,
+    /// The lasting problems of the Raft cluster, as this process's producer sees it.
+    pub(super) raft_findings: Vec<Finding>,
     /// Unset if the coordinator was injected, or this process is only its client.
     pub(super) coordinator: Option<CoordinatorName>,
 }
@@ -72,9 +75,7 @@ impl Setup {
         if service == Central::NAME {
             told.extend(self.pools.iter().map(|(pool, digest)| (format!("{POOL}{pool}"), digest.clone())));
         }
-        told.extend(
-            self.certificates.iter().map(|(key, text)| (format!("{CERTIFICATE}{key}"), text.clone())),
-        );
+        told.extend(self.file_findings.iter().chain(&self.raft_findings).map(to_capability));
         let coordinator =
             self.coordinator.as_ref().filter(|_| service == Producer::NAME).and_then(|name| match name {
                 CoordinatorName::Solo => Some(SOLO.to_owned()),

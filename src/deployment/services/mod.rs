@@ -9,6 +9,7 @@ mod alarms;
 mod api;
 pub(super) mod central;
 mod cluster_status;
+mod findings;
 mod first_pool;
 mod heartbeat;
 pub(super) mod mdns;
@@ -184,7 +185,8 @@ impl Assembly {
         let durable = coordinator.state_path.is_some() || self.dependencies.coordinator.is_some();
         let uses_locks = coordinator.kind == CoordinatorKind::Raft || (producer.is_some() && durable);
         self.state.lock().uses_locks = uses_locks;
-        self.watch_certificates(services.clone());
+        self.watch_files(services.clone());
+        let findings_store = self.watch_findings();
         let mdns_started = CancellationToken::new();
         let database_services = async {
             if central.is_none() && mdns.is_none() {
@@ -221,6 +223,7 @@ impl Assembly {
                     membership = Some(self.central(&store, agreement.first_timeline(), condition).await?);
                     self.watch_database(&store);
                     self.watch_backups(&store);
+                    findings_store.get_or_init(|| store.clone());
                     condition.set_healthy();
                     self.central_reachable.cancel();
                 }
@@ -232,7 +235,7 @@ impl Assembly {
                     self.mount_mdns(listening).await?;
                     condition.set_healthy();
                 }
-                self.watch_agreement(agreement, &store, membership);
+                self.watch_agreement(agreement, membership);
                 mdns_started.cancel();
                 Ok::<_, StartError>(())
             };

@@ -21,8 +21,11 @@ impl Assembly {
         let operator = match Operator::new(&self.config, None).await {
             Err(OperatorError::Start(error)) => return Err(error),
             // Any other error says that the coordinator is not a cluster.
-            operator => operator.ok(),
+            operator => operator.ok().map(Arc::new),
         };
+        if let Some(operator) = &operator {
+            self.watch_raft(Arc::clone(operator));
+        }
         self.watch_raft_refusals().await?;
         self.central_reachable.cancelled().await;
         self.raise_tokens();

@@ -13,7 +13,7 @@ use crate::deployment::StartError;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::health::Condition;
 use crate::store::Store;
-use crate::store::key_check::{self, Role};
+use crate::store::key_check::{self, Disagreement, Role};
 
 const WAIT_INTERVAL: Duration = Duration::from_secs(2);
 const WATCH_INTERVAL: Duration = Duration::from_secs(5);
@@ -65,10 +65,10 @@ async fn warn_of_lesser_problems(store: &Store, role: Role) {
         Role::Writer => key_check::check_keys(store).await,
         Role::Mdns => {
             let found = key_check::recheck(store, Role::Writer).await;
-            found.map(|found| found.iter().map(ToString::to_string).collect())
+            found.map(|found| found.iter().map(Disagreement::finding).collect())
         }
     };
     for problem in problems.unwrap_or_default() {
-        tracing::warn!(problem, "the secrets in the database need attention");
+        tracing::warn!(%problem, "the secrets in the database need attention");
     }
 }

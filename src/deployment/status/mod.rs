@@ -1,50 +1,65 @@
-//! `ordain status`: reads the state of a deployment from its database.
+//! `ordain status`: reads the state of a deployment from its database, and from the health port on this host.
 //!
 //! Invariants:
 //! - Nothing is changed or created, so root can run it on the files of the service's user.
 //! - It needs neither a token nor a running service, and ends within a time limit.
 
+mod health_port;
 mod report;
 
-use std::io::ErrorKind;
-use std::net::{Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
 use anyhow::Context as _;
 use futures::future::LocalBoxFuture;
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use self::report::Facts;
+pub(super) use self::health_port::LocalHealth;
+use self::report::Details;
 pub use self::report::Status;
 use super::connect::open_database;
-use crate::actors::central::{MAX_MISSED_HEARTBEATS, ns_addresses, read_findings, read_overview};
+use crate::actors::central::{FindingsReader, ns_addresses, read_overview};
 use crate::clock::Clock;
 use crate::config::files::pool_file::PoolSpec;
-use crate::config::{DatabaseUrl, Settings, TransportKind};
+use crate::config::{DatabaseUrl, Settings};
 use crate::domain::pool::Pool;
+use crate::domain::service::finding::Finding;
 use crate::domain::service::status::Health;
-use crate::domain::service::verdict;
+use crate::domain::service::{causes, verdict};
 use crate::store::driver::SqliteDriver;
 use crate::store::repo::admin::{backups, statuses};
 use crate::store::repo::pools;
 use crate::store::{Store, StoreError, Tx, Vault};
 
 const TIME_LIMIT: Duration = Duration::from_secs(20);
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Reads the status. Boxed, so that a calling crate does not compile it again.
 #[inline(never)]
 pub fn read(settings: &Settings) -> LocalBoxFuture<'_, Status> {
     Box::pin(async move {
-        match timeout(TIME_LIMIT, gather(settings)).await {
-            Ok(Ok(facts)) => Status::of(facts),
-            Ok(Err(error)) => Status::unknown(format!("{error:#}")),
-            Err(_elapsed) => {
-                Status::unknown(format!("the database gave no answer within {} s", TIME_LIMIT.as_secs()))
+        let (read, local) = tokio::join!(within_time_limit(gather(settings)), LocalHealth::ask(settings));
+        let (stored, mut details) = match read {
+            Ok((stored, details)) => (stored, Some(details)),
+            Err(unreadable) => (vec![unreadable], None),
+        };
+        if let (LocalHealth::Gone, Some(Details { services: Some(services), .. })) = (&local, &mut details) {
+            for one in services.iter_mut().filter(|one| !one.is(Health::Stopped)) {
+                one.status = Health::Down.as_str();
             }
         }
+        Status::of(local.combine(stored, settings), details)
     })
+}
+
+/// Runs a read of the database. Its failure, or its taking too long, is a finding.
+pub(super) async fn within_time_limit<T>(
+    read: impl Future<Output = anyhow::Result<T>>,
+) -> Result<T, Finding> {
+    let problem = match timeout(TIME_LIMIT, read).await {
+        Ok(Ok(found)) => return Ok(found),
+        Ok(Err(error)) => format!("{error:#}"),
+        Err(_elapsed) => format!("the database gave no answer within {} s", TIME_LIMIT.as_secs()),
+    };
+    Err(causes::unreadable_database(problem))
 }
 
 /// Describes each record in a hosted zone that gives a name server another address than the pool file does, with the
@@ -74,17 +89,10 @@ pub fn outdated_addresses<'a>(
     })
 }
 
-async fn gather(settings: &Settings) -> anyhow::Result<Facts> {
-    let (store, interval) = (open(settings).await?, settings.heartbeat_interval);
+async fn gather(settings: &Settings) -> anyhow::Result<(Vec<Finding>, Details)> {
+    let (store, reader) = (open(settings).await?, FindingsReader::new(settings));
     store.expect_schema().await.context("cannot read the database")?;
-    let facts = store.read(|tx| Box::pin(read_facts(tx, interval))).await;
-    let mut facts = facts.context("cannot read the database")?;
-    if is_gone(settings).await {
-        for one in facts.services.iter_mut().filter(|one| !one.is(Health::Stopped)) {
-            one.status = Health::Down.as_str();
-        }
-    }
-    Ok(facts)
+    store.read(|tx| Box::pin(read_all(tx, reader))).await.context("cannot read the database")
 }
 
 async fn open(settings: &Settings) -> anyhow::Result<Store> {
@@ -104,35 +112,9 @@ async fn open(settings: &Settings) -> anyhow::Result<Store> {
     }
 }
 
-async fn read_facts(tx: &mut dyn Tx, heartbeat_interval: Duration) -> Result<Facts, StoreError> {
+async fn read_all(tx: &mut dyn Tx, reader: FindingsReader) -> Result<(Vec<Finding>, Details), StoreError> {
     let now = statuses::now(tx, Clock::system().now()).await?;
-    let since = now.minus(heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS));
-    let instances = statuses::all(tx).await?;
-    let mut findings = read_findings(tx, now, heartbeat_interval).await?;
-    for pool in pools::list(tx).await? {
-        findings.extend(
-            ns_addresses::outdated(tx, pool.id, &pool.attributes, &ns_addresses::ns_names(&pool)).await?,
-        );
-    }
-    Ok(Facts {
-        services: verdict::services(&instances, since),
-        overview: read_overview(tx, now).await?,
-        findings,
-        last_backup: backups::last(tx).await?,
-    })
-}
-
-/// True if the deployment is one process on this host, and that refuses connections. Its heartbeats would show a crash
-/// only later.
-async fn is_gone(settings: &Settings) -> bool {
-    let is_here = matches!(settings.database.url, DatabaseUrl::SqliteFile(_))
-        && settings.transport.kind != TransportKind::Amqp;
-    let Some(mut at) = settings.health.listen.first().copied().filter(|at| is_here && at.port() != 0) else {
-        return false;
-    };
-    if at.ip().is_unspecified() {
-        at.set_ip(if at.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() });
-    }
-    let connected = timeout(CONNECT_TIMEOUT, TcpStream::connect(at)).await;
-    matches!(connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused)
+    let services = verdict::services(&statuses::all(tx).await?, now, reader.heartbeat_interval);
+    let details = Details::new(services, read_overview(tx, now).await?, backups::last(tx).await?);
+    Ok((reader.read(tx, now).await?, details))
 }

@@ -2,26 +2,17 @@
 
 use std::fmt;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::actors::central::api::propagation::PropagationOverview;
 use crate::domain::service::alarm::LastBackup;
-use crate::domain::service::finding::Finding;
+use crate::domain::service::check::{Check, Level};
+use crate::domain::service::finding::{Finding, ShownFinding};
 use crate::domain::service::status::Health;
-use crate::domain::service::verdict::{self, HostService, Level};
+use crate::domain::service::verdict::HostService;
 
-/// A server that is behind for a shorter time is still taking up a change.
-const MAX_LAG_SECONDS: u64 = 300;
 /// The zones in ERROR that the text names.
 const MAX_ZONES: usize = 5;
-
-/// What the database says.
-pub(super) struct Facts {
-    pub(super) services: Vec<HostService>,
-    pub(super) overview: PropagationOverview,
-    pub(super) findings: Vec<Finding>,
-    pub(super) last_backup: Option<LastBackup>,
-}
 
 /// How well a deployment is, and why.
 #[derive(Debug, Serialize)]
@@ -30,38 +21,41 @@ pub struct Status {
     status: Level,
     /// The gravest first.
     problems: Vec<String>,
-    /// `None` if the status is unknown.
+    findings: Vec<ShownFinding>,
+    /// `None` if the database was not read.
     #[serde(flatten)]
     details: Option<Details>,
 }
 
+/// What the database says beside the problems.
 #[derive(Debug, Serialize)]
-struct Details {
-    services: Vec<HostService>,
-    nameservers: Vec<Server>,
-    error_count: u64,
-    error_zones: Vec<Zone>,
-    findings: Vec<Finding>,
-    last_backup: Option<Backup>,
+pub(super) struct Details {
+    /// `None` over the API.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) services: Option<Vec<HostService>>,
+    pub(super) nameservers: Vec<Server>,
+    pub(super) error_count: u64,
+    pub(super) error_zones: Vec<Zone>,
+    pub(super) last_backup: Option<Backup>,
 }
 
 #[derive(Debug, Serialize)]
-struct Server {
-    pool: String,
-    address: String,
-    zones_behind: u64,
-    lag_seconds: u64,
-    error: Option<String>,
+pub(super) struct Server {
+    pub(super) pool: String,
+    pub(super) address: String,
+    pub(super) zones_behind: u64,
+    pub(super) lag_seconds: u64,
+    pub(super) error: Option<String>,
 }
 
-#[derive(Debug, Serialize)]
-struct Zone {
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Zone {
     name: String,
     reason: String,
 }
 
-#[derive(Debug, Serialize)]
-struct Backup {
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Backup {
     at: String,
     place: String,
 }
@@ -70,7 +64,7 @@ impl Status {
     /// The status of a deployment that could not be examined.
     #[must_use]
     pub fn unknown(reason: String) -> Self {
-        Self { status: Level::Unknown, problems: vec![reason], details: None }
+        Self { status: Level::Unknown, problems: vec![reason], findings: Vec::new(), details: None }
     }
 
     /// 0 for fine, 1 for a warning, 2 for critical and 3 for unknown.
@@ -79,59 +73,62 @@ impl Status {
         self.status as u8
     }
 
-    pub(super) fn of(facts: Facts) -> Self {
-        let Facts { services, overview, findings, last_backup } = facts;
-        let mut problems = verdict::service_problems(&services);
-        problems.extend(findings.iter().map(|one| (Level::of(one), one.problem.clone())));
-        let mut nameservers = Vec::new();
-        for pool in overview.pools {
-            for server in pool.nameservers {
-                if server.lag_seconds > MAX_LAG_SECONDS {
-                    let problem = format!("the name server {} is {} s behind", server.at, server.lag_seconds);
-                    problems.push((Level::Warning, problem));
-                }
-                nameservers.push(Server {
-                    pool: pool.name.clone(),
-                    address: server.at.to_string(),
-                    zones_behind: server.zones_behind,
-                    lag_seconds: server.lag_seconds,
-                    error: server.error,
-                });
-            }
-        }
-        if overview.error_count > 0 {
-            problems.push((Level::Warning, format!("zones in ERROR: {}", overview.error_count)));
-        }
-        problems.sort_by_key(|(level, _)| std::cmp::Reverse(*level));
-        let error_zones = overview.error_zones.into_iter();
-        let details = Details {
-            services,
-            nameservers,
-            error_count: overview.error_count,
-            error_zones: error_zones
-                .map(|one| Zone { name: one.name.to_string(), reason: one.reason })
-                .collect(),
-            findings,
-            last_backup: last_backup.map(|last| Backup { at: last.at.to_text(), place: last.place }),
-        };
+    /// The status is unknown if the gravest problem is a database that cannot be read.
+    pub(super) fn of(findings: Vec<Finding>, details: Option<Details>) -> Self {
+        let is_unknown =
+            details.is_none() && findings.first().is_some_and(|one| one.check == Check::Database);
+        let known = Self::new(findings.into_iter().map(ShownFinding::from).collect(), details);
+        Self { status: if is_unknown { Level::Unknown } else { known.status }, ..known }
+    }
+
+    pub(super) fn new(findings: Vec<ShownFinding>, details: Option<Details>) -> Self {
         Self {
-            status: problems.first().map_or(Level::Ok, |(level, _)| *level),
-            problems: problems.into_iter().map(|(_, problem)| problem).collect(),
-            details: Some(details),
+            status: findings.iter().map(|one| one.level).max().unwrap_or(Level::Ok),
+            problems: findings.iter().map(|one| one.problem.clone()).collect(),
+            findings,
+            details,
         }
     }
 }
 
 impl Details {
+    pub(super) fn new(
+        services: Vec<HostService>,
+        overview: PropagationOverview,
+        backup: Option<LastBackup>,
+    ) -> Self {
+        let mut nameservers = Vec::new();
+        for pool in overview.pools {
+            nameservers.extend(pool.nameservers.into_iter().map(|server| Server {
+                pool: pool.name.clone(),
+                address: server.at.to_string(),
+                zones_behind: server.zones_behind,
+                lag_seconds: server.lag_seconds,
+                error: server.error,
+            }));
+        }
+        let zones = overview.error_zones.into_iter();
+        Self {
+            services: Some(services),
+            nameservers,
+            error_count: overview.error_count,
+            error_zones: zones.map(|one| Zone { name: one.name.to_string(), reason: one.reason }).collect(),
+            last_backup: backup.map(|last| Backup { at: last.at.to_text(), place: last.place }),
+        }
+    }
+
     fn lines(&self) -> Vec<String> {
-        let mut lines = vec![String::new(), String::from("Services")];
-        for on_host in self.services.chunk_by(|one, next| one.host == next.host) {
-            let states: Vec<_> =
-                on_host.iter().map(|one| format!("{} {}", one.service, one.status)).collect();
-            lines.extend(on_host.first().map(|one| format!("  {}: {}", one.host, states.join(", "))));
+        let (mut lines, mut is_checked) = (Vec::new(), true);
+        if let Some(services) = &self.services {
+            lines.push(String::from("Services, by their heartbeats"));
+            for on_host in services.chunk_by(|one, next| one.host == next.host) {
+                let states: Vec<_> =
+                    on_host.iter().map(|one| format!("{} {}", one.service, one.status)).collect();
+                lines.extend(on_host.first().map(|one| format!("  {}: {}", one.host, states.join(", "))));
+            }
+            is_checked = services.iter().any(|one| one.service == "worker" && one.is(Health::Up));
         }
         lines.push(String::from("Name servers"));
-        let is_checked = self.services.iter().any(|one| one.service == "worker" && one.is(Health::Up));
         for server in &self.nameservers {
             let state =
                 server.error.as_deref().unwrap_or(if is_checked { "no problem" } else { "not checked" });
@@ -145,10 +142,6 @@ impl Details {
         lines.extend(
             self.error_zones.iter().take(MAX_ZONES).map(|one| format!("  {}: {}", one.name, one.reason)),
         );
-        lines.push(format!("Findings: {}", self.findings.len()));
-        for one in &self.findings {
-            lines.extend([format!("  {}: {}", one.check, one.problem), format!("    fix: {}", one.fix)]);
-        }
         lines.push(match &self.last_backup {
             Some(Backup { at, place }) => format!("Last backup: {at}, {place}"),
             None => String::from("Last backup: none recorded"),
@@ -164,8 +157,15 @@ impl fmt::Display for Status {
             [only] => only.clone(),
             [first, others @ ..] => format!("{first} (and {} more below)", others.len()),
         };
-        let details = self.details.as_ref().map(Details::lines).unwrap_or_default();
-        for line in [format!("{}: {summary}", self.status.as_str())].into_iter().chain(details) {
+        let mut lines = vec![format!("{}: {summary}", self.status.as_str())];
+        if self.details.is_some() || !self.findings.is_empty() {
+            lines.extend([String::new(), format!("Findings: {}", self.findings.len())]);
+        }
+        for one in &self.findings {
+            lines.extend([format!("  {}: {}", one.check, one.problem), format!("    fix: {}", one.fix)]);
+        }
+        lines.extend(self.details.iter().flat_map(Details::lines));
+        for line in lines {
             // A reason can quote another server. Nagios takes what follows a bar for performance data.
             writeln!(f, "{}", line.replace(|c: char| c.is_control() || c == '|', " "))?;
         }

@@ -10,10 +10,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::actors::central::read_findings;
 use crate::actors::reconcile::Next;
 use crate::clock::Clock;
-use crate::domain::service::setup;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::alias::refresh::Phase;
 use crate::health::Complaint;
@@ -27,7 +25,7 @@ const PAUSE_FACTOR: u32 = 50;
 const MAX_PAUSE: Duration = Duration::from_secs(600);
 
 /// Reads all gauges from one snapshot.
-async fn read(tx: &mut dyn Tx, now: Timestamp, heartbeat_interval: Duration) -> Result<Samples, StoreError> {
+async fn read(tx: &mut dyn Tx, now: Timestamp) -> Result<Samples, StoreError> {
     let mut samples = Samples::default();
 
     let zones = gauges::zones(tx).await?;
@@ -75,14 +73,6 @@ async fn read(tx: &mut dyn Tx, now: Timestamp, heartbeat_interval: Duration) -> 
             .with(&[("service", &service)], count);
     }
 
-    let findings = read_findings(tx, now, heartbeat_interval).await?;
-    for check in setup::CHECKS {
-        let count = findings.iter().filter(|one| one.check == check).count();
-        samples
-            .gauge("ordain_findings", "Findings that need an operator's attention.")
-            .with(&[("check", check)], count as u64);
-    }
-
     samples
         .gauge(
             "ordain_database_gauges_timestamp_seconds",
@@ -108,9 +98,9 @@ impl Gauges {
     }
 
     /// Reads the gauges. After a failure the previous values stay.
-    pub(super) async fn update(&mut self, interval: Duration, heartbeat_interval: Duration) -> Next {
+    pub(super) async fn update(&mut self, interval: Duration) -> Next {
         let (started, now) = (Instant::now(), self.clock.now());
-        match self.store.read(|tx| Box::pin(read(tx, now, heartbeat_interval))).await {
+        match self.store.read(|tx| Box::pin(read(tx, now))).await {
             Ok(samples) => {
                 *self.latest.lock() = samples;
                 self.complaint.settled();

@@ -63,11 +63,10 @@ impl Assembly {
         if self.telemetry.metrics.is_enabled() {
             let gauges =
                 database::Gauges::new(store.clone(), self.dependencies.clock, &self.telemetry.metrics);
-            let (interval, heartbeat) =
-                (self.config.metrics.database_interval, self.config.heartbeat_interval);
+            let interval = self.config.metrics.database_interval;
             let task =
                 Periodic::new("database gauges", Cadence::exact(interval), gauges, move |gauges, _| {
-                    Box::pin(async move { Ok(gauges.update(interval, heartbeat).await) })
+                    Box::pin(async move { Ok(gauges.update(interval).await) })
                 });
             self.repeat(Tier::Ground, task);
         }

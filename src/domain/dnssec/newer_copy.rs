@@ -11,14 +11,14 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::pool::threshold::Answer;
+use crate::domain::service::check::Check;
 use crate::domain::service::finding::Finding;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::serial_check::{SerialCheck, ahead_of};
 
-/// The check of a [`KeyHold::finding`].
-pub(crate) const CHECK: &str = "lost keys";
-const FIX: &str = "import those keys with `ordain zone dnssec enable --key`, or remove or replace the parent's DS records \
-    and run `ordain zone dnssec confirm --key-loss`";
+const FIX: &str = "go back to the database that the restore replaced (ordain.db.before-restore-* or ordain_old), \
+    which has those keys; or import them with `ordain zone dnssec enable --key`; or remove or replace the parent's DS \
+    records and run `ordain zone dnssec confirm --key-loss`";
 
 /// A version of a zone that a server has and that the database may not know.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -155,7 +155,8 @@ impl KeyHold {
     }
 
     pub(crate) fn finding(&self, zone: &Name) -> Finding {
-        Finding::new(CHECK, format!("{zone} is not published: {}", self.cause()), FIX)
+        Finding::new(Check::LostKeys, format!("{zone} is not published: {}", self.cause()), FIX)
+            .about(zone.key())
     }
 
     fn cause(&self) -> String {

@@ -9,8 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::Pool;
+use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
+use crate::domain::service::check::Check;
 use crate::domain::service::finding::Finding;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
@@ -50,6 +52,61 @@ pub(crate) fn listed_in(
         if names.contains(&name) {
             found.entry(name.key()).or_default().extend(addresses);
         }
+    }
+    found
+}
+
+fn is_at(name: &Name, listed: &BTreeMap<String, BTreeSet<IpAddr>>, at: &HostPort) -> bool {
+    match at.host.parse() {
+        Ok(address) => listed.get(&name.key()).is_some_and(|addresses| addresses.contains(&address)),
+        Err(_) => name.as_str().trim_end_matches('.').eq_ignore_ascii_case(at.host.trim_end_matches('.')),
+    }
+}
+
+/// The name that the pool's NS records give the server `at`, as far as the pool shows it.
+pub(crate) fn name_of<'p>(pool: &'p Pool, at: &HostPort) -> Option<&'p Name> {
+    let listed = listed(pool);
+    let names = pool.ns_in_order().into_iter().map(|ns| &ns.hostname);
+    let by_address = |at: &HostPort| names.clone().find(|name| is_at(name, &listed, at));
+    if let Some(name) = by_address(at) {
+        return Some(name);
+    }
+    // The built-in server has the first name. It may be polled on loopback, or on one address behind a NAT.
+    let (built_in, others): (Vec<_>, Vec<_>) =
+        pool.targets.iter().partition(|target| target.driver == "native");
+    let first = names.clone().next().filter(|_| !built_in.is_empty())?;
+    let may_be_first = |at: &HostPort| {
+        by_address(at).is_none_or(|name| name == first)
+            && others.iter().all(|target| target.notify_at() != *at)
+    };
+    let is_loopback = at.host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+    let candidates = pool.nameservers.iter().filter(|server| may_be_first(&server.at)).count();
+    (may_be_first(at) && (is_loopback || candidates == 1)).then_some(first)
+}
+
+/// A finding for each name server in the NS records that the pool neither polls nor notifies. There is none if the pool
+/// polls a server without a known name, which may be that one.
+pub(crate) fn not_joined(pool: &Pool) -> Vec<Finding> {
+    let polled = || pool.nameservers.iter().map(|server| &server.at);
+    let Some(named) = polled().map(|at| name_of(pool, at)).collect::<Option<Vec<_>>>() else {
+        return Vec::new();
+    };
+    let (listed, mut found) = (listed(pool), Vec::new());
+    for name in pool.ns_records.iter().map(|ns| &ns.hostname) {
+        let mut known = polled().chain(pool.also_notifies.iter().map(|other| &other.at));
+        if !listed.contains_key(&name.key())
+            || named.contains(&name)
+            || known.any(|at| is_at(name, &listed, at))
+        {
+            continue;
+        }
+        let problem = format!(
+            "{name} is in the NS records of the pool {}, but has not joined it, so it may serve old data or none",
+            pool.name
+        );
+        let fix = "join it with `ordain pool add-server`; or, in the pool file, list a secondary that you set up by \
+                   hand under `nameservers`, or remove the name, and run `systemctl reload ordain`";
+        found.push(Finding::new(Check::NsNames, problem, fix).about(format!("{} {name}", pool.name)));
     }
     found
 }
@@ -133,11 +190,14 @@ impl Host {
                 none if none.is_empty() => format!("delete {zone} {name} {kind}"),
                 right => format!("set {zone} {name} {kind} {right}"),
             };
-            Some(Finding::new(
-                "NS names",
-                format!("the name server {name} is in the zone {zone}, and {problem}"),
-                format!("run `ordain record {command}`, or correct `ns_addresses` of the pool"),
-            ))
+            Some(
+                Finding::new(
+                    Check::NsNames,
+                    format!("the name server {name} is in the zone {zone}, and {problem}"),
+                    format!("run `ordain record {command}`, or correct `ns_addresses` of the pool"),
+                )
+                .about(format!("{zone} {name} {kind}")),
+            )
         };
         self.sets.iter().filter(|set| self.pools_set(set.kind).is_none()).filter_map(finding).collect()
     }
@@ -154,5 +214,71 @@ impl Host {
             () => mismatch(&served, addresses?)?,
         };
         Some(format!("the name server {} {problem}", self.name))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::domain::ids::{NameserverId, NsRecordId, PoolId, TargetId};
+    use crate::domain::pool::{Nameserver, NsRecord, Target};
+
+    /// A pool with the names ns1 and ns2, at 192.0.2.1 and 192.0.2.2.
+    fn pool(driver: &str, polled: &[&str]) -> Pool {
+        let name = |number: u16| Name::parse(&format!("ns{number}.example.org.")).unwrap();
+        let server = |host: &&str| Nameserver {
+            id: NameserverId::random(),
+            at: HostPort::new(*host, 53),
+            tsigkey_id: None,
+        };
+        Pool {
+            id: PoolId::random(),
+            project_id: None,
+            name: String::from("default"),
+            description: None,
+            attributes: [1, 2]
+                .map(|n| (format!("ns_addresses_{n}"), format!("{} 192.0.2.{n}", name(n))))
+                .into(),
+            ns_records: [1, 2]
+                .map(|n| NsRecord { id: NsRecordId::random(), hostname: name(n), priority: n })
+                .into(),
+            nameservers: polled.iter().map(server).collect(),
+            targets: vec![Target {
+                id: TargetId::random(),
+                driver: driver.to_owned(),
+                description: None,
+                masters: Vec::new(),
+                options: BTreeMap::new(),
+                tsigkey_id: None,
+            }],
+            also_notifies: Vec::new(),
+            version: 1,
+            created_at: Timestamp::default(),
+            updated_at: None,
+        }
+    }
+
+    #[test]
+    fn name_has_not_joined_only_if_no_polled_server_can_be_it() {
+        for (driver, polled, is_missing) in [
+            ("native", &["192.0.2.1"][..], true),
+            ("native", &["127.0.0.1", "::1"], true),
+            ("native", &["10.0.0.1"], true),
+            ("native", &["10.0.0.1", "192.0.2.2"], false),
+            ("native", &["127.0.0.1", "ns2.example.org"], false),
+            ("native", &["192.0.2.1", "10.0.0.2"], false),
+            ("native", &["127.0.0.1", "10.0.0.2"], false),
+            ("native", &["10.0.0.1", "10.0.0.2"], false),
+            ("bind9", &["192.0.2.1"], true),
+            ("bind9", &["10.0.0.1"], false),
+        ] {
+            let found: Vec<_> =
+                not_joined(&pool(driver, polled)).into_iter().map(|one| one.subject).collect();
+            assert_eq!(
+                found,
+                Vec::from_iter(is_missing.then_some("default ns2.example.org.")),
+                "{driver} {polled:?}"
+            );
+        }
     }
 }

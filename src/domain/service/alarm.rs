@@ -1,18 +1,19 @@
-//! Trouble that periodic checks find: a failing name server, an overdue backup, a certificate that soon expires.
+//! Trouble that periodic checks find: a failing name server, an overdue backup, a disk that is nearly full.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::check::Check;
 use super::finding::Finding;
-use crate::domain::dns::host_port::HostPort;
 use crate::domain::time::Timestamp;
 
-pub(crate) const NAME_SERVER: &str = "name server";
+/// The subject of the alarm for an overdue backup.
 pub(crate) const BACKUP: &str = "backup";
-pub(crate) const CERTIFICATES: &str = "certificates";
-/// The checks whose findings are logged where they are detected.
-pub(crate) const CHECKS: [&str; 3] = [NAME_SERVER, BACKUP, CERTIFICATES];
+/// The heartbeat intervals after which a state that a restart or a reload also causes becomes a problem.
+pub(crate) const GRACE_HEARTBEATS: u32 = 6;
+/// A disk is nearly full below this, unless a tenth of it is free.
+const MIN_FREE_BYTES: u64 = 200 << 20;
 
 /// What a slow or restarting check may take beyond its schedule.
 const MAX_DELAY: Duration = Duration::from_secs(120);
@@ -48,22 +49,23 @@ pub(crate) struct LastBackup {
     pub(crate) place: String,
 }
 
-pub(crate) fn server_finding(pool: &str, server: &HostPort, alarm: &Alarm) -> Finding {
-    let (reason, since) = (&alarm.reason, alarm.since.to_text());
-    Finding::new(
-        NAME_SERVER,
-        format!("the name server {server} of the pool {pool} {reason}, since {since}"),
-        "start or repair it (`ordain doctor` tests it), or remove it from the pool file",
-    )
-}
-
 pub(crate) fn backup_finding(reason: &str) -> Finding {
-    let fix = "run `ordain db backup`, and see the log of the timer or job that should run it";
-    Finding::new(BACKUP, reason, fix)
+    let fix = "run `systemctl start ordain-db-backup.service` or `ordain db backup FILE`, and see the log of the timer \
+               or job that should run it";
+    Finding::new(Check::Backup, reason, fix)
 }
 
-pub(crate) fn certificate_finding(host: &str, key: &str, problem: &str) -> Finding {
-    Finding::new(CERTIFICATES, format!("on {host}, {key} {problem}"), "renew the certificate")
+/// The finding for the disk of `folder`, if it is nearly full.
+pub(crate) fn disk_finding(folder: &str, free: u64, size: u64) -> Option<Finding> {
+    (free < MIN_FREE_BYTES.min(size / 10)).then(|| {
+        let problem = format!("the disk of {folder} is nearly full, with {} MiB free", free >> 20);
+        Finding::new(
+            Check::Disk,
+            problem,
+            format!("free space there or enlarge it; `df -h {folder}` shows it"),
+        )
+        .about(folder)
+    })
 }
 
 /// Describes the lack of a backup, if one is overdue. The age counts from `expected_since` at the earliest.

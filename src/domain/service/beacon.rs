@@ -9,6 +9,7 @@
 
 use std::time::Duration;
 
+use super::check::Check;
 use super::finding::Finding;
 use super::setup::digest;
 use crate::domain::dns::host_port::HostPort;
@@ -109,10 +110,10 @@ pub(crate) fn finding(at: &HostPort, is_confirmed: bool) -> Finding {
     if !is_confirmed {
         let problem =
             format!("the mdns at {at} may belong to another running deployment, so this process is waiting");
-        return Finding::new("copy", problem, "it finds out by itself within three heartbeat intervals");
+        return Finding::new(Check::Copy, problem, "it finds out by itself within three heartbeat intervals");
     }
     Finding::new(
-        "copy",
+        Check::Copy,
         format!(
             "this database is a copy, and another running deployment serves its name servers from {at}, so this \
              process touches nothing"

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::check::Check;
 use super::finding::Finding;
 use crate::domain::ids::{InstanceId, ServiceStatusId};
 use crate::domain::time::Timestamp;
@@ -184,7 +185,7 @@ impl Mismatch {
             )
         };
         Finding::new(
-            "database identity",
+            Check::DatabaseIdentity,
             format!(
                 "{kind}: {}, but {}",
                 own.describe("this process"),

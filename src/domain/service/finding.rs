@@ -1,28 +1,94 @@
-//! A mistake in a deployment's set-up.
+//! A problem that needs an operator's attention.
+//!
+//! Invariant: the texts are only for people. Decisions use the check and the subject.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A mistake, with its cause and its remedy. It contains no secret.
+use super::check::{Check, Level};
+
+/// A problem, with its cause and its remedy. It contains no secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Finding {
-    /// The name of the check that found it, such as `clock`.
-    pub(crate) check: String,
+    pub(crate) check: Check,
     /// What is wrong, and where.
     pub(crate) problem: String,
     /// The key or command that corrects it.
     pub(crate) fix: String,
+    /// Tells the findings of one check apart, and stays the same while their text changes. It is not sent, because the
+    /// released layout has no field for it.
+    #[serde(skip)]
+    pub(crate) subject: String,
 }
 
 impl Finding {
-    pub(crate) fn new(check: impl Into<String>, problem: impl Into<String>, fix: impl Into<String>) -> Self {
-        Self { check: check.into(), problem: problem.into(), fix: fix.into() }
+    pub(crate) fn new(check: Check, problem: impl Into<String>, fix: impl Into<String>) -> Self {
+        Self { check, problem: problem.into(), fix: fix.into(), subject: String::new() }
+    }
+
+    /// Sets the subject, which is needed if the check can find several problems at a time.
+    pub(crate) fn about(self, subject: impl Into<String>) -> Self {
+        Self { subject: subject.into(), ..self }
+    }
+
+    pub(crate) fn is_same_problem(&self, other: &Self) -> bool {
+        self.check == other.check && self.subject == other.subject
     }
 }
 
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}; {}", self.problem, self.fix)
+    }
+}
+
+/// A finding as the commands print it. The check is text, because it may come from the API of a later release.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct ShownFinding {
+    pub(crate) check: String,
+    pub(crate) level: Level,
+    pub(crate) problem: String,
+    pub(crate) fix: String,
+}
+
+impl From<Finding> for ShownFinding {
+    fn from(Finding { check, problem, fix, .. }: Finding) -> Self {
+        Self { check: check.name().to_owned(), level: check.level(), problem, fix }
+    }
+}
+
+/// Counts for how many passes in a row a periodic check has found each problem.
+#[derive(Debug, Default)]
+pub(crate) struct Streaks(BTreeMap<(Check, String), u32>);
+
+impl Streaks {
+    /// Records what a pass has found, and returns the problems that the last `passes` have all found.
+    pub(crate) fn lasting(&mut self, mut found: Vec<Finding>, passes: u32) -> Vec<Finding> {
+        let before = std::mem::take(&mut self.0);
+        found.retain(|one| {
+            let key = (one.check, one.subject.clone());
+            let streak = before.get(&key).map_or(1, |streak| streak.saturating_add(1));
+            self.0.insert(key, streak);
+            streak >= passes
+        });
+        found
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn problem_lasts_while_its_text_changes_and_begins_again_after_a_gap() {
+        let mut streaks = Streaks::default();
+        for (pass, (host, lasts)) in
+            [("a", 0), ("a", 1), ("b", 0), ("a", 0), ("a", 1)].into_iter().enumerate()
+        {
+            let found = Finding::new(Check::Clock, format!("{pass} s ahead"), "").about(host);
+            assert_eq!(streaks.lasting(vec![found], 2).len(), lasts, "{pass}");
+        }
     }
 }

@@ -10,10 +10,10 @@ use std::time::Duration;
 use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
+use super::check::Check;
 use super::finding::Finding;
 use super::status::{Health, ServiceStatus};
-use super::{alarm, update_limits};
-use crate::domain::dnssec::newer_copy;
+use super::{causes, update_limits};
 use crate::domain::time::Timestamp;
 
 /// The sender's time in microseconds. Central replaces it by [`CLOCK_OFFSET`].
@@ -33,27 +33,15 @@ pub(crate) const POOL: &str = "pool.";
 pub(crate) const OUTDATED: &str = "outdated";
 /// The prefix of a health condition that has failed for some time. The value is the reason.
 pub(crate) const PROBLEM: &str = "problem.";
-/// The prefix of a configuration key whose certificate has expired or soon will. The value says when.
-pub(crate) const CERTIFICATE: &str = "certificate.";
+/// The prefix of a problem that the process has found by its own checks. The value is the [`Finding`] as JSON.
+const FINDING: &str = "finding.";
+/// How release 0.4.0 reports a certificate: the prefix of its configuration key. The value says when it expires.
+const CERTIFICATE: &str = "certificate.";
 /// The health condition of a process that disagrees with its deployment.
 pub(crate) const DEPLOYMENT: &str = "deployment";
 
 /// Above the longest time that a heartbeat normally takes.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(10);
-
-/// The checks of a deployment's findings.
-pub(crate) const CHECKS: [&str; 10] = [
-    "clock",
-    "coordinator",
-    "health",
-    "policy",
-    "pool file",
-    update_limits::CHECK,
-    newer_copy::CHECK,
-    alarm::NAME_SERVER,
-    alarm::BACKUP,
-    alarm::CERTIFICATES,
-];
 
 /// A short digest, for comparing settings.
 pub(crate) fn digest(text: &str) -> String {
@@ -79,29 +67,31 @@ pub(crate) fn clock_offset(own: Timestamp, reference: Timestamp) -> Option<i64> 
 pub(crate) fn clock_finding(host: &str, offset: i64) -> Finding {
     let (seconds, way) = (offset.unsigned_abs(), if offset > 0 { "ahead of" } else { "behind" });
     Finding::new(
-        "clock",
+        Check::Clock,
         format!("the clock of {host} is {seconds} s {way} that of the database's host"),
-        "synchronize both with NTP: serials, DNSSEC signatures and TSIG depend on them",
-    )
-}
-
-/// Whether two findings report the same problem. The measured offset of a clock varies by a second between heartbeats,
-/// so the numbers in the text of a [`clock_finding`] are not compared.
-pub(crate) fn is_same_problem(one: &Finding, other: &Finding) -> bool {
-    let comparable = |finding: &Finding| match finding.check.as_str() {
-        "clock" => finding.problem.replace(|c: char| c.is_ascii_digit(), ""),
-        _ => finding.problem.clone(),
-    };
-    comparable(one) == comparable(other)
+        "synchronize both with NTP (`timedatectl set-ntp true`): serials, DNSSEC signatures and TSIG depend on them",
+    ).about(format!("{host} {way}"))
 }
 
 pub(crate) fn pool_finding(host: &str, pool: &str) -> Finding {
     Finding::new(
-        "pool file",
+Check::PoolFile,
         format!("the [pools] file on {host} has an outdated definition of the pool {pool}"),
         "copy the current file there (`ordain pool generate` prints it), or apply that file with `ordain pool \
          update`; then reload central there",
-    )
+    ).about(format!("{host} {pool}"))
+}
+
+/// Says on which host a process has found a problem with its own files.
+pub(crate) fn on_host(finding: Finding, host: &str) -> Finding {
+    Finding::new(finding.check, format!("on {host}, {}", finding.problem), finding.fix)
+        .about(format!("{host} {}", finding.subject))
+}
+
+/// The capability by which a heartbeat carries a finding.
+pub(crate) fn to_capability(finding: &Finding) -> (String, String) {
+    let key = format!("{FINDING}{}.{}", finding.check.name(), finding.subject);
+    (key, serde_json::to_string(finding).unwrap_or_default())
 }
 
 /// Checks the instances that have sent a heartbeat since `since`. `pools` has the digest in force for each pool.
@@ -113,8 +103,9 @@ pub(crate) fn findings(
     let is_running = |one: &&ServiceStatus| {
         matches!(one.health, Health::Up | Health::Warning) && one.heartbeated_at >= since
     };
-    let running: Vec<&ServiceStatus> = statuses.iter().filter(is_running).collect();
-    // The services of one process report the same, so each host and key counts once.
+    let mut running: Vec<&ServiceStatus> = statuses.iter().filter(is_running).collect();
+    running.sort_by_key(|one| (&one.service_name, one.heartbeated_at));
+    // The services of one process report the same, and so may several processes. Each problem counts once.
     let mut found = BTreeMap::new();
     for one in &running {
         let host = one.hostname.as_str();
@@ -126,23 +117,25 @@ pub(crate) fn findings(
                     value == OUTDATED || pools.get(pool).is_some_and(|current| current != value);
                 is_outdated.then(|| pool_finding(host, pool))
             } else if let Some(setting) = key.strip_prefix(CERTIFICATE) {
-                Some(alarm::certificate_finding(host, setting, value))
+                let finding =
+                    Finding::new(Check::Certificates, format!("{setting} {value}"), "renew the certificate");
+                Some(on_host(finding.about(setting), host))
+            } else if let Some(subject) = key.strip_prefix(FINDING) {
+                serde_json::from_str::<Finding>(value).ok().map(|finding| finding.about(subject))
             } else {
-                key.strip_prefix(PROBLEM).map(|condition| {
-                    let problem = format!("{} on {host} reports \"{condition}: {value}\"", one.service_name);
-                    Finding::new("health", problem, "run `ordain doctor` with its configuration")
-                })
+                key.strip_prefix(PROBLEM)
+                    .map(|condition| causes::condition_finding(&one.service_name, host, condition, value))
             };
-            found.extend(finding.map(|finding| ((key, host), finding)));
+            found.extend(finding.map(|finding| ((finding.check, finding.subject.clone()), finding)));
         }
     }
     let mut found: Vec<Finding> = found.into_values().collect();
     found.extend(conflict(&running, POLICY, |a, b| a != b).map(|hosts| {
-        Finding::new("policy", format!("the policy differs between processes: {hosts}"), POLICY_FIX)
+        Finding::new(Check::Policy, format!("the policy differs between processes: {hosts}"), POLICY_FIX)
     }));
     found.extend(conflict(&running, COORDINATOR, |a, b| a != b || a == SOLO).map(|hosts| {
         Finding::new(
-            "coordinator",
+            Check::Coordinator,
             format!("producers do not share one coordinator, so several own the same shards: {hosts}"),
             "set [coordinator] kind = \"raft\" and the same [coordinator.raft] peers for all of them",
         )
@@ -198,10 +191,16 @@ mod tests {
 
     #[test]
     fn clock_finding_stays_the_same_while_its_offset_varies() {
-        assert!(is_same_problem(&clock_finding("a", 30), &clock_finding("a", 31)));
-        assert!(!is_same_problem(&clock_finding("a", 30), &clock_finding("a", -30)));
-        assert!(!is_same_problem(&clock_finding("a", 30), &clock_finding("b", 30)));
-        assert!(!is_same_problem(&pool_finding("a", "pool1"), &pool_finding("a", "pool2")));
+        assert!(clock_finding("a", 30).is_same_problem(&clock_finding("a", 31)));
+        assert!(!clock_finding("a", 30).is_same_problem(&clock_finding("a", -30)));
+        assert!(!clock_finding("a", 30).is_same_problem(&clock_finding("b", 30)));
+        assert!(!pool_finding("a", "pool1").is_same_problem(&pool_finding("a", "pool2")));
+    }
+
+    #[test]
+    fn problem_that_several_processes_report_is_listed_once() {
+        let (key, value) = to_capability(&Finding::new(Check::Coordinator, "no leader", "").about("leader"));
+        assert_eq!(problems(&["a", "b"].map(|host| instance(host, (0, 9), &key, &value))), ["no leader"]);
     }
 
     #[test]

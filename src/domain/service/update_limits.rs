@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use super::check::Check;
 use super::finding::Finding;
 use super::status::{Health, ServiceStatus};
 
@@ -14,8 +15,6 @@ const RATE_LIMIT: &str = "rate_limit";
 const RATE_BURST: &str = "rate_burst";
 /// The capability of an mdns that applies the limits to updates.
 pub(crate) const APPLIES_UPDATE_LIMITS: &str = "brakes_updates";
-/// The check of [`finding`].
-pub(crate) const CHECK: &str = "updates";
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct UpdateLimits {
@@ -92,7 +91,7 @@ pub(super) fn finding(running: &[&ServiceStatus]) -> Option<Finding> {
     (is_set && !hosts.is_empty()).then(|| {
         let hosts = hosts.join(", ");
         Finding::new(
-            CHECK,
+            Check::Updates,
             format!("mdns on {hosts} accepts dynamic updates despite [api] maintenance_mode or rate_limit"),
             "upgrade it",
         )

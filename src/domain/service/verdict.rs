@@ -1,43 +1,19 @@
-//! Decides how well a deployment is, in the four levels of a Nagios plugin.
+//! Decides from the heartbeats which services run.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::Serialize;
 
-use super::alarm;
+use super::check::Check;
 use super::finding::Finding;
 use super::status::{Health, ServiceStatus};
-use crate::domain::dnssec::newer_copy;
 use crate::domain::time::Timestamp;
 
+/// An instance is DOWN once it has missed this many heartbeats.
+pub(crate) const MAX_MISSED_HEARTBEATS: u32 = 3;
 /// The services that every deployment needs.
 const REQUIRED: [&str; 5] = ["api", "central", "mdns", "producer", "worker"];
-
-/// The value is the exit code.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "UPPERCASE")]
-pub(crate) enum Level {
-    Ok = 0,
-    Warning = 1,
-    Critical = 2,
-    Unknown = 3,
-}
-
-impl Level {
-    pub(crate) const fn as_str(self) -> &'static str {
-        match self {
-            Self::Ok => "OK",
-            Self::Warning => "WARNING",
-            Self::Critical => "CRITICAL",
-            Self::Unknown => "UNKNOWN",
-        }
-    }
-
-    pub(crate) fn of(finding: &Finding) -> Self {
-        let is_critical = [alarm::NAME_SERVER, newer_copy::CHECK].contains(&finding.check.as_str());
-        if is_critical { Self::Critical } else { Self::Warning }
-    }
-}
 
 /// A service on one host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -55,8 +31,14 @@ impl HostService {
 }
 
 /// Returns the state of each service on each host: that of a running instance, or else of the last one. An instance
-/// without a heartbeat since `since` is DOWN, also if no producer is left to mark it so.
-pub(crate) fn services(statuses: &[ServiceStatus], since: Timestamp) -> Vec<HostService> {
+/// that has missed its heartbeats is DOWN, also if no producer is left to mark it so.
+pub(crate) fn services(statuses: &[ServiceStatus], now: Timestamp, interval: Duration) -> Vec<HostService> {
+    // Silence counts from the newest heartbeat of all. If they all stop together, all instances are then DOWN at the
+    // same moment, and none is blamed for being the first.
+    let silence = interval.saturating_mul(MAX_MISSED_HEARTBEATS);
+    let recent =
+        statuses.iter().map(|one| one.heartbeated_at).filter(|at| (now.minus(silence)..=now).contains(at));
+    let since = recent.max().unwrap_or(now).minus(silence);
     let mut instances = Vec::new();
     for one in statuses {
         let is_silent = one.health != Health::Stopped && one.heartbeated_at < since;
@@ -73,24 +55,50 @@ pub(crate) fn services(statuses: &[ServiceStatus], since: Timestamp) -> Vec<Host
 }
 
 /// A service without any instance is critical. An instance that has failed beside others is a warning.
-pub(crate) fn service_problems(services: &[HostService]) -> Vec<(Level, String)> {
-    let is_up = |name: &str| services.iter().any(|one| one.service == name && one.is(Health::Up));
-    let missing: Vec<&str> = REQUIRED.into_iter().filter(|name| !is_up(name)).collect();
-    if missing.len() == REQUIRED.len() {
-        return vec![(Level::Critical, String::from("Ordain is not running: no service is UP"))];
+pub(crate) fn service_findings(services: &[HostService], has_broker: bool) -> Vec<Finding> {
+    let has = |name: &str, health| services.iter().any(|one| one.service == name && one.is(health));
+    let start = |name: &str| {
+        let unit = if has_broker { format!("ordain@{name}") } else { String::from("ordain") };
+        format!("run `systemctl restart {unit}`, and read `journalctl -u {unit}` if it fails")
+    };
+    let missing: Vec<&str> = REQUIRED.into_iter().filter(|name| !has(name, Health::Up)).collect();
+    if missing.len() == REQUIRED.len() && !has_broker {
+        return vec![Finding::new(
+            Check::Service,
+            "Ordain is not running: no service is UP",
+            start("central"),
+        )];
     }
-    let mut problems: Vec<_> =
-        missing.iter().map(|name| (Level::Critical, format!("no {name} is UP"))).collect();
-    for one in services.iter().filter(|one| one.is(Health::Down) || one.is(Health::Warning)) {
-        problems.push((Level::Warning, format!("{} on {} is {}", one.service, one.host, one.status)));
+    // Central stores the heartbeats, so without it nothing is known of the others.
+    if missing.contains(&"central") {
+        let problem = match has_broker && has("central", Health::Down) {
+            true => "no central is UP, or its heartbeats cannot pass the broker",
+            false => "no central is UP",
+        };
+        return vec![Finding::new(Check::Service, problem, start("central"))];
     }
-    problems
+    let mut found: Vec<_> = missing
+        .iter()
+        .map(|name| Finding::new(Check::Service, format!("no {name} is UP"), start(name)).about(*name))
+        .collect();
+    for one @ HostService { service, host, status } in services {
+        let was_last_sink = service == "sink" && !has("sink", Health::Up);
+        let has_failed = one.is(Health::Down) || one.is(Health::Warning) || was_last_sink;
+        if has_failed && !missing.contains(&service.as_str()) {
+            let place = format!("{service} on {host}");
+            let fix =
+                format!("on {host}, {}; if it is gone for good, run `ordain service clean`", start(service));
+            found.push(Finding::new(Check::Instance, format!("{place} is {status}"), fix).about(place));
+        }
+    }
+    found
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::domain::ids::{InstanceId, ServiceStatusId};
+    use crate::domain::service::check::Level;
 
     fn instance(service: &str, host: &str, health: Health, at: i64) -> ServiceStatus {
         ServiceStatus {
@@ -107,9 +115,20 @@ mod tests {
         }
     }
 
+    fn findings(statuses: &[ServiceStatus], now: i64) -> Vec<Finding> {
+        service_findings(&services(statuses, Timestamp::from_micros(now), Duration::from_micros(2)), true)
+    }
+
     fn worst(statuses: &[ServiceStatus]) -> Option<Level> {
-        let problems = service_problems(&services(statuses, Timestamp::from_micros(5)));
-        problems.into_iter().map(|(level, _)| level).max()
+        findings(statuses, 11).into_iter().map(|one| one.check.level()).max()
+    }
+
+    #[test]
+    fn heartbeats_that_stop_together_blame_no_single_service() {
+        let statuses =
+            REQUIRED.map(|name| instance(name, "a", Health::Up, if name == "mdns" { 8 } else { 9 }));
+        assert_eq!(findings(&statuses, 15), []);
+        assert!(matches!(&findings(&statuses, 16)[..], [only] if only.problem.contains("the broker")));
     }
 
     #[test]

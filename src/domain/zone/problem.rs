@@ -4,6 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::domain::ids::{NameserverId, TargetId};
 
+/// The stored summary of a target that has someone else's zone of the same name. It says nothing of the target's health.
+pub(crate) const NAME_CONFLICT: &str = "has another zone of this name";
+
 /// Where a [`Problem`] is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]

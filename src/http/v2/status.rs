@@ -1,18 +1,20 @@
 //! `/v2/status/…`: read-only views of the whole deployment, for operators.
 
-use std::time::Duration;
-
 use actix_web::HttpResponse;
+use futures::future::try_join_all;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::alarms::GetLastBackup;
 use crate::actors::central::api::deployment::GetFindings;
+use crate::actors::central::api::pools::GetPool;
 use crate::actors::central::api::propagation::{GetActivity, GetPropagationOverview, PoolLag, ServerLag};
-use crate::actors::producer::api::cluster::{ClusterStatus, GetCluster, RaftMember, RaftStatus, ShardOwner};
+use crate::actors::producer::api::cluster::{GetCluster, RaftMember, ShardOwner};
 use crate::domain::auth::policy::rules::Rule;
+use crate::domain::dns::name::Name;
 use crate::domain::ids::{PoolId, ProjectId, ZoneId};
+use crate::domain::pool::{Pool, ns_addresses};
 use crate::domain::service::activity::{ActivityStep, STEP};
 use crate::domain::service::finding::Finding;
 use crate::domain::service::shard::Shard;
@@ -22,9 +24,6 @@ use crate::http::openapi::Operation;
 use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 use crate::transport::{Cx, Fault};
-
-/// How long the findings wait for a producer.
-const PRODUCER_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) fn routes(routes: &mut Routes) {
     routes.at("/status/cluster", method_not_allowed).get(cluster, || {
@@ -110,17 +109,14 @@ impl<'a> OwnerView<'a> {
     }
 }
 
-async fn ask_producer(ctx: &Ctx, timeout: Duration) -> Result<ClusterStatus, Fault> {
-    let unreachable = || Fault::unavailable("unreachable", "producer is unreachable");
-    ctx.api.producer.as_ref().ok_or_else(unreachable)?.call(&Cx::system(timeout), GetCluster).await
-}
-
 async fn cluster(ctx: Ctx) -> HandlerResult {
     // Producers have no policy, so the rule is checked here.
     if !ctx.may(Rule::FindServiceStatuses).await? {
         return Err(ApiError::forbidden());
     }
-    let found = ask_producer(&ctx, ctx.api.settings.call_timeout).await?;
+    let unreachable = || Fault::unavailable("unreachable", "producer is unreachable");
+    let producer = ctx.api.producer.as_ref().ok_or_else(unreachable)?;
+    let found = producer.call(&Cx::system(ctx.api.settings.call_timeout), GetCluster).await?;
     let raft = found.raft.as_ref();
     let view = ClusterView {
         coordinator: if raft.is_some() { "raft" } else { "solo" },
@@ -136,7 +132,7 @@ async fn cluster(ctx: Ctx) -> HandlerResult {
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "Findings")]
 struct FindingsView {
-    /// Empty if all is well.
+    /// The gravest first. Empty if all is well.
     findings: Vec<FindingView>,
     /// Null if `ordain db backup` has made none.
     last_backup: Option<BackupView>,
@@ -153,9 +149,12 @@ struct BackupView {
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "Finding")]
 struct FindingView {
-    /// backup, certificates, clock, coordinator, health, lost keys, name server, policy, pool file or updates.
+    /// The kind of problem. The manual's page on diagnostics lists them.
     #[schemars(example = &"clock")]
-    check: String,
+    check: &'static str,
+    /// WARNING or CRITICAL.
+    #[schemars(example = &"WARNING")]
+    level: &'static str,
     /// What is wrong, and where.
     problem: String,
     /// The key or command that corrects it.
@@ -163,17 +162,13 @@ struct FindingView {
 }
 
 async fn findings(ctx: Ctx) -> HandlerResult {
-    let mut found = ctx.central(GetFindings).await?;
-    match ask_producer(&ctx, PRODUCER_TIMEOUT.min(ctx.api.settings.call_timeout)).await {
-        Ok(cluster) => found.extend(cluster.raft.iter().flat_map(RaftStatus::findings)),
-        Err(fault) => found.push(Finding::new(
-            "coordinator",
-            format!("no producer answers, so periodic tasks may not run: {fault}"),
-            "start a producer, or see its /healthcheck",
-        )),
-    }
-    let view = |Finding { check, problem, fix }| FindingView { check, problem, fix };
-    let findings = found.into_iter().map(view).collect();
+    let view = |Finding { check, problem, fix, .. }| FindingView {
+        check: check.name(),
+        level: check.level().as_str(),
+        problem,
+        fix,
+    };
+    let findings = ctx.central(GetFindings).await?.into_iter().map(view).collect();
     let last = ctx.central_if_known(GetLastBackup).await?.into_inner();
     let last_backup = last.map(|last| BackupView { at: ApiTime(last.at), place: last.place });
     Ok(json(&mut HttpResponse::Ok(), &FindingsView { findings, last_backup }))
@@ -200,6 +195,9 @@ struct PoolView<'a> {
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "NameserverLag")]
 struct ServerView<'a> {
+    /// Its name in the pool's NS records, if the pool shows which that is.
+    #[schemars(example = "ns1.example.org.")]
+    name: Option<&'a str>,
     #[schemars(example = "192.0.2.11")]
     host: &'a str,
     port: u16,
@@ -221,8 +219,9 @@ struct ErrorZoneView<'a> {
 }
 
 impl<'a> PoolView<'a> {
-    fn of(pool: &'a PoolLag) -> Self {
+    fn of((pool, definition): (&'a PoolLag, &'a Pool)) -> Self {
         let server = |server: &'a ServerLag| ServerView {
+            name: ns_addresses::name_of(definition, &server.at).map(Name::as_str),
             host: &server.at.host,
             port: server.at.port,
             zones_behind: server.zones_behind,
@@ -235,6 +234,8 @@ impl<'a> PoolView<'a> {
 
 async fn propagation(ctx: Ctx) -> HandlerResult {
     let found = ctx.central(GetPropagationOverview).await?;
+    let definitions =
+        try_join_all(found.pools.iter().map(|pool| ctx.central(GetPool { id: pool.id }))).await?;
     let error_zones = found.error_zones.iter().map(|zone| ErrorZoneView {
         id: zone.id,
         name: zone.name.as_str(),
@@ -242,7 +243,7 @@ async fn propagation(ctx: Ctx) -> HandlerResult {
         reason: &zone.reason,
     });
     let view = OverviewView {
-        pools: found.pools.iter().map(PoolView::of).collect(),
+        pools: found.pools.iter().zip(&definitions).map(PoolView::of).collect(),
         error_count: found.error_count,
         error_zones: error_zones.collect(),
     };

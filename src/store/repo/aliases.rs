@@ -25,7 +25,7 @@ use crate::store::sql::Query;
 use crate::store::value::{Value, args};
 
 /// The aliases of zones that are served. CROSS JOIN makes SQLite start from the aliases.
-const LIVE: &str =
+pub(super) const LIVE: &str =
     "aliases a CROSS JOIN zones z WHERE z.id = a.zone_id AND z.deleted = '0' AND z.action <> 'DELETE'";
 /// Maximum ids per statement.
 const BATCH_SIZE: usize = 512;

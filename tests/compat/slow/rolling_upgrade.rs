@@ -185,9 +185,14 @@ async fn upgrade_under_writes(release: Release) {
     }
 
     let acknowledged = writer.finish();
-    // Centrals log each finding and each mismatch, however short it is.
+    // Centrals log each mismatch, and each finding that lasts for a heartbeat.
     for log in fleet.parts.iter().map(Part::log) {
-        let alarms = ["deployment is misconfigured", "pool left unchanged", "the running central"];
+        let alarms = [
+            "deployment is misconfigured",
+            "deployment has a problem",
+            "pool left unchanged",
+            "the running central",
+        ];
         assert!(!alarms.iter().any(|alarm| log.contains(alarm)), "{log}");
     }
     assert_eq!(fleet.apis[0].get("/v2/status/findings")["findings"], json!([]));

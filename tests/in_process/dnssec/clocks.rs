@@ -9,6 +9,7 @@ use ordain::testing::{Failure, World, run};
 use serde_json::{Value, json};
 
 use super::{HOUR, SETTLE, later, status, switch};
+use crate::alarms::checks;
 use crate::support::client::{Client as _, Scope as _};
 use crate::support::idle::with_fewer_ticks;
 
@@ -101,4 +102,17 @@ fn large_zone_is_renewed_without_pauses() {
             Ok(())
         });
     }
+}
+
+#[test]
+fn signatures_that_cannot_be_renewed_are_a_finding_before_they_expire() {
+    run(async {
+        let (world, _) = start(0).await?;
+        assert!(checks(&world).await.is_empty());
+        world.store().transact(|tx| tx.execute("DELETE FROM dnssec_keys".into(), Vec::new())).await?;
+        let world = shift(world, 10).await?;
+        assert!(validity(&world).1 > 0);
+        assert_eq!(checks(&world).await[0], "signatures");
+        Ok(())
+    });
 }

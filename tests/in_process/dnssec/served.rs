@@ -7,6 +7,7 @@ use ordain::testing::{Failure, ServerBehaviour, World, run};
 use serde_json::{Value, json};
 
 use super::{HOUR, SETTLE, later, status, switch};
+use crate::alarms::checks;
 use crate::support::client::{Client as _, Scope as _};
 use crate::support::idle::with_fewer_ticks;
 use crate::support::reply::Reply;
@@ -43,6 +44,7 @@ fn server_without_signatures_holds_the_ds_back() {
         assert_eq!((&shown["state"], &shown["ds"]), (&json!("signing"), &json!([])));
         assert!(text.contains("ns2.world") && text.contains("without signatures"), "{text}");
         assert!(world.resolve(ZONE, RecordType::CDS).await?.is_empty());
+        assert_eq!(checks(&world).await, ["signatures"]);
 
         world.nameserver(2).omit_signatures(false);
         world
@@ -53,6 +55,7 @@ fn server_without_signatures_holds_the_ds_back() {
         let world = later(world, 2 * HOUR).await?;
         let shown = status(&world, &zone).await;
         assert!(shown["ds"][0].is_string() && shown["error"].is_null(), "{shown}");
+        assert!(checks(&world).await.is_empty());
         Ok(())
     });
 }

@@ -14,7 +14,6 @@ use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::service::alarm::{self, BACKUP, Failure, LastBackup};
-use crate::domain::service::finding::Finding;
 use crate::domain::time::Timestamp;
 use crate::store::repo::admin::{alarms, backups, statuses};
 use crate::store::repo::identity;
@@ -24,20 +23,6 @@ use crate::transport::{Cx, Fault, Handle, Open};
 /// The number of zones that a probe queries a name server for. The server counts as failing only if it serves none of
 /// them, because the audit repairs a server that lacks single zones.
 const SAMPLE_SIZE: usize = 3;
-
-/// Returns the raised alarms as findings. The alarm of a server that has left its pool is left out.
-pub(super) async fn findings(tx: &mut dyn Tx, now: Timestamp) -> Result<Vec<Finding>, StoreError> {
-    let (raised, mut found) = (alarms::raised(tx, now).await?, Vec::new());
-    if raised.is_empty() {
-        return Ok(found);
-    }
-    for one in alarms::servers(tx).await? {
-        let failing = raised.get(&alarms::subject(one.server.id));
-        found.extend(failing.map(|failing| alarm::server_finding(&one.pool, &one.server.at, failing)));
-    }
-    found.extend(raised.get(BACKUP).map(|overdue| alarm::backup_finding(&overdue.reason)));
-    Ok(found)
-}
 
 impl Handle<FindServerProbes> for CentralService {
     async fn handle(&self, cx: &Cx, _: FindServerProbes) -> Result<Open<Vec<ServerProbe>>, Fault> {
@@ -66,24 +51,16 @@ impl Handle<ReportServer> for CentralService {
         let (subject, own) = (alarms::subject(m.server.id), self.clock.now());
         let (subject, failure) = (subject.as_str(), m.failure.as_ref());
         let stored = self.store.transact(|tx| Box::pin(store_result(tx, subject, failure, own))).await;
-        if stored.map_err(CentralError::Store)? {
-            let server = &m.server.at;
-            match failure {
-                Some(failure) => tracing::error!(%server, reason = %failure.reason, "name server is failing"),
-                None => tracing::info!(%server, "name server has recovered"),
-            }
-        }
-        Ok(())
+        Ok(stored.map_err(CentralError::Store)?)
     }
 }
 
-/// Returns true if the result of a check raises or clears its alarm.
 async fn store_result(
     tx: &mut dyn Tx,
     subject: &str,
     failure: Option<&Failure>,
     own: Timestamp,
-) -> Result<bool, StoreError> {
+) -> Result<(), StoreError> {
     let Some(failure) = failure else { return alarms::clear(tx, subject).await };
     let now = statuses::now(tx, own).await?;
     alarms::fail(tx, subject, failure, now).await
@@ -120,13 +97,7 @@ pub(crate) async fn check_backup(
         BackupState::Recovered => None,
     };
     let failure = failure.as_ref();
-    if store.transact(|tx| Box::pin(store_result(tx, BACKUP, failure, own))).await? {
-        match failure {
-            Some(failure) => tracing::warn!(reason = %failure.reason, "backup is overdue"),
-            None => tracing::info!("backup is no longer overdue"),
-        }
-    }
-    Ok(())
+    store.transact(|tx| Box::pin(store_result(tx, BACKUP, failure, own))).await
 }
 
 async fn backup_state(tx: &mut dyn Tx, max_age: Duration, own: Timestamp) -> Result<BackupState, StoreError> {

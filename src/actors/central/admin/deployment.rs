@@ -4,27 +4,23 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::findings::FindingsReader;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::deployment::{DescribeDatabase, GetFindings, GetTimeline};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
+use crate::domain::service::causes;
 use crate::domain::service::database::{DatabaseState, ProcessDatabase, Timeline};
 use crate::domain::service::finding::Finding;
-use crate::domain::service::setup;
-use crate::domain::time::Timestamp;
-use crate::store::repo::admin::{deployment, statuses};
-use crate::store::repo::{identity, key_holds};
-use crate::store::{StoreError, Tx};
+use crate::health::Health;
+use crate::store::repo::admin::deployment;
+use crate::store::repo::identity;
 use crate::transport::{Cx, Fault, Handle, Open};
 
 /// How long [`DescribeDatabase`] waits for the database before it answers with the id alone.
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
-/// An instance is left out of the findings once it has missed this many heartbeats.
-pub(crate) const MAX_MISSED_HEARTBEATS: u32 = 3;
-/// The findings name this many of the zones whose keys a restore has lost. All of them are in ERROR.
-const MAX_HELD_ZONES: u32 = 20;
 
 /// A central's place in its deployment.
 #[derive(Debug, Clone)]
@@ -33,23 +29,9 @@ pub(crate) struct Membership {
     pub(crate) user: ProcessDatabase,
     pub(crate) first_timeline: Option<Timeline>,
     pub(crate) started: Instant,
-    pub(crate) heartbeat_interval: Duration,
-}
-
-/// Reads the findings of the deployment. `now` is this host's time.
-pub(crate) async fn read_findings(
-    tx: &mut dyn Tx,
-    now: Timestamp,
-    heartbeat_interval: Duration,
-) -> Result<Vec<Finding>, StoreError> {
-    let now = statuses::now(tx, now).await?;
-    let since = now.minus(heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS));
-    let mut found =
-        setup::findings(&statuses::running(tx).await?, since, &deployment::current_definitions(tx).await?);
-    let held = key_holds::list(tx, MAX_HELD_ZONES).await?;
-    found.extend(held.iter().map(|(zone, hold)| hold.finding(zone)));
-    found.extend(super::alarms::findings(tx, now).await?);
-    Ok(found)
+    pub(crate) findings: FindingsReader,
+    pub(crate) host: String,
+    pub(crate) health: Health,
 }
 
 impl Handle<DescribeDatabase> for CentralService {
@@ -81,11 +63,12 @@ impl Handle<GetTimeline> for CentralService {
 impl Handle<GetFindings> for CentralService {
     async fn handle(&self, cx: &Cx, _: GetFindings) -> Result<Vec<Finding>, Fault> {
         self.allow(cx, Rule::FindServiceStatuses, &Target::default())?;
-        let Some(interval) = self.membership.as_ref().map(|known| known.heartbeat_interval) else {
+        let Some(Membership { findings, health, host, .. }) = self.membership.as_deref() else {
             return Ok(Vec::new());
         };
         let now = self.clock.now();
-        let found = self.store.read(|tx| Box::pin(read_findings(tx, now, interval))).await;
-        Ok(found.map_err(CentralError::Store)?)
+        let stored =
+            self.store.read(|tx| Box::pin(findings.read(tx, now))).await.map_err(CentralError::Store)?;
+        Ok(causes::combine(Some(stored), host, &health.failing_for(findings.heartbeat_interval)))
     }
 }

@@ -7,14 +7,15 @@ use crate::actors::central::api::propagation::{
     ErrorZone, GetActivity, GetPropagationOverview, PoolLag, PropagationOverview, ServerLag,
 };
 use crate::actors::central::error::CentralError;
-use crate::actors::central::zones::propagation::{detailed_reason, sources};
+use crate::actors::central::zones::propagation::detailed_reason;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::pool::{Nameserver, Pool};
 use crate::domain::service::activity::{self, ActivityStep};
 use crate::domain::service::alarm::Alarm;
+use crate::domain::service::servers::{Failing, ProbeFailure, sources};
 use crate::domain::time::Timestamp;
-use crate::store::repo::admin::overview::{self, Backlog, Failing};
+use crate::store::repo::admin::overview::{self, Backlog};
 use crate::store::repo::admin::{alarms, statuses};
 use crate::store::repo::{pools, zones};
 use crate::store::{StoreError, Tx};
@@ -74,16 +75,23 @@ fn server_lag(
     alarm: Option<&Alarm>,
     now: Timestamp,
 ) -> ServerLag {
-    let backlog = backlogs.iter().find(|backlog| backlog.nameserver == server.id);
-    let problem = sources(pool, server).find_map(|source| failing.iter().find(|one| one.source == source));
+    // A zone that has problems only with other servers does not count. Workers report this server's answers for it
+    // only when those problems change, so the stored answer is old.
+    let backlog = |source| backlogs.iter().find(|one| one.nameserver == server.id && one.source == source);
+    let troubled =
+        sources(pool, server).filter_map(|source| backlog(Some(source))).max_by_key(|one| one.zones);
+    let behind = [backlog(None), troubled].into_iter().flatten();
+    let failing =
+        sources(pool, server).find_map(|source| failing.iter().find(|one| one.problem.source == source));
     // A silent server's serial is unknown, so its backlog dates only from each zone's newest change.
     let since =
-        backlog.map(|backlog| problem.map_or(backlog.since, |problem| problem.since.min(backlog.since)));
+        behind.clone().map(|backlog| failing.map_or(backlog.since, |one| one.since.min(backlog.since))).min();
+    let probed = alarm.map(|alarm| ProbeFailure::from_stored(&alarm.reason).summary);
     ServerLag {
         at: server.at.clone(),
-        zones_behind: backlog.map_or(0, |backlog| backlog.zones),
+        zones_behind: behind.map(|backlog| backlog.zones).sum(),
         lag_seconds: since.map_or(0, |since| now.since(since).as_secs()),
-        error: alarm.map(|alarm| &alarm.reason).or(problem.map(|problem| &problem.summary)).cloned(),
+        error: probed.or_else(|| failing.map(|one| one.problem.summary.clone())),
     }
 }
 

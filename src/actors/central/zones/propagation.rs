@@ -17,6 +17,7 @@ use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dnssec::newer_copy::KeyHold;
 use crate::domain::pool::{Nameserver, Pool, designate};
+use crate::domain::service::servers::sources;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::{Problem, Source};
 use crate::domain::zone::status::Status;
@@ -107,12 +108,6 @@ pub(crate) async fn detailed_reason(
     pool: Option<Pool>,
 ) -> Result<Option<String>, StoreError> {
     Ok(Observations::load(tx, zone, pool).await?.reason())
-}
-
-/// What can keep a zone from a name server. Its targets come first, because their problem is the cause of the server's.
-pub(crate) fn sources(pool: &Pool, server: &Nameserver) -> impl Iterator<Item = Source> {
-    let targets = pool.targets.iter().filter(|target| target.notify_at() == server.at);
-    targets.map(|target| Source::Target(target.id)).chain([Source::Nameserver(server.id)])
 }
 
 /// What is stored about one zone's propagation.

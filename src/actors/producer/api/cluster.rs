@@ -3,7 +3,6 @@
 use serde::{Deserialize, Serialize};
 
 use super::Producer;
-use crate::domain::service::finding::Finding;
 use crate::rpcs;
 
 rpcs! { Producer;
@@ -32,22 +31,6 @@ pub struct RaftStatus {
     pub error: Option<String>,
     /// Voters and learners.
     pub members: Vec<RaftMember>,
-}
-
-impl RaftStatus {
-    pub(crate) fn findings(&self) -> Vec<Finding> {
-        let error = self.error.iter().map(|error| {
-            Finding::new("coordinator", format!("Raft: {error}"), "see `ordain cluster status`")
-        });
-        let silent = self.members.iter().filter(|member| !member.reachable).map(|RaftMember { name, address, .. }| {
-            Finding::new(
-                "coordinator",
-                format!("the Raft member {name} does not answer at {address}"),
-                format!("start it and check its [coordinator.raft] secret, or run `ordain cluster remove {name}`"),
-            )
-        });
-        error.chain(silent).collect()
-    }
 }
 
 /// One Raft node.

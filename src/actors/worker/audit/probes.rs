@@ -14,8 +14,9 @@ use crate::actors::central::api::alarms::{FindServerProbes, ReportServer, Server
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::actors::worker::WorkerService;
 use crate::actors::worker::propagate::context::PropagationContext;
-use crate::dns::client::PollAnswer;
+use crate::dns::client::{ExchangeError, PollAnswer};
 use crate::domain::service::alarm::Failure;
+use crate::domain::service::servers::ProbeFailure;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::Open;
 
@@ -23,7 +24,7 @@ const HEARTBEATS_PER_PROBE: u32 = 2;
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_TIMEOUT: Duration = Duration::from_secs(5);
 /// The intervals, each with one timeout, for which a server must fail.
-const GRACE_INTERVALS: u32 = 3;
+const GRACE_INTERVALS: u32 = 2;
 const MAX_CONCURRENT_SERVERS: usize = 256;
 
 impl WorkerService {
@@ -57,6 +58,7 @@ async fn probe(ctx: Arc<PropagationContext>, probe: ServerProbe, interval: Durat
     let ServerProbe { server, zones, has_failed } = probe;
     let timeout = ctx.config.poll_timeout.min(MAX_TIMEOUT);
     let (mut serves, mut has_answered, mut reason) = (false, false, None);
+    let mut unanswered = None;
     for (zone, is_active) in &zones {
         match ctx.poll_within(&server.at, server.tsigkey_id, zone, timeout).await {
             PollAnswer::Serial(_) => {
@@ -69,16 +71,26 @@ async fn probe(ctx: Arc<PropagationContext>, probe: ServerProbe, interval: Durat
                     reason = Some(format!("does not serve its zones ({code})"));
                 }
             }
-            PollAnswer::NoAnswer(_) => {}
+            PollAnswer::NoAnswer(error) => unanswered = Some(ProbeFailure::from(&error).to_stored()),
         }
     }
-    let is_silent = !has_answered && !zones.is_empty();
-    let reason = reason.or_else(|| is_silent.then(|| String::from("does not answer"))).filter(|_| !serves);
+    let reason = reason.or(unanswered.filter(|_| !has_answered)).filter(|_| !serves);
     let grace = interval.saturating_add(timeout).saturating_mul(GRACE_INTERVALS);
     let failure = reason.map(|reason| Failure { reason, grace, interval });
     if (failure.is_some() || (serves && has_failed))
         && let Err(fault) = ctx.central.call(ReportServer { server, failure }).await
     {
         tracing::debug!(%fault, "failed to report the probe of a name server");
+    }
+}
+
+impl From<&ExchangeError> for ProbeFailure {
+    fn from(error: &ExchangeError) -> Self {
+        match error {
+            ExchangeError::BadSignature { .. } | ExchangeError::NoKey { .. } => {
+                Self::bad_key(error.to_string())
+            }
+            _ => Self { summary: String::from("does not answer"), error: Some(error.to_string()) },
+        }
     }
 }

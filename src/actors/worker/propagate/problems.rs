@@ -8,13 +8,14 @@ use crate::actors::worker::backends::BackendError;
 use crate::dns::client::PollAnswer;
 use crate::domain::ids::{NameserverId, TargetId};
 use crate::domain::pool::{Nameserver, Pool};
-use crate::domain::zone::problem::{Problem, Source};
+use crate::domain::service::servers::ProbeFailure;
+use crate::domain::zone::problem::{NAME_CONFLICT, Problem, Source};
 
 pub(super) fn of_target(id: TargetId, error: &BackendError) -> Problem {
     let (summary, reason) = match error {
         BackendError::Unreachable { reason } => ("is unreachable for commands", reason),
         BackendError::Refused { reason } => ("refused the change", reason),
-        BackendError::Conflict { reason, .. } => ("has another zone of this name", reason),
+        BackendError::Conflict { reason, .. } => (NAME_CONFLICT, reason),
         BackendError::Misconfigured { reason } => ("is misconfigured", reason),
     };
     Problem { source: Source::Target(id), summary: summary.to_owned(), detail: Some(reason.clone()) }
@@ -41,7 +42,10 @@ pub(super) fn of_nameserver(
             (format!("has not transferred the zone ({code})"), advice)
         }
         PollAnswer::Broken(code) => (format!("gives no authoritative answer ({code})"), None),
-        PollAnswer::NoAnswer(error) => ("does not answer".to_owned(), Some(error.to_string())),
+        PollAnswer::NoAnswer(error) => {
+            let failure = ProbeFailure::from(error);
+            (failure.summary, failure.error)
+        }
     };
     Problem { source: Source::Nameserver(id), summary, detail }
 }

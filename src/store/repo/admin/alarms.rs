@@ -1,6 +1,4 @@
 //! The failures that periodic checks have seen.
-//!
-//! Invariant: of any number of concurrent transactions, one raises an alarm and one clears it, so each is logged once.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,7 +22,6 @@ const MAX_CANDIDATES: u32 = 32;
 /// A name server with its pool.
 pub(crate) struct PoolServer {
     pub(crate) pool_id: PoolId,
-    pub(crate) pool: String,
     pub(crate) server: Nameserver,
 }
 
@@ -33,13 +30,13 @@ pub(crate) fn subject(server: NameserverId) -> String {
     server.uuid().to_string()
 }
 
-/// Records a failure. Returns true if that raises the alarm.
+/// Records a failure, and raises the alarm once the failures have lasted for their grace.
 pub(crate) async fn fail(
     tx: &mut dyn Tx,
     subject: &str,
     failure: &Failure,
     now: Timestamp,
-) -> Result<bool, StoreError> {
+) -> Result<(), StoreError> {
     // The time in which nothing was checked does not count towards the grace.
     let sql = "INSERT INTO alarms (subject, reason, since, expires_at, is_raised) VALUES ($1, $2, $3, $4, $5) \
                ON CONFLICT (subject) DO UPDATE SET reason = excluded.reason, expires_at = excluded.expires_at, \
@@ -48,13 +45,12 @@ pub(crate) async fn fail(
     tx.run(sql, args![subject, failure.reason.as_str(), now, failure.expires_at(now), false]).await?;
     tx.run("DELETE FROM alarms WHERE expires_at < $1", args![now.minus(RETENTION)]).await?;
     let sql = "UPDATE alarms SET is_raised = $1 WHERE subject = $2 AND NOT is_raised AND since <= $3";
-    Ok(tx.run(sql, args![true, subject, now.minus(failure.grace)]).await? > 0)
+    tx.run(sql, args![true, subject, now.minus(failure.grace)]).await.map(drop)
 }
 
-/// Forgets a failure. Returns true if its alarm was raised.
-pub(crate) async fn clear(tx: &mut dyn Tx, subject: &str) -> Result<bool, StoreError> {
-    let row = tx.row("DELETE FROM alarms WHERE subject = $1 RETURNING is_raised", args![subject]).await?;
-    row.map_or(Ok(false), |mut row| row.bool("is_raised"))
+/// Forgets a failure.
+pub(crate) async fn clear(tx: &mut dyn Tx, subject: &str) -> Result<(), StoreError> {
+    tx.run("DELETE FROM alarms WHERE subject = $1", args![subject]).await.map(drop)
 }
 
 /// Makes a failure stop counting, and leaves it to the next check to clear it.
@@ -79,12 +75,12 @@ pub(crate) async fn raised(tx: &mut dyn Tx, now: Timestamp) -> Result<BTreeMap<S
 
 /// Returns the name servers of all pools, pool by pool. It reads no secret.
 pub(crate) async fn servers(tx: &mut dyn Tx) -> Result<Vec<PoolServer>, StoreError> {
-    let sql = "SELECT n.id, n.pool_id, p.name, n.host, n.port, n.tsigkey_id \
+    let sql = "SELECT n.id, n.pool_id, n.host, n.port, n.tsigkey_id \
                FROM pool_nameservers n JOIN pools p ON p.id = n.pool_id ORDER BY p.name, n.host, n.port";
     let read = |mut row: Row| {
         let at = HostPort::new(row.text("host")?, row.number("port")?);
         let server = Nameserver { id: row.id("id")?, at, tsigkey_id: row.id_opt("tsigkey_id")? };
-        Ok(PoolServer { pool_id: row.id("pool_id")?, pool: row.text("name")?, server })
+        Ok(PoolServer { pool_id: row.id("pool_id")?, server })
     };
     tx.rows(sql, args![]).await?.into_iter().map(read).collect()
 }

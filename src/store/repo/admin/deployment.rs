@@ -84,11 +84,15 @@ pub(crate) async fn definitions(tx: &mut dyn Tx, pool: &str) -> Result<Vec<Defin
     tx.rows(sql, args![pool]).await?.into_iter().map(read).collect()
 }
 
-/// Returns the digest of the definition in force for each pool.
-pub(crate) async fn current_definitions(tx: &mut dyn Tx) -> Result<BTreeMap<String, String>, StoreError> {
+/// Returns the digest of the definition in force for each pool that has not changed `since` then.
+pub(crate) async fn settled_definitions(
+    tx: &mut dyn Tx,
+    since: Timestamp,
+) -> Result<BTreeMap<String, String>, StoreError> {
     let sql = "SELECT pool, digest FROM pool_definitions WHERE (pool, place) IN \
-               (SELECT pool, MAX(place) FROM pool_definitions GROUP BY pool)";
-    let rows = tx.rows(sql, args![]).await?;
+               (SELECT pool, MAX(place) FROM pool_definitions GROUP BY pool) \
+               AND pool NOT IN (SELECT name FROM pools WHERE updated_at > $1)";
+    let rows = tx.rows(sql, args![since]).await?;
     rows.into_iter().map(|mut row| Ok((row.text("pool")?, row.text("digest")?))).collect()
 }
 

@@ -9,6 +9,9 @@ use crate::store::value::args;
 
 /// The condition of the partial index `zones_under_way`.
 const NOT_ACTIVE: &str = "FROM zones WHERE deleted = '0' AND status <> 'ACTIVE'";
+/// Recovery ignores secondary zones that await their first transfer, and a pool recheck makes zones due at time 0.
+pub(super) const AWAITS_WORKER: &str = "propagated_generation < generation AND next_attempt_at > 0 \
+    AND NOT (kind = 'SECONDARY' AND transferred_at IS NULL AND action <> 'DELETE')";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ZoneCounts {
@@ -21,12 +24,9 @@ pub(crate) struct ZoneCounts {
 
 pub(crate) async fn zones(tx: &mut dyn Tx) -> Result<ZoneCounts, StoreError> {
     let total = tx.count("SELECT count(*) AS n FROM zones WHERE deleted = '0'", args![]).await?;
-    // Recovery ignores secondary zones that await their first transfer, and a pool recheck makes zones due at time 0.
     let sql = format!(
         "SELECT count(*) AS n, count(CASE WHEN status = 'ERROR' THEN 1 END) AS errors, \
-         min(CASE WHEN propagated_generation < generation AND next_attempt_at > 0 \
-         AND NOT (kind = 'SECONDARY' AND transferred_at IS NULL AND action <> 'DELETE') \
-         THEN next_attempt_at END) AS due {NOT_ACTIVE}"
+         min(CASE WHEN {AWAITS_WORKER} THEN next_attempt_at END) AS due {NOT_ACTIVE}"
     );
     let (not_active, error, earliest_due): (u64, u64, _) = match tx.row(sql, args![]).await? {
         Some(mut row) => (row.number("n")?, row.number("errors")?, row.time_opt("due")?),

@@ -16,4 +16,5 @@ pub mod static_tokens;
 pub mod statuses;
 pub(crate) mod stored_secrets;
 pub mod tlds;
+pub(crate) mod trouble;
 pub mod tsig_keys;

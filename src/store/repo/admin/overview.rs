@@ -6,8 +6,9 @@ use std::collections::BTreeMap;
 
 use crate::domain::ids::{NameserverId, ZoneId};
 use crate::domain::service::activity::STEP_MICROS;
+use crate::domain::service::servers::Failing;
 use crate::domain::time::Timestamp;
-use crate::domain::zone::problem::Source;
+use crate::domain::zone::problem::{NAME_CONFLICT, Problem, Source};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::row::Row;
@@ -16,54 +17,72 @@ use crate::store::value::args;
 const MAX_CHANGES: u64 = 100_000;
 const MAX_CONFIRMATIONS: u64 = 5000;
 /// The second condition selects the index `zones_under_way`.
-const IN_ERROR: &str = "FROM zones WHERE deleted = '0' AND status <> 'ACTIVE' AND status = 'ERROR'";
+pub(super) const IN_ERROR: &str =
+    "FROM zones WHERE deleted = '0' AND status <> 'ACTIVE' AND status = 'ERROR'";
+/// The parameter is [`NAME_CONFLICT`].
+const HAS_NO_CONFLICT: &str =
+    "NOT EXISTS (SELECT 1 FROM zone_problems o WHERE o.zone_id = z.id AND o.summary = $1)";
 
 /// The zones whose serial a name server has not confirmed.
 pub(crate) struct Backlog {
     pub(crate) nameserver: NameserverId,
+    /// With what these zones have a problem, if they have one.
+    pub(crate) source: Option<Source>,
     pub(crate) zones: u64,
     /// When the oldest missing serial was published.
-    pub(crate) since: Timestamp,
-}
-
-/// The problems that a name server or target has with any zone.
-pub(crate) struct Failing {
-    pub(crate) source: Source,
-    /// One of the problems.
-    pub(crate) summary: String,
     pub(crate) since: Timestamp,
 }
 
 /// Returns the name servers that lag. With a threshold below 100 %, an ACTIVE zone can be missing on a server; it then
 /// has a problem. Serials are compared as in RFC 1982.
 pub(crate) async fn backlogs(tx: &mut dyn Tx) -> Result<Vec<Backlog>, StoreError> {
-    let sql = "SELECT s.nameserver_id, count(*) AS zones, MIN(COALESCE(\
+    let sql = format!(
+        "SELECT s.nameserver_id, p.source, count(*) AS zones, MIN(COALESCE(\
                  (SELECT MIN(v.published_at) FROM zone_versions v WHERE v.zone_id = z.id AND v.serial > s.serial), \
                  z.published_at, z.created_at)) AS since \
                FROM (SELECT id FROM zones WHERE deleted = '0' AND status <> 'ACTIVE' \
                      UNION SELECT zone_id FROM zone_problems) c \
-               CROSS JOIN zones z CROSS JOIN nameserver_states s \
+               CROSS JOIN zones z CROSS JOIN nameserver_states s LEFT JOIN zone_problems p ON p.zone_id = z.id \
                WHERE z.id = c.id AND s.zone_id = z.id AND z.deleted = '0' AND z.action <> 'DELETE' \
                  AND EXISTS (SELECT 1 FROM pool_nameservers n WHERE n.id = s.nameserver_id AND n.pool_id = z.pool_id) \
                  AND (s.serial IS NULL OR (z.serial - s.serial + 4294967296) % 4294967296 BETWEEN 1 AND 2147483647) \
-               GROUP BY s.nameserver_id";
+                 AND {HAS_NO_CONFLICT} \
+               GROUP BY s.nameserver_id, p.source"
+    );
     let read = |mut row: Row| {
         Ok(Backlog {
             nameserver: row.id("nameserver_id")?,
+            source: if row.is_null("source")? { None } else { Some(row.json("source")?) },
             zones: row.number("zones")?,
             since: row.time("since")?,
         })
     };
-    tx.rows(sql, Vec::new()).await?.into_iter().map(read).collect()
+    tx.rows(sql, args![NAME_CONFLICT]).await?.into_iter().map(read).collect()
 }
 
+/// Returns each source that has a problem with any zone. A zone whose name is taken on a server does not count.
 pub(crate) async fn failing(tx: &mut dyn Tx) -> Result<Vec<Failing>, StoreError> {
-    let sql = "SELECT p.source, MIN(p.summary) AS summary, MIN(p.since) AS since \
-               FROM zone_problems p CROSS JOIN zones z WHERE z.id = p.zone_id AND z.deleted = '0' GROUP BY p.source";
+    let sql = format!(
+        "SELECT source, summary, detail, since, name, zones FROM (\
+           SELECT p.source, p.summary, p.detail, p.since, z.name, count(*) OVER (PARTITION BY p.source) AS zones, \
+             row_number() OVER (PARTITION BY p.source ORDER BY p.since, p.zone_id) AS place \
+           FROM zone_problems p CROSS JOIN zones z WHERE z.id = p.zone_id AND z.deleted = '0' AND {HAS_NO_CONFLICT}\
+         ) ranked WHERE place = 1"
+    );
     let read = |mut row: Row| {
-        Ok(Failing { source: row.json("source")?, summary: row.text("summary")?, since: row.time("since")? })
+        let problem = Problem {
+            source: row.json("source")?,
+            summary: row.text("summary")?,
+            detail: row.text_opt("detail")?,
+        };
+        Ok(Failing {
+            problem,
+            zone: row.text("name")?,
+            since: row.time("since")?,
+            zones: row.number("zones")?,
+        })
     };
-    tx.rows(sql, Vec::new()).await?.into_iter().map(read).collect()
+    tx.rows(sql, args![NAME_CONFLICT]).await?.into_iter().map(read).collect()
 }
 
 /// Returns the number of zones in ERROR, and the first `limit` of them by name.

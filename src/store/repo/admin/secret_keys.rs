@@ -13,6 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 
 use super::stored_secrets::{self, Filter, Kind, Stored};
+use crate::domain::service::check::Check;
+use crate::domain::service::finding::Finding;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::zones::lock_secret_keys;
@@ -41,27 +43,49 @@ impl Role {
 
 /// Why a process must not work with its keys.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[error("{}", self.finding())]
 pub(crate) enum Disagreement {
-    #[error(
-        "the key {0} in [secrets] keys is not the key that this database knows by that name; copy [secrets] keys \
-         from a working central, and if this key has encrypted secrets, add it under a new name"
-    )]
     WrongKey(String),
-    #[error(
-        "the key {0} in [secrets] keys opens none of the secrets that are encrypted under that name; list the key \
-         that encrypted them as {0}, or give this key a new name"
-    )]
     OpensNothing(String),
-    #[error(
-        "[secrets] keys lacks the key {name}, and secrets that this process needs are encrypted with it ({count}); \
-         add the key or, if it is lost, run `ordain db forget-key {name}`"
-    )]
     Missing { name: String, count: usize },
-    #[error(
-        "[secrets] keys has none of the keys that this database is encrypted with ({0}); set it, or \
-         ORDAIN__SECRETS__KEYS, as for a working central or, if they are lost, run `ordain db forget-key` for each"
-    )]
     NoKey(String),
+}
+
+impl Disagreement {
+    pub(crate) fn finding(&self) -> Finding {
+        let (problem, fix) = match self {
+            Self::WrongKey(name) => (
+                format!(
+                    "the key {name} in [secrets] keys is not the key that this database knows by that name"
+                ),
+                String::from(
+                    "copy [secrets] keys from a working central, and if this key has encrypted secrets, add it under a \
+                     new name",
+                ),
+            ),
+            Self::OpensNothing(name) => (
+                format!(
+                    "the key {name} in [secrets] keys opens none of the secrets that are encrypted under that name"
+                ),
+                format!("list the key that encrypted them as {name}, or give this key a new name"),
+            ),
+            Self::Missing { name, count } => (
+                format!(
+                    "[secrets] keys lacks the key {name}, and secrets that this process needs are encrypted with it \
+                     ({count})"
+                ),
+                format!("add the key or, if it is lost, run `ordain db forget-key {name}`"),
+            ),
+            Self::NoKey(names) => (
+                format!("[secrets] keys has none of the keys that this database is encrypted with ({names})"),
+                String::from(
+                    "set it, or ORDAIN__SECRETS__KEYS, as for a working central or, if they are lost, run `ordain db \
+                     forget-key` for each",
+                ),
+            ),
+        };
+        Finding::new(Check::Secrets, problem, fix)
+    }
 }
 
 /// The result of [`compare`].

@@ -131,6 +131,12 @@ pub async fn mark_lost(
     Ok(lost)
 }
 
+/// Marks the instances on other hosts as STOPPED.
+pub(crate) async fn stop_other_hosts(tx: &mut dyn Tx, host: &str) -> Result<(), StoreError> {
+    let sql = "UPDATE service_statuses SET status = 'STOPPED' WHERE hostname <> $1 AND status <> 'STOPPED'";
+    tx.run(sql, args![host]).await.map(drop)
+}
+
 /// Deletes STOPPED services, and DOWN services whose last heartbeat is older than `before`. Returns their number.
 pub async fn remove_gone(tx: &mut dyn Tx, before: Timestamp) -> Result<u64, StoreError> {
     let sql =

@@ -18,7 +18,7 @@ rpcs! { @visibility pub(crate), Central;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DescribeDatabase;
 
-/// Returns the mistakes that the heartbeats of the running processes show.
+/// Returns the deployment's problems, the gravest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GetFindings;
 

@@ -1,0 +1,179 @@
+//! Reads the one list of a deployment's problems, which every command, page, metric and log shows.
+//!
+//! Invariants:
+//! - Nothing is written, so an entry ends with its cause.
+//! - Zones with the same kind of trouble make one entry, so tenants cannot make the list long.
+
+use std::time::Duration;
+
+use crate::actors::central::writer::ns_addresses;
+use crate::actors::central::zones::propagation::detailed_reason;
+use crate::config::{Settings, TransportKind};
+use crate::domain::dnssec::schedule::CLOCK_TOLERANCE;
+use crate::domain::ids::ZoneId;
+use crate::domain::pool::Pool;
+use crate::domain::pool::ns_addresses::not_joined;
+use crate::domain::service::alarm::{self, BACKUP, GRACE_HEARTBEATS};
+use crate::domain::service::check::Check;
+use crate::domain::service::finding::Finding;
+use crate::domain::service::verdict::{self, MAX_MISSED_HEARTBEATS};
+use crate::domain::service::{servers, setup};
+use crate::domain::time::Timestamp;
+use crate::domain::zone::problem::Source;
+use crate::store::repo::admin::trouble::{self, Affected};
+use crate::store::repo::admin::{alarms, deployment, overview, statuses};
+use crate::store::repo::{key_holds, pools, zones};
+use crate::store::{StoreError, Tx};
+
+/// The findings name this many of the zones whose keys a restore has lost. All of them are in ERROR.
+const MAX_HELD_ZONES: u32 = 20;
+/// How long due work may wait for a worker.
+const MAX_WAIT: Duration = Duration::from_secs(300);
+/// Signatures are renewed while they have more time left than this.
+const MIN_VALIDITY: Duration = Duration::from_secs(5 * 86_400);
+
+/// The settings on which the findings depend.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct FindingsReader {
+    pub(crate) heartbeat_interval: Duration,
+    pub(crate) has_broker: bool,
+}
+
+impl FindingsReader {
+    pub(crate) fn new(settings: &Settings) -> Self {
+        Self {
+            heartbeat_interval: settings.heartbeat_interval,
+            has_broker: settings.transport.kind == TransportKind::Amqp,
+        }
+    }
+
+    /// Reads the problems that the database shows, for [`crate::domain::service::causes::combine`]. `own` is this
+    /// host's time.
+    pub(crate) async fn read(self, tx: &mut dyn Tx, own: Timestamp) -> Result<Vec<Finding>, StoreError> {
+        let now = statuses::now(tx, own).await?;
+        let heartbeats_ago = |count| now.minus(self.heartbeat_interval.saturating_mul(count));
+        let (instances, pools) = (statuses::all(tx).await?, pools::list(tx).await?);
+        let services = verdict::services(&instances, now, self.heartbeat_interval);
+        let mut found = verdict::service_findings(&services, self.has_broker);
+        let definitions = deployment::settled_definitions(tx, heartbeats_ago(GRACE_HEARTBEATS)).await?;
+        found.extend(setup::findings(&instances, heartbeats_ago(MAX_MISSED_HEARTBEATS), &definitions));
+
+        let raised = alarms::raised(tx, now).await?;
+        found.extend(raised.get(BACKUP).map(|overdue| alarm::backup_finding(&overdue.reason)));
+        let mut failing = overview::failing(tx).await?;
+        failing.retain(|one| one.since <= heartbeats_ago(GRACE_HEARTBEATS));
+        let mut reported = Vec::new();
+        for pool in &pools {
+            let (of_servers, sources) =
+                servers::findings(pool, |server| raised.get(&alarms::subject(server.id)), &failing);
+            found.extend(of_servers);
+            reported.extend(sources);
+            found.extend(ns_names(tx, pool).await?);
+        }
+
+        found.extend(dnssec(tx, now).await?);
+        found.extend(overdue(tx, now).await?);
+        found.extend(stale_zones(tx, &pools, reported, now).await?);
+        Ok(found)
+    }
+}
+
+async fn ns_names(tx: &mut dyn Tx, pool: &Pool) -> Result<Vec<Finding>, StoreError> {
+    let mut found = not_joined(pool);
+    // Only primary zones have the pool's NS records.
+    if !found.is_empty() && !trouble::has_primary_zone(tx, pool.id).await? {
+        found.clear();
+    }
+    found.extend(ns_addresses::outdated(tx, pool.id, &pool.attributes, &ns_addresses::ns_names(pool)).await?);
+    Ok(found)
+}
+
+async fn dnssec(tx: &mut dyn Tx, now: Timestamp) -> Result<Vec<Finding>, StoreError> {
+    let held = key_holds::list(tx, MAX_HELD_ZONES).await?;
+    let mut found: Vec<Finding> = held.iter().map(|(zone, hold)| hold.finding(zone)).collect();
+    let soon = now.plus(MIN_VALIDITY);
+    for (zone, state) in trouble::doubtful_signatures(tx, now, soon, now.plus(CLOCK_TOLERANCE)).await? {
+        let (subject, problem, fix) = match (&state.signed, state.fault(&zone)) {
+            _ if held.iter().any(|(name, _)| *name == zone) => continue,
+            (Some(signed), _) if signed.is_premature(now) => (
+                String::from("future"),
+                format!("signatures are dated in the future, such as those of {zone}"),
+                "correct the clock of every central (`timedatectl`), and Ordain signs the zones again",
+            ),
+            (Some(signed), _) if signed.expires_at < soon => (
+                String::from("expiry"),
+                format!(
+                    "signatures are not renewed, such as those of {zone}, which are valid until {}{}",
+                    signed.expires_at.to_text(),
+                    state.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default()
+                ),
+                "make sure that a producer and a worker run, and correct what `ordain zone dnssec show ZONE` reports",
+            ),
+            (_, Some(fault)) => (
+                fault.server.to_string(),
+                fault.describe(),
+                "correct that on the server, and run `ordain pool recheck --retransfer`",
+            ),
+            _ => continue,
+        };
+        let finding = Finding::new(Check::Signatures, problem, fix).about(subject);
+        if !found.iter().any(|known| known.is_same_problem(&finding)) {
+            found.push(finding);
+        }
+    }
+    Ok(found)
+}
+
+async fn overdue(tx: &mut dyn Tx, now: Timestamp) -> Result<Option<Finding>, StoreError> {
+    let work = trouble::overdue_work(tx, now.minus(MAX_WAIT)).await?;
+    Ok((!work.is_empty()).then(|| {
+        Finding::new(
+            Check::Overdue,
+            format!("{} have waited over {} s for a worker", work.join(" and "), MAX_WAIT.as_secs()),
+            "remove [producer] enabled_tasks if it is set, and restart the producers; otherwise see the log of the \
+             workers (`journalctl -p warning`), or add one",
+        )
+    }))
+}
+
+/// The trouble of single zones, which their owners see too. `reported` has the sources that have a finding already.
+async fn stale_zones(
+    tx: &mut dyn Tx,
+    pools: &[Pool],
+    mut reported: Vec<Source>,
+    now: Timestamp,
+) -> Result<Vec<Finding>, StoreError> {
+    let mut found = Vec::new();
+    if let Some(Affected { count, first }) = trouble::stale_secondaries(tx, now).await? {
+        reported.push(Source::Masters);
+        found.push(Finding::new(
+            Check::SecondaryZones,
+            format!("secondary zones that fail to refresh: {count}{}", example(tx, pools, first).await?),
+            "start or repair the master, or have the owner run `ordain zone delete ZONE`; the next retry ends \
+             this, or at once a NOTIFY (`rndc notify ZONE` on BIND, `ordain pool recheck` on Ordain)",
+        ));
+    }
+    if let Some(Affected { count, first: (name, error) }) = trouble::failing_aliases(tx).await? {
+        found.push(Finding::new(
+            Check::Aliases,
+            format!("ALIAS records whose target cannot be looked up: {count}, such as {name} ({error})"),
+            "repair the workers' resolvers, or give the ALIAS another target with `ordain record set`",
+        ));
+    }
+    if let Some(Affected { count, first }) = trouble::other_errors(tx, &reported).await? {
+        found.push(Finding::new(
+            Check::Zones,
+            format!("zones in ERROR: {count}{}", example(tx, pools, first).await?),
+            "correct that cause and run `ordain pool recheck`, or have the owner run `ordain zone delete ZONE`",
+        ));
+    }
+    Ok(found)
+}
+
+/// Names a zone and the reason for its state, as the end of a sentence.
+async fn example(tx: &mut dyn Tx, pools: &[Pool], id: ZoneId) -> Result<String, StoreError> {
+    let Some(zone) = zones::get_any(tx, id).await? else { return Ok(String::new()) };
+    let pool = pools.iter().find(|pool| pool.id == zone.pool_id).cloned();
+    let reason = detailed_reason(tx, &zone, pool).await?.map(|reason| format!(" ({reason})"));
+    Ok(format!(", such as {}{}", zone.name, reason.unwrap_or_default()))
+}

@@ -1,0 +1,125 @@
+//! Completes the list of problems with what a process knows of itself, and leaves out the mere effects of others.
+//!
+//! The database has most problems. But a process that lacks the database or the broker, or refuses to serve, cannot
+//! store that. It only looks stopped there, and so does every process whose heartbeats take the same way.
+
+use super::check::Check;
+use super::finding::Finding;
+use super::setup::DEPLOYMENT;
+
+const DATABASE_FIX: &str = "start or repair the database, or free space on its disk, and Ordain resumes by itself; \
+    `ordain doctor` tests [database] url";
+const BROKER_FIX: &str = "start RabbitMQ, or end the alarm that `rabbitmq-diagnostics alarms` shows, and Ordain resumes \
+    by itself; `ordain doctor` tests [transport.amqp] urls";
+
+/// The health conditions whose failure stops a whole process, with their checks and remedies.
+const CAUSES: [(&str, Check, &str); 4] = [
+    (
+        DEPLOYMENT,
+        Check::Waiting,
+        "do what that message says, and then restart the process (`systemctl restart`)",
+    ),
+    ("secrets", Check::Waiting, "correct [secrets] keys, and restart the process (`systemctl restart`)"),
+    ("database", Check::Database, DATABASE_FIX),
+    ("broker", Check::Broker, BROKER_FIX),
+];
+
+/// The finding for a health condition that fails in a process on `host`.
+pub(crate) fn condition_finding(process: &str, host: &str, condition: &str, reason: &str) -> Finding {
+    let known = CAUSES.iter().find(|(name, ..)| *name == condition);
+    let fix = known.map_or("run `ordain doctor` with its configuration", |(.., fix)| fix);
+    Finding::new(Check::Health, format!("{process} on {host} reports \"{condition}: {reason}\""), fix)
+        .about(format!("{host} {condition}"))
+}
+
+/// The finding for a database from which the problems could not be read.
+pub(crate) fn unreadable_database(problem: String) -> Finding {
+    Finding::new(Check::Database, problem, DATABASE_FIX)
+}
+
+/// The finding for a request for the problems that has failed with this type of error.
+pub(crate) fn failed_request(kind: &str, problem: String) -> Finding {
+    let ask_there = "run `ordain status` on the server, or on a host of central, which shows the cause";
+    match kind {
+        "database_unavailable" => unreadable_database(problem),
+        "broker_away" | "broker_blocked" | "connection_lost" => {
+            Finding::new(Check::Broker, problem, BROKER_FIX)
+        }
+        "held_back" => Finding::new(Check::Waiting, problem, ask_there),
+        "identity_unavailable" | "policy_unavailable" => {
+            Finding::new(Check::Service, problem, "start that service; the API's log has its error")
+        }
+        _ => Finding::new(Check::Service, problem, ask_there),
+    }
+}
+
+/// Returns the whole list, the gravest first. `stored` is `None` for a process that does not read the database.
+/// `failing` has the health conditions that fail in the process on `host`, with their reasons.
+pub(crate) fn combine(
+    stored: Option<Vec<Finding>>,
+    host: &str,
+    failing: &[(impl AsRef<str>, String)],
+) -> Vec<Finding> {
+    let (mut causes, mut lesser) = (Vec::new(), Vec::new());
+    for (condition, reason) in failing {
+        let finding = condition_finding("the process", host, condition.as_ref(), reason);
+        match CAUSES.iter().find(|(name, ..)| *name == condition.as_ref()) {
+            Some((_, check, _)) => causes.push(Finding { check: *check, ..finding }),
+            None => lesser.push(finding),
+        }
+    }
+    // Heartbeats bring the lesser conditions into the database once they have lasted, if all services run.
+    let has_heartbeats =
+        stored.as_ref().is_some_and(|stored| stored.iter().all(|one| one.check != Check::Service));
+    let mut found = stored.unwrap_or_default();
+    if !causes.is_empty() {
+        found.retain(|one| !causes.iter().any(|cause| cause.check == one.check));
+        found.extend(causes);
+    } else if !has_heartbeats {
+        lesser.retain(|own| !found.iter().any(|one| one.is_same_problem(own)));
+        found.extend(lesser);
+    }
+    let checks: Vec<Check> = found.iter().map(|one| one.check).collect();
+    found.retain(|one| !checks.iter().any(|cause| explains(*cause, one.check)));
+    found.sort_by_key(|one| one.check);
+    found
+}
+
+/// True if problems of the check `effect` are to be expected while there is one of `cause`.
+const fn explains(cause: Check, effect: Check) -> bool {
+    use Check::{Broker, Database, Health, Instance, Overdue, Propagation, Service, Waiting};
+    matches!(
+        (cause, effect),
+        (Waiting | Database | Broker, Service | Instance | Health | Propagation | Overdue)
+            | (Service, Propagation | Overdue)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Check::{Backup, Broker, Database, Health, Instance, Overdue, Propagation, Service, Waiting};
+    use super::*;
+
+    #[test]
+    fn cause_replaces_its_effects() {
+        for (stored, failing, expected) in [
+            (Some(vec![]), vec![], vec![]),
+            (Some(vec![Backup, Instance]), vec![], vec![Instance, Backup]),
+            (Some(vec![Service, Overdue, Backup]), vec!["broker", "central"], vec![Broker, Backup]),
+            (Some(vec![Database]), vec!["database"], vec![Database]),
+            (Some(vec![Service]), vec!["secrets"], vec![Waiting]),
+            // A clone of a running server has fresh heartbeats.
+            (Some(vec![]), vec![DEPLOYMENT], vec![Waiting]),
+            (Some(vec![Propagation, Service]), vec![], vec![Service]),
+            (Some(vec![]), vec!["coordinator"], vec![]),
+            (Some(vec![Service]), vec!["coordinator"], vec![Service, Health]),
+            (None, vec!["central"], vec![Health]),
+        ] {
+            let findings =
+                stored.as_ref().map(|all| all.iter().map(|check| Finding::new(*check, "", "")).collect());
+            let conditions: Vec<_> = failing.iter().map(|name| (name, String::new())).collect();
+            let found: Vec<_> = combine(findings, "a", &conditions).iter().map(|one| one.check).collect();
+            assert_eq!(found, expected, "{stored:?} {failing:?}");
+        }
+    }
+}

@@ -1,0 +1,169 @@
+//! The checks that can find a problem, with their names and levels. The manual's list of problems is made from this table.
+
+use serde::{Deserialize, Serialize};
+
+/// How grave a problem is. The value is the exit code of a Nagios plugin.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+pub(crate) enum Level {
+    Ok = 0,
+    Warning = 1,
+    Critical = 2,
+    Unknown = 3,
+}
+
+impl Level {
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Ok => "OK",
+            Self::Warning => "WARNING",
+            Self::Critical => "CRITICAL",
+            Self::Unknown => "UNKNOWN",
+        }
+    }
+}
+
+macro_rules! checks {
+    (watched { $($check:ident $name:literal $level:ident $when:literal;)* } others { $($other:ident $other_name:literal;)* }) => {
+        /// A kind of problem. It is sent and shown by its name, which never changes.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        #[serde(from = "String", into = "&str")]
+        pub(crate) enum Check {
+            $(#[doc = $when] $check,)*
+            $($other,)*
+        }
+
+        impl Check {
+            /// The checks that a running deployment makes by itself, each with when it finds a problem.
+            pub(crate) const WATCHED: &[(Self, &str)] = &[$((Self::$check, $when),)*];
+
+            pub(crate) const fn name(self) -> &'static str {
+                match self {
+                    $(Self::$check => $name,)*
+                    $(Self::$other => $other_name,)*
+                }
+            }
+
+            pub(crate) const fn level(self) -> Level {
+                match self {
+                    $(Self::$check => Level::$level,)*
+                    _ => Level::Warning,
+                }
+            }
+        }
+
+        /// The name of a check that only a later release has gives [`Check::Deployment`].
+        impl From<String> for Check {
+            fn from(name: String) -> Self {
+                match name.as_str() {
+                    $($name => Self::$check,)*
+                    $($other_name => Self::$other,)*
+                    _ => Self::Deployment,
+                }
+            }
+        }
+    };
+}
+
+checks! {
+    // In the order in which problems are listed. Nothing that a tenant can cause is critical.
+    watched {
+        Waiting "waiting" Critical
+            "The process refuses to serve, because its database is a copy or the wrong one, or its secrets key does not fit.";
+        Database "database" Critical "The database cannot be reached or written, or its disk is full.";
+        Broker "broker" Critical "RabbitMQ cannot be reached, refuses the login, or has a memory or disk alarm.";
+        Service "service" Critical "Ordain is not running, or a service other than the sink has no instance that is UP.";
+        NameServer "name server" Critical
+            "A name server has not answered, or has not served its zones, for a minute.";
+        TsigKey "TSIG key" Critical
+            "For a minute, the key that a name server's `tsigkey_id` names has been missing, or the server has rejected it.";
+        LostKeys "lost keys" Critical "A name server has DNSSEC keys that a restore has lost.";
+        Signatures "signatures" Critical
+            "DNSSEC signatures expire within five days or are dated in the future, or a name server's answers fail validation.";
+        Instance "instance" Warning
+            "A service has sent no heartbeat from one of several hosts for 30 seconds, or the last sink has stopped.";
+        Health "health" Warning "A condition of a process's `/healthcheck` has failed for 30 seconds.";
+        Coordinator "coordinator" Warning
+            "For a minute, a Raft member has not answered, has not been a voter or has had a disk error, or there has been \
+             no leader. Or the producers are not in one Raft cluster.";
+        Propagation "propagation" Warning
+            "For a minute, a name server has lacked a change, or a target has not accepted a command.";
+        NsNames "NS names" Warning
+            "A name server in the NS records has not joined the pool, or a zone gives it an address that the pool does not list.";
+        Disk "disk" Warning
+            "The disk of the SQLite database or of the coordinator has less than 10 % and less than 200 MiB free.";
+        Certificates "certificates" Warning "A certificate has expired or soon will, or its file cannot be used.";
+        Backup "backup" Warning "The last backup is older than `[backup] max_age`.";
+        Clock "clock" Warning "A host's clock differs by more than 10 seconds from that of the database's host.";
+        Policy "policy" Warning "The policy differs between processes.";
+        PoolFile "pool file" Warning
+            "A central's pool file is outdated, or has not been reloaded a minute after the pool has changed.";
+        Updates "updates" Warning "An mdns of an earlier release accepts dynamic updates despite maintenance mode or a rate limit.";
+        Overdue "overdue" Warning
+            "A change, the refresh of a secondary zone or the lookup of an ALIAS has waited five minutes for a worker.";
+        SecondaryZones "secondary zones" Warning
+            "A secondary zone has missed three refreshes, or its refreshes fail and a quarter of its expiry time has passed.";
+        Aliases "aliases" Warning "Three lookups of an ALIAS's target in a row have failed.";
+        Zones "zones" Warning "A zone is in ERROR, and no problem above is the cause.";
+    }
+    // Only `ordain doctor` and a starting process make these.
+    others {
+        Authentication "authentication";
+        ControlChannel "control channel";
+        Copy "copy";
+        DatabaseIdentity "database identity";
+        Deployment "deployment";
+        FailOver "fail-over";
+        Files "files";
+        Layout "layout";
+        Listeners "listeners";
+        Masters "masters";
+        Pools "pools";
+        Secrets "secrets";
+        SingleSignOn "single sign-on";
+        Standby "standby";
+        Transfers "transfers";
+        User "user";
+    }
+}
+
+impl Check {
+    /// True for the problems during which a process cannot make or answer other checks.
+    pub(crate) const fn stops_a_process(self) -> bool {
+        matches!(self, Self::Waiting | Self::Database | Self::Broker | Self::Service)
+    }
+}
+
+impl From<Check> for &str {
+    fn from(check: Check) -> Self {
+        check.name()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn gravest_checks_come_first() {
+        assert!(Check::WATCHED.is_sorted_by_key(|(check, _)| std::cmp::Reverse(check.level())));
+    }
+
+    #[test]
+    fn reference_lists_every_watched_check() {
+        const HEAD: &str = "| Problem | Level | When |\n|---|---|---|\n";
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/diagnostics.md");
+        let page = std::fs::read_to_string(path).unwrap();
+        let (before, rest) = page.split_once(HEAD).unwrap();
+        let (listed, after) = rest.split_once("\n\n").unwrap();
+        let row = |(check, when): &(Check, &str)| {
+            format!("| `{}` | {} | {when} |", check.name(), check.level().as_str())
+        };
+        let rows = Vec::from_iter(Check::WATCHED.iter().map(row)).join("\n");
+        if std::env::var_os("ORDAIN_BLESS").is_some() {
+            std::fs::write(path, format!("{before}{HEAD}{rows}\n\n{after}")).unwrap();
+        } else {
+            assert_eq!(listed, rows, "run this test with ORDAIN_BLESS=1");
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! The problems of a pool's name servers and targets.
+
+use super::alarm::Alarm;
+use super::check::Check;
+use super::finding::Finding;
+use crate::domain::pool::{Nameserver, Pool, ns_addresses};
+use crate::domain::time::Timestamp;
+use crate::domain::zone::problem::{Problem, Source};
+
+/// How a stored [`ProbeFailure`] says that it is about the key.
+const BAD_KEY: &str = "cannot be queried with its TSIG key";
+
+/// Why the probe of a name server has failed. It is sent and stored as one text, as in earlier releases.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ProbeFailure {
+    /// What is wrong, as a predicate.
+    pub(crate) summary: String,
+    pub(crate) error: Option<String>,
+}
+
+impl ProbeFailure {
+    pub(crate) fn bad_key(error: String) -> Self {
+        Self { summary: BAD_KEY.to_owned(), error: Some(error) }
+    }
+
+    pub(crate) fn check(&self) -> Check {
+        if self.summary == BAD_KEY { Check::TsigKey } else { Check::NameServer }
+    }
+
+    pub(crate) fn to_stored(&self) -> String {
+        format!("{}{}", self.summary, after_colon(self.error.as_deref()))
+    }
+
+    pub(crate) fn from_stored(text: &str) -> Self {
+        let (summary, error) = text.split_once(": ").map_or((text, None), |(start, end)| (start, Some(end)));
+        Self { summary: summary.to_owned(), error: error.map(str::to_owned) }
+    }
+}
+
+pub(crate) const KEY_FIX: &str = "give the server the name, algorithm and secret of the key that its `tsigkey_id` names \
+    (`GET /v2/tsigkeys`), or correct `tsigkey_id` in the pool file and reload";
+
+/// The problems that a name server or target has with any zone.
+#[derive(Debug)]
+pub(crate) struct Failing {
+    /// The oldest of them, with its zone.
+    pub(crate) problem: Problem,
+    pub(crate) zone: String,
+    pub(crate) since: Timestamp,
+    pub(crate) zones: u64,
+}
+
+/// What can keep a zone from a name server. Its targets come first, because their problem is the cause of the server's.
+pub(crate) fn sources(pool: &Pool, server: &Nameserver) -> impl Iterator<Item = Source> {
+    let targets = pool.targets.iter().filter(|target| target.notify_at() == server.at);
+    targets.map(|target| Source::Target(target.id)).chain([Source::Nameserver(server.id)])
+}
+
+/// Returns a pool's findings, and the sources whose problems with single zones they account for. `failing` must have
+/// only the problems that have lasted.
+pub(crate) fn findings<'a>(
+    pool: &Pool,
+    alarm_of: impl Fn(&Nameserver) -> Option<&'a Alarm>,
+    failing: &[Failing],
+) -> (Vec<Finding>, Vec<Source>) {
+    let (mut found, mut reported) = (Vec::new(), Vec::new());
+    let problem_of = |source| failing.iter().find(|one| one.problem.source == source);
+    for server in &pool.nameservers {
+        if let Some(alarm) = alarm_of(server) {
+            found.push(alarm_finding(pool, server, alarm));
+            reported.extend(sources(pool, server));
+        }
+    }
+    for target in &pool.targets {
+        let source = Source::Target(target.id);
+        if let Some(failing) = problem_of(source).filter(|_| !reported.contains(&source)) {
+            let place =
+                format!("the {} target {} of the pool {}", target.driver, target.notify_at(), pool.name);
+            let fix = "repair it, or correct its options in the pool file (`ordain doctor` tests them)";
+            found.push(propagation_finding(pool, place, failing, fix));
+            reported.push(source);
+        }
+    }
+    // A propagation that fails for another reason can end before the healthy servers have confirmed it.
+    if found.is_empty() {
+        for server in &pool.nameservers {
+            if let Some(failing) = problem_of(Source::Nameserver(server.id)) {
+                let fix = "make sure that it runs and can transfer zones (see its log, and `ordain doctor`)";
+                found.push(propagation_finding(pool, describe(pool, server), failing, fix));
+                reported.push(failing.problem.source);
+            }
+        }
+    }
+    (found, reported)
+}
+
+fn alarm_finding(pool: &Pool, server: &Nameserver, alarm: &Alarm) -> Finding {
+    let (place, failure) = (describe(pool, server), ProbeFailure::from_stored(&alarm.reason));
+    let error = after_colon(failure.error.as_deref());
+    let fix = match failure.check() {
+        Check::TsigKey => KEY_FIX,
+        _ => "start or repair it (`ordain doctor` tests it), or remove it from the pool file",
+    };
+    let problem = format!("{place} {}, since {}{error}", failure.summary, alarm.since.to_text());
+    Finding::new(failure.check(), problem, format!("{fix}; then run {}", recheck(pool))).about(place)
+}
+
+fn propagation_finding(pool: &Pool, place: String, failing: &Failing, fix: &str) -> Finding {
+    let Failing { problem: Problem { summary, detail, .. }, zone, since, zones } = failing;
+    let problem = format!(
+        "{place} has lacked changes since {} (zones: {zones}); for {zone} it {summary}{}",
+        since.to_text(),
+        after_colon(detail.as_deref())
+    );
+    Finding::new(Check::Propagation, problem, format!("{fix}; then run {}", recheck(pool))).about(place)
+}
+
+fn describe(pool: &Pool, server: &Nameserver) -> String {
+    let name = ns_addresses::name_of(pool, &server.at).map(|name| format!(" ({name})"));
+    format!("the name server {}{} of the pool {}", server.at, name.unwrap_or_default(), pool.name)
+}
+
+/// The command that retries a pool's zones without waiting for their backoff.
+fn recheck(pool: &Pool) -> String {
+    match pool.name.as_str() {
+        "default" => String::from("`ordain pool recheck`"),
+        _ => format!("`ordain pool recheck --pool-id {}`", pool.id),
+    }
+}
+
+fn after_colon(text: Option<&str>) -> String {
+    text.map(|text| format!(": {text}")).unwrap_or_default()
+}
