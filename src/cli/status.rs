@@ -7,6 +7,7 @@ use ordain::config::designate::Needs;
 use ordain::deployment::status::{self, Status};
 
 use super::Configured;
+use super::client::status::OverApi;
 
 #[derive(Debug, Args)]
 pub(super) struct StatusCommand {
@@ -15,24 +16,30 @@ pub(super) struct StatusCommand {
     /// Print the result as JSON.
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    api: OverApi,
 }
 
 impl StatusCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        let is_json = self.json;
         // A failure becomes the status unknown. The usual exit codes of a failed command, 1 and 2, would mean warning
         // and critical to Nagios.
         let found = self.read().unwrap_or_else(|error| Status::unknown(super::format_error_chain(&error)));
-        match self.json {
+        match is_json {
             true => super::print_stdout(format_args!("{}\n", serde_json::to_string_pretty(&found)?))?,
             false => super::print_stdout(&found)?,
         }
         Ok(ExitCode::from(found.exit_code()))
     }
 
-    fn read(&self) -> anyhow::Result<Status> {
-        let (settings, mut found) = (self.from.settings(Needs::DATABASE)?, None);
+    fn read(self) -> anyhow::Result<Status> {
+        let mut found = None;
         super::run_in_system(async {
-            found = Some(status::read(&settings).await);
+            found = Some(match self.api.url.clone() {
+                Some(url) => self.api.read(url).await?,
+                None => status::read(&self.from.settings(Needs::DATABASE)?).await,
+            });
             Ok(())
         })?;
         found.ok_or_else(|| anyhow::anyhow!("the status was not read"))

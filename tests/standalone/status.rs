@@ -58,6 +58,32 @@ fn crashed_server_is_critical_immediately() {
 }
 
 #[test]
+fn another_machine_gets_the_same_verdict() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut server = Server::serve_natively(folder.path(), &format!("{FAST}backup.max_age = \"1s\"\n"));
+    let url = format!("http://{}", server.api());
+    let here = until_status(folder.path(), 1, "no backup has been made");
+    let (code, there) = status(folder.path(), &["--url", &url]);
+    assert_eq!((code, there.lines().next()), (1, here.lines().next()));
+    assert_eq!(status(folder.path(), &["--url", &format!("{url}/elsewhere")]).0, 3);
+    server.kill();
+    let (code, text) = status(folder.path(), &["--url", &url]);
+    assert!(code == 2 && text.contains(&format!("no answer from {url}")), "{code} {text}");
+}
+
+#[test]
+fn new_host_name_after_a_crash_is_no_problem() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut server = Server::serve_natively(folder.path(), "node.host = \"old\"\n");
+    until_status(folder.path(), 0, "old: api UP");
+    server.kill();
+    let text = std::fs::read_to_string(config(folder.path())).unwrap();
+    std::fs::write(config(folder.path()), text.replace("\"old\"", "\"new\"")).unwrap();
+    server.start_again();
+    assert!(!until_status(folder.path(), 0, "new: api UP").contains("old: api UP"));
+}
+
+#[test]
 fn bad_configuration_or_missing_database_is_unknown() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");

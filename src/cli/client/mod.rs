@@ -23,6 +23,7 @@ pub(super) mod record;
 mod refusal;
 mod reply;
 mod resources;
+pub(super) mod status;
 pub(super) mod token;
 mod transfer_key;
 mod update_key;

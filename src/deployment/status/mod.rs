@@ -5,6 +5,7 @@
 //! - It needs neither a token nor a running service, and ends within a time limit.
 
 mod health_port;
+mod over_api;
 mod report;
 
 use std::time::Duration;
