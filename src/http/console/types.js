@@ -114,13 +114,13 @@
 
 /**
  * @typedef {{id: string, hostname: string, service_name: string, status: string, heartbeated_at: string}} Service
- * @typedef {{host: string, port: number, zones_behind: number, lag_seconds: number, error: string | null}} ServerLag
+ * @typedef {{name: string | null, host: string, port: number, zones_behind: number, lag_seconds: number, error: string | null}} ServerLag
  * @typedef {{pools: {name: string, nameservers: ServerLag[]}[], error_count: number,
  *   error_zones: {id: string, name: string, project_id: string | null, reason: string}[]}} Overview
  * @typedef {{coordinator: string, term: number | null, error: string | null, shard_count: number,
  *   members: {name: string, address: string, role: string, reachable: boolean, entries_behind: number | null}[],
  *   producers: {id: string, hostname: string, shards: {first: number, last: number}[]}[]}} Cluster
- * @typedef {{check: string, problem: string, fix: string}} SetupFinding
+ * @typedef {{check: string, level: string, problem: string, fix: string}} SetupFinding
  * @typedef {{findings: SetupFinding[], last_backup?: {at: string, place: string} | null}} SetupReport
  * @typedef {{step_seconds: number, instances: number, missing: string[],
  *   steps: {instances: number, responses: Record<string, number>}[]}} QueryCounts

@@ -29,7 +29,8 @@ export function operatorTests() {
       await shows(page.locator('.servers tr', { hasText: `:${server.dnsPort}` }), 'Current');
       await shows(page.getByRole('figure', { name: 'Changes' }), /[1-9] recordsets? changed/);
       relay.silent = false;
-      await shows(page, 'No name server lags');
+      await shows(page.locator('.servers tr', { hasText: `:${relay.port}` }), 'Current');
+      await shows(page, 'No problems.');
       await shows(page.getByRole('figure', { name: 'Propagation latency' }), /Latest median [\d.]+ s/);
       await page.goBack();
       await shows(chip(relay.port), 'up to date');
@@ -37,7 +38,7 @@ export function operatorTests() {
   });
 
   test('the status page follows the Raft members and the shards when a node dies', async (t) => {
-    const nodes = await startCluster('');
+    const nodes = await startCluster('heartbeat.interval = "1s"');
     t.after(() => Promise.all(nodes.map((node) => node.stop())));
     await open(nodes[0], '/status', async (page) => {
       const owners = (count) => eventually(async () => {
@@ -47,7 +48,7 @@ export function operatorTests() {
       await shows(page.locator('.services tr', { hasText: 'central' }), 'Up');
       await owners(3);
       await shows(page.locator('.members'), 'leader');
-      await shows(page.locator('.notice.good'), 'the processes agree');
+      await shows(page.locator('.notice.good'), 'No problems.');
       await nodes[2].stop();
       await shows(page.locator('.findings'), 'the Raft member node3 does not answer');
       assert.equal(await page.locator('.notice.good').count(), 0);
@@ -66,7 +67,9 @@ export function operatorTests() {
     await open(server, '/status', async (page) => {
       const plot = page.getByRole('figure', { name: 'Queries' });
       await shows(plot, /^NXDOMAIN 3$/);
-      await shows(plot, 'an mdns had not started yet');
+      await shows(plot, 'from before a restart are not counted');
+      await shows(page.locator('.servers'), /ns1?\./);
+      assert.equal(await page.locator('.services, .owners').count(), 0);
       assert.ok(await plot.locator('rect.series').count() > 0);
     });
   });
@@ -82,10 +85,15 @@ export function operatorTests() {
         return route.fulfill({ json });
       });
       await amend('propagation', (json) => (json.pools[0].nameservers[0].error = 'fails its audits'));
-      await amend('findings', (json) => (json.last_backup = { at: new Date().toISOString(), place: '/var/backups/ordain' }));
+      await amend('findings', (json) => {
+        json.last_backup = { at: new Date().toISOString(), place: '/var/backups/ordain' };
+        json.findings = [{ check: 'name server', level: 'CRITICAL', problem: 'ns2 is <b>down</b>', fix: 'run `ordain doctor`' }];
+      });
       await amend('queries', (json) => (json.missing = ['old-host']));
       await click(page, 'Status', 'link');
-      await shows(page.locator('.notice.bad'), '1 name server failing');
+      await shows(page.locator('.notice.bad'), '1 critical problem.');
+      await shows(page.locator('.findings'), 'ns2 is <b>down</b>');
+      await shows(page.locator('.findings code'), 'ordain doctor');
       await shows(page.locator('.servers .badge.bad'), 'Failing');
       await shows(page, /Last backup: .*\/var\/backups\/ordain/);
       await shows(page, 'Not counted: mdns on old-host');

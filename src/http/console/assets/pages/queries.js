@@ -35,7 +35,7 @@ function view({ step_seconds: seconds, instances, missing, steps }) {
     let y = HEIGHT;
     return svg('g', {},
       svg('title', {}, `${count(steps.length - at, 'minute')} ago: ${text}`),
-      svg('rect', { class: step.instances < Math.max(instances, 1) ? 'slot partial' : 'slot', ...place, y: 0, height: HEIGHT }),
+      svg('rect', { class: 'slot', ...place, y: 0, height: HEIGHT }),
       present.map(({ colour, value }) => {
         const height = (value / top) * HEIGHT;
         y -= height;
@@ -44,7 +44,7 @@ function view({ step_seconds: seconds, instances, missing, steps }) {
   });
   const summary = instances === 0 ? 'Not counted' : `${rate(amount(steps.at(-1)?.responses ?? {}) / seconds)} a second in the last minute`;
   const remarks = [
-    instances > 0 && steps.some((step) => step.instances < instances) && 'In the shaded minutes, an mdns had not started yet.',
+    instances > 0 && steps.some((step) => step.instances < instances) && 'Queries from before a restart are not counted.',
     missing.length > 0 && `Not counted: mdns on ${missing.join(', ')}, which does not answer or is of an earlier release.`,
     instances === 0 && missing.length === 0 && 'No mdns is listed as running.',
   ].filter(Boolean);

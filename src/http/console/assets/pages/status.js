@@ -30,8 +30,12 @@ function serverState(server) {
  * @param {AbortSignal} signal
  * @returns {Promise<SetupReport>}
  */
-const loadFindings = (signal) => request('GET', 'v2/status/findings', { signal }).catch(
-  (error) => ({ findings: [{ check: 'health', problem: `The findings cannot be loaded: ${error.message}`, fix: 'run `ordain doctor`' }] }));
+const loadFindings = (signal) => request('GET', 'v2/status/findings', { signal }).catch((error) => ({
+  findings: [{ check: 'status', level: 'CRITICAL', problem: `The status cannot be read: ${error.message}`, fix: 'run `ordain status` on the server' }],
+}));
+
+/** @param {string} text A sentence with commands in backticks. */
+const withCommands = (text) => text.split('`').map((part, at) => (at % 2 === 1 ? h('code', {}, part) : part));
 
 /** @param {SetupReport['last_backup']} backup Undefined if the API has not said. */
 const backupView = (backup) => backup !== undefined && h('p', { class: 'hint backup' },
@@ -51,25 +55,34 @@ function errorTable(zones) {
   }));
 }
 
-/** @param {[Overview, SetupReport]} status */
-function overview([{ pools, error_count: errorCount, error_zones: errorZones }, { findings, last_backup: backup }]) {
-  const troubled = pools.flatMap((pool) => pool.nameservers).filter(hasTrouble).length;
-  const problems = [findings.length > 0 && count(findings.length, 'finding'),
-    troubled > 0 && `${count(troubled, 'name server')} failing or lagging`, errorCount > 0 && `${count(errorCount, 'zone')} in ERROR`];
+/** @param {SetupReport} report */
+function problems({ findings, last_backup: backup }) {
+  if (findings.length === 0) return [notice('good', 'No problems.'), backupView(backup)];
+  const critical = findings.filter(({ level }) => level === 'CRITICAL').length;
+  const counts = [critical > 0 && count(critical, 'critical problem'), findings.length > critical && count(findings.length - critical, 'warning')];
+  return [
+    notice(critical > 0 ? 'bad' : 'warn', `${counts.filter(Boolean).join(' and ')}.`),
+    backupView(backup),
+    section('Problems', table('findings', ['Check', 'Problem', 'Fix'], findings.map(({ check, level, problem, fix }) => ({
+      cells: [[level === 'CRITICAL' ? badge('Critical', 'bad') : badge('Warning', 'warn'), h('small', {}, check)],
+        h('span', {}, withCommands(problem)), h('span', {}, withCommands(fix))],
+    })))),
+  ];
+}
+
+/** @param {ServerLag} server */
+const serverName = (server) => (server.name ? [readable(server.name), h('small', {}, address(server))] : h('code', {}, address(server)));
+
+/** @param {Overview} overview */
+function nameServers({ pools, error_count: errorCount, error_zones: errorZones }) {
   const servers = pools.flatMap(({ name, nameservers }) => {
     if (nameservers.length === 0) return [{ cells: ['None', name, badge('No name servers', 'warn'), '–', '–'] }];
     return nameservers.map((server) => /** @type {{cells: Child[]}} */ ({
-      cells: [h('code', {}, address(server)), name, serverState(server), number(server.zones_behind),
+      cells: [serverName(server), name, serverState(server), number(server.zones_behind),
         server.zones_behind > 0 ? duration(server.lag_seconds) : '–'],
     }));
   });
   return [
-    problems.some(Boolean)
-      ? notice(troubled + errorCount > 0 ? 'bad' : 'warn', `${problems.filter(Boolean).join(', ')}.`)
-      : notice('good', 'No name server lags, no zone is in ERROR, and the processes agree.'),
-    backupView(backup),
-    findings.length > 0 && section('Findings', table('findings', ['Check', 'Problem', 'Fix'],
-      findings.map(({ check, problem, fix }) => ({ cells: [check, problem, fix] })))),
     section('Name servers', table('servers', ['Name server', 'Pool', 'State', 'Zones behind', 'Lag'], servers)),
     errorCount > 0 && section('Zones in ERROR',
       errorTable(errorZones),
@@ -117,9 +130,19 @@ function coordinator(cluster) {
     cluster.error && notice('bad', `Raft: ${cluster.error}`),
     members.length > 0 && table('members', ['Raft member', 'Role', 'State', 'Behind'], members),
     shards({ ...cluster, producers: cluster.producers.toSorted((a, b) => a.id.localeCompare(b.id)) }),
-    h('p', { class: 'hint' }, cluster.coordinator === 'solo'
-      ? 'This producer coordinates itself; there is no Raft cluster.'
-      : `Raft term ${cluster.term ?? 'unknown'}. “Behind” counts log entries.`));
+    cluster.coordinator === 'raft' && h('p', { class: 'hint' }, `Raft term ${cluster.term ?? 'unknown'}. “Behind” counts log entries.`));
+}
+
+/**
+ * The services and the coordinator. A single process has neither to show.
+ * @param {[{service_statuses: Service[]}, Cluster | null]} state The cluster is null if no producer answers.
+ */
+function processes([list, cluster]) {
+  const hosts = new Set(list.service_statuses.filter(({ status }) => status !== 'STOPPED').map(({ hostname }) => hostname));
+  if (hosts.size <= 1 && cluster?.coordinator === 'solo') return null;
+  return h('div', { class: 'pair' },
+    section('Services', services(list)),
+    section('Coordinator', cluster ? coordinator(cluster) : notice('bad', 'No producer answers.')));
 }
 
 /** @param {Page} page */
@@ -127,19 +150,17 @@ export function statusPage({ session, signal }) {
   const heading = h('div', { class: 'heading' }, h('h1', {}, 'Status'));
   if (!session.is_admin) return [heading, empty('For admins only', 'Your roles do not allow this page.')];
   /**
-   * @param {string} path
+   * @param {(own: AbortSignal) => Promise<any>} load
    * @param {(data: any) => Child} view
    */
-  const polled = (path, view) =>
-    live(signal, (own) => request('GET', path, { signal: own }), view, () => POLL_MILLISECONDS).element;
+  const polled = (load, view) => live(signal, load, view, () => POLL_MILLISECONDS).element;
+  const get = (/** @type {string} */ path, /** @type {AbortSignal} */ own) => request('GET', path, { signal: own });
   return [
     heading,
-    live(signal, (own) => Promise.all([request('GET', 'v2/status/propagation', { signal: own }), loadFindings(own)]),
-      overview, () => POLL_MILLISECONDS).element,
+    polled(loadFindings, problems),
+    polled((own) => get('v2/status/propagation', own), nameServers),
     h('div', { class: 'block' }, queriesChart(signal)),
     h('div', { class: 'block' }, charts(signal)),
-    h('div', { class: 'pair' },
-      section('Services', polled('v2/service_statuses?limit=max', services)),
-      section('Coordinator', polled('v2/status/cluster', coordinator))),
+    polled((own) => Promise.all([get('v2/service_statuses?limit=max', own), get('v2/status/cluster', own).catch(() => null)]), processes),
   ];
 }

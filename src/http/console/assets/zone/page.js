@@ -59,13 +59,28 @@ function serverChip(server, all, status) {
     h('code', {}, !name ? address(server) : isAmbiguous ? `${name} ${address(server)}` : name), text);
 }
 
+/**
+ * Says first which servers fail and which have the change, if there are both. The reason has the details.
+ * @param {string} reason
+ * @param {ServerState[]} servers
+ */
+function explanation(reason, servers) {
+  const details = reason.charAt(0).toUpperCase() + reason.slice(1);
+  const names = (/** @type {ServerState[]} */ some) =>
+    [...new Set(some.map((one) => (one.name ? readable(one.name).slice(0, -1) : address(one))))].join(', ');
+  const failing = names(servers.filter(({ error }) => error));
+  const current = names(servers.filter(({ state, error }) => state === 'CURRENT' && !error));
+  if (!failing || !current || failing === current) return details;
+  return h('span', {}, `Your change has not reached ${failing}. It is served by ${current}.`, h('br', {}), h('small', {}, details));
+}
+
 /** @param {Propagation} propagation */
 function propagationView({ status, serial, reason, nameservers }) {
   return [
     h('div', { class: 'propagation', role: 'status', 'aria-label': 'Propagation' },
       h('span', { class: 'desktop' }, 'Serial ', h('code', {}, serial)),
       h('ul', {}, nameservers.map((server) => serverChip(server, nameservers, status)))),
-    reason && notice(status === 'ERROR' ? 'bad' : 'warn', reason.charAt(0).toUpperCase() + reason.slice(1)),
+    reason && notice(status === 'ERROR' ? 'bad' : 'warn', explanation(reason, nameservers)),
   ];
 }
 
