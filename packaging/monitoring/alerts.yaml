@@ -18,8 +18,8 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "No {{ $labels.service }} is UP. See `ordain service list`."}
       - alert: OrdainMisconfigured
-        expr: max by (job, check) (ordain_findings{check!="health"}) > 0
-        for: 10m
+        expr: max by (job, check) (ordain_findings) > 0
+        for: 2m
         labels: {severity: warning}
         annotations: {summary: "There is a finding: {{ $labels.check }}. `ordain status` shows it."}
       - alert: OrdainApiErrors
