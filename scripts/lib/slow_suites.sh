@@ -4,7 +4,7 @@
 : "${work:?source scripts/lib/private.sh first}" "${slow_tests:?only scripts/test sources this}"
 # In the order in which they run.
 # shellcheck disable=SC2034 # scripts/test reads it.
-all_suites=(rust rabbitmq4 console api build package start-pages openstack tempest faults patroni)
+all_suites=(rust rabbitmq4 console api build package start-pages status openstack tempest faults patroni)
 ordain=$(realpath -m "${CARGO_TARGET_DIR:-target}")/debug/ordain
 
 # Like step_with, but also skipped if RabbitMQ 4 cannot be installed.
@@ -70,6 +70,10 @@ suite_package() {
 suite_start_pages() {
     step_with NETNS "start pages" tests/start_pages/main.py "$ordain"
     step_with "NETNS RABBITMQ POSTGRES BIND HAPROXY" "start pages: the cluster" tests/start_pages/main.py "$ordain" cluster
+}
+
+suite_status() {
+    step_with "NETNS RABBITMQ POSTGRES BIND HAPROXY" "every reader names each failure" tests/status/main.py "$ordain"
 }
 
 suite_openstack() {

@@ -1,0 +1,360 @@
+"""The two deployments that the rows break. Each needs private network, mount and PID namespaces."""
+
+import json
+import os
+import re
+import shlex
+import shutil
+import signal
+import ssl
+import subprocess
+import sys
+import threading
+import time
+import tomllib
+import urllib.error
+import urllib.request
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "start_pages"))
+from host import isolate
+
+ROOT = Path(__file__).resolve().parents[2]
+DEFAULT_HEARTBEAT = 10.0
+TIMEOUT = 240
+ZONE = "example.org"
+ENDED = "the process has ended"
+# Configuration keys with their sections, such as `node.host`. None removes a key.
+Settings = dict[str, Any]
+
+
+class Failure(Exception):
+    pass
+
+
+def attempt(command: str, env: dict[str, str] | None = None, stdin: str = "") -> subprocess.CompletedProcess[str]:
+    words, variables = shlex.split(command), os.environ | (env or {})
+    return subprocess.run(words, env=variables, input=stdin, capture_output=True, text=True, timeout=300, check=False)
+
+
+def run(command: str, env: dict[str, str] | None = None, stdin: str = "") -> str:
+    done = attempt(command, env, stdin)
+    if done.returncode:
+        raise Failure(f"`{command}` gave {done.returncode}: {done.stdout}{done.stderr}")
+    return done.stdout
+
+
+def wait_until(what: str, holds: Callable[[], object]) -> None:
+    deadline = time.monotonic() + TIMEOUT
+    while not holds():
+        if time.monotonic() > deadline:
+            raise Failure(f"waited {TIMEOUT} s until {what}")
+        time.sleep(0.2)
+
+
+def fetch(request: urllib.request.Request | str, context: ssl.SSLContext | None = None) -> tuple[int, str]:
+    """Returns the status and the body. The status is 0 if there is no response."""
+    try:
+        with urllib.request.urlopen(request, timeout=45, context=context) as response:
+            return response.status, response.read().decode()
+    except urllib.error.HTTPError as error:
+        return error.code, error.read().decode()
+    except OSError as error:
+        return 0, str(error)
+
+
+def edit(file: Path, old: str, new: str) -> None:
+    text = file.read_text()
+    if old not in text:
+        raise Failure(f"{file} lacks {old!r}")
+    file.write_text(text.replace(old, new))
+
+
+@dataclass
+class Process:
+    """One `ordain serve`."""
+
+    config: Path
+    log: Path
+    health: str
+    api: str
+    # Empty for all services.
+    service: str = ""
+    env: dict[str, str] = field(default_factory=dict)
+
+    def mark_end(self) -> None:
+        """Notes in the log that the process has ended, as systemd does in the journal."""
+        with self.log.open("a") as log:
+            print(json.dumps({"message": ENDED}), file=log)
+
+
+class Site(ABC):
+    # The process whose configuration, metric and log the readers use, unless a row names another.
+    MAIN: str
+
+    def __init__(self, binary: Path, work: Path, heartbeat: float) -> None:
+        isolate()
+        os.environ.clear()
+        os.environ.update(PATH="/usr/local/sbin:/usr/sbin:/usr/bin", LANG="C.UTF-8", HOME=str(work))
+        Path("/usr/bin/ordain").touch()
+        run(f"mount --bind {binary} /usr/bin/ordain")
+        (work / "resolv.conf").write_text("nameserver 127.0.0.1\n")
+        run(f"mount --bind {work}/resolv.conf /etc/resolv.conf")
+        self.work, self.heartbeat, self.watched = work, heartbeat, self.MAIN
+        self.processes: dict[str, Process] = {}
+        self.token, self.changes = "", 0
+        # The readers are not asked while a row holds this. The log still shows what was raised meanwhile.
+        self.unwatched = threading.Lock()
+        self.ca = work / "ca.pem"
+        self.certificate(self.ca, work / "ca.key", is_authority=True)
+        self.tls = ssl.create_default_context(cafile=self.ca)
+        self.set_up()
+
+    @abstractmethod
+    def set_up(self) -> None: ...
+
+    def common_settings(self) -> Settings:
+        """Shortens the timers that the thresholds must outlast, in proportion to the heartbeat interval."""
+        defaults = {
+            "heartbeat.interval": DEFAULT_HEARTBEAT,
+            "worker.poll_backoff_max": 5,
+            "worker.target_retry_max": 15,
+            "worker.xfr.min_interval": 5,
+        }
+        scale = self.heartbeat / DEFAULT_HEARTBEAT
+        timers = {key: seconds * scale for key, seconds in defaults.items()}
+        # A worker first reports a server's problem after 5 s, whatever the settings.
+        timers["worker.propagation_timeout"] = 5 + 55 * scale
+        return {key: f"{seconds * 1000:.0f}ms" for key, seconds in timers.items()} | {"log.format": "json"}
+
+    def certificate(self, cert: Path, key: Path, days_left: int = 200, *, is_authority: bool = False) -> None:
+        """Writes a certificate with a life of 300 days, and its key."""
+        names = "DNS:localhost,IP:127.0.0.1,IP:198.51.100.53"
+        leaf = f"-CA {self.ca} -CAkey {self.work}/ca.key -addext basicConstraints=CA:FALSE -addext subjectAltName={names}"
+        run(
+            f"faketime -f -{300 - days_left}d openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+            f" -days 300 -subj /CN={cert.stem} -out {cert} -keyout {key} {'' if is_authority else leaf}"
+        )
+        shutil.chown(key, group=key.parent.group())
+        key.chmod(0o640)
+
+    def env(self, name: str = "") -> dict[str, str]:
+        """The variables of a shell on the host of this process."""
+        process = self.processes[name or self.watched]
+        return process.env | {"ORDAIN_CONFIG": str(process.config)}
+
+    def client_env(self, token: str = "") -> dict[str, str]:
+        api = self.processes[self.watched].api
+        return {"ORDAIN_URL": api, "ORDAIN_TOKEN": token or self.token, "ORDAIN_CA_FILE": str(self.ca)}
+
+    def admin(self, command: str, on: str = "", stdin: str = "") -> str:
+        return run(command, self.env(on), stdin)
+
+    def client(self, command: str, token: str = "") -> str:
+        return run(command, self.client_env(token))
+
+    def request(self, method: str, path: str, body: object = None) -> tuple[int, str]:
+        headers = {"X-Auth-Token": self.token, "Content-Type": "application/json"}
+        url, data = self.processes[self.watched].api + path, None if body is None else json.dumps(body).encode()
+        return fetch(urllib.request.Request(url, data, headers, method=method), self.tls)
+
+    def call(self, method: str, path: str, body: object = None) -> Any:
+        status, text = self.request(method, path, body)
+        if not 200 <= status < 300:
+            raise Failure(f"{method} {path} gave {status}: {text}")
+        return json.loads(text or "null")
+
+    def change(self, options: str = "") -> None:
+        self.changes += 1
+        self.client(f"ordain record set {ZONE} www A 203.0.113.{self.changes} {options}")
+
+    def await_health(self, name: str, status: int = 200) -> None:
+        url = f"http://{self.processes[name].health}/healthcheck"
+        wait_until(f"the health check of {name} gives {status}", lambda: fetch(url)[0] == status)
+
+    def spawn(self, command: str, log: Path, env: dict[str, str] | None = None) -> subprocess.Popen[bytes]:
+        with log.open("ab") as file:
+            variables = os.environ | (env or {})
+            return subprocess.Popen(shlex.split(command), env=variables, stdin=subprocess.DEVNULL, stdout=file, stderr=file)
+
+
+class Pair(Site):
+    """The two servers of `ordain init`. The first has the package's layout, and a small disk of its own."""
+
+    MAIN = "ns1"
+    FIRST, SECOND, THIRD = "192.0.2.53", "198.51.100.53", "203.0.113.53"
+    ETC, DATA = Path("/etc/ordain"), Path("/var/lib/ordain")
+
+    def set_up(self) -> None:
+        self.children: dict[str, subprocess.Popen[bytes]] = {}
+        for address in (self.FIRST, self.SECOND, self.THIRD):
+            run(f"ip address add {address} dev lo")
+            # A further server accepts a NOTIFY only from the first one's address.
+            run(f"ip route replace local {address} dev lo src {self.FIRST} table local")
+        os.environ["UNIT_STATE"] = str(self.work)
+        shutil.copy(ROOT / "tests/support/programs/systemctl.py", "/usr/local/sbin/systemctl")
+        shutil.copy(ROOT / "packaging/systemd/ordain.service", "/lib/systemd/system")
+        if attempt("id ordain").returncode:
+            run("useradd --system --user-group ordain")
+        for folder, owner in ((self.ETC, "root"), (self.DATA, "ordain")):
+            run(f"mount --mkdir -t tmpfs -o size=200m,mode=750,uid={owner},gid=ordain none {folder}")
+        self.certificate(self.ETC / "api.pem", self.ETC / "api.key")
+        run(f"ordain init --ns ns1.{ZONE}={self.FIRST} --tls-cert {self.ETC}/api.pem --tls-key {self.ETC}/api.key")
+        self.token = (self.ETC / "admin.token").read_text().strip()
+        self.add("ns1", Process(self.ETC / "ordain.toml", self.work / "log", "127.0.0.1:9002", "https://127.0.0.1:9001"))
+        self.start("ns1")
+        self.client(f"ordain zone create {ZONE} --wait")
+        self.admin("ordain pool add-server", stdin=self.new_server("ns2", self.SECOND))
+
+    def add(self, name: str, process: Process) -> None:
+        self.processes[name] = process
+        self.configure(name, self.common_settings() | {"node.host": name})
+
+    def new_server(self, name: str, address: str) -> str:
+        """Sets up and starts a further server without any data. Returns its join code."""
+        folder = self.work / name
+        shutil.rmtree(folder, ignore_errors=True)
+        folder.mkdir()
+        process = Process(folder / "ordain.toml", self.work / f"{name}.log", f"{address}:9002", f"https://{address}:9001")
+        run(
+            f"ordain init --secondary-of {self.FIRST} --ns {name}.{ZONE}={address} --config {process.config}"
+            f" --data-dir {folder} --health {process.health}"
+        )
+        self.add(name, process)
+        self.start(name)
+        return (folder / "join-code").read_text()
+
+    def configure(self, name: str, settings: Settings) -> None:
+        """Uses variables, so that the file stays as `ordain init` wrote it."""
+        env = self.processes[name].env
+        for key, value in settings.items():
+            variable = "ORDAIN__" + key.upper().replace(".", "__")
+            if value is None:
+                del env[variable]
+            else:
+                env[variable] = str(value)
+        if name == self.MAIN:
+            (self.ETC / "environment").write_text("".join(f"{key}={value}\n" for key, value in env.items()))
+
+    def start(self, name: str, health: int = 200) -> None:
+        if name != self.MAIN:
+            self.children[name] = self.spawn("ordain serve", self.processes[name].log, self.env(name))
+        elif health == 200:
+            run("systemctl start ordain")
+        else:
+            # The command does not return for a process that refuses to serve.
+            self.spawn("systemctl start ordain", self.work / "systemctl.log")
+        self.await_health(name, health)
+        if health != 200:
+            wait_until("the API listens", lambda: fetch(self.processes[name].api, self.tls)[0])
+
+    def send(self, name: str, number: signal.Signals) -> int:
+        pid = int((self.work / "pid").read_text()) if name == self.MAIN else self.children[name].pid
+        os.kill(pid, number)
+        return pid
+
+    def stop(self, name: str, number: signal.Signals = signal.SIGTERM) -> None:
+        threads = Path(f"/proc/{self.send(name, number)}/task")
+        # Nothing has collected its exit code yet, so the main thread stays as a zombie.
+        wait_until(f"{name} has ended", lambda: len(list(threads.iterdir())) == 1)
+        self.processes[name].mark_end()
+
+    def restart(self, name: str, settings: Settings | None = None, health: int = 200) -> None:
+        self.stop(name)
+        self.configure(name, settings or {})
+        self.start(name, health)
+
+
+def flatten(table: Settings, prefix: str = "") -> Iterator[tuple[str, Any]]:
+    for key, value in table.items():
+        if isinstance(value, dict):
+            yield from flatten(value, f"{prefix}{key}.")
+        else:
+            yield prefix + key, value
+
+
+class Cluster(Site):
+    """The cluster of scripts/cluster, with Ordain's own tokens and a pool file on each central, as in examples/split."""
+
+    MAIN = "central1"
+    CENTRALS, PRODUCERS = ("central1", "central2"), ("producer1", "producer2", "producer3")
+    # The namespace is private, so the table can name fixed ports.
+    FIRST_PORT, BROKER_TLS_PORT = 20000, 20100
+
+    def set_up(self) -> None:
+        work = self.work
+        os.environ.update(
+            ORDAIN_BIN="/usr/bin/ordain", ORDAIN_CLUSTER_DIR=str(work), ORDAIN_CLUSTER_PORT=str(self.FIRST_PORT)
+        )
+        tls = work / "rabbitmq/tls"
+        tls.mkdir(parents=True)
+        shutil.copy(self.ca, tls)
+        self.certificate(tls / "cert.pem", tls / "key.pem")
+        (tls / "port").write_text(str(self.BROKER_TLS_PORT))
+        self.script("up")
+        self.ports = dict(line.split("=") for line in (work / "ports").read_text().split())
+        api = f"http://127.0.0.1:{self.ports['haproxy']}"
+        for config in sorted(work.glob("*.toml")):
+            name = config.stem
+            health = self.ports.get(f"{name}_health") or self.ports[name]
+            self.processes[name] = Process(config, work / f"{name}.log", f"127.0.0.1:{health}", api, name[:-1])
+            self.configure(name, self.common_settings() | {"auth.strategy": "token"})
+        # The workers get copies of the rndc keys, so that a row can change one side.
+        for bind in ("bind1", "bind2"):
+            shutil.copy(work / bind / "rndc.key", work / f"{bind}.key")
+        pools = re.sub(r"(bind\d)/rndc\.key", r"\1.key", (work / "pools.yaml").read_text())
+        for name in self.CENTRALS:
+            (work / f"{name}.yaml").write_text(pools)
+            self.configure(name, {"pools.file": str(work / f"{name}.yaml")})
+        self.token = self.admin("ordain token create admin --project admin --roles admin").strip()
+        self.stop(*(name for name in self.processes if name not in self.CENTRALS))
+        self.stop(*self.CENTRALS)
+        self.start(*self.processes)
+        wait_until("HAProxy finds an api", lambda: self.request("GET", "/v2/zones")[0] == 200)
+        self.client(f"ordain zone create {ZONE} --wait")
+        for name in ("ns1", "ns2"):
+            self.client(f"ordain record set {ZONE} {name} A 127.0.0.1 --wait")
+
+    def script(self, *words: str) -> str:
+        return run(shlex.join([str(ROOT / "scripts/cluster"), *words]))
+
+    def stop(self, *names: str, how: str = "stop") -> None:
+        self.script(how, *names)
+        for name in self.processes.keys() & names:
+            self.processes[name].mark_end()
+
+    def kill(self, *names: str) -> None:
+        self.stop(*names, how="kill")
+
+    def configure(self, name: str, settings: Settings) -> Settings:
+        """Returns the settings that undo the change."""
+        config = self.processes[name].config
+        before = dict(flatten(tomllib.loads(config.read_text())))
+        kept = {key: value for key, value in (before | settings).items() if value is not None}
+        config.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in kept.items()))
+        return {key: before.get(key) for key in settings}
+
+    def start(self, *names: str) -> None:
+        self.script("start", *names)
+        for name in names:
+            if name in self.processes:
+                self.await_health(name)
+
+    def restart(self, *names: str) -> None:
+        self.stop(*names)
+        self.start(*names)
+
+    def send(self, name: str, number: signal.Signals) -> None:
+        os.kill(int((self.work / f"{name}.pid").read_text()), number)
+
+    def edit_pool(self, old: str, new: str, centrals: tuple[str, ...] = CENTRALS) -> None:
+        """Changes the pool file and reloads it, on one central after the other."""
+        before = self.admin("ordain pool generate")
+        for name in centrals:
+            edit(self.work / f"{name}.yaml", old, new)
+            self.send(name, signal.SIGHUP)
+        wait_until("the pool has changed", lambda: self.admin("ordain pool generate") != before)
