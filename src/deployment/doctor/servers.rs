@@ -16,6 +16,7 @@ use crate::domain::pool::survey::{PoolSurvey, SampleZone};
 use crate::domain::pool::{Nameserver, Target};
 use crate::domain::service::check::Check;
 use crate::domain::service::servers::{KEY_FIX, ProbeFailure};
+use crate::store::Vault;
 
 const CONTROL: Check = Check::ControlChannel;
 const NAME_SERVER: Check = Check::NameServer;
@@ -72,6 +73,10 @@ async fn control_channel(survey: &PoolSurvey, target: &Target) -> Report {
     if !backends.knows(&target.driver) {
         return Report::skipped(CONTROL, format!("{place}: its driver is not built in"));
     }
+    if target.options.values().any(|value| Vault::is_stand_in(value)) {
+        let problem = format!("{place}: no key in [secrets] keys opens its credentials");
+        return Report::problem(Check::Secrets, problem, "correct [secrets] keys of central");
+    }
     let zone = ZoneSpec { id: ZoneId::random(), name: unused_zone() };
     let probed = limited(async { backends.build_in_pool(target, survey.has_catalog)?.probe(&zone).await });
     match probed.await {
@@ -101,49 +106,32 @@ pub(super) async fn name_server(process: &Process<'_>, survey: &PoolSurvey, serv
             return Report::problem(Check::TsigKey, format!("{place}: {problem}"), fix);
         }
     };
-    let mut samples: Vec<_> = survey.samples.iter().filter(|sample| !sample.is_pending).map(Some).collect();
-    if samples.is_empty() {
-        // One query without a zone still shows whether the server answers.
-        samples.push(None);
+    // An ACTIVE zone comes first. One in ERROR may have its own cause, which the deployment's problems name. Without any
+    // zone, the query still shows whether the server answers.
+    let sample = survey.samples.iter().find(|sample| !sample.is_pending);
+    match (client.ask(at, sample, tcp, |_| true).await, sample) {
+        (PollAnswer::NoAnswer(error), _) if transfers::is_stopped_mdns(process, at, &error).await => {
+            Report::skipped(NAME_SERVER, format!("{place} is this mdns, which is not running"))
+        }
+        (PollAnswer::NoAnswer(error), _) => {
+            let failure = ProbeFailure::from(&error);
+            let fix = match failure.check() {
+                Check::TsigKey => KEY_FIX,
+                _ => "start the server, or correct its host and port under `nameservers` in the pool file",
+            };
+            Report::problem(failure.check(), format!("{place} {}: {error}", failure.summary), fix)
+        }
+        (_, None) => Report::passed(NAME_SERVER, format!("{place} answers; there is no zone to ask it for")),
+        (PollAnswer::Serial(_), Some(zone)) => {
+            Report::passed(NAME_SERVER, format!("{place} is authoritative for {}", zone.name))
+        }
+        (PollAnswer::NoZone(code) | PollAnswer::Broken(code), Some(zone)) => Report::problem(
+            NAME_SERVER,
+            format!("{place} is not authoritative for {} ({code})", zone.name),
+            "check that it is a target of the pool, the target's `masters`, and [mdns] allow_transfer; then run \
+             `ordain pool recheck`",
+        ),
     }
-    let mut report = Report::passed(NAME_SERVER, format!("{place} answers; there is no zone to ask it for"));
-    for sample in samples {
-        report = match (client.ask(at, sample, tcp, |_| true).await, sample) {
-            (PollAnswer::NoAnswer(error), _) => {
-                if transfers::is_stopped_mdns(process, at, &error).await {
-                    return Report::skipped(
-                        NAME_SERVER,
-                        format!("{place} is this mdns, which is not running"),
-                    );
-                }
-                let failure = ProbeFailure::from(&error);
-                let fix = match failure.check() {
-                    Check::TsigKey => KEY_FIX,
-                    _ => {
-                        "start the server, or correct its host and port under `nameservers` in the pool file"
-                    }
-                };
-                return Report::problem(
-                    failure.check(),
-                    format!("{place} {}: {error}", failure.summary),
-                    fix,
-                );
-            }
-            (_, None) => return report,
-            (PollAnswer::Serial(_), Some(zone)) => {
-                Report::passed(NAME_SERVER, format!("{place} is authoritative for {}", zone.name))
-            }
-            (PollAnswer::NoZone(code) | PollAnswer::Broken(code), Some(zone)) => {
-                return Report::problem(
-                    NAME_SERVER,
-                    format!("{place} is not authoritative for {} ({code})", zone.name),
-                    "check that it is a target of the pool, the target's `masters`, and [mdns] allow_transfer; \
-                     then run `ordain pool recheck`",
-                );
-            }
-        };
-    }
-    report
 }
 
 /// Name servers ask a master for the SOA over UDP, and transfer over TCP.
