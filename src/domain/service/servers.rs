@@ -1,6 +1,6 @@
 //! The problems of a pool's name servers and targets.
 
-use super::alarm::Alarm;
+use super::alarm::{Alarm, GRACE_HEARTBEATS};
 use super::check::Check;
 use super::finding::Finding;
 use crate::domain::pool::{Nameserver, Pool, ns_addresses};
@@ -48,6 +48,19 @@ pub(crate) struct Failing {
     pub(crate) zone: String,
     pub(crate) since: Timestamp,
     pub(crate) zones: u64,
+    pub(crate) is_zone_in_error: bool,
+}
+
+impl Failing {
+    /// The heartbeat intervals for which the problem must last to become a finding.
+    pub(crate) const fn grace(&self) -> u32 {
+        match (self.is_zone_in_error, self.problem.source) {
+            (false, _) => GRACE_HEARTBEATS,
+            // Beside a failing server, a healthy one lacks each change for a moment.
+            (true, Source::Nameserver(_)) => 1,
+            (true, _) => 0,
+        }
+    }
 }
 
 /// What can keep a zone from a name server. Its targets come first, because their problem is the cause of the server's.
@@ -106,7 +119,7 @@ fn alarm_finding(pool: &Pool, server: &Nameserver, alarm: &Alarm) -> Finding {
 }
 
 fn propagation_finding(pool: &Pool, place: String, failing: &Failing, fix: &str) -> Finding {
-    let Failing { problem: Problem { summary, detail, .. }, zone, since, zones } = failing;
+    let Failing { problem: Problem { summary, detail, .. }, zone, since, zones, .. } = failing;
     let problem = format!(
         "{place} has lacked changes since {} (zones: {zones}); for {zone} it {summary}{}",
         since.to_text(),

@@ -61,7 +61,7 @@ impl FindingsReader {
         let raised = alarms::raised(tx, now).await?;
         found.extend(raised.get(BACKUP).map(|overdue| alarm::backup_finding(&overdue.reason)));
         let mut failing = overview::failing(tx).await?;
-        failing.retain(|one| one.since <= heartbeats_ago(GRACE_HEARTBEATS));
+        failing.retain(|one| one.since <= heartbeats_ago(one.grace()));
         let mut reported = Vec::new();
         for pool in &pools {
             let (of_servers, sources) =

@@ -63,8 +63,9 @@ pub(crate) async fn backlogs(tx: &mut dyn Tx) -> Result<Vec<Backlog>, StoreError
 /// Returns each source that has a problem with any zone. A zone whose name is taken on a server does not count.
 pub(crate) async fn failing(tx: &mut dyn Tx) -> Result<Vec<Failing>, StoreError> {
     let sql = format!(
-        "SELECT source, summary, detail, since, name, zones FROM (\
-           SELECT p.source, p.summary, p.detail, p.since, z.name, count(*) OVER (PARTITION BY p.source) AS zones, \
+        "SELECT source, summary, detail, since, name, status, zones FROM (\
+           SELECT p.source, p.summary, p.detail, p.since, z.name, z.status, \
+             count(*) OVER (PARTITION BY p.source) AS zones, \
              row_number() OVER (PARTITION BY p.source ORDER BY p.since, p.zone_id) AS place \
            FROM zone_problems p CROSS JOIN zones z WHERE z.id = p.zone_id AND z.deleted = '0' AND {HAS_NO_CONFLICT}\
          ) ranked WHERE place = 1"
@@ -78,6 +79,7 @@ pub(crate) async fn failing(tx: &mut dyn Tx) -> Result<Vec<Failing>, StoreError>
         Ok(Failing {
             problem,
             zone: row.text("name")?,
+            is_zone_in_error: row.text("status")? == "ERROR",
             since: row.time("since")?,
             zones: row.number("zones")?,
         })
