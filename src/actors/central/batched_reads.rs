@@ -2,21 +2,18 @@
 //!
 //! Invariants: a batch is read only after all its requests have arrived, so no request sees stale data.
 
-use futures::future::BoxFuture;
+use std::sync::Arc;
+
 use tokio::sync::oneshot;
 
 use super::CentralService;
-use super::batching::{self, BatchGuard, BatchKey, Queues};
+use super::batching::Queues;
 use super::error::CentralError;
 use crate::domain::ids::{RecordsetId, ZoneId};
 use crate::domain::zone::Zone;
 use crate::store::repo::recordsets::{self, Located};
 use crate::store::repo::zones;
 use crate::transport::Fault;
-
-/// Key of the single lookup queue.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct LookupQueue;
 
 type LookupResult<T> = Result<Option<T>, Fault>;
 
@@ -27,26 +24,13 @@ pub(super) enum Lookup {
     Recordset(RecordsetId, oneshot::Sender<LookupResult<Located>>),
 }
 
-impl BatchKey for LookupQueue {
-    type Item = Lookup;
-
-    const OPERATION: &'static str = "lookup";
-
-    fn queues(central: &CentralService) -> &Queues<Self> {
-        &central.lookups
-    }
-
-    fn serve(
-        self,
-        central: &CentralService,
-        batch: Vec<Lookup>,
-        guard: BatchGuard<Self>,
-    ) -> BoxFuture<'_, ()> {
+pub(super) fn queue() -> Arc<Queues<(), Lookup>> {
+    Queues::new("lookup", |central, (), batch, guard| {
         Box::pin(async move {
             central.serve_lookups(batch).await;
             drop(guard);
         })
-    }
+    })
 }
 
 impl CentralService {
@@ -55,9 +39,7 @@ impl CentralService {
         if !self.store.is_worth_sharing() {
             return Ok(self.read_by_ids(&[id], &[]).await?.0.pop());
         }
-        let (reply, outcome) = oneshot::channel();
-        self.run_batched(LookupQueue, Lookup::Zone(id, reply)).await;
-        batching::outcome(outcome).await
+        self.lookups.call(self, (), |reply| Lookup::Zone(id, reply)).await
     }
 
     /// Reads a recordset without checking ownership.
@@ -65,9 +47,7 @@ impl CentralService {
         if !self.store.is_worth_sharing() {
             return Ok(self.read_by_ids(&[], &[id]).await?.1.pop());
         }
-        let (reply, outcome) = oneshot::channel();
-        self.run_batched(LookupQueue, Lookup::Recordset(id, reply)).await;
-        batching::outcome(outcome).await
+        self.lookups.call(self, (), |reply| Lookup::Recordset(id, reply)).await
     }
 
     async fn serve_lookups(&self, batch: Vec<Lookup>) {

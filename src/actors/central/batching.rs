@@ -3,8 +3,8 @@
 //! The first request for a key runs the batch. Requests that arrive during it are queued; the next batch takes up to
 //! [`MAX_BATCH_SIZE`] of them in arrival order. Every request gets a result or learns that its batch was abandoned.
 
-use std::fmt;
 use std::hash::Hash;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use super::CentralService;
 use super::error::CentralError;
+use crate::domain::ids::ZoneId;
 use crate::store::StoreError;
 use crate::sync::batcher::{Batcher, Runner};
 use crate::sync::spawn::SpawnBoxed as _;
@@ -25,98 +26,107 @@ const MAX_BATCH_SIZE: usize = 32;
 /// Small requests can be costly too, if the recordsets at their names are large.
 const MAX_BATCH_TIME: Duration = Duration::from_millis(200);
 
-/// Identifies a queue and processes its batches.
-pub(super) trait BatchKey: Clone + Eq + Hash + fmt::Debug + Send + Sync + 'static {
-    /// A queued request with its reply channel.
-    type Item: fmt::Debug + Send + 'static;
+/// Processes one batch. The next starts when the guard is dropped, which may be before this one has finished.
+type Serve<K, T> = fn(&CentralService, K, Vec<T>, BatchGuard<K, T>) -> BoxFuture<'_, ()>;
 
-    /// Names a batch in logs and metrics.
-    const OPERATION: &'static str;
-
-    /// The queues of this kind.
-    fn queues(central: &CentralService) -> &Queues<Self>;
-
-    /// Processes one batch. The next starts when `guard` is dropped, which may be before this one has finished.
-    fn serve(
-        self,
-        central: &CentralService,
-        batch: Vec<Self::Item>,
-        guard: BatchGuard<Self>,
-    ) -> BoxFuture<'_, ()>;
+/// The key for requests that share a transaction with those of other zones, if they can.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum ZoneQueue {
+    /// The queue that every request enters first. Its batches skip locked zones.
+    Shared,
+    /// The requests that the shared queue has left. They wait for the zone's lock.
+    Zone(ZoneId),
 }
 
-pub(super) type Queues<K> = Batcher<K, <K as BatchKey>::Item>;
+/// The queues of one kind of request, by key.
+#[derive(Debug)]
+pub(crate) struct Queues<K: Clone + Eq + Hash + Send + 'static, T: Send + 'static> {
+    /// Names a batch in logs and metrics.
+    operation: &'static str,
+    serve: Serve<K, T>,
+    batcher: Batcher<K, T>,
+}
+
+impl<K: Clone + Eq + Hash + Send, T: Send> Queues<K, T> {
+    pub(super) fn new(operation: &'static str, serve: Serve<K, T>) -> Arc<Self> {
+        Arc::new(Self { operation, serve, batcher: Batcher::default() })
+    }
+
+    /// Queues the item that `with_reply` builds, and awaits its result. Runs the batch on this task if none is running.
+    pub(super) async fn call<R>(
+        self: &Arc<Self>,
+        central: &CentralService,
+        key: K,
+        with_reply: impl FnOnce(oneshot::Sender<Result<R, Fault>>) -> T,
+    ) -> Result<R, Fault> {
+        let (reply, outcome) = oneshot::channel();
+        if let Some(guard) = self.enqueue(central, key, with_reply(reply)) {
+            // Lets requests that arrived at the same time join the batch.
+            tokio::task::yield_now().await;
+            guard.run().await;
+        }
+        let lost = || Fault::unavailable("instance_lost", "the batch was abandoned").and_maybe_done();
+        outcome.await.unwrap_or_else(|_| Err(lost()))
+    }
+
+    /// Queues `item`, and spawns the batch if none is running.
+    pub(super) fn spawn(self: &Arc<Self>, central: &CentralService, key: K, item: T) {
+        drop(self.enqueue(central, key, item));
+    }
+
+    fn enqueue(self: &Arc<Self>, central: &CentralService, key: K, item: T) -> Option<BatchGuard<K, T>> {
+        // The transport's permits bound the queues.
+        let runner = self.batcher.push(&key, item, usize::MAX).ok()??;
+        Some(BatchGuard { central: central.clone(), queues: Arc::clone(self), key, runner: Some(runner) })
+    }
+}
 
 /// Holds back a key's next batch. Dropping it spawns that batch if requests are waiting.
-#[derive(Debug)]
-pub(super) struct BatchGuard<K: BatchKey> {
+pub(super) struct BatchGuard<K: Clone + Eq + Hash + Send + 'static, T: Send + 'static> {
     central: CentralService,
+    queues: Arc<Queues<K, T>>,
     key: K,
-    runner: Option<Runner<K, K::Item>>,
+    runner: Option<Runner<K, T>>,
 }
 
-impl<K: BatchKey> BatchGuard<K> {
+impl<K: Clone + Eq + Hash + Send, T: Send> BatchGuard<K, T> {
     async fn run(mut self) {
         let Some(batch) = self.runner.as_mut().and_then(|runner| runner.next_batch(MAX_BATCH_SIZE)) else {
             return;
         };
         let central = self.central.clone();
+        let Queues { operation: name, serve, .. } = *self.queues;
         // `serve` is called inside the scope, because it may name the projects before it returns its future.
-        let work = async { self.key.clone().serve(&central, batch, self).await };
-        operation::scope(K::OPERATION, None, work).await;
+        let work = async { serve(&central, self.key.clone(), batch, self).await };
+        operation::scope(name, None, work).await;
     }
 }
 
-impl<K: BatchKey> Drop for BatchGuard<K> {
+impl<K: Clone + Eq + Hash + Send, T: Send> Drop for BatchGuard<K, T> {
     fn drop(&mut self) {
         // Without a runtime the runner is dropped, and the queued requests fail as `instance_lost`.
         if let Some(runner) = self.runner.take().and_then(Runner::unless_idle)
             && let Ok(runtime) = Handle::try_current()
         {
             // Build the guard inside the task: a closing runtime drops the task, and a dropped guard respawns.
-            let (central, key) = (self.central.clone(), self.key.clone());
-            drop(runtime.spawn_boxed(async move { Self { central, key, runner: Some(runner) }.run().await }));
+            let (central, queues, key) = (self.central.clone(), Arc::clone(&self.queues), self.key.clone());
+            let next = async move { Self { central, queues, key, runner: Some(runner) }.run().await };
+            drop(runtime.spawn_boxed(next));
         }
     }
 }
 
 impl CentralService {
-    /// Queues `item`, and runs the batch on this task if none is running.
-    pub(super) async fn run_batched<K: BatchKey>(&self, key: K, item: K::Item) {
-        if let Some(guard) = self.enqueue(key, item) {
-            // Lets requests that arrived at the same time join the batch.
-            tokio::task::yield_now().await;
-            guard.run().await;
-        }
-    }
-
-    /// Queues `item`, and spawns the batch if none is running.
-    pub(super) fn spawn_batched<K: BatchKey>(&self, key: K, item: K::Item) {
-        drop(self.enqueue(key, item));
-    }
-
     /// The time from which a batch that starts now leaves its remaining requests to other transactions. `None` with a
     /// remote database, where it holds up only its own zones, and is more likely slow for the database's load.
     pub(super) fn batch_end(&self) -> Option<Instant> {
         (!self.store.is_remote()).then(|| Instant::now() + MAX_BATCH_TIME)
-    }
-
-    fn enqueue<K: BatchKey>(&self, key: K, item: K::Item) -> Option<BatchGuard<K>> {
-        // The transport's permits bound the queues.
-        let runner = K::queues(self).push(&key, item, usize::MAX).ok()??;
-        Some(BatchGuard { central: self.clone(), key, runner: Some(runner) })
     }
 }
 
 /// Whether the time of [`CentralService::batch_end`] has come.
 pub(super) fn has_ended(end: Option<Instant>) -> bool {
     end.is_some_and(|end| Instant::now() >= end)
-}
-
-/// Awaits the result of a queued request.
-pub(super) async fn outcome<T>(outcome: oneshot::Receiver<Result<T, Fault>>) -> Result<T, Fault> {
-    let lost = || Fault::unavailable("instance_lost", "the batch was abandoned").and_maybe_done();
-    outcome.await.unwrap_or_else(|_| Err(lost()))
 }
 
 /// Splits a batch transaction's result per request. `None` or a missing entry means: retry it individually.

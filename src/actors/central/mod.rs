@@ -49,7 +49,7 @@ pub(crate) use self::admin::alarms::check_backup;
 pub(crate) use self::admin::deployment::Membership;
 pub(crate) use self::admin::findings::FindingsReader;
 pub(crate) use self::admin::overview::read_overview;
-use self::batching::Queues;
+use self::batching::{Queues, ZoneQueue};
 pub(crate) use self::dnssec::restored_keys::take_over_keys;
 pub(crate) use self::notifications::Emitter;
 pub(crate) use self::policy::remote as remote_policy;
@@ -67,10 +67,9 @@ pub use crate::compat::names::Inquiring;
 use crate::config::{
     AliasConfig, CentralConfig, DnssecConfig, MastersConfig, Settings, TokenConfig, ZonesConfig,
 };
-use crate::domain::ids::ZoneId;
+use crate::domain::ids::{ProjectId, ZoneId};
 use crate::remote::policy::PolicyEnforcer;
 use crate::store::Store;
-use crate::sync::batcher::Batcher;
 use crate::sync::fair_limit::FairLimit;
 use crate::sync::host_lookups::HostLookups;
 use crate::transport::{Cx, Routes, ServiceRef};
@@ -95,11 +94,11 @@ pub struct CentralService {
     jobs: FairLimit,
     large_writes: FairLimit,
     alias_lookups: FairLimit,
-    changes: Queues<recordsets::batch::ChangeQueue>,
-    updates: Queues<recordsets::dynamic_update::UpdateQueue>,
-    new_zones: Queues<zones::create_batch::CreateQueue>,
-    lookups: Queues<batched_reads::LookupQueue>,
-    reports: Queues<zones::status::ReportQueue>,
+    changes: Arc<Queues<ZoneQueue, recordsets::batch::Queued>>,
+    updates: Arc<Queues<ZoneId, recordsets::dynamic_update::Queued>>,
+    new_zones: Arc<Queues<ProjectId, zones::create_batch::Queued>>,
+    lookups: Arc<Queues<(), batched_reads::Lookup>>,
+    reports: Arc<Queues<ZoneQueue, zones::status::Queued>>,
     searches: Arc<Searches>,
     tokens: TokenConfig,
     work: Arc<ZoneWork>,
@@ -151,11 +150,11 @@ impl CentralService {
             emitter: Emitter::new(&settings.notifications, &settings.node.host).map(Arc::new),
             outbox_age: settings.notifications.outbox_age,
             jobs: FairLimit::new(zone_files::jobs::JOB_LIMITS),
-            changes: Batcher::default(),
-            updates: Batcher::default(),
-            new_zones: Batcher::default(),
-            lookups: Batcher::default(),
-            reports: Batcher::default(),
+            changes: recordsets::batch::queues(),
+            updates: recordsets::dynamic_update::queues(),
+            new_zones: zones::create_batch::queues(),
+            lookups: batched_reads::queue(),
+            reports: zones::status::queues(),
             searches: Arc::new(Searches::new(settings.searches)),
             tokens: settings.tokens,
             membership: membership.map(Arc::new),

@@ -15,14 +15,13 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 use tracing::{Instrument as _, Span};
 
 use super::job::{Change, Changed, Job, Request};
 use super::prepared::Prepared;
 use crate::actors::central::api::changes::ApplyChangeset;
-use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
+use crate::actors::central::batching::{self, BatchGuard, Queues, ZoneQueue};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::idempotency::Outcomes;
 use crate::actors::central::writer::ZoneWriter;
@@ -38,39 +37,18 @@ use crate::telemetry::operation;
 use crate::transport::{Cx, Fault};
 
 /// A queued job and its reply channel.
-type Queued = (Arc<Job>, oneshot::Sender<Result<Changed, Fault>>);
+pub(crate) type Queued = (Arc<Job>, oneshot::Sender<Result<Changed, Fault>>);
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum ChangeQueue {
-    /// The queue that every change enters first.
-    Shared,
-    /// Changes whose zone was locked, or that must be retried individually.
-    Zone(ZoneId),
-}
-
-impl BatchKey for ChangeQueue {
-    type Item = Queued;
-
-    const OPERATION: &'static str = "change_recordsets";
-
-    fn queues(central: &CentralService) -> &Queues<Self> {
-        &central.changes
-    }
-
-    fn serve(
-        self,
-        central: &CentralService,
-        batch: Vec<Queued>,
-        guard: BatchGuard<Self>,
-    ) -> BoxFuture<'_, ()> {
+pub(crate) fn queues() -> Arc<Queues<ZoneQueue, Queued>> {
+    Queues::new("change_recordsets", |central, queue, batch: Vec<Queued>, guard| {
         for (job, _) in &batch {
             operation::add_project(job.cx.caller.project.as_ref());
         }
-        match self {
-            Self::Shared => Box::pin(central.change_free_zones(batch, guard)),
-            Self::Zone(_) => Box::pin(central.change_zone(batch, guard)),
+        match queue {
+            ZoneQueue::Shared => Box::pin(central.change_free_zones(batch, guard)),
+            ZoneQueue::Zone(_) => Box::pin(central.change_zone(batch, guard)),
         }
-    }
+    })
 }
 
 impl CentralService {
@@ -101,11 +79,7 @@ impl CentralService {
     async fn submit(&self, cx: &Cx, prepared: Prepared, request: Request) -> Result<Changed, Fault> {
         let job =
             Arc::new(Job { cx: cx.clone(), prepared, request, lag: Lag::default(), span: Span::current() });
-        let attempt = || async {
-            let (reply, outcome) = oneshot::channel();
-            self.run_batched(ChangeQueue::Shared, (Arc::clone(&job), reply)).await;
-            batching::outcome(outcome).await
-        };
+        let attempt = || self.changes.call(self, ZoneQueue::Shared, |reply| (Arc::clone(&job), reply));
         let changed = self.run_prepared(cx, &job.prepared, attempt).await?;
         if job.request.changes_zone(&changed) {
             self.nudge_for(cx, job.request.zone(), &job.lag).await;
@@ -114,7 +88,7 @@ impl CentralService {
     }
 
     /// Applies the changes to unlocked zones and moves the rest to their per-zone queues.
-    async fn change_free_zones(&self, batch: Vec<Queued>, guard: BatchGuard<ChangeQueue>) {
+    async fn change_free_zones(&self, batch: Vec<Queued>, guard: BatchGuard<ZoneQueue, Queued>) {
         let jobs: Vec<_> = batch.iter().map(|(job, _)| Arc::clone(job)).collect();
         let mut done = self.run_batch(&jobs, false, guard).await.into_iter();
         for (job, reply) in batch {
@@ -122,13 +96,13 @@ impl CentralService {
                 // Sending fails only if the caller was cancelled, and then no reply is needed.
                 drop(reply.send(outcome));
             } else {
-                self.spawn_batched(ChangeQueue::Zone(job.request.zone()), (job, reply));
+                self.changes.spawn(self, ZoneQueue::Zone(job.request.zone()), (job, reply));
             }
         }
     }
 
     /// Applies one zone's changes, waiting for its lock.
-    async fn change_zone(&self, batch: Vec<Queued>, guard: BatchGuard<ChangeQueue>) {
+    async fn change_zone(&self, batch: Vec<Queued>, guard: BatchGuard<ZoneQueue, Queued>) {
         let jobs: Vec<_> = batch.iter().map(|(job, _)| Arc::clone(job)).collect();
         let mut done =
             if jobs.len() > 1 { self.run_batch(&jobs, true, ()).await } else { Vec::new() }.into_iter();

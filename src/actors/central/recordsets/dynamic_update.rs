@@ -11,7 +11,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 
 use super::changeset::Changeset;
@@ -19,7 +18,7 @@ use super::prepared::Prepared;
 use super::rules::Source;
 use super::signing_data;
 use crate::actors::central::api::updates::ApplyUpdate;
-use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
+use crate::actors::central::batching::{self, BatchGuard, Queues};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::publishing::immediate::{FollowUp, Publisher};
 use crate::actors::central::writer::ZoneWriter;
@@ -46,29 +45,12 @@ pub(crate) struct Job {
     message: ApplyUpdate,
 }
 
-type Queued = (Arc<Job>, oneshot::Sender<Result<Outcome, Fault>>);
+pub(crate) type Queued = (Arc<Job>, oneshot::Sender<Result<Outcome, Fault>>);
 
-/// The queue of one zone's updates.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct UpdateQueue(ZoneId);
-
-impl BatchKey for UpdateQueue {
-    type Item = Queued;
-
-    const OPERATION: &'static str = "apply_update";
-
-    fn queues(central: &CentralService) -> &Queues<Self> {
-        &central.updates
-    }
-
-    fn serve(
-        self,
-        central: &CentralService,
-        batch: Vec<Queued>,
-        guard: BatchGuard<Self>,
-    ) -> BoxFuture<'_, ()> {
-        Box::pin(central.update_zone(self.0, batch, guard))
-    }
+pub(crate) fn queues() -> Arc<Queues<ZoneId, Queued>> {
+    Queues::new("apply_update", |central, zone, batch, guard| {
+        Box::pin(central.update_zone(zone, batch, guard))
+    })
 }
 
 impl Handle<ApplyUpdate> for CentralService {
@@ -86,9 +68,7 @@ impl Handle<ApplyUpdate> for CentralService {
             if job.prepared.is_large() {
                 return self.update_alone(zone, &job).await;
             }
-            let (reply, outcome) = oneshot::channel();
-            self.run_batched(UpdateQueue(zone), (Arc::clone(&job), reply)).await;
-            batching::outcome(outcome).await
+            self.updates.call(self, zone, |reply| (Arc::clone(&job), reply)).await
         };
         Ok(self.run_prepared(cx, &job.prepared, attempt).await?.err())
     }
@@ -118,7 +98,7 @@ impl CentralService {
         Ok(Ok(prepared))
     }
 
-    async fn update_zone(&self, zone: ZoneId, batch: Vec<Queued>, guard: BatchGuard<UpdateQueue>) {
+    async fn update_zone(&self, zone: ZoneId, batch: Vec<Queued>, guard: BatchGuard<ZoneId, Queued>) {
         let jobs: Vec<&Job> = batch.iter().map(|(job, _)| &**job).collect();
         let done = self.store.transact_within(guard, |tx| Box::pin(self.update_in(tx, zone, &jobs))).await;
         let done = self.follow_up(zone, &jobs, done).await;

@@ -8,7 +8,6 @@
 
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 use tracing::{Instrument as _, Span};
 
@@ -16,7 +15,7 @@ use super::admission;
 use super::creation::{self, Created, Draft, NewZone};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::zones::CreateZone;
-use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
+use crate::actors::central::batching::{self, BatchGuard, Queues};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::idempotency::Outcomes;
 use crate::actors::central::notifications::Event;
@@ -37,42 +36,28 @@ pub(crate) struct Job {
 }
 
 /// A queued job and its reply channel.
-type Queued = (Arc<Job>, oneshot::Sender<Result<Created, Fault>>);
+pub(crate) type Queued = (Arc<Job>, oneshot::Sender<Result<Created, Fault>>);
 
-/// Key of a project's zone creation queue.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) struct CreateQueue(ProjectId);
-
-impl BatchKey for CreateQueue {
-    type Item = Queued;
-
-    const OPERATION: &'static str = "create_zone";
-
-    fn queues(central: &CentralService) -> &Queues<Self> {
-        &central.new_zones
-    }
-
-    fn serve(
-        self,
-        central: &CentralService,
-        batch: Vec<Queued>,
-        guard: BatchGuard<Self>,
-    ) -> BoxFuture<'_, ()> {
-        Box::pin(central.create_zones(self.0, batch, guard))
-    }
+pub(crate) fn queues() -> Arc<Queues<ProjectId, Queued>> {
+    Queues::new("create_zone", |central, project, batch, guard| {
+        Box::pin(central.create_zones(project, batch, guard))
+    })
 }
 
 impl CentralService {
     /// Creates a zone, batched with the project's concurrent creations.
     pub(crate) async fn create_zone(&self, cx: &Cx, new: NewZone) -> Result<Created, Fault> {
-        let queue_key = CreateQueue(new.project.clone());
+        let project = new.project.clone();
         let job = Arc::new(Job { cx: cx.clone(), new, span: Span::current() });
-        let (reply, outcome) = oneshot::channel();
-        self.run_batched(queue_key, (job, reply)).await;
-        batching::outcome(outcome).await
+        self.new_zones.call(self, project, |reply| (job, reply)).await
     }
 
-    async fn create_zones(&self, project: ProjectId, batch: Vec<Queued>, guard: BatchGuard<CreateQueue>) {
+    async fn create_zones(
+        &self,
+        project: ProjectId,
+        batch: Vec<Queued>,
+        guard: BatchGuard<ProjectId, Queued>,
+    ) {
         operation::add_project(Some(&project));
         let jobs: Vec<_> = batch.iter().map(|(job, _)| Arc::clone(job)).collect();
         let mut done = Vec::new();

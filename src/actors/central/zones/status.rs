@@ -6,14 +6,14 @@
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 
 use crate::actors::central::CentralService;
 use crate::actors::central::api::lists::ReportZones;
 use crate::actors::central::api::status::ReportZone;
-use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
+use crate::actors::central::batching::{BatchGuard, Queues, ZoneQueue};
 use crate::actors::central::delegations;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
@@ -32,46 +32,21 @@ use crate::store::repo::{claims, serial_checks, zone_problems, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) enum ReportQueue {
-    /// The queue that every report enters first.
-    Shared,
-    /// Reports on a zone that was locked or is being deleted.
-    Zone(ZoneId),
-}
-
 /// A queued report and its reply channel, which carries whether a worker must be woken.
-type Queued = (ReportZone, oneshot::Sender<Result<bool, Fault>>);
+pub(crate) type Queued = (ReportZone, oneshot::Sender<Result<bool, Fault>>);
 
-impl BatchKey for ReportQueue {
-    type Item = Queued;
-
-    const OPERATION: &'static str = "report_zone";
-
-    fn queues(central: &CentralService) -> &Queues<Self> {
-        &central.reports
-    }
-
-    fn serve(
-        self,
-        central: &CentralService,
-        batch: Vec<Queued>,
-        guard: BatchGuard<Self>,
-    ) -> BoxFuture<'_, ()> {
-        match self {
-            Self::Shared => Box::pin(central.store_report_batch(batch, guard)),
-            Self::Zone(_) => Box::pin(central.store_zone_reports(batch, guard)),
-        }
-    }
+pub(crate) fn queues() -> Arc<Queues<ZoneQueue, Queued>> {
+    Queues::new("report_zone", |central, queue, batch, guard| match queue {
+        ZoneQueue::Shared => Box::pin(central.store_report_batch(batch, guard)),
+        ZoneQueue::Zone(_) => Box::pin(central.store_zone_reports(batch, guard)),
+    })
 }
 
 impl Handle<ReportZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: ReportZone) -> Result<(), Fault> {
         self.allow(cx, Rule::UpdateZone, &Target::default())?;
-        let (reply, outcome) = oneshot::channel();
         let zone = m.zone_id;
-        self.run_batched(ReportQueue::Shared, (m, reply)).await;
-        if batching::outcome(outcome).await? {
+        if self.reports.call(self, ZoneQueue::Shared, |reply| (m, reply)).await? {
             self.nudge(cx, zone).await;
         }
         Ok(())
@@ -91,13 +66,13 @@ impl Handle<ReportZones> for CentralService {
 
 impl CentralService {
     /// Stores the reports that need not wait, and moves the rest to per-zone queues.
-    async fn store_report_batch(&self, batch: Vec<Queued>, guard: BatchGuard<ReportQueue>) {
+    async fn store_report_batch(&self, batch: Vec<Queued>, guard: BatchGuard<ZoneQueue, Queued>) {
         let outcomes = self.store_free_reports(batch.iter().map(|(report, _)| report).collect(), guard).await;
         for ((report, reply), outcome) in batch.into_iter().zip(outcomes) {
             match outcome {
                 // The caller may have been cancelled.
                 Some(wakes) => drop(reply.send(Ok(wakes))),
-                None => self.spawn_batched(ReportQueue::Zone(report.zone_id), (report, reply)),
+                None => self.reports.spawn(self, ZoneQueue::Zone(report.zone_id), (report, reply)),
             }
         }
     }
@@ -135,7 +110,7 @@ impl CentralService {
     }
 
     /// Stores one zone's reports, waiting for its lock.
-    async fn store_zone_reports(&self, batch: Vec<Queued>, guard: BatchGuard<ReportQueue>) {
+    async fn store_zone_reports(&self, batch: Vec<Queued>, guard: BatchGuard<ZoneQueue, Queued>) {
         for (report, reply) in batch {
             let (now, id) = (self.clock.now(), report.zone_id);
             let reports = BTreeMap::from([(id, &report)]);
