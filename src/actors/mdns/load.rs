@@ -15,12 +15,11 @@ use futures::stream::{StreamExt as _, TryStreamExt as _};
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, Semaphore};
 
+use super::batched_loads::{InitialLoads, UpdateLoads};
 use super::build::{build_zone, by_journal, finish, put};
-use super::initial_load::InitialLoads;
 use super::ixfr_cache::{IxfrCache, is_small};
 use super::pools::PoolWatcher;
 use super::read;
-use super::update_loads::UpdateLoads;
 use crate::dns::authority::zone_table::ZoneTable;
 use crate::dns::wire::QName;
 use crate::dns::zone::{StoredZone, ZoneData, ZoneEdit};

@@ -8,12 +8,12 @@
 //! - A query for a zone that is not in memory waits for it, or gets SERVFAIL.
 
 pub mod api;
+mod batched_loads;
 mod build;
 mod catch_up;
 mod change_feed;
 mod expiry;
 mod freshness;
-mod initial_load;
 mod ixfr;
 mod ixfr_cache;
 mod keys;
@@ -24,7 +24,6 @@ mod pools;
 mod query_counts;
 mod read;
 mod update_limiter;
-mod update_loads;
 mod updates;
 
 use std::sync::Arc;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
-use super::initial_load::InitialLoads;
+use super::batched_loads::InitialLoads;
 use super::load::Loader;
 use crate::dns::authority::Need;
 use crate::dns::server::ZoneSource;
