@@ -44,7 +44,8 @@ struct State {
     limits: Limits,
     /// By the keyed hash of the key.
     keys: HashMap<u64, Key>,
-    /// The keys with a waiting ticket, ordered by the permits that they hold and then by the age of that ticket.
+    /// The keys that have a waiting ticket and are below their own limit, ordered by the permits that they hold and
+    /// then by the age of that ticket.
     candidates: BTreeSet<(usize, u64, u64)>,
     running: usize,
     last_number: u64,
@@ -54,6 +55,7 @@ struct State {
 struct Key {
     admitted: usize,
     running: usize,
+    max_running: usize,
     /// By the number of the wait.
     waiting: BTreeMap<u64, oneshot::Sender<()>>,
 }
@@ -99,8 +101,20 @@ impl FairLimit {
         if state.keys.get(&key).map_or(0, |key| key.admitted) >= state.limits.admitted_per_key {
             return Err(Refusal::OwnLimit);
         }
-        state.keys.entry(key).or_default().admitted += 1;
-        Ok(Ticket { state: Arc::clone(&self.state), key, number: None })
+        let max_running = state.limits.running_per_key;
+        Ok(self.ticket(&mut state, key, max_running))
+    }
+
+    /// Waits for a permit of a key with a limit of its own, which replaces the [`Limits`] per key. A key must always
+    /// come with the same number, and the caller bounds the waiters.
+    pub(crate) async fn take(&self, key: impl Hash + Send, max_running: usize) -> Permit {
+        let ticket = self.ticket(&mut self.state.lock(), self.hasher.hash_one(key), max_running);
+        ticket.run().await
+    }
+
+    fn ticket(&self, state: &mut State, key: u64, max_running: usize) -> Ticket {
+        state.keys.entry(key).or_insert_with(|| Key { max_running, ..Key::default() }).admitted += 1;
+        Ticket { state: Arc::clone(&self.state), key, number: None }
     }
 
     /// Admits `key`, and waits for a permit until `deadline`.
@@ -184,7 +198,10 @@ impl State {
     /// Changes one key, and keeps `candidates` and `running` in step with it.
     fn change(&mut self, hash: u64, change: impl FnOnce(&mut Key)) {
         let Some(key) = self.keys.get_mut(&hash) else { return };
-        let candidate = |key: &Key| key.waiting.keys().next().map(|oldest| (key.running, *oldest, hash));
+        let candidate = |key: &Key| {
+            let oldest = key.waiting.keys().next()?;
+            (key.running < key.max_running).then_some((key.running, *oldest, hash))
+        };
         if let Some(before) = candidate(key) {
             self.candidates.remove(&before);
         }
@@ -199,7 +216,6 @@ impl State {
 
     fn grant_permits(&mut self) {
         while let Some(&(held, _, hash)) = self.candidates.first()
-            && held < self.limits.running_per_key
             && held < self.limits.running - self.running
         {
             self.change(hash, |key| {
@@ -217,7 +233,7 @@ impl State {
 mod tests {
     use std::pin::pin;
 
-    use futures::poll;
+    use futures::{FutureExt as _, poll};
 
     use super::*;
 
@@ -277,6 +293,19 @@ mod tests {
         assert!(poll!(&mut last).is_pending());
         drop((held, waiting, granted));
         drop(last.await);
+        assert!(limit.state.lock().keys.is_empty());
+    }
+
+    #[tokio::test]
+    async fn keys_with_their_own_limits_wait_separately_and_leave_nothing_behind() {
+        let limit = FairLimit::new(Limits::NONE);
+        let held = [limit.take("a", 1).await, limit.take("b", 3).await, limit.take("b", 3).await];
+        let mut waiting = pin!(limit.take("a", 1));
+        assert!(poll!(&mut waiting).is_pending());
+        let last = limit.take("b", 3).now_or_never().unwrap();
+        assert!(limit.take("b", 3).now_or_never().is_none());
+        drop((held, last));
+        drop(waiting.await);
         assert!(limit.state.lock().keys.is_empty());
     }
 

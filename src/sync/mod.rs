@@ -8,5 +8,4 @@ pub(crate) mod gather;
 pub(crate) mod host_lookups;
 pub(crate) mod spawn;
 pub(crate) mod token_buckets;
-pub(crate) mod turns;
 pub(crate) mod uploads;

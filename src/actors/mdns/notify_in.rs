@@ -30,9 +30,9 @@ use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::{refreshes, zones};
 use crate::store::{Store, StoreError};
 use crate::sync::backoff::{Backoff, jitter};
+use crate::sync::fair_limit::{FairLimit, Limits, Permit};
 use crate::sync::host_lookups::HostLookups;
 use crate::sync::spawn::spawn_boxed;
-use crate::sync::turns::{Turn, Turns};
 use crate::transport::{Cx, Fault, ServiceRef};
 
 /// Concurrent database reads: for one sender, and in all.
@@ -58,7 +58,7 @@ pub(super) struct NotifyHandler {
     worker: ServiceRef<Worker>,
     window: Duration,
     debounced: DebounceMap,
-    turns: Turns,
+    turns: FairLimit,
     host_lookups: HostLookups,
 }
 
@@ -75,7 +75,7 @@ impl NotifyHandler {
             worker,
             window,
             debounced: DebounceMap::default(),
-            turns: Turns::default(),
+            turns: FairLimit::new(Limits::NONE),
             host_lookups: HostLookups::default(),
         }
     }
@@ -122,7 +122,7 @@ impl NotifyHandler {
         }
     }
 
-    async fn read_turn(&self, from: IpAddr) -> [Turn<'_>; 2] {
+    async fn read_turn(&self, from: IpAddr) -> [Permit; 2] {
         [self.turns.take(("sender", from), READS_PER_SENDER).await, self.turns.take("read", MAX_READS).await]
     }
 

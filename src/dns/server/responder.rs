@@ -25,7 +25,7 @@ use crate::dns::authority::{Authority, Outcome, Peer, TransportProtocol, causes}
 use crate::dns::wire::{Opcode, QName, Rcode, Request, Unreadable, kind};
 use crate::dns::xfr::axfr_cache::PackedZones;
 use crate::dns::xfr::{TransferRequest, in_one_datagram};
-use crate::sync::turns::Turns;
+use crate::sync::fair_limit::{FairLimit, Limits};
 
 /// The capacity of the message channel in [`Responder::exchange`].
 const EXCHANGE_QUEUE: usize = 16;
@@ -58,7 +58,7 @@ pub struct Responder {
     pub(super) listed: Vec<Network>,
     /// The waiting room for the requests of [`Self::respond`]. The UDP listeners have their own.
     room: Arc<WaitingRoom>,
-    pub(super) turns: Turns,
+    pub(super) turns: FairLimit,
     pub(super) max_transfers: usize,
     pub(super) message_size: u16,
     pub(super) clock: Clock,
@@ -89,7 +89,7 @@ impl Responder {
             limiter: None,
             listed: Vec::new(),
             room: WaitingRoom::new(STREAM_PLACES),
-            turns: Turns::default(),
+            turns: FairLimit::new(Limits::NONE),
             max_transfers: transfers,
             message_size,
             clock: Clock::system(),

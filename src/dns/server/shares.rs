@@ -5,6 +5,7 @@
 //! - A request enters the lane of signed requests only once its signature is verified, because any sender can name a
 //!   key.
 //! - Each lane runs a bounded number of reads, and a client or a topic queues behind its own earlier requests.
+//!   It takes its own turn before a shared one, which keeps its backlog out of the shared queue.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -20,7 +21,7 @@ use crate::dns::tsig::Scope;
 use crate::dns::wire::{Opcode, Rcode, Request, kind};
 use crate::dns::xfr::Tenant;
 use crate::domain::ids::ZoneId;
-use crate::sync::turns::Turn;
+use crate::sync::fair_limit::Permit;
 
 /// Concurrent reads that are not batched: of one client or topic, and of a lane.
 const READS_PER_CLIENT: usize = 2;
@@ -176,7 +177,7 @@ impl Responder {
     }
 
     /// Waits for the right to make a read that is not shared with other requests. `None` on a timeout.
-    pub(super) async fn read_turn(&self, claim: Claim) -> Option<[Turn<'_>; 4]> {
+    pub(super) async fn read_turn(&self, claim: Claim) -> Option<[Permit; 4]> {
         let Claim { lane, client, topic } = claim;
         let turns = async {
             [
@@ -190,7 +191,7 @@ impl Responder {
     }
 
     /// Waits for the right to load a zone.
-    pub(super) async fn load_turn(&self, claim: Claim, zone: ZoneId) -> [Turn<'_>; 3] {
+    pub(super) async fn load_turn(&self, claim: Claim, zone: ZoneId) -> [Permit; 3] {
         let Claim { lane, client, topic: Topic { work, .. } } = claim;
         [
             self.turns.take(("load", lane, work, client, zone), 1).await,
@@ -206,7 +207,7 @@ impl Responder {
         claim: Claim,
         tenant: Option<&Tenant>,
         slots: usize,
-    ) -> Vec<Turn<'_>> {
+    ) -> Vec<Permit> {
         let mut turns = Vec::new();
         if let Some(tenant) = tenant {
             turns.push(self.turns.take(("tenant's transfer", tenant), slots.div_ceil(4)).await);
