@@ -7,7 +7,6 @@
 //!   requests in flight and request time are bounded.
 //! - An unreachable server is skipped for `FAILURE_BACKOFF`, so that its checks do not hold up others.
 
-use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -26,6 +25,7 @@ use crate::config::{PolicyConfig, QuestionForm};
 use crate::domain::auth::identity::Identity;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::auth::policy::{AnyRule, Decision, PolicyInForce, Question, RemoteResult, Target};
+use crate::sync::bounded::Bounded;
 use crate::sync::spawn::SpawnBoxed as _;
 
 /// Must exceed the duration of any operation that relies on a cached result.
@@ -52,7 +52,7 @@ struct RemoteChecks {
     form: QuestionForm,
     runtime: Handle,
     permits: Semaphore,
-    cache: Mutex<HashMap<Question, (RemoteResult, Instant)>>,
+    cache: Mutex<Bounded<Question, (RemoteResult, Instant)>>,
     /// The origin of the last unreachable server and the end of its backoff.
     backoff: Mutex<Option<(String, Instant)>>,
 }
@@ -97,7 +97,7 @@ impl PolicyEnforcer {
             form: config.remote_content_type,
             runtime,
             permits: Semaphore::new(MAX_IN_FLIGHT),
-            cache: Mutex::default(),
+            cache: Mutex::new(Bounded::new(CACHE_CAPACITY)),
             backoff: Mutex::default(),
         };
         Ok(Self { policy, remote: Some(Arc::new(remote)) })
@@ -166,8 +166,8 @@ impl PolicyEnforcer {
         let Some(remote) = &self.remote else { return };
         let (until, mut cache) = (Instant::now() + CACHE_TTL, remote.cache.lock());
         for question in questions {
-            if let Some((_, expiry)) = cache.get_mut(question) {
-                *expiry = until;
+            if let Some(&(result, _)) = cache.get(question) {
+                cache.put(question.clone(), (result, until));
             }
         }
     }
@@ -221,14 +221,7 @@ impl RemoteChecks {
             b"True" => Some(true),
             word => word.eq_ignore_ascii_case(b"False").then_some(false),
         };
-        let (now, mut cache) = (Instant::now(), self.cache.lock());
-        if cache.len() >= CACHE_CAPACITY {
-            cache.retain(|_, (_, until)| now < *until);
-        }
-        if cache.len() >= CACHE_CAPACITY {
-            cache.clear();
-        }
-        cache.insert(question, (allowed, now + CACHE_TTL));
+        self.cache.lock().put(question, (allowed, Instant::now() + CACHE_TTL));
         Ok(())
     }
 }
@@ -275,7 +268,7 @@ mod tests {
             credentials: String::new(),
         });
         for question in [&ours, &other] {
-            remote.cache.lock().insert(question.clone(), (Some(true), Instant::now() + CACHE_TTL));
+            remote.cache.lock().put(question.clone(), (Some(true), Instant::now() + CACHE_TTL));
         }
         tokio::time::advance(2 * CACHE_TTL).await;
         enforcer.renew(std::slice::from_ref(&ours));

@@ -18,6 +18,10 @@ impl<K: Hash + Eq + Clone, V> Bounded<K, V> {
         Self { capacity: capacity.max(1), values: HashMap::new(), order: BTreeMap::new(), next: 0 }
     }
 
+    pub(crate) fn get(&self, key: &K) -> Option<&V> {
+        self.values.get(key).map(|(_, value)| value)
+    }
+
     pub(crate) fn get_mut<Q: Hash + Eq + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,

@@ -4,7 +4,6 @@
 //! - A deleted key passes verification for at most [`CACHE_TIME`]. Central checks the key of each update itself.
 //! - The caches are bounded, whatever key names clients send. The responder bounds the concurrent reads.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,7 +33,7 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Keys and the start of their read, by key name followed by queried name, both in wire form.
-type Cache = HashMap<Vec<u8>, (Instant, Vec<Arc<ZoneKey>>)>;
+type Cache = Bounded<Vec<u8>, (Instant, Vec<Arc<ZoneKey>>)>;
 
 #[derive(Debug)]
 pub(super) struct UpdateForwarder {
@@ -58,7 +57,7 @@ impl UpdateForwarder {
             store,
             central,
             catch_up,
-            cache: Mutex::default(),
+            cache: Mutex::new(Bounded::new(MAX_CACHE_ENTRIES)),
             known: Mutex::new(Bounded::new(MAX_CACHE_ENTRIES)),
             limiter,
         }
@@ -111,11 +110,7 @@ impl Updates for UpdateForwarder {
             self.known.lock().put([zone, key_name].concat(), zone_keys.to_vec());
         }
         if !keys.is_empty() {
-            let mut cache = self.cache.lock();
-            if cache.len() >= MAX_CACHE_ENTRIES {
-                cache.clear();
-            }
-            cache.insert([key_name, name.key()].concat(), (started, keys.clone()));
+            self.cache.lock().put([key_name, name.key()].concat(), (started, keys.clone()));
         }
         Ok(keys)
     }

@@ -11,7 +11,6 @@
 //! - Recursive queries have sockets of their own and never wait for one. Their timeouts say nothing about the server,
 //!   because a resolver is as slow as the name that it is asked for.
 
-use std::collections::HashMap;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -32,6 +31,7 @@ use super::transfer::{Arrived, Fetch, Fetched, TransferError, TransferLimits, Tr
 use crate::dns::tsig::{AnswerError, Answers, SignedBy};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
+use crate::sync::bounded::Bounded;
 
 const MAX_SOCKETS: usize = 1024;
 /// The socket limit for a server and opcode whose last request timed out.
@@ -46,7 +46,7 @@ const MAX_DATAGRAM: usize = 4096;
 pub struct SocketExchange {
     sockets: Semaphore,
     resolver_sockets: Semaphore,
-    servers: Mutex<HashMap<(HostPort, OpCode), Arc<ServerState>>>,
+    servers: Mutex<Bounded<(HostPort, OpCode), Arc<ServerState>>>,
 }
 
 /// Whether a server responds to one opcode.
@@ -61,7 +61,7 @@ impl Default for SocketExchange {
         Self {
             sockets: Semaphore::new(MAX_SOCKETS),
             resolver_sockets: Semaphore::new(MAX_SOCKETS),
-            servers: Mutex::default(),
+            servers: Mutex::new(Bounded::new(MAX_SERVERS)),
         }
     }
 }
@@ -125,14 +125,11 @@ impl SocketExchange {
         if let Some(state) = servers.get(&of) {
             return Arc::clone(state);
         }
-        if servers.len() >= MAX_SERVERS {
-            servers.clear();
-        }
         let state = Arc::new(ServerState {
             is_silent: AtomicBool::new(false),
             sockets: Semaphore::new(MAX_SOCKETS_IF_SILENT),
         });
-        servers.insert(of, Arc::clone(&state));
+        servers.put(of, Arc::clone(&state));
         state
     }
 }

@@ -4,7 +4,6 @@
 //! - A message that requires a key is never sent unsigned.
 //! - Changing or deleting a key takes effect within two seconds.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,21 +16,21 @@ use crate::clock::Clock;
 use crate::dns::client::ExchangeError;
 use crate::dns::tsig::{Key, SignedBy};
 use crate::domain::ids::{TsigKeyId, ZoneId};
+use crate::sync::bounded::Bounded;
 
 const CACHE_TTL: Duration = Duration::from_secs(2);
-/// The cache is cleared when it is full.
 const MAX_KEYS: usize = 10_000;
 
 #[derive(Debug)]
 pub(crate) struct SignerCache {
     central: CentralClient,
     clock: Clock,
-    cache: Mutex<HashMap<TsigKeyId, (Instant, Arc<Key>)>>,
+    cache: Mutex<Bounded<TsigKeyId, (Instant, Arc<Key>)>>,
 }
 
 impl SignerCache {
     pub(crate) fn new(central: CentralClient, clock: Clock) -> Self {
-        Self { central, clock, cache: Mutex::default() }
+        Self { central, clock, cache: Mutex::new(Bounded::new(MAX_KEYS)) }
     }
 
     /// Returns the signer for a key, or `None` if `id` is `None`. Fails if the key is missing or invalid.
@@ -45,11 +44,7 @@ impl SignerCache {
             self.cache.lock().remove(&id);
             return Err(ExchangeError::NoKey { reason: format!("there is no TSIG key {id}") });
         };
-        let mut cache = self.cache.lock();
-        if cache.len() >= MAX_KEYS {
-            cache.clear();
-        }
-        cache.insert(id, (Instant::now(), Arc::clone(&key)));
+        self.cache.lock().put(id, (Instant::now(), Arc::clone(&key)));
         Ok(Some(SignedBy::new(key, self.clock)))
     }
 
