@@ -8,9 +8,8 @@ use std::error::Error as _;
 use std::time::Duration;
 
 use super::StartError;
-use crate::domain::rng;
 use crate::health::Condition;
-use crate::sync::backoff::Backoff;
+use crate::sync::backoff::{Backoff, jitter};
 
 /// Delays between attempts, before jitter.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(3));
@@ -30,8 +29,7 @@ pub(super) async fn retry_with_backoff<T, F: Future<Output = Result<T, StartErro
             return Err(error);
         }
         condition.set_unhealthy(format_chain(&error));
-        let jitter = 0.5 + rng::random::<f64>() / 2.0;
-        tokio::time::sleep(backoff.next_delay().mul_f64(jitter)).await;
+        tokio::time::sleep(jitter(backoff.next_delay())).await;
     }
 }
 

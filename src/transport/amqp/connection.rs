@@ -26,7 +26,7 @@ use super::topology::Topology;
 use super::{liveness, properties, tls};
 use crate::config::{AmqpConfig, BrokerUrl};
 use crate::health::Condition;
-use crate::sync::backoff::Backoff;
+use crate::sync::backoff::{Backoff, jitter};
 use crate::sync::spawn::spawn_boxed;
 
 /// Delays between attempts, before jitter.
@@ -231,7 +231,7 @@ pub(super) async fn maintain(
             }
         }
         tokio::select! {
-            () = tokio::time::sleep(backoff.next_delay().mul_f64(rand::random_range(0.5..1.0))) => {}
+            () = tokio::time::sleep(jitter(backoff.next_delay())) => {}
             () = stop.cancelled() => return,
         }
     }
