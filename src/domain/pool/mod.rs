@@ -91,6 +91,24 @@ pub struct AlsoNotify {
 }
 
 impl Pool {
+    /// A new pool without servers, which belongs to no project.
+    pub(crate) const fn empty(id: PoolId, name: String, now: Timestamp) -> Self {
+        Self {
+            id,
+            project_id: None,
+            name,
+            description: None,
+            attributes: BTreeMap::new(),
+            ns_records: Vec::new(),
+            nameservers: Vec::new(),
+            targets: Vec::new(),
+            also_notifies: Vec::new(),
+            version: 1,
+            created_at: now,
+            updated_at: None,
+        }
+    }
+
     /// Returns the NS records sorted by priority, then by name.
     #[must_use]
     pub fn ns_in_order(&self) -> Vec<&NsRecord> {

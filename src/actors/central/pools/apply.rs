@@ -7,8 +7,6 @@
 //! - Each transaction checks the updater's fencing token. Without tokens, a batch rolls back if the pool version has
 //!   changed, so zones end up with the NS set of the last update.
 
-use std::collections::BTreeMap;
-
 use futures::future::BoxFuture;
 use thiserror::Error;
 
@@ -305,21 +303,7 @@ async fn delete(
 /// Overlays `spec` on the stored pool.
 pub(crate) fn merge(spec: &PoolSpec, old: Option<&Pool>, new_id: PoolId, now: Timestamp) -> Pool {
     let id = old.map(|pool| pool.id).or(spec.id).unwrap_or(new_id);
-    let empty = Pool {
-        id,
-        project_id: None,
-        name: spec.name.clone(),
-        description: None,
-        attributes: BTreeMap::new(),
-        ns_records: Vec::new(),
-        nameservers: Vec::new(),
-        targets: Vec::new(),
-        also_notifies: Vec::new(),
-        version: 1,
-        created_at: now,
-        updated_at: None,
-    };
-    let base = old.cloned().unwrap_or(empty);
+    let base = old.cloned().unwrap_or_else(|| Pool::empty(id, spec.name.clone(), now));
     // These IDs apply only to new rows; existing rows keep theirs.
     Pool {
         name: spec.name.clone(),

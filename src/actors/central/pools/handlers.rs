@@ -26,20 +26,8 @@ impl Handle<CreatePool> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreatePool) -> Result<Pool, Fault> {
         self.allow(cx, Rule::CreatePool, &Target::default())?;
         let now = self.clock.now();
-        let empty = Pool {
-            id: PoolId::random(),
-            project_id: cx.caller.project.clone(),
-            name: m.name,
-            description: None,
-            attributes: [].into(),
-            ns_records: Vec::new(),
-            nameservers: Vec::new(),
-            targets: Vec::new(),
-            also_notifies: Vec::new(),
-            version: 1,
-            created_at: now,
-            updated_at: None,
-        };
+        let empty =
+            Pool { project_id: cx.caller.project.clone(), ..Pool::empty(PoolId::random(), m.name, now) };
         let pool = with_changes(&empty, m.given)?;
         self.once::<CreatePool, _, _>(cx, |tx| {
             Box::pin(async {

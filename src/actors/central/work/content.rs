@@ -188,22 +188,11 @@ fn to_rrset(row: &Recordset) -> Option<RrSet> {
 
 fn new_row(set: &Set, zone: &Zone, generation: Generation, created: Timestamp) -> Recordset {
     Recordset {
-        id: RecordsetId::made_at(created),
-        zone_id: zone.id,
-        zone_name: zone.name.clone(),
-        project_id: zone.project_id.clone(),
-        name: set.name.clone(),
-        kind: set.kind,
         ttl: Some(set.ttl),
-        description: None,
         records: set.records.clone(),
-        managed: false,
         generation,
-        change: Action::Create,
         action: Action::Create,
         status: Status::Pending,
-        version: 1,
-        created_at: created,
-        updated_at: None,
+        ..Recordset::empty(RecordsetId::made_at(created), zone, set.name.clone(), set.kind, created)
     }
 }

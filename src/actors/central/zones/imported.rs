@@ -56,22 +56,10 @@ pub(crate) async fn add_to_counts(
 /// Builds the database row, with the zone's creation time.
 pub(crate) fn row(set: ImportedSet, new: &NewZone, zone: &Zone, id: RecordsetId) -> Recordset {
     Recordset {
-        id,
-        zone_id: zone.id,
-        zone_name: zone.name.clone(),
-        project_id: zone.project_id.clone(),
-        name: set.name,
-        kind: set.kind,
         ttl: set.ttl,
-        description: None,
         records: set.records,
-        managed: false,
-        generation: zone.progress.generation,
-        change: Action::Create,
         action: Action::Create,
         status: Status::Pending,
-        version: 1,
-        created_at: new.now,
-        updated_at: None,
+        ..Recordset::empty(id, zone, set.name, set.kind, new.now)
     }
 }
