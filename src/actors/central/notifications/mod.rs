@@ -256,14 +256,7 @@ impl Notices {
 
     async fn emit(&self, tx: &mut dyn Tx, event: Event<'_>, now: Timestamp) -> Result<(), StoreError> {
         let Some(emitter) = &self.0 else { return Ok(()) };
-        let cx = Cx::system(Duration::from_secs(1));
-        let mut entries = Vec::new();
-        for payload in event.payloads(emitter.format) {
-            for name in event.types() {
-                entries.push(emitter.notification(&cx, name, (None, Priority::Info), payload.clone(), now));
-            }
-        }
-        emitter.put(tx, entries, now).await
+        emitter.emit(tx, &Cx::system(Duration::from_secs(1)), event, now).await
     }
 }
 
