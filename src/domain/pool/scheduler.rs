@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use super::boolean;
 #[doc(hidden)]
 pub use crate::compat::names::Wish;
 use crate::domain::dnssec;
@@ -134,15 +135,7 @@ fn is_setting(attribute: &str) -> bool {
 
 /// Compares two values as strings, or as booleans if both parse as one.
 fn equal(one: &str, other: &str) -> bool {
-    one == other || parse_bool(one).is_some_and(|first| parse_bool(other) == Some(first))
-}
-
-fn parse_bool(text: &str) -> Option<bool> {
-    match text.to_ascii_lowercase().as_str() {
-        "1" | "t" | "true" | "on" | "y" | "yes" => Some(true),
-        "0" | "f" | "false" | "off" | "n" | "no" => Some(false),
-        _ => None,
-    }
+    one == other || boolean(one).is_some_and(|first| boolean(other) == Some(first))
 }
 
 #[cfg(test)]
