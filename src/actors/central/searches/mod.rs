@@ -14,7 +14,8 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use super::CentralService;
@@ -86,14 +87,26 @@ impl Searches {
         F: for<'t> Fn(&'t mut (dyn Tx + 'a), Effort) -> BoxFuture<'t, Result<T, ListError>> + Send + Sync,
     {
         let fault = |error: ListError| Fault::from(CentralError::Store(error.into_store_error()));
+        let has_connection = Notify::new();
         let read = |effort| {
-            let list = &list;
-            store.read::<T, ListError, _>(move |tx| list(tx, effort))
+            let (list, has_connection) = (&list, &has_connection);
+            store.read::<T, ListError, _>(move |tx| {
+                has_connection.notify_one();
+                list(tx, effort)
+            })
         };
-        let is_slow = match timeout(INDEXED_TIMEOUT, read(Effort::Indexed)).await {
-            Ok(Err(ListError::NeedsSearch)) => false,
-            Ok(outcome) => return outcome.map_err(fault),
-            Err(_elapsed) => true,
+        // The wait for a connection says nothing about the list's cost.
+        let too_slow = async {
+            has_connection.notified().await;
+            sleep(INDEXED_TIMEOUT).await;
+        };
+        let is_slow = tokio::select! {
+            biased;
+            outcome = read(Effort::Indexed) => match outcome {
+                Err(ListError::NeedsSearch) => false,
+                outcome => return outcome.map_err(fault),
+            },
+            () = too_slow => true,
         };
         match self.search(cx, read(Effort::Search)).await {
             Ok(outcome) => outcome.map_err(fault),

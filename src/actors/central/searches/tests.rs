@@ -8,6 +8,8 @@ use futures::poll;
 use super::*;
 use crate::domain::auth::identity::Identity;
 use crate::domain::ids::ProjectId;
+use crate::store::Connections;
+use crate::telemetry::operation::{self, Tenant};
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
@@ -90,4 +92,24 @@ async fn only_searches_and_slow_lists_are_limited() {
     let _accepted = (start(&searches, &a).await, start(&searches, &a).await);
     assert_eq!(list(Some(true)).await, Ok(Effort::Indexed));
     assert_eq!((list(Some(false)).await, list(None).await), (Err(too_many_searches()), Err(overloaded())));
+}
+
+#[tokio::test(start_paused = true)]
+async fn waiting_for_a_connection_does_not_make_a_list_a_search() {
+    let (searches, a) = (searches(), of("a"));
+    let store = Store::open("sqlite::memory:").await.unwrap();
+    let list = |_| {
+        searches.list(&store, &a, |_, effort| {
+            Box::pin(async move {
+                sleep(INDEXED_TIMEOUT * 3 / 4).await;
+                Ok(effort)
+            })
+        })
+    };
+    // The project gets half of the connections, so half of its lists wait for the others.
+    let lists = futures::future::join_all((0..Connections::default().readers).map(list));
+    let tenant = Tenant { project: a.caller.project.clone(), deadline: None };
+    for outcome in operation::scope_of_request("test", None, Some(tenant), lists).await {
+        assert_eq!(outcome, Ok(Effort::Indexed));
+    }
 }
