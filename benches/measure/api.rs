@@ -11,7 +11,7 @@ use crate::http::{Client, Load, repeat_with};
 use crate::support::wait::LIMIT;
 
 const SPAN: Duration = Duration::from_secs(3);
-const CLIENTS: usize = 16;
+pub(crate) const CLIENTS: usize = 16;
 /// Recordsets in the zone used for pagination, excluding SOA and NS.
 const MANY: usize = 10_000;
 const PAGE: usize = 100;
@@ -48,7 +48,7 @@ struct Zone {
 #[derive(Debug)]
 struct Side {
     server: SocketAddr,
-    /// One zone per client.
+    /// One zone for each of [`CLIENTS`] clients. Further clients share them.
     zones: Vec<Zone>,
     /// Request paths for each read workload.
     readings: Vec<Vec<String>>,
@@ -57,7 +57,7 @@ struct Side {
 impl Api {
     /// Runs each workload in [`ROWS`] for [`SPAN`] and checks every response.
     pub(crate) async fn measure(self, server: SocketAddr) -> Vec<Load> {
-        self.by_turns(&[server], 1, SPAN).await.concat().concat()
+        self.by_turns(&[server], CLIENTS, 1, SPAN).await.concat().concat()
     }
 
     /// Runs each workload in `rounds` rounds that alternate between the servers. Results are indexed by row, round and
@@ -65,6 +65,7 @@ impl Api {
     pub(crate) async fn by_turns(
         self,
         servers: &[SocketAddr],
+        clients: usize,
         rounds: usize,
         span: Duration,
     ) -> Vec<Vec<Vec<Load>>> {
@@ -86,7 +87,7 @@ impl Api {
             let mut loads = vec![Vec::new(); rounds];
             for (round, loads) in loads.iter_mut().enumerate() {
                 for side in &sides {
-                    loads.push(self.load(side, row, round, span).await);
+                    loads.push(self.load(side, clients, row, round, span).await);
                 }
             }
             rows.push(loads);
@@ -95,12 +96,12 @@ impl Api {
     }
 
     /// Runs one round of one workload.
-    async fn load(self, side: &Side, row: usize, round: usize, span: Duration) -> Load {
-        let clients = futures::future::join_all((0..CLIENTS).map(|_| self.client(side.server))).await;
+    async fn load(self, side: &Side, clients: usize, row: usize, round: usize, span: Duration) -> Load {
+        let clients = futures::future::join_all((0..clients).map(|_| self.client(side.server))).await;
         let load = repeat_with(clients, span, |mut client, number, turn| async move {
             match row {
                 0 | 1 => {
-                    let zone = &side.zones[if row == 0 { 0 } else { number }];
+                    let zone = &side.zones[if row == 0 { 0 } else { number % CLIENTS }];
                     let name = format!("set{row}-{round}-{number}-{turn}.{}", zone.name);
                     self.create_address(&mut client, zone, &name).await;
                 }

@@ -2,10 +2,10 @@
 //!
 //! `cargo bench --profile ci --bench measure` runs everything. To select parts, name them after `--`: `changes`,
 //! `bind`, `nameservers`, `writes`, `dns`, `dnssec`, `large`, `files`, `start`, `import`, `metrics`, `migrate`, `peers`,
-//! `size`, `updates`, `lists`, `audit`, `tokens`, `neighbours` (which includes `floods`), `cluster`.
+//! `size`, `updates`, `lists`, `audit`, `tokens`, `neighbours` (which includes `floods`), `cluster`, `baseline`.
 //! `bind`, `dns`, `large` and `updates` need BIND 9, and `migrate` needs MariaDB (`scripts/lib/install.sh`).
 //! The part `sizing` needs Knot and 10 GB of disk, and `dns` also needs NSD and dnsperf.
-//! `cluster` needs PostgreSQL and RabbitMQ.
+//! `cluster` needs PostgreSQL and RabbitMQ. `baseline` needs PostgreSQL, and runs only if it is named.
 //!
 //! Invariants:
 //! - The server is a separate process on free ports of 127.0.0.1, with durable commits to a temporary directory.
@@ -21,6 +21,7 @@
 
 mod api;
 mod audit;
+mod baseline;
 mod changes;
 mod cluster;
 mod dns;
@@ -122,6 +123,9 @@ async fn main() {
     }
     if wanted("cluster") {
         cluster::measure(&mut table).await;
+    }
+    if parts.iter().any(|part| part == "baseline") {
+        baseline::measure(&mut table).await;
     }
     table.print();
 }

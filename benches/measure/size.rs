@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use crate::api::{Api, ROWS, settled};
+use crate::api::{Api, CLIENTS, ROWS, settled};
 use crate::changes::UNLIMITED;
 use crate::http::{Client, Load};
 use crate::seasoned::seasoned;
@@ -53,7 +53,7 @@ pub(crate) async fn measure(table: &mut Table) {
     }
     let ticks = ticks.into_iter().map(|(took, _)| took).collect();
     let small = Server::on_database_with(folders[1].path(), &postgres.database().await, UNLIMITED);
-    let rows = Api::Ours.by_turns(&[small.api(), server.api()], ROUNDS, ROUND).await;
+    let rows = Api::Ours.by_turns(&[small.api(), server.api()], CLIENTS, ROUNDS, ROUND).await;
     let full = format!("with {ZONES} zones of {RECORDSETS} recordsets");
     let what = "PostgreSQL, 16 at a time, a second, median / 99th percentile";
     table.compare(&[what, "few zones", &full, "change: median (quartiles)"]);

@@ -25,6 +25,7 @@ const PAUSE: Duration = Duration::from_millis(2);
 
 #[derive(Debug)]
 pub(crate) struct Server {
+    program: String,
     arguments: Vec<String>,
     /// Additional environment variables.
     variables: Vec<(&'static str, String)>,
@@ -98,9 +99,20 @@ impl Server {
     }
 
     fn start(arguments: &[&str], api: SocketAddr, dns: SocketAddr, folder: &Path) -> Self {
+        Self::start_program(program(), arguments, api, dns, folder)
+    }
+
+    /// Starts any binary of Ordain, which `arguments` make listen at these addresses.
+    pub(crate) fn start_program(
+        program: String,
+        arguments: &[&str],
+        api: SocketAddr,
+        dns: SocketAddr,
+        folder: &Path,
+    ) -> Self {
         let arguments = arguments.iter().map(|argument| (*argument).to_owned()).collect();
         let log = folder.join("ordain.log");
-        let mut server = Self { arguments, variables: Vec::new(), api, dns, log, process: None };
+        let mut server = Self { program, arguments, variables: Vec::new(), api, dns, log, process: None };
         server.start_again();
         server
     }
@@ -119,7 +131,7 @@ impl Server {
     pub(crate) fn start_within(&mut self, limit: Duration) {
         assert!(self.process.is_none(), "the server is already running");
         let log = File::options().create(true).append(true).open(&self.log).unwrap();
-        let process = Command::new(program())
+        let process = Command::new(&self.program)
             .args(&self.arguments)
             .env_remove("RUST_LOG")
             .envs(self.variables.iter().map(|(name, value)| (name, value)))
