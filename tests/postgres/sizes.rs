@@ -15,6 +15,8 @@ async fn large_pages_and_the_check_of_a_write_find_their_recordsets() {
     let zone = create_zone(&server, "example.org.");
     let change = |set| server.post(&format!("{zone}/changesets"), json!({"changes": [set]})).is(202);
     change(upsert("example.org.", "MX", &["10 mail.example.org."]));
+    // Its records are too long for the first step of a large page.
+    change(upsert("text.example.org.", "TXT", &[&"a".repeat(200), &"b".repeat(200), &"c".repeat(200)]));
     let cname = change(upsert("mail.example.org.", "CNAME", &["example.net."]));
     assert_eq!(cname["warnings"][0]["code"], "target_is_cname", "{cname:?}");
 

@@ -1,10 +1,12 @@
-//! Reads a page of recordsets in two steps, so that it ends at the [budget of bytes](crate::domain::page::cut).
+//! Reads a page of recordsets that ends at the [budget of bytes](crate::domain::page::cut).
 //!
-//! The list selects only [`SIZES`]. Whole rows are then read for the recordsets that fit.
+//! The list selects the size of every recordset, but only the records of small ones. Large recordsets are read in a
+//! second step, if they fit the page.
 
 use std::collections::HashMap;
+use std::sync::LazyLock;
 
-use super::locate;
+use super::{locate, row};
 use crate::domain::ids::RecordsetId;
 use crate::domain::page::{self, BoundedPage, MIN_ITEM_BYTES, Page};
 use crate::domain::zone::recordset::Recordset;
@@ -12,26 +14,38 @@ use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::row::Row;
 
-/// Neither engine reads a long value to tell its length.
-pub(super) const SIZES: &str = "r.id, octet_length(r.records) AS bytes";
+/// Even the longest page selects no more than its budget with records of this size.
+const SMALL_BYTES: usize = MIN_ITEM_BYTES;
 const IDS_PER_STATEMENT: usize = 1024;
 
-/// Turns rows of [`SIZES`] into a page.
+pub(super) static COLUMNS: LazyLock<String> = LazyLock::new(|| without_large_records(row::COLUMNS));
+pub(super) static OWN_COLUMNS: LazyLock<String> = LazyLock::new(|| without_large_records(row::OWN_COLUMNS));
+
+fn without_large_records(columns: &str) -> String {
+    // Neither engine reads a long value to tell its length.
+    let bytes = "octet_length(r.records)";
+    let records = format!("CASE WHEN {bytes} <= {SMALL_BYTES} THEN r.records ELSE '[]' END AS records");
+    format!("{bytes} AS bytes, {}", columns.replace("r.records", &records))
+}
+
+/// Turns rows of [`COLUMNS`] or [`OWN_COLUMNS`] into a page.
 pub(super) async fn read(
     tx: &mut dyn Tx,
-    rows: Vec<Row>,
+    mut rows: Vec<Row>,
     total: u64,
+    decode: impl Fn(Row) -> Result<Recordset, StoreError>,
 ) -> Result<BoundedPage<Recordset>, StoreError> {
-    let sizes = rows.into_iter().map(|mut row| Ok((row.id("id")?, row.number("bytes")?)));
-    let mut sizes: Vec<(RecordsetId, usize)> = sizes.collect::<Result<_, StoreError>>()?;
-    let cut = page::cut(sizes.iter().map(|(_, bytes)| MIN_ITEM_BYTES + bytes));
-    sizes.truncate(cut.unwrap_or(usize::MAX));
+    let sizes: Vec<usize> = rows.iter_mut().map(|row| row.number("bytes")).collect::<Result<_, _>>()?;
+    let cut = page::cut(sizes.iter().map(|bytes| MIN_ITEM_BYTES + bytes));
+    rows.truncate(cut.unwrap_or(usize::MAX));
+    let listed: Vec<Recordset> = rows.into_iter().map(decode).collect::<Result<_, _>>()?;
 
-    let mut found = HashMap::with_capacity(sizes.len());
-    for chunk in sizes.chunks(IDS_PER_STATEMENT) {
-        let ids: Vec<RecordsetId> = chunk.iter().map(|(id, _)| *id).collect();
-        found.extend(locate(tx, &ids).await?.into_iter().map(|located| (located.set.id, located.set)));
+    let large: Vec<RecordsetId> =
+        listed.iter().zip(sizes).filter(|(_, bytes)| *bytes > SMALL_BYTES).map(|(set, _)| set.id).collect();
+    let mut whole = HashMap::with_capacity(large.len());
+    for ids in large.chunks(IDS_PER_STATEMENT) {
+        whole.extend(locate(tx, ids).await?.into_iter().map(|located| (located.set.id, located.set)));
     }
-    let items = sizes.iter().filter_map(|(id, _)| found.remove(id)).collect();
+    let items = listed.into_iter().map(|set| whole.remove(&set.id).unwrap_or(set)).collect();
     Ok(BoundedPage { page: Page { items, total: Some(total) }, is_cut: cut.is_some() })
 }

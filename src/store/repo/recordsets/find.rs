@@ -148,7 +148,11 @@ impl Listing<'_> {
 
     /// The list with the columns that [`Self::decode`] expects.
     fn selecting(self, list: List) -> List {
-        if self.is_bounded { List { columns: bounded::SIZES, ..list } } else { list }
+        match list.columns {
+            _ if !self.is_bounded => list,
+            OWN_COLUMNS => List { columns: bounded::OWN_COLUMNS.as_str(), ..list },
+            _ => List { columns: bounded::COLUMNS.as_str(), ..list },
+        }
     }
 
     async fn decode(
@@ -158,13 +162,13 @@ impl Listing<'_> {
         rows: Vec<Row>,
         total: u64,
     ) -> Result<BoundedPage<Recordset>, StoreError> {
-        if self.is_bounded {
-            return bounded::read(tx, rows, total).await;
-        }
         let read = |row| match within {
             Within::Zone(zone) => row::of_zone(row, zone),
             Within::Owned(_) => row::recordset(row),
         };
+        if self.is_bounded {
+            return bounded::read(tx, rows, total, read).await;
+        }
         let items = rows.into_iter().map(read).collect::<Result<_, _>>()?;
         Ok(Page { items, total: Some(total) }.into())
     }
@@ -281,7 +285,7 @@ async fn by_creation(
     listing: Listing<'_>,
 ) -> Result<Option<BoundedPage<Recordset>>, StoreError> {
     let page = listing.page;
-    if page.limit <= SMALL_PAGE_ROWS && !listing.is_bounded {
+    if page.limit <= SMALL_PAGE_ROWS {
         tx.expect_few();
     }
     let list = listing.selecting(of_zone(zone, page.sort_key));
