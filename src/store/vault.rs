@@ -157,11 +157,6 @@ impl Vault {
         })
     }
 
-    /// True for the placeholder that [`Self::open_or_stand_in`] gives for a secret that no key opens.
-    pub(crate) fn is_stand_in(text: &str) -> bool {
-        text.starts_with(UNREADABLE)
-    }
-
     /// True if a key is configured and the value is in plaintext or encrypted with an older key.
     #[must_use]
     pub fn is_outdated(&self, stored: &str) -> bool {

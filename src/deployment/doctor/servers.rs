@@ -16,7 +16,7 @@ use crate::domain::pool::survey::{PoolSurvey, SampleZone};
 use crate::domain::pool::{Nameserver, Target};
 use crate::domain::service::check::Check;
 use crate::domain::service::servers::{KEY_FIX, ProbeFailure};
-use crate::store::Vault;
+use crate::store::vault;
 
 const CONTROL: Check = Check::ControlChannel;
 const NAME_SERVER: Check = Check::NameServer;
@@ -73,7 +73,7 @@ async fn control_channel(survey: &PoolSurvey, target: &Target) -> Report {
     if !backends.knows(&target.driver) {
         return Report::skipped(CONTROL, format!("{place}: its driver is not built in"));
     }
-    if target.options.values().any(|value| Vault::is_stand_in(value)) {
+    if target.options.values().any(|value| vault::stands_for(value).is_some()) {
         let problem = format!("{place}: no key in [secrets] keys opens its credentials");
         return Report::problem(Check::Secrets, problem, "correct [secrets] keys of central");
     }
