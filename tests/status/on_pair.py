@@ -58,6 +58,7 @@ def not_joined(site: Pair) -> Steps:
     site.admin(fix.command("ordain pool add-server"), stdin=site.new_server("ns3", site.THIRD))
     yield
     POOLS.write_text(before)
+    (site.ETC / f"ns3.{ZONE}.pem").unlink()
     site.restart("ns1")
     site.stop("ns3")
 
