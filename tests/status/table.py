@@ -55,10 +55,10 @@ TABLE: list[Row] = [
     Broken("broker-certificate", Cluster, cluster.broker_certificate, "certificates", WARNING, "amqp.cert_file", "sink2"),
     Broken("database-dead", Cluster, cluster.database_dead, "database", CRITICAL, "(?i)database|postgres"),
     Broken("raft-disk-lost", Cluster, cluster.raft_disk_lost, "coordinator", WARNING, PRODUCER3, "lost its state_path",
-           doctor_on="producer1"),
+           also=("instance",), doctor_on="producer1"),
     Broken("producer-removed", Cluster, cluster.producer_removed, "coordinator", WARNING, PRODUCER3, "removed",
            also=("health",), doctor_on="producer1"),
-    Broken("raft-secret", Cluster, cluster.raft_secret, "coordinator", WARNING, PRODUCER3, also=("health",),
+    Broken("raft-secret", Cluster, cluster.raft_secret, "coordinator", WARNING, PRODUCER3, also=("health", "instance"),
            doctor_on="producer1"),
     Broken("raft-certificate", Cluster, cluster.raft_certificate, "certificates", WARNING, "raft.cert_file", "producer3"),
     # This row also checks that the healthy server shows no lag.
