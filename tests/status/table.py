@@ -39,9 +39,9 @@ TABLE: list[Row] = [
 
     Broken("no-api", Cluster, cluster.killed("api1", "api2"), "service", CRITICAL, "api|API", also=("instance",),
            absent={"api": "only HAProxy answers"}),
-    # Without a central, the other processes show their own health.
+    # Without a central, the other processes show their own health. To `doctor` it looks like a wrong virtual host.
     Broken("no-central", Cluster, cluster.killed(*Cluster.CENTRALS, watched="worker1"), "service", CRITICAL, "central",
-           instead={"metric": "health", "log": "health"}, also=("health",)),
+           instead={"doctor": "broker", "metric": "health", "log": "health"}, also=("health",)),
     Broken("no-mdns", Cluster, cluster.killed("mdns1", "mdns2"), "service", CRITICAL, "mdns", also=("instance",)),
     Broken("no-worker", Cluster, cluster.killed("worker1", "worker2"), "service", CRITICAL, "worker", also=("instance",)),
     Broken("no-producer", Cluster, cluster.killed(*Cluster.PRODUCERS), "service", CRITICAL, "producer", also=("instance",)),
