@@ -265,3 +265,24 @@ fn zone_created_after_a_restore_starts_above_the_same_name_in_the_old_database()
         Ok(())
     });
 }
+
+#[test]
+fn undelete_does_not_end_a_hold_for_lost_keys() {
+    run(async {
+        let (world, id) = start(Spec::all_in_one()).await?;
+        let zone = format!("/v2/zones/{id}");
+        world.api().post(&format!("{zone}/tasks/abandon"), json!({})).await.is(204);
+        let hold = r#"INSERT INTO key_holds (zone_id, served, is_confirmed) SELECT id, '{"serial": 2026122601,
+            "expires_at": 4000000000000000, "copy": {"server": {"host": "192.0.2.9", "port": 53},
+            "is_outside": true, "serial": 2026122605, "keys": null}}', 0 FROM zones"#;
+        sql(&world, hold).await?;
+        world.api().post(&format!("{zone}/tasks/undelete"), json!({})).await.is(202);
+        world.zone_becomes(&id, "ERROR").await?;
+        assert_eq!(world.api().read(&zone).await["serial"], 2_026_122_601);
+
+        sql(&world, "UPDATE key_holds SET served = json_set(served, '$.expires_at', 0)").await?;
+        world.zone_becomes(&id, "ACTIVE").await?;
+        assert!(world.api().read(&zone).await["serial"].as_u64() > Some(2_026_122_605));
+        Ok(())
+    });
+}

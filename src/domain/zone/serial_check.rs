@@ -7,8 +7,11 @@
 //! - A zone is not published between a restore and the first answers of its name servers.
 //! - The next serial is newer than the current one, whatever the servers answer.
 
+mod reaction;
+
 use std::time::Duration;
 
+pub(crate) use self::reaction::{Cause, Reaction};
 use crate::domain::dns::serial::Serial;
 use crate::domain::pool::threshold::Answer;
 use crate::domain::pool::{Pool, catalog};
@@ -61,13 +64,18 @@ impl SerialCheck {
         self.is_due && self.gap >= BACKUP_GAP
     }
 
+    /// True if the zone may get a new serial now. Every way of publishing a zone asks this.
+    pub(crate) const fn may_publish(&self) -> bool {
+        !self.is_due && !self.is_held
+    }
+
     /// True if a version that was prepared earlier may be published under `serial`.
     pub(crate) fn allows(&self, serial: Serial) -> bool {
-        !self.is_due && self.floor.is_none_or(|floor| serial.is_newer_than(floor))
+        self.may_publish() && self.floor.is_none_or(|floor| serial.is_newer_than(floor))
     }
 
     /// The state after the servers were asked. `ahead` is the newest serial that they have beyond `current`.
-    pub(crate) fn answered(self, current: Serial, ahead: Option<Serial>) -> Self {
+    fn answered(self, current: Serial, ahead: Option<Serial>) -> Self {
         let seen = ahead.map_or(0, |ahead| distance(current, ahead));
         let gap = if self.is_due { self.gap.max(GAP) } else { GAP };
         self.skipping(current, seen.saturating_add(gap))
@@ -75,20 +83,12 @@ impl SerialCheck {
 
     /// The state of a catalog after a restore. Servers refuse queries for it, so all serials are skipped that can have
     /// been published in the time since its own was.
-    pub(crate) fn catalog_restored(self, zone: &Zone, elapsed: Duration) -> Self {
-        let serials = elapsed.as_secs().saturating_add(1).saturating_mul(SERIALS_PER_SECOND);
+    fn catalog_restored(self, zone: &Zone, now: Timestamp) -> Self {
+        let serials = quiet_time(zone, now).as_secs().saturating_add(1).saturating_mul(SERIALS_PER_SECOND);
         // The versions that followed a backdated serial were counted from the time.
         let is_backdated = zone.serial == catalog::backdated_serial(zone.created_at);
         let behind = if is_backdated { catalog::BACKDATING } else { 0 };
         self.skipping(zone.serial, u32::try_from(serials).unwrap_or(MAX_STEP).saturating_add(behind))
-    }
-
-    /// The state of an undeleted zone. Servers may hold `other_serials`, which come from other zones of its name.
-    /// Like a new zone, it does not wait for the servers' answers.
-    pub(crate) fn undeleted(self, current: Serial, other_serials: impl IntoIterator<Item = Serial>) -> Self {
-        let check = if self.is_due { self.answered(current, None) } else { self };
-        let known = other_serials.into_iter().chain(check.floor).map(Answer::Serial);
-        Self { floor: furthest_ahead(current, known), ..check }
     }
 
     fn skipping(self, current: Serial, serials: u32) -> Self {
@@ -99,7 +99,7 @@ impl SerialCheck {
 
     /// Like [`Self::answered`], for a version that is published only because of the answers. `None` if that has
     /// happened too often.
-    pub(crate) fn raised(self, current: Serial, ahead: Option<Serial>, now: Timestamp) -> Option<Self> {
+    fn raised(self, current: Serial, ahead: Option<Serial>, now: Timestamp) -> Option<Self> {
         let answered = self.answered(current, ahead);
         let raises = match answered.raises {
             (_, since) if since > now || now.since(since) >= RAISE_WINDOW => (1, now),
@@ -136,6 +136,11 @@ pub(crate) fn first_serial(
 pub(crate) fn last_of_old_primary(imported: Serial, deleted: Option<Serial>) -> Serial {
     let assumed = Serial::new(imported.number().wrapping_add(GAP));
     deleted.filter(|last| last.is_newer_than(assumed)).unwrap_or(assumed)
+}
+
+/// The time since a zone was last published.
+pub(crate) fn quiet_time(zone: &Zone, now: Timestamp) -> Duration {
+    now.since(zone.published_at.unwrap_or(zone.created_at))
 }
 
 fn distance(from: Serial, to: Serial) -> u32 {

@@ -42,7 +42,7 @@ pub(crate) struct Signing {
 #[derive(Debug)]
 pub(crate) struct Loaded {
     pub(crate) zones: Vec<(PublishContext, Signing, SerialCheck)>,
-    /// The database was restored and that has not been recorded yet, so nothing may be published.
+    /// The database was restored and that has not been recorded yet, so every zone is due for its check.
     pub(crate) is_restored: bool,
     /// When each zone's last claim ends or has ended.
     pub(crate) claim_ends: HashMap<ZoneId, Timestamp>,
@@ -91,7 +91,8 @@ pub(crate) async fn load(
         operation::add_project(zone.project_id.as_ref());
         let mut related = related.remove(&zone.id).ok_or_else(|| StoreError::corrupt("id", "no row"))?;
         let signing = Signing { own: related.bool("signed")?, parent: related.bool("parent_signed")? };
-        let check = serial_checks::read(&zone, &mut related)?;
+        let mut check = serial_checks::read(&zone, &mut related)?;
+        check.is_due |= is_restored;
         let claim_end = related.time_opt("claim_end")?;
         claim_ends.extend(claim_end.map(|end| (zone.id, end)));
         new_ttls.extend(related.bool("has_new_ttl")?.then_some(zone.id));

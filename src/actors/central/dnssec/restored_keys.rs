@@ -10,9 +10,8 @@ use crate::clock::Clock;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dnssec::lifecycle::Wait;
 use crate::domain::ids::ZoneId;
-use crate::domain::pool::threshold::Answer;
 use crate::domain::time::Timestamp;
-use crate::domain::zone::serial_check::ahead_of;
+use crate::domain::zone::serial_check::Cause;
 use crate::store::contents::StoredZone;
 use crate::store::repo::dnssec::{self, Signed, State};
 use crate::store::repo::{key_holds, serial_checks, zones};
@@ -65,9 +64,7 @@ async fn put_keys(
         return Ok(());
     };
     key_holds::remove(tx, id).await?;
-    let ahead = ahead_of(zone.serial, Answer::Serial(Serial::new(current.serial)));
-    let check = check.answered(zone.serial, ahead);
-    serials::republish(tx, &mut zone, check, now).await?;
+    serials::apply(tx, &mut zone, check, Cause::LostCopy(Serial::new(current.serial)), now).await?;
     let mut lifecycle = state.lifecycle.clone();
     // A rollover that waits for a generation now waits for the current one. The generation that it named belongs to the
     // lost history, so it may never be reached, or have other contents.

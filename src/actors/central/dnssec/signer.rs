@@ -158,10 +158,7 @@ async fn commit(tx: &mut dyn Tx, version: &Version, now: Timestamp) -> Result<()
     let mut loaded = publishing::load(tx, &[read.id], false, now).await?;
     let Some((context, _, check)) = loaded.zones.pop() else { return Ok(()) };
     // The database may have gone back in time since the zone was read, or a name server was found to be ahead.
-    if loaded.is_restored
-        || !check.allows(*serial)
-        || context.zone.progress.generation < read.progress.generation
-    {
+    if !check.allows(*serial) || context.zone.progress.generation < read.progress.generation {
         return Ok(());
     }
     if context.zone.progress.published != read.progress.published || context.zone.progress.is_deleting() {

@@ -5,13 +5,12 @@
 
 use std::time::Duration;
 
-use crate::actors::central::repair::serials::{renew_when_asked, republish};
+use crate::actors::central::repair::serials;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::time::Timestamp;
-use crate::domain::zone::ZoneKind;
-use crate::domain::zone::serial_check::serials_to_skip;
+use crate::domain::zone::serial_check::{Cause, serials_to_skip};
 use crate::store::repo::admin::statuses;
-use crate::store::repo::{refreshes, serial_checks, zones};
+use crate::store::repo::{serial_checks, zones};
 use crate::store::{Store, StoreError, Tx};
 
 /// Zones per transaction.
@@ -75,16 +74,7 @@ pub(crate) async fn repair(
     if let Some(now) = renew_at {
         for id in ids {
             let Some((mut zone, check)) = serial_checks::lock(tx, *id).await? else { continue };
-            match zone.kind {
-                _ if zone.progress.is_deleting() => {}
-                ZoneKind::Primary if check.is_due => renew_when_asked(tx, &mut zone, now).await?,
-                ZoneKind::Primary => {
-                    let check = check.answered(zone.serial, None);
-                    republish(tx, &mut zone, check, now).await?;
-                }
-                ZoneKind::Secondary => refreshes::ask(tx, zone.id, true, now).await?,
-                ZoneKind::Catalog => {}
-            }
+            serials::apply(tx, &mut zone, check, Cause::Forced, now).await?;
         }
     }
     zones::propagate_again(tx, ids).await

@@ -21,7 +21,6 @@ pub(crate) struct Publisher {
     soa: Option<Recordset>,
     check: SerialCheck,
     is_signed: bool,
-    is_restored: bool,
 }
 
 /// What remains to do after the commit.
@@ -40,9 +39,8 @@ impl Publisher {
         now: Timestamp,
     ) -> Result<Option<(Zone, Self)>, StoreError> {
         let mut loaded = publishing::load(tx, &[id], false, now).await?;
-        let is_restored = loaded.is_restored;
         Ok(loaded.zones.pop().map(|(PublishContext { zone, pool, soa, .. }, signing, check)| {
-            (zone, Self { pool, soa, check, is_signed: signing.own, is_restored })
+            (zone, Self { pool, soa, check, is_signed: signing.own })
         }))
     }
 }
@@ -53,12 +51,12 @@ impl Publishing {
         &self,
         tx: &mut dyn Tx,
         mut zone: Zone,
-        Publisher { pool, soa, check, is_signed, is_restored }: Publisher,
+        Publisher { pool, soa, check, is_signed }: Publisher,
         now: Timestamp,
     ) -> Result<FollowUp, StoreError> {
         if !zone.progress.is_unpublished() || zone.progress.is_deleting() || zone.kind != ZoneKind::Primary {
             return Ok(FollowUp::Nothing);
-        } else if is_restored || check.is_due {
+        } else if !check.may_publish() {
             return Ok(FollowUp::WakeWorker);
         } else if is_signed {
             return Ok(FollowUp::SignAndWakeWorker);

@@ -16,19 +16,19 @@ use super::Publishing;
 use super::catalog::set_members;
 use super::pool_cache::CachedPool;
 use crate::actors::central::api::work::{ClaimedZone, PublishZones, Published, Selection, ZoneState};
-use crate::actors::central::repair::serials;
+use crate::actors::central::repair::serials::apply;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::pool::{Pool, catalog};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::publication::{Decision, Facts, Request, decide, soa_text};
 use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::serial_check::SerialCheck;
+use crate::domain::zone::serial_check::{Cause, SerialCheck};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::catalogs::Membership;
-use crate::store::repo::claims;
 use crate::store::repo::next_versions::{self, NextVersion};
 use crate::store::repo::publishing::{self, Loaded, PublishContext};
+use crate::store::repo::{claims, serial_checks};
 use crate::store::{StoreError, Tx};
 
 /// What one transaction leaves to do.
@@ -148,14 +148,14 @@ impl Publishing {
                 reply.zones.push((id, ZoneState::TooSoon(Duration::ZERO)));
                 continue;
             }
-            if check.is_due && zone.kind == ZoneKind::Catalog {
-                check = serials::renew_restored_catalog(tx, &mut zone, check, now).await?;
+            if zone.kind == ZoneKind::Catalog && apply(tx, &mut zone, check, Cause::Unchecked, now).await? {
+                check = serial_checks::of_zone(tx, &zone).await?;
             }
             let pool = self.pools.get(tx, zone.pool_id, pool).await?;
             let facts = Facts {
                 zone: &zone,
                 is_signed: signing.own,
-                is_check_due: check.is_due,
+                is_check_due: !check.may_publish(),
                 has_pool: pool.is_some(),
                 holder,
                 claim_end: claim_ends.get(&id).copied(),

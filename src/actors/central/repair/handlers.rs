@@ -3,10 +3,9 @@
 //! Invariant: a zone that is equal on its name servers causes no write.
 
 use std::collections::HashMap;
-use std::time::Duration;
 
 use super::restore;
-use super::serials::{examine, may_have_been_deleted, quiet_time, renew_when_asked, republish};
+use super::serials::{apply, examine};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::audit::{
     AuditPage, FindAuditZones, FindRecentZones, FindUnknownZones, IsMigrated, RenewSerial, RepairZones,
@@ -18,12 +17,10 @@ use crate::domain::dns::name::Name;
 use crate::domain::dnssec::served::{Expected, Obstacle};
 use crate::domain::ids::ZoneId;
 use crate::domain::page::Scope;
-use crate::domain::pool::threshold::Answer;
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::serial_check::furthest_ahead;
+use crate::domain::zone::serial_check::Cause;
 use crate::domain::zone::status::Status;
 use crate::domain::zone::task::TaskKind;
 use crate::domain::zone::{Zone, ZoneKind};
@@ -33,10 +30,6 @@ use crate::store::repo::nameserver_states;
 use crate::store::repo::{catalogs, fences, former_sources, pools, published, serial_checks, tasks, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
-
-/// The time that servers get for a version of a catalog before it is renewed, and the time added for each member.
-const CATALOG_GRACE: Duration = Duration::from_secs(5);
-const CATALOG_GRACE_PER_MEMBER: Duration = Duration::from_millis(2);
 
 impl Handle<FindAuditZones> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindAuditZones) -> Result<AuditPage, Fault> {
@@ -136,7 +129,6 @@ impl Handle<RepairSignatures> for CentralService {
     }
 }
 
-/// A server that dropped the signatures gets them only with the whole zone, once its configuration is corrected.
 async fn repair_signatures(
     tx: &mut dyn Tx,
     m: &RepairSignatures,
@@ -152,7 +144,7 @@ async fn repair_signatures(
         let Some(mut state) = dnssec::get(tx, zone.id).await? else { continue };
         state.obstacle = Obstacle::of(&zone.name, &faulty.faults, None);
         dnssec::put(tx, zone.id, &state, Some(now)).await?;
-        republish(tx, &mut zone, check, now).await?;
+        apply(tx, &mut zone, check, Cause::BadSignatures, now).await?;
         repaired.push(zone.id);
     }
     Ok(repaired)
@@ -179,6 +171,7 @@ impl Handle<RenewSerial> for CentralService {
         expect_worker(cx)?;
         let (m, now) = (&m, self.clock.now());
         if self.store.transact(|tx| Box::pin(renew(tx, m, now))).await.map_err(CentralError::Store)? {
+            tracing::info!(zone_id = %m.zone, "a name server may have other data for the zone; publishing it again");
             self.nudge(cx, m.zone).await;
         }
         Ok(())
@@ -188,46 +181,7 @@ impl Handle<RenewSerial> for CentralService {
 /// Returns true if the zone has a new generation.
 async fn renew(tx: &mut dyn Tx, m: &RenewSerial, now: Timestamp) -> Result<bool, StoreError> {
     let Some((mut zone, check)) = serial_checks::lock(tx, m.zone).await? else { return Ok(false) };
-    if m.answers.contains(&Answer::NoZone) && zone.kind == ZoneKind::Primary {
-        let is_live = check.follows_backup() && !check.is_held && !zone.progress.is_deleting();
-        let renews = is_live && may_have_been_deleted(&zone, m.answers.iter().copied());
-        if renews {
-            renew_when_asked(tx, &mut zone, now).await?;
-        }
-        return Ok(renews);
-    }
-    let ahead = furthest_ahead(zone.serial, m.answers.iter().copied());
-    let check = match zone.kind {
-        ZoneKind::Catalog => {
-            let members = u32::try_from(zone.recordset_count).unwrap_or(u32::MAX);
-            let grace = CATALOG_GRACE + CATALOG_GRACE_PER_MEMBER.saturating_mul(members);
-            let is_recent = zone.published_at <= Some(now) && quiet_time(&zone, now) < grace;
-            if check.is_due {
-                Some(check.catalog_restored(&zone, quiet_time(&zone, now)))
-            } else if ahead.is_some() {
-                check.raised(zone.serial, ahead, now)
-            } else {
-                (!is_recent && !zone.progress.is_unpublished()).then_some(check)
-            }
-        }
-        ZoneKind::Primary if zone.progress.propagated == Generation::NEVER => {
-            // A server can have other data under the zone's serial only after a restore, or from an old primary. Each
-            // target reports its copy, and one new serial passes them all.
-            let may_differ = check.round.is_some()
-                || m.answers.contains(&Answer::Serial(zone.serial))
-                || m.answers.is_empty() && check.raises.0 == 0 && is_imported(tx, zone.id).await?;
-            let renews = may_differ && !check.is_due && !zone.progress.is_deleting();
-            check.raised(zone.serial, ahead, now).filter(|_| renews)
-        }
-        _ => None,
-    };
-    let Some(check) = check else { return Ok(false) };
-    tracing::info!(zone = %zone.name, "a name server may have other data for the zone; publishing it again");
-    republish(tx, &mut zone, check, now).await?;
-    Ok(true)
-}
-
-/// True if the zone comes from an import whose job still exists. Such a zone has the ID of its job.
-async fn is_imported(tx: &mut dyn Tx, zone: ZoneId) -> Result<bool, StoreError> {
-    Ok(tasks::get(tx, TaskKind::Import, zone.uuid().into(), &Scope::AllProjects).await?.is_some())
+    // An imported zone has the ID of its job.
+    let job = tasks::get(tx, TaskKind::Import, zone.id.uuid().into(), &Scope::AllProjects).await?;
+    apply(tx, &mut zone, check, Cause::Pushed { answers: &m.answers, is_imported: job.is_some() }, now).await
 }

@@ -5,20 +5,19 @@
 
 use std::time::Duration;
 
-use super::serials::{renew_when_asked, republish};
+use super::serials::apply;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::audit::ReportNewerCopies;
 use crate::actors::central::delegations::closest_above;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
-use crate::domain::dns::serial::Serial;
 use crate::domain::dnssec::key::Dnskey;
 use crate::domain::dnssec::newer_copy::{Facts, KeyHold, NewerCopy, OwnKeys, Treatment};
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::threshold::Answer;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
-use crate::domain::zone::serial_check::{SerialCheck, furthest_ahead};
+use crate::domain::zone::serial_check::{Cause, SerialCheck, furthest_ahead};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::{dnssec, key_holds, pools, serial_checks, zones};
 use crate::store::{StoreError, Tx};
@@ -58,7 +57,7 @@ pub(crate) async fn record(
         own: own_keys(tx, id).await?,
         // A parent that still awaits its own check does not count, because it may be held back too and would then
         // publish no new DS records.
-        follows_parent: parent.is_some_and(|(_, check)| !check.is_due),
+        follows_parent: parent.is_some_and(|(_, check)| check.may_publish()),
         has_secondaries: pools::get(tx, zone.pool_id)
             .await?
             .is_some_and(|pool| pool.targets.iter().any(|target| target.driver != "native")),
@@ -75,8 +74,11 @@ pub(crate) async fn record(
             tracing::warn!(zone = %zone.name, reason = hold.describe(), "zone is not published");
         }
         key_holds::put(tx, id, &hold, false).await?;
-        if let Some((parent, _)) = parent {
-            settle_parent(tx, parent, now).await?;
+        // A parent that equals its servers would never be checked, and its child would stay held back.
+        if let Some((parent, _)) = parent
+            && let Some((mut parent, check)) = serial_checks::lock(tx, parent).await?
+        {
+            apply(tx, &mut parent, check, Cause::Unchecked, now).await?;
         }
         return show_as_held(tx, &mut zone, now).await.map(|()| false);
     }
@@ -90,7 +92,7 @@ pub(crate) async fn record(
     let outside = copies.iter().filter(|copy| copy.is_outside && copy.treatment(&facts) != Treatment::Ignore);
     let outside = outside.map(|copy| Answer::Serial(copy.serial));
     match furthest_ahead(zone.serial, outside) {
-        Some(ahead) => publish_above(tx, &mut zone, check, ahead, now).await.map(|()| true),
+        Some(ahead) => apply(tx, &mut zone, check, Cause::LostCopy(ahead), now).await,
         None => Ok(false),
     }
 }
@@ -108,7 +110,7 @@ pub(super) async fn stays_held(
         return show_as_held(tx, zone, now).await.map(|()| true);
     }
     key_holds::remove(tx, zone.id).await?;
-    publish_above(tx, zone, check, hold.copy.serial, now).await.map(|()| false)
+    apply(tx, zone, check, Cause::LostCopy(hold.copy.serial), now).await.map(|_| false)
 }
 
 /// Lifts the hold of a locked zone on its owner's word.
@@ -120,18 +122,7 @@ pub(crate) async fn confirm(
 ) -> Result<(), StoreError> {
     let check = serial_checks::of_zone(tx, zone).await?;
     key_holds::put(tx, zone.id, hold, true).await?;
-    publish_above(tx, zone, check, hold.copy.serial, now).await
-}
-
-async fn publish_above(
-    tx: &mut dyn Tx,
-    zone: &mut Zone,
-    check: SerialCheck,
-    ahead: Serial,
-    now: Timestamp,
-) -> Result<(), StoreError> {
-    tracing::warn!(zone = %zone.name, serial = %zone.serial, %ahead, "a server has a lost version; publishing above it");
-    republish(tx, zone, check.answered(zone.serial, Some(ahead)), now).await
+    apply(tx, zone, check, Cause::LostCopy(hold.copy.serial), now).await.map(drop)
 }
 
 /// The zone that is signed here and has the DS records of this one, if they fit its keys.
@@ -145,17 +136,6 @@ async fn delegating_parent(
         return Ok(None);
     }
     Ok(Some((parent.id, serial_checks::of_zone(tx, &parent).await?)))
-}
-
-/// Makes sure that a parent which awaits its check is either published or held back. A parent that equals its servers
-/// would otherwise never be checked, and its child would stay held back.
-async fn settle_parent(tx: &mut dyn Tx, id: ZoneId, now: Timestamp) -> Result<(), StoreError> {
-    match serial_checks::lock(tx, id).await? {
-        Some((mut parent, check)) if check.is_due && !check.is_held && !parent.progress.is_unpublished() => {
-            renew_when_asked(tx, &mut parent, now).await
-        }
-        _ => Ok(()),
-    }
 }
 
 async fn own_keys(tx: &mut dyn Tx, id: ZoneId) -> Result<OwnKeys, StoreError> {

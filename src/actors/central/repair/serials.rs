@@ -5,14 +5,12 @@
 //! - A zone does not become ACTIVE by a report in which a server is ahead.
 //! - The version that passes such a server is no IXFR from any earlier one, whose serials may name other data there.
 
-use std::time::Duration;
-
 use super::newer_copies;
 use crate::domain::ids::NameserverId;
 use crate::domain::pool::threshold::Answer;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::{Problem, Source};
-use crate::domain::zone::serial_check::{SerialCheck, ahead_of, furthest_ahead, has_own_serials};
+use crate::domain::zone::serial_check::{self, Cause, Reaction, SerialCheck, ahead_of, has_own_serials};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::{pools, refreshes, serial_checks, versions, zone_problems, zones};
 use crate::store::{StoreError, Tx};
@@ -37,93 +35,51 @@ pub(crate) async fn examine(
     if zone.progress.is_deleting() || zone.kind == ZoneKind::Catalog {
         return Ok(Examined::default());
     }
+    let served: Vec<Answer> = answers.iter().map(|(_, answer)| *answer).collect();
     if check.is_held {
-        let answers: Vec<Answer> = answers.iter().map(|(_, answer)| *answer).collect();
         // If the hold ends, the zone has a new generation, which this report cannot confirm either.
-        let wakes = !newer_copies::stays_held(tx, zone, check, &answers, now).await?;
+        let wakes = !newer_copies::stays_held(tx, zone, check, &served, now).await?;
         return Ok(Examined { is_ahead: true, wakes });
     }
-    let mut ahead = furthest_ahead(zone.serial, answers.iter().map(|(_, answer)| *answer));
+    let mut ahead = serial_check::furthest_ahead(zone.serial, served.iter().copied());
     if ahead.is_some() && pools::get(tx, zone.pool_id).await?.is_some_and(|pool| has_own_serials(&pool)) {
         ahead = None;
     }
-    let Some(ahead) = ahead else {
-        let is_due = check.is_due && zone.kind == ZoneKind::Primary;
-        if is_due
-            && check.follows_backup()
-            && may_have_been_deleted(zone, answers.iter().map(|(_, answer)| *answer))
-        {
-            renew_when_asked(tx, zone, now).await?;
-        }
-        let wakes = is_due && zone.progress.is_unpublished();
-        if wakes {
-            serial_checks::put(tx, zone, check.answered(zone.serial, None)).await?;
-        }
-        return Ok(Examined { is_ahead: false, wakes });
-    };
-    for &(id, answer) in answers {
+    for &(id, answer) in answers.iter().filter(|_| ahead.is_some()) {
         let Some(serial) = ahead_of(zone.serial, answer) else { continue };
         let summary = format!("has serial {serial}, which is newer than any that was published");
         let problem = Problem { source: Source::Nameserver(id), summary, detail: None };
         zone_problems::put(tx, zone.id, &problem, now).await?;
     }
-    let is_passed_next = !check.is_due && check.floor.is_some_and(|floor| floor.is_at_least(ahead));
-    let mut wakes = false;
-    if zone.kind == ZoneKind::Secondary {
-        // The serial is the masters', who have probably moved on.
-        refreshes::ask(tx, zone.id, false, now).await?;
-    } else if is_passed_next && zone.progress.is_unpublished() {
-        versions::end_ixfr_before(tx, zone.id, zone.progress.generation).await?;
-    } else if let Some(raised) = check.raised(zone.serial, Some(ahead), now) {
-        let (name, serial) = (&zone.name, zone.serial);
-        tracing::warn!(zone = %name, %serial, %ahead, "a name server is ahead of the database; publishing above it");
-        republish(tx, zone, raised, now).await?;
-        wakes = true;
+    let wakes = apply(tx, zone, check, ahead.map_or(Cause::NotAhead(&served), Cause::Ahead), now).await?;
+    Ok(Examined { is_ahead: ahead.is_some(), wakes })
+}
+
+/// Does what [`SerialCheck::react`] decides. Returns true if the zone has something new for a worker.
+pub(crate) async fn apply(
+    tx: &mut dyn Tx,
+    zone: &mut Zone,
+    check: SerialCheck,
+    cause: Cause<'_>,
+    now: Timestamp,
+) -> Result<bool, StoreError> {
+    let reaction = check.react(zone, cause, now);
+    match reaction {
+        Reaction::Nothing => {}
+        Reaction::SetFloor(check) => serial_checks::put(tx, zone, check).await?,
+        Reaction::EndIxfr => versions::end_ixfr_before(tx, zone.id, zone.progress.generation).await?,
+        Reaction::AskMasters => refreshes::ask(tx, zone.id, matches!(cause, Cause::Forced), now).await?,
+        Reaction::Republish(check) => {
+            if let Cause::Ahead(ahead) | Cause::LostCopy(ahead) = cause {
+                tracing::warn!(zone = %zone.name, serial = %zone.serial, %ahead, "a name server is ahead of the database; publishing above it");
+            }
+            zone.progress = zone.progress.changed();
+            zones::advance(tx, zone, now).await?;
+            versions::end_ixfr_before(tx, zone.id, zone.progress.generation).await?;
+            if let Some(check) = check {
+                serial_checks::put(tx, zone, check).await?;
+            }
+        }
     }
-    Ok(Examined { is_ahead: true, wakes })
-}
-
-/// True if a zone that is due needs a new serial because a server lacks it. It may have been deleted after the backup,
-/// and a secondary outside the pool may still have a later version.
-pub(super) fn may_have_been_deleted(zone: &Zone, mut answers: impl Iterator<Item = Answer>) -> bool {
-    !zone.progress.is_unpublished() && answers.any(|answer| answer == Answer::NoZone)
-}
-
-/// Starts a generation that servers transfer whole, and whose serial satisfies `check`.
-pub(crate) async fn republish(
-    tx: &mut dyn Tx,
-    zone: &mut Zone,
-    check: SerialCheck,
-    now: Timestamp,
-) -> Result<(), StoreError> {
-    renew_when_asked(tx, zone, now).await?;
-    serial_checks::put(tx, zone, check).await
-}
-
-/// Starts a generation that servers transfer whole. A zone that is due gets its serial once its servers were asked.
-pub(crate) async fn renew_when_asked(
-    tx: &mut dyn Tx,
-    zone: &mut Zone,
-    now: Timestamp,
-) -> Result<(), StoreError> {
-    zone.progress = zone.progress.changed();
-    zones::advance(tx, zone, now).await?;
-    versions::end_ixfr_before(tx, zone.id, zone.progress.generation).await
-}
-
-/// The time since a zone was last published.
-pub(crate) fn quiet_time(zone: &Zone, now: Timestamp) -> Duration {
-    now.since(zone.published_at.unwrap_or(zone.created_at))
-}
-
-/// Starts the first generation of a catalog after a restore or a recheck, and returns the catalog's new state.
-pub(crate) async fn renew_restored_catalog(
-    tx: &mut dyn Tx,
-    catalog: &mut Zone,
-    check: SerialCheck,
-    now: Timestamp,
-) -> Result<SerialCheck, StoreError> {
-    let check = check.catalog_restored(catalog, quiet_time(catalog, now));
-    republish(tx, catalog, check, now).await?;
-    Ok(check)
+    Ok(matches!(reaction, Reaction::SetFloor(_) | Reaction::Republish(_)))
 }

@@ -12,6 +12,7 @@ use crate::actors::central::api::deleted_zones::{FindDeletedZones, UndeleteZone}
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::policy::authorize::scope;
+use crate::actors::central::repair::serials;
 use crate::actors::central::writer::{ZoneWriter, author, record_author};
 use crate::actors::central::zone_access::visible;
 use crate::actors::central::{CentralService, dnssec, refusals};
@@ -24,6 +25,7 @@ use crate::domain::pool::Pool;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::deleted::DeletedZone;
 use crate::domain::zone::publication::soa_text;
+use crate::domain::zone::serial_check::Cause;
 use crate::domain::zone::status::Status;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::next_versions::write_version;
@@ -126,20 +128,21 @@ async fn lock_deleted(tx: &mut dyn Tx, seen: &Zone, now: Timestamp) -> Result<Zo
     Ok(deleted::get(tx, seen.id).await?.ok_or_else(refusals::zone_not_found)?)
 }
 
-/// Updates the managed records of an undeleted primary zone, and publishes it unless it must be signed first.
+/// Updates the managed records of an undeleted primary zone, and publishes it unless it must be signed first or is held.
 async fn publish_undeleted(
     tx: &mut dyn Tx,
-    zone: Zone,
+    mut zone: Zone,
     pool: &Pool,
     now: Timestamp,
 ) -> Result<Zone, StoreError> {
     let other_serials = deleted::serials_of_same_name_zones(tx, &zone).await?;
-    let check = serial_checks::of_zone(tx, &zone).await?.undeleted(zone.serial, other_serials);
-    serial_checks::put(tx, &zone, check).await?;
+    let check = serial_checks::of_zone(tx, &zone).await?;
+    serials::apply(tx, &mut zone, check, Cause::Undeleted(&other_serials), now).await?;
+    let check = serial_checks::of_zone(tx, &zone).await?;
     let mut writer = ZoneWriter::new(zone);
     writer.change(now).put_pool_ns(tx, pool).await?;
     let mut zone = writer.save(tx, now).await?;
-    if dnssec::undelete::resume(tx, &mut zone, now).await? {
+    if dnssec::undelete::resume(tx, &mut zone, now).await? || !check.may_publish() {
         return Ok(zone);
     }
     zone.serial = check.next_serial(zone.serial, now);
