@@ -9,6 +9,7 @@ pub(crate) mod designate;
 pub(crate) mod ns_addresses;
 pub(crate) mod options;
 pub(crate) mod ownership;
+pub(crate) mod push;
 pub mod scheduler;
 pub(crate) mod survey;
 pub mod threshold;

@@ -14,6 +14,16 @@ pub(crate) const ANY_SOURCE: &str = "any";
 /// The pattern of an NSD target without that option.
 pub(crate) const DEFAULT_NSD_PATTERN: &str = "slave";
 
+/// Whose zones a call to a driver may change, besides those of the pool's present and former sources.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Adoption {
+    OwnOnly,
+    /// Those of the sources in [`ADOPT_OPTION`].
+    #[default]
+    Listed,
+    Any,
+}
+
 /// What a server shows of a secondary zone.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Evidence {

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use super::region::{Region, SERVERS};
 use super::schedule_rng::ScheduleRng;
 use crate::actors::worker::backends::guard::{GUARD_OPTION, Guard};
-use crate::actors::worker::backends::{BackendError, ZoneSpec};
+use crate::actors::worker::backends::{BackendError, Call, ZoneSpec};
 use crate::domain::dns::name::Name;
 use crate::domain::pool::Target;
 use crate::testing::Failure;
@@ -50,7 +50,7 @@ impl ForeignZone {
     /// Does what a real driver does before it changes or removes a zone.
     pub(super) fn take_over(&self, guard: &Guard, zone: &ZoneSpec) -> Result<(), BackendError> {
         if self.is(&zone.name) {
-            guard.check_sources(zone, &[MASTER.to_owned()])?;
+            guard.check_sources(zone, Call::default(), &[MASTER.to_owned()])?;
             self.is_taken_over.store(true, Ordering::Relaxed);
         }
         Ok(())

@@ -19,7 +19,7 @@ use uuid::Uuid;
 use super::guard::Guard;
 use super::options::{Options, addresses, same_set, secret_header};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
-use super::{Backend, BackendError, Effect, ZoneSpec};
+use super::{Backend, BackendError, Call, Effect, ZoneSpec};
 use crate::clock::Clock;
 use crate::config::Password;
 use crate::domain::dns::host_port::HostPort;
@@ -129,10 +129,10 @@ impl AkamaiV2 {
     }
 
     /// Returns a conflict unless the zone is Ordain's.
-    async fn expect_own(&self, zone: &ZoneSpec, found: &Zone) -> Result<(), BackendError> {
+    async fn expect_own(&self, zone: &ZoneSpec, call: Call<'_>, found: &Zone) -> Result<(), BackendError> {
         let masters: Vec<SocketAddr> = found.masters.iter().map(|ip| (*ip, HostPort::DNS).into()).collect();
         let is_marked = found.others.get("comment").and_then(Value::as_str) == Some(&comment(zone));
-        self.guard.check_masters(zone, &masters, Evidence { is_marked, ..Evidence::default() }).await
+        self.guard.check_masters(zone, call, &masters, Evidence { is_marked, ..Evidence::default() }).await
     }
 
     /// Starts a deletion. Akamai's safety checks keep a zone that still gets queries, and not every account may skip them.
@@ -149,6 +149,10 @@ impl AkamaiV2 {
 #[async_trait]
 impl Backend for AkamaiV2 {
     async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        self.add_with(zone, Call::default()).await
+    }
+
+    async fn add_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
         let masters: Vec<IpAddr> = addresses(&self.masters).await?.iter().map(SocketAddr::ip).collect();
         let key = self.tsig.as_ref().map(|(name, algorithm, secret)| {
             json!({ "name": name, "algorithm": algorithm, "secret": secret.secret() })
@@ -158,7 +162,7 @@ impl Backend for AkamaiV2 {
                 return Ok(Effect::Unchanged);
             }
             Some(found) => {
-                self.expect_own(zone, &found).await?;
+                self.expect_own(zone, call, &found).await?;
                 (Method::PUT, path_of(zone), found.others)
             }
             None => {
@@ -185,9 +189,13 @@ impl Backend for AkamaiV2 {
         Some(MAX_CONCURRENT_CALLS)
     }
 
-    async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
+    async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError> {
+        self.remove_with(zone, Call { hard_delete, ..Call::default() }).await
+    }
+
+    async fn remove_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
         let Some(found) = self.secondary(zone).await? else { return Ok(Effect::Unchanged) };
-        self.expect_own(zone, &found).await?;
+        self.expect_own(zone, call, &found).await?;
         let path = format!("/delete-requests/{}", encoded(&self.start_deletion(zone).await?.request_id));
         for _ in 0..DELETE_POLLS {
             let job: DeleteJob = self.send(Method::GET, &path, None).await?.json()?;

@@ -20,7 +20,7 @@ use rand::seq::SliceRandom as _;
 use super::guard::Guard;
 use super::options::{Options, addresses, boolean, invalid, same_set};
 use super::rndc::{Key, KeySource, Reply, RndcClient, RndcConfig, RndcError, SessionError, syntax};
-use super::{Backend, BackendError, Effect, ZoneSpec};
+use super::{Backend, BackendError, Call, Effect, ZoneSpec};
 use crate::clock::Clock;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -140,7 +140,12 @@ impl Bind9 {
     }
 
     /// Returns a conflict unless the zone is Ordain's.
-    async fn expect_own(&self, zone: &ZoneSpec, shown: &ZoneConfig) -> Result<(), BackendError> {
+    async fn expect_own(
+        &self,
+        zone: &ZoneSpec,
+        call: Call<'_>,
+        shown: &ZoneConfig,
+    ) -> Result<(), BackendError> {
         // Designate names its files in the same way.
         let is_marked = shown.file.as_ref().is_some_and(|file| file.contains(&zone.id.to_string()));
         let mut evidence = Evidence { is_marked, ..Evidence::default() };
@@ -155,17 +160,18 @@ impl Bind9 {
             // BIND says neither of a zone that it has not loaded.
             (evidence.is_configured, evidence.may_be_configured) = (says("no"), !says("yes"));
         }
-        self.guard.check_masters(zone, &shown.masters, evidence).await
+        self.guard.check_masters(zone, call, &shown.masters, evidence).await
     }
 
     /// Gives a zone that is Ordain's these masters.
     async fn modify(
         &self,
         zone: &ZoneSpec,
+        call: Call<'_>,
         shown: &ZoneConfig,
         masters: &[SocketAddr],
     ) -> Result<Effect, BackendError> {
-        self.expect_own(zone, shown).await?;
+        self.expect_own(zone, call, shown).await?;
         self.configure("modzone", zone, &body(masters, shown.file.as_deref(), &shown.others)?).await
     }
 
@@ -181,6 +187,10 @@ impl Bind9 {
 #[async_trait]
 impl Backend for Bind9 {
     async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        self.add_with(zone, Call::default()).await
+    }
+
+    async fn add_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
         let mut masters = self.masters().await?;
         masters.shuffle(&mut rng::here());
         match self.secondary(zone).await? {
@@ -188,13 +198,13 @@ impl Backend for Bind9 {
                 // The zone works with either list, so a failure to undo `turn_from` is no failure of the push.
                 if is_steered(&shown.masters, &masters)
                     && !shown.has_master_options
-                    && let Err(error) = self.modify(zone, &shown, &masters).await
+                    && let Err(error) = self.modify(zone, call, &shown, &masters).await
                 {
                     tracing::debug!(zone = %zone.name, %error, "failed to restore the order of masters");
                 }
                 Ok(Effect::Unchanged)
             }
-            Some(shown) => self.modify(zone, &shown, &masters).await,
+            Some(shown) => self.modify(zone, call, &shown, &masters).await,
             None => {
                 let file = file_name(zone, self.view.as_deref())?;
                 self.configure("addzone", zone, &body(&masters, Some(&file), "")?).await
@@ -211,7 +221,7 @@ impl Backend for Bind9 {
             Err(error) => return Err(error),
         };
         match steered(&shown.masters, &silent) {
-            Some(masters) => self.modify(zone, &shown, &masters).await,
+            Some(masters) => self.modify(zone, Call::default(), &shown, &masters).await,
             None => Ok(Effect::Unchanged),
         }
     }
@@ -222,7 +232,7 @@ impl Backend for Bind9 {
         let Some(masters) = ending_refresh(&shown.masters, &addresses(silent).await?) else {
             return Ok(Effect::Unchanged);
         };
-        self.modify(zone, &shown, &masters).await?;
+        self.modify(zone, Call::default(), &shown, &masters).await?;
         tokio::time::sleep(REFRESH_TIME).await;
         self.turn_from(zone, silent).await
     }
@@ -255,10 +265,14 @@ impl Backend for Bind9 {
     }
 
     async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError> {
+        self.remove_with(zone, Call { hard_delete, ..Call::default() }).await
+    }
+
+    async fn remove_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
         let Some(shown) = self.secondary(zone).await? else { return Ok(Effect::Unchanged) };
-        self.expect_own(zone, &shown).await?;
+        self.expect_own(zone, call, &shown).await?;
         let zone_arg = self.zone_arg(zone)?;
-        let clean = if self.clean || hard_delete { "-clean " } else { "" };
+        let clean = if self.clean || call.hard_delete { "-clean " } else { "" };
         let reply = self.run(&format!("delzone {clean}{zone_arg}")).await?;
         match ReplyKind::of(&reply) {
             ReplyKind::Done => Ok(Effect::Changed),

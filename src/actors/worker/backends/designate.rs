@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use super::guard::Guard;
 use super::options::{Options, same_set};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
-use super::{Backend, BackendError, Effect, ZoneSpec};
+use super::{Backend, BackendError, Call, Effect, ZoneSpec};
 use crate::clock::Clock;
 use crate::config::{Config, KeystoneConfig, KeystoneOptions};
 use crate::domain::dns::host_port::HostPort;
@@ -151,6 +151,10 @@ impl Designate {
 #[async_trait]
 impl Backend for Designate {
     async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        self.add_with(zone, Call::default()).await
+    }
+
+    async fn add_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
         let masters: Vec<String> = self.masters.iter().map(HostPort::to_string).collect();
         let response = match self.secondary(zone).await? {
             None => {
@@ -164,7 +168,7 @@ impl Backend for Designate {
                 if self.has_our_masters(&found) {
                     return Ok(Effect::Unchanged);
                 }
-                self.guard.check_sources(zone, &found.masters)?;
+                self.guard.check_sources(zone, call, &found.masters)?;
                 let body = json!({ "masters": masters });
                 self.send(Method::PATCH, &format!("/{}", encoded(&found.id)), Some(&body)).await?
             }
@@ -213,10 +217,14 @@ impl Backend for Designate {
         Some(MAX_CONCURRENT_CALLS)
     }
 
-    async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
+    async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError> {
+        self.remove_with(zone, Call { hard_delete, ..Call::default() }).await
+    }
+
+    async fn remove_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
         match self.secondary(zone).await? {
             Some(found) if found.action != "DELETE" => {
-                self.guard.check_sources(zone, &found.masters)?;
+                self.guard.check_sources(zone, call, &found.masters)?;
                 self.send(Method::DELETE, &format!("/{}", encoded(&found.id)), None).await?.deleted()
             }
             _ => Ok(Effect::Unchanged),

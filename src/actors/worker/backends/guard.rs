@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 use std::slice;
 
 use super::options::addresses;
-use super::{BackendError, ZoneSpec};
+use super::{BackendError, Call, ZoneSpec};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::Target;
-use crate::domain::pool::ownership::{self, ADOPT_OPTION, ANY_SOURCE, Evidence, Owner};
+use crate::domain::pool::ownership::{self, ADOPT_OPTION, ANY_SOURCE, Adoption, Evidence, Owner};
 
 /// The option by which [`super::Backends::build_guarded`] switches the guard on. A driver that a program builds by
 /// itself takes over every secondary zone, as it always has.
@@ -32,8 +32,11 @@ impl Guard {
         }
     }
 
-    fn adopts_any(&self) -> bool {
-        !self.is_on || self.adopted.iter().any(|source| source == ANY_SOURCE)
+    /// The sources whose zones the call may change. `None` stands for all.
+    fn known(&self, call: Call<'_>) -> Option<Vec<String>> {
+        let further = if call.adoption == Adoption::OwnOnly { &self.former } else { &self.adopted };
+        let is_any = call.adoption == Adoption::Any || further.iter().any(|source| source == ANY_SOURCE);
+        (self.is_on && !is_any).then(|| [self.own.as_slice(), further].concat())
     }
 
     /// True if each of a zone's sources is or was one of the target's own. Those of [`ADOPT_OPTION`] do not count: the
@@ -44,10 +47,14 @@ impl Guard {
     }
 
     /// Checks a zone whose sources the server shows as the target has them, such as the name of a pattern.
-    pub(crate) fn check_sources(&self, zone: &ZoneSpec, found: &[String]) -> Result<(), BackendError> {
-        let is_known =
-            |source: &String| self.own.iter().chain(&self.adopted).any(|known| is_same(known, source));
-        let has_known_source = self.adopts_any() || found.iter().any(is_known);
+    pub(crate) fn check_sources(
+        &self,
+        zone: &ZoneSpec,
+        call: Call<'_>,
+        found: &[String],
+    ) -> Result<(), BackendError> {
+        let is_found = |known: &String| found.iter().any(|source| is_same(known, source));
+        let has_known_source = self.known(call).is_none_or(|known| known.iter().any(is_found));
         verdict(zone, Evidence { has_known_source, ..Evidence::default() }, found)
     }
 
@@ -55,12 +62,14 @@ impl Guard {
     pub(super) async fn check_masters(
         &self,
         zone: &ZoneSpec,
+        call: Call<'_>,
         found: &[SocketAddr],
         evidence: Evidence,
     ) -> Result<(), BackendError> {
-        let has_known_source = self.adopts_any()
-            || !evidence.is_marked
-                && self.has_one_of(found, &[self.own.as_slice(), &self.adopted].concat()).await?;
+        let has_known_source = match self.known(call) {
+            Some(known) => !evidence.is_marked && self.has_one_of(found, &known).await?,
+            None => true,
+        };
         let may_be_configured = evidence.may_be_configured && !self.has_one_of(found, &self.own).await?;
         verdict(zone, Evidence { may_be_configured, has_known_source, ..evidence }, found)
     }
@@ -110,6 +119,27 @@ fn is_same(known: &str, source: &str) -> bool {
 mod tests {
     use super::*;
     use crate::actors::worker::backends::target;
+
+    #[test]
+    fn call_decides_whose_zones_may_be_changed() {
+        let name = crate::domain::dns::name::Name::parse("example.org.").unwrap();
+        let zone = ZoneSpec { id: crate::domain::ids::ZoneId::random(), name };
+        for (listed, source, expected) in [
+            ("former", "slave", [true, true, true]),
+            ("former", "former", [true, true, true]),
+            ("former,old", "old", [false, true, true]),
+            ("former,any", "other", [false, true, true]),
+            ("former,old", "other", [false, false, true]),
+        ] {
+            let options =
+                [(GUARD_OPTION, "true"), (ownership::FORMER_OPTION, "former"), (ADOPT_OPTION, listed)];
+            let guard = Guard::new(&target("nsd4", &options));
+            let allowed = [Adoption::OwnOnly, Adoption::Listed, Adoption::Any].map(|adoption| {
+                guard.check_sources(&zone, Call { adoption, ..Call::default() }, &[source.to_owned()]).is_ok()
+            });
+            assert_eq!(allowed, expected, "{source} with {listed}");
+        }
+    }
 
     #[test]
     fn zone_with_any_other_master_is_not_known() {

@@ -26,7 +26,7 @@ use self::name::WapiName;
 use super::guard::Guard;
 use super::options::{Options, boolean, secret_header};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
-use super::{Backend, BackendError, Effect, ZoneSpec};
+use super::{Backend, BackendError, Call, Effect, ZoneSpec};
 use crate::domain::ids::ProjectId;
 use crate::domain::pool::Target;
 use crate::remote::http::encoded;
@@ -141,7 +141,12 @@ impl Infoblox {
 
     /// Returns the zone's copies in the target's views: those in its group, or else a secondary zone of a group that the
     /// target adopts from. Any other zone of this name is a conflict.
-    async fn secondaries(&self, zone: &ZoneSpec, name: &WapiName) -> Result<Vec<Object>, BackendError> {
+    async fn secondaries(
+        &self,
+        zone: &ZoneSpec,
+        name: &WapiName,
+        call: Call<'_>,
+    ) -> Result<Vec<Object>, BackendError> {
         let fields = "view,ns_group,primary_type,prefix";
         let mut found =
             self.search(&format!("zone_auth?fqdn={}&_return_fields={fields}", encoded(&name.fqdn))).await?;
@@ -161,7 +166,7 @@ impl Infoblox {
         }
         match (others.into_iter().next(), renamed.first()) {
             (Some(found), _) if found.primary_type == "External" => {
-                self.guard.check_sources(zone, std::slice::from_ref(&found.ns_group))?;
+                self.guard.check_sources(zone, call, std::slice::from_ref(&found.ns_group))?;
                 Ok(vec![found])
             }
             (Some(_), _) => Err(BackendError::not_secondary(zone)),
@@ -293,12 +298,16 @@ impl Backend for Infoblox {
         zone: &ZoneSpec,
         owner: Option<&ProjectId>,
     ) -> Result<Effect, BackendError> {
+        self.add_with(zone, Call { owner, ..Call::default() }).await
+    }
+
+    async fn add_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
         let name = WapiName::of(&zone.relative_name()).ok_or_else(|| {
             BackendError::refused(
                 "Infoblox cannot have a zone of this name: it is not the usual name of a network",
             )
         })?;
-        let response = match self.secondaries(zone, &name).await?.first() {
+        let response = match self.secondaries(zone, &name, call).await?.first() {
             Some(found) if found.ns_group == self.ns_group => {
                 return self.restart().await.map(|()| Effect::Unchanged);
             }
@@ -307,7 +316,7 @@ impl Backend for Infoblox {
                     .await?
             }
             None => {
-                let view = match owner.filter(|_| self.needs_owner()) {
+                let view = match call.owner.filter(|_| self.needs_owner()) {
                     Some(project) => self.view_of(project).await?,
                     None => self.dns_view.clone(),
                 };
@@ -337,9 +346,13 @@ impl Backend for Infoblox {
         Some(MAX_CONCURRENT_CALLS)
     }
 
-    async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
+    async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError> {
+        self.remove_with(zone, Call { hard_delete, ..Call::default() }).await
+    }
+
+    async fn remove_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
         let Some(name) = WapiName::of(&zone.relative_name()) else { return Ok(Effect::Unchanged) };
-        let copies = self.secondaries(zone, &name).await?;
+        let copies = self.secondaries(zone, &name, call).await?;
         for found in &copies {
             self.delete(zone, found).await?;
         }

@@ -43,6 +43,7 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::pool::Target;
+use crate::domain::pool::ownership::Adoption;
 
 /// Identifies a zone to a driver.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,6 +59,15 @@ impl ZoneSpec {
     fn relative_name(&self) -> String {
         self.name.key().trim_end_matches('.').to_owned()
     }
+}
+
+/// The details of one call to a driver. A driver that wraps another passes them on.
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct Call<'a> {
+    pub(crate) adoption: Adoption,
+    pub(crate) owner: Option<&'a ProjectId>,
+    pub(crate) hard_delete: bool,
 }
 
 /// Whether a driver call changed the server.
@@ -158,6 +168,17 @@ pub trait Backend: Send + Sync + fmt::Debug {
     /// # Errors
     /// If the server may still serve the zone.
     async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError>;
+
+    /// What the worker calls to add a zone. Only a driver that checks whose zone it is needs to implement this.
+    async fn add_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
+        if self.needs_owner() { self.ensure_owned_zone(zone, call.owner) } else { self.ensure_zone(zone) }
+            .await
+    }
+
+    /// Like [`Self::add_with`], for [`Self::ensure_absent`].
+    async fn remove_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
+        self.ensure_absent(zone, call.hard_delete).await
+    }
 
     /// Makes a server that lags stop waiting for the given unresponsive masters of the zone, and query another first.
     /// The worker repeats the call while the server lags, and calls [`Self::ensure_zone`] at the zone's next change

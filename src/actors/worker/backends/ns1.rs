@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::guard::Guard;
 use super::options::{Options, addresses, same_set};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
-use super::{Backend, BackendError, Effect, ZoneSpec};
+use super::{Backend, BackendError, Call, Effect, ZoneSpec};
 use crate::config::Password;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::Target;
@@ -115,6 +115,10 @@ impl Ns1 {
 #[async_trait]
 impl Backend for Ns1 {
     async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        self.add_with(zone, Call::default()).await
+    }
+
+    async fn add_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
         let masters = addresses(&self.masters).await?;
         let method = match self.secondary(zone).await? {
             Some(found) if same_set(&found.masters(), &masters) && found.signs_with(&self.tsig) => {
@@ -122,7 +126,7 @@ impl Backend for Ns1 {
             }
             // In this API, PUT creates and POST updates.
             Some(found) => {
-                self.guard.check_masters(zone, &found.masters(), Evidence::default()).await?;
+                self.guard.check_masters(zone, call, &found.masters(), Evidence::default()).await?;
                 Method::POST
             }
             None => Method::PUT,
@@ -156,9 +160,13 @@ impl Backend for Ns1 {
         Some(MAX_CONCURRENT_CALLS)
     }
 
-    async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
+    async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError> {
+        self.remove_with(zone, Call { hard_delete, ..Call::default() }).await
+    }
+
+    async fn remove_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
         let Some(found) = self.secondary(zone).await? else { return Ok(Effect::Unchanged) };
-        self.guard.check_masters(zone, &found.masters(), Evidence::default()).await?;
+        self.guard.check_masters(zone, call, &found.masters(), Evidence::default()).await?;
         self.send(Method::DELETE, zone, None).await?.deleted()
     }
 }

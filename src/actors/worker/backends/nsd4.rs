@@ -20,7 +20,7 @@ use tokio_rustls::TlsConnector;
 
 use super::guard::Guard;
 use super::options::{Options, invalid};
-use super::{Backend, BackendError, Effect, ZoneSpec};
+use super::{Backend, BackendError, Call, Effect, ZoneSpec};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::pool::ownership::DEFAULT_NSD_PATTERN;
@@ -124,6 +124,10 @@ impl Nsd4 {
 #[async_trait]
 impl Backend for Nsd4 {
     async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        self.add_with(zone, Call::default()).await
+    }
+
+    async fn add_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
         let arguments = format!("{} {}", argument(zone)?, self.pattern);
         // Most zones are new, so try that first.
         let reply = self.run(&format!("addzone {arguments}")).await?;
@@ -136,7 +140,7 @@ impl Backend for Nsd4 {
         match self.pattern_of(zone).await? {
             Some(pattern) if pattern == self.pattern => Ok(Effect::Unchanged),
             Some(pattern) => {
-                self.guard.check_sources(zone, &[pattern])?;
+                self.guard.check_sources(zone, call, &[pattern])?;
                 self.change(&format!("changezone {arguments}")).await
             }
             None => Err(BackendError::refused("the zone was removed while it was being added")),
@@ -172,9 +176,13 @@ impl Backend for Nsd4 {
         Some(MAX_CONNECTIONS)
     }
 
-    async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
+    async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError> {
+        self.remove_with(zone, Call { hard_delete, ..Call::default() }).await
+    }
+
+    async fn remove_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
         let Some(pattern) = self.pattern_of(zone).await? else { return Ok(Effect::Unchanged) };
-        self.guard.check_sources(zone, &[pattern])?;
+        self.guard.check_sources(zone, call, &[pattern])?;
         self.change(&format!("delzone {}", argument(zone)?)).await
     }
 }

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::guard::Guard;
 use super::options::{Options, addresses, same_set};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
-use super::{Backend, BackendError, Effect, ZoneSpec};
+use super::{Backend, BackendError, Call, Effect, ZoneSpec};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::pool::Target;
@@ -90,20 +90,24 @@ impl Pdns4 {
     }
 
     /// Returns a conflict unless the zone is Ordain's.
-    async fn expect_own(&self, zone: &ZoneSpec, found: &Zone) -> Result<(), BackendError> {
+    async fn expect_own(&self, zone: &ZoneSpec, call: Call<'_>, found: &Zone) -> Result<(), BackendError> {
         let address = |text: &String| {
             let HostPort { host, port } = text.parse().ok()?;
             Some(SocketAddr::new(host.parse().ok()?, port))
         };
         let masters: Vec<SocketAddr> = found.masters.iter().filter_map(address).collect();
         let is_marked = found.account == Some(zone.id.to_string());
-        self.guard.check_masters(zone, &masters, Evidence { is_marked, ..Evidence::default() }).await
+        self.guard.check_masters(zone, call, &masters, Evidence { is_marked, ..Evidence::default() }).await
     }
 }
 
 #[async_trait]
 impl Backend for Pdns4 {
     async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        self.add_with(zone, Call::default()).await
+    }
+
+    async fn add_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
         let masters = self.printed_masters().await?;
         let (keys, path) = (self.tsig_key.as_slice(), path_of(zone));
         let wanted = |account: &str| {
@@ -125,7 +129,7 @@ impl Backend for Pdns4 {
                 }
                 return Ok(Effect::Unchanged);
             }
-            self.expect_own(zone, &found).await?;
+            self.expect_own(zone, call, &found).await?;
             let account = found.account.filter(|account| !account.is_empty()).unwrap_or(mark);
             self.send(Method::PUT, &path, Some(&wanted(&account))).await?.success()?;
             // A forced transfer would also replace a newer version, which may have keys that a restore has lost.
@@ -172,9 +176,13 @@ impl Backend for Pdns4 {
         Some(MAX_CONCURRENT_CALLS)
     }
 
-    async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
+    async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError> {
+        self.remove_with(zone, Call { hard_delete, ..Call::default() }).await
+    }
+
+    async fn remove_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
         let Some(found) = self.secondary(zone).await? else { return Ok(Effect::Unchanged) };
-        self.expect_own(zone, &found).await?;
+        self.expect_own(zone, call, &found).await?;
         self.send(Method::DELETE, &path_of(zone), None).await?.deleted()
     }
 }

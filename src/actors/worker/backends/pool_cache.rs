@@ -9,8 +9,8 @@
 
 use std::collections::{HashMap, HashSet};
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -21,7 +21,6 @@ use super::options::Options;
 use super::{Backend, BackendError, Backends, Effect, ZoneSpec, follows_catalog};
 use crate::actors::central::api::work::PoolVersion;
 use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::pool::ownership::{self, ADOPT_OPTION, ANY_SOURCE};
 use crate::domain::pool::{Pool, Target};
 use crate::domain::zone::serial_check::POOL_VERSION_GAP;
 
@@ -60,10 +59,6 @@ pub(crate) struct BoundTarget {
     pub(crate) target: Target,
     /// An error if the target is misconfigured.
     pub(crate) backend: Result<Arc<dyn Backend>, BackendError>,
-    /// The source of [`Self::adopter`], and the driver once it is needed.
-    adopter: (Backends, OnceLock<Option<Arc<dyn Backend>>>),
-    /// The driver of [`Self::without_adoption`], once it is needed.
-    without_adoption: OnceLock<Option<Arc<dyn Backend>>>,
     /// The server learns its zones from the pool's catalog zone.
     pub(crate) follows_catalog: bool,
     /// One permit per call to the driver.
@@ -82,39 +77,12 @@ impl BoundTarget {
         Self {
             target: target.clone(),
             backend,
-            adopter: (backends.clone(), OnceLock::new()),
-            without_adoption: OnceLock::new(),
             calls: Semaphore::new(limit.unwrap_or(usize::MAX).clamp(1, Semaphore::MAX_PERMITS)),
             follows_catalog: has_catalog && follows_catalog(target) == Ok(true),
             pushed: Mutex::default(),
             is_steered: AtomicBool::new(false),
             succeeded_at: Mutex::default(),
         }
-    }
-
-    /// A driver that also takes over zones from other masters.
-    pub(crate) fn adopter(&self) -> Option<&Arc<dyn Backend>> {
-        let (backends, built) = &self.adopter;
-        let build = || {
-            let mut target = self.target.clone();
-            ownership::adopt(&mut target, [ANY_SOURCE]);
-            backends.build_guarded(&target, self.follows_catalog).ok()
-        };
-        built.get_or_init(build).as_ref()
-    }
-
-    /// A driver that knows only the pool's present and former sources. `None` if the target adopts from no others.
-    pub(crate) fn without_adoption(&self) -> Option<&Arc<dyn Backend>> {
-        let build = || {
-            let mut target = self.target.clone();
-            target.options.remove(ADOPT_OPTION);
-            ownership::adopt(&mut target, ownership::former_sources(&self.target));
-            if target == self.target {
-                return None;
-            }
-            self.adopter.0.build_guarded(&target, self.follows_catalog).ok()
-        };
-        self.without_adoption.get_or_init(build).as_ref()
     }
 
     /// Returns true if the zone is known to be configured correctly on this target.

@@ -18,11 +18,13 @@ use super::removal::Removal;
 use crate::actors::central::api::audit::{IsMigrated, RenewSerial};
 use crate::actors::central::api::work::{Found, Lookup};
 use crate::actors::worker::backends::pool_cache::BoundTarget;
-use crate::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
+use crate::actors::worker::backends::{Backend, BackendError, Call, Effect, ZoneSpec};
 use crate::actors::worker::central_client::CentralClient;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::PoolId;
-use crate::domain::pool::ownership;
+use crate::domain::pool::ownership::Adoption;
+pub(crate) use crate::domain::pool::push::PushAction;
+use crate::domain::pool::push::plan;
 use crate::domain::pool::threshold::Answer;
 use crate::domain::zone::serial_check::ahead_of;
 use crate::sync::backoff::{Backoff, jitter};
@@ -30,24 +32,6 @@ use crate::sync::backoff::{Backoff, jitter};
 /// A lost datagram must not hide a copy, and a server that answers no query must not delay a push for long.
 const POLL_ATTEMPTS: u32 = 3;
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum PushAction {
-    /// Add the zone, unless it is cached as pushed.
-    Ensure,
-    /// Like `Ensure`, but asks the target in any case.
-    Verify,
-    /// Like `Ensure`, for a zone that the target should not have yet.
-    Create,
-    /// Like `Create`, for a zone that the target may have had before.
-    Recreate,
-    Remove {
-        /// Also delete the zone files.
-        hard: bool,
-        /// The zone has propagated at some time. If not, one of its name with an old primary's address is left alone.
-        was_served: bool,
-    },
-}
 
 /// The error of a push's latest attempt.
 pub(crate) type LastError = Arc<Mutex<Option<BackendError>>>;
@@ -63,24 +47,16 @@ pub(crate) async fn push(
     is_fresh: bool,
     last_error: LastError,
 ) -> Result<(), BackendError> {
-    let mut backend = bound.backend.as_ref().map_err(|error| {
+    let backend = bound.backend.as_ref().map_err(|error| {
         tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "pool target is misconfigured");
         error.clone()
     })?;
-    if matches!(action, PushAction::Remove { was_served: false, .. }) {
-        backend = bound.without_adoption().unwrap_or(backend);
-    }
+    let mut plan = plan(action, &bound.target, bound.takes_notify() && !bound.follows_catalog);
     let adds = !matches!(action, PushAction::Remove { .. });
-    // The other drivers change nothing, so they cannot tell whether the server had the zone.
-    let can_tell = bound.takes_notify() && !bound.follows_catalog;
-    let expects_absence = can_tell && matches!(action, PushAction::Create | PushAction::Recreate);
-    let reports_absence = can_tell && matches!(action, PushAction::Ensure | PushAction::Recreate);
     if adds && action != PushAction::Verify && bound.has_pushed(zone.id) {
         return Ok(());
     }
-    // A driver does not tell a zone that it adds from one that it adopts.
-    let may_adopt = expects_absence && ownership::adopted_sources(&bound.target).next().is_some();
-    let before = if may_adopt { served(&ctx, &bound, &zone).await } else { Answer::Unknown };
+    let before = if plan.polls_first { served(&ctx, &bound, &zone).await } else { Answer::Unknown };
     let before = Some(before).filter(|answer| matches!(answer, Answer::Serial(_)));
     let mut removal = match action {
         PushAction::Remove { hard, .. } => Some(Removal::new(zone.clone(), pool, hard)),
@@ -96,36 +72,26 @@ pub(crate) async fn push(
         if (attempt > 1 || !is_fresh) && adds && should_serve(&ctx, &zone).await == Some(false) {
             return Ok(());
         }
-        // NSD drops its copy when a zone gets another pattern. A newer copy must stay until central has decided on it.
-        if let Some(published) =
-            published.filter(|_| bound.target.driver == "nsd4" && action != PushAction::Create)
+        if let Some(published) = published.filter(|_| plan.spares_newer_copy)
             && ahead_of(published, served(&ctx, &bound, &zone).await).is_some()
         {
             return Ok(());
         }
         let (is_retry, orphan_guard, removal) = (attempt > 1, &mut orphan_guard, &mut removal);
+        let adoption = plan.adoption;
         let call = async {
             orphan_guard.armed = adds;
-            match removal {
-                None => {
-                    let existed = ensure(&ctx.central, backend.as_ref(), &zone).await? == Effect::Unchanged;
-                    orphan_guard.armed = !existed || is_retry;
-                    if !existed && reports_absence {
-                        // Central acts on this only after a restore, so the push does not depend on it.
-                        drop(
-                            ctx.central
-                                .call(RenewSerial { zone: zone.id, answers: vec![Answer::NoZone] })
-                                .await,
-                        );
-                    }
-                    if existed && expects_absence || before.is_some() {
-                        take_over(&ctx.central, &zone, before).await
-                    } else {
-                        Ok(())
-                    }
-                }
-                Some(removal) => removal.attempt(&ctx.central, backend.as_ref()).await,
+            if let Some(removal) = removal {
+                return removal.attempt(&ctx.central, backend.as_ref(), adoption).await;
             }
+            let existed = ensure(&ctx.central, backend.as_ref(), &zone, adoption).await? == Effect::Unchanged;
+            orphan_guard.armed = !existed || is_retry;
+            if !existed && plan.reports_absence {
+                // Central acts on this only after a restore, so the push does not depend on it.
+                drop(report(&ctx.central, &zone, Some(Answer::NoZone)).await);
+            }
+            let had_copy = existed && plan.expects_absence || before.is_some();
+            if had_copy { report(&ctx.central, &zone, before).await } else { Ok(()) }
         };
         let late =
             |what: &str| Err(BackendError::Unreachable { reason: format!("{what} {} s", limit.as_secs()) });
@@ -146,10 +112,10 @@ pub(crate) async fn push(
             Err(error) => error,
         };
         if matches!(error, BackendError::Conflict { .. })
+            && plan.adoption != Adoption::Any
             && ctx.central.call(IsMigrated(zone.id)).await == Ok(true)
-            && let Some(adopter) = bound.adopter().filter(|adopter| !Arc::ptr_eq(adopter, backend))
         {
-            backend = adopter;
+            plan.adoption = Adoption::Any;
             continue;
         }
         // Warn only once: an unreachable server is retried many times for every zone.
@@ -180,13 +146,9 @@ async fn served(ctx: &PropagationContext, bound: &BoundTarget, zone: &ZoneSpec) 
     Answer::Unknown
 }
 
-/// Asks for a new serial of a new zone that a server had already, possibly with other data under the same serial.
-async fn take_over(
-    central: &CentralClient,
-    zone: &ZoneSpec,
-    before: Option<Answer>,
-) -> Result<(), BackendError> {
-    match central.call(RenewSerial { zone: zone.id, answers: Vec::from_iter(before) }).await {
+/// Tells central what a server had of the zone before the push, which may call for a new serial.
+async fn report(central: &CentralClient, zone: &ZoneSpec, had: Option<Answer>) -> Result<(), BackendError> {
+    match central.call(RenewSerial { zone: zone.id, answers: Vec::from_iter(had) }).await {
         Err(fault) if fault.code.is_silence() => Err(BackendError::Refused { reason: fault.to_string() }),
         // A central of an earlier release does not know the message.
         _ => Ok(()),
@@ -198,12 +160,14 @@ pub(super) async fn ensure(
     central: &CentralClient,
     backend: &dyn Backend,
     zone: &ZoneSpec,
+    adoption: Adoption,
 ) -> Result<Effect, BackendError> {
+    let call = Call { adoption, ..Call::default() };
     if !backend.needs_owner() {
-        return backend.ensure_zone(zone).await;
+        return backend.add_with(zone, call).await;
     }
     match central.look_up(Lookup::LiveZone(zone.id)).await {
-        Ok(Found::Zone(.., owner)) => backend.ensure_owned_zone(zone, owner.as_ref()).await,
+        Ok(Found::Zone(.., owner)) => backend.add_with(zone, Call { owner: owner.as_ref(), ..call }).await,
         Ok(_) => Ok(Effect::Unchanged),
         Err(fault) => Err(BackendError::Refused { reason: fault.to_string() }),
     }

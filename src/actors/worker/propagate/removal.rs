@@ -9,9 +9,10 @@
 
 use super::push::ensure;
 use crate::actors::central::api::work::{Found, Lookup};
-use crate::actors::worker::backends::{Backend, BackendError, ZoneSpec};
+use crate::actors::worker::backends::{Backend, BackendError, Call, ZoneSpec};
 use crate::actors::worker::central_client::CentralClient;
 use crate::domain::ids::PoolId;
+use crate::domain::pool::ownership::Adoption;
 
 #[derive(Debug)]
 pub(crate) struct Removal {
@@ -33,18 +34,20 @@ impl Removal {
         &mut self,
         central: &CentralClient,
         backend: &dyn Backend,
+        adoption: Adoption,
     ) -> Result<(), BackendError> {
+        let call = Call { adoption, owner: None, hard_delete: self.hard };
         loop {
             match self.successor(central).await? {
                 None => {
                     self.touched = true;
-                    backend.ensure_absent(&self.zone, self.hard).await?;
+                    backend.remove_with(&self.zone, call).await?;
                     if self.successor(central).await?.is_none() {
                         return Ok(());
                     }
                 }
                 Some(next) if self.touched => {
-                    ensure(central, backend, &next).await?;
+                    ensure(central, backend, &next, adoption).await?;
                     if self.successor(central).await?.is_some_and(|now| now.id == next.id) {
                         tracing::info!(zone_id = %next.id, "restored zone after a late removal of its predecessor");
                         return Ok(());

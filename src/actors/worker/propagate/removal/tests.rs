@@ -68,7 +68,7 @@ async fn removes_zone_without_successor() {
     create(&store, PoolId::random(), Progress::created()).await;
     create(&store, PoolId::DEFAULT, Progress::created().deleting()).await;
     let mut removal = Removal::new(zone.clone(), PoolId::DEFAULT, false);
-    assert_eq!(removal.attempt(&central, &backend).await, Ok(()));
+    assert_eq!(removal.attempt(&central, &backend, Adoption::Listed).await, Ok(()));
     assert!(!backend.has(&zone.name), "zones in other pools or being deleted are not successors");
 }
 
@@ -79,7 +79,7 @@ async fn late_removal_is_skipped() {
     backend.ensure_zone(&zone).await.unwrap();
     create(&store, PoolId::DEFAULT, Progress::created()).await;
     let mut removal = Removal::new(zone.clone(), PoolId::DEFAULT, false);
-    assert_eq!(removal.attempt(&central, &backend).await, Ok(()));
+    assert_eq!(removal.attempt(&central, &backend, Adoption::Listed).await, Ok(()));
     assert!(backend.has(&zone.name));
     assert_eq!(backend.calls(), 1);
 }
@@ -90,7 +90,7 @@ async fn late_removal_of_an_undeleted_zone_is_skipped() {
     let zone = create(&store, PoolId::DEFAULT, Progress::created().deleting().undeleted()).await;
     backend.ensure_zone(&zone).await.unwrap();
     let mut removal = Removal::new(zone.clone(), PoolId::DEFAULT, false);
-    assert_eq!(removal.attempt(&CentralClient::over(&store), &backend).await, Ok(()));
+    assert_eq!(removal.attempt(&CentralClient::over(&store), &backend, Adoption::Listed).await, Ok(()));
     assert!(backend.has(&zone.name));
 }
 
@@ -101,7 +101,7 @@ async fn racing_removal_restores_the_successor() {
     backend.ensure_zone(&zone).await.unwrap();
     backend.follow(Script::Hang);
     let mut removal = Removal::new(zone.clone(), PoolId::DEFAULT, false);
-    let mut attempt = Box::pin(removal.attempt(&central, &backend));
+    let mut attempt = Box::pin(removal.attempt(&central, &backend, Adoption::Listed));
     while backend.calls() < 2 {
         assert!((&mut attempt).now_or_never().is_none());
         tokio::task::yield_now().await;
@@ -118,9 +118,9 @@ async fn retry_after_failed_attempt_restores_the_successor() {
     let central = CentralClient::over(&store);
     backend.follow(Script::Fail(BackendError::Unreachable { reason: "silence".to_owned() }));
     let mut removal = Removal::new(zone.clone(), PoolId::DEFAULT, false);
-    assert!(removal.attempt(&central, &backend).await.is_err());
+    assert!(removal.attempt(&central, &backend, Adoption::Listed).await.is_err());
     create(&store, PoolId::DEFAULT, Progress::created()).await;
     backend.follow(Script::Obey);
-    assert_eq!(removal.attempt(&central, &backend).await, Ok(()));
+    assert_eq!(removal.attempt(&central, &backend, Adoption::Listed).await, Ok(()));
     assert!(backend.has(&zone.name));
 }

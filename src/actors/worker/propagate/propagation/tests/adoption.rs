@@ -1,22 +1,42 @@
 //! Deleting a zone whose name a server still transfers from an old primary.
 
 use super::*;
+use crate::actors::worker::backends::Call;
+use crate::actors::worker::backends::guard::Guard;
 use crate::domain::pool::ownership::ADOPT_OPTION;
+
+const OLD_PRIMARY: &str = "192.0.2.9:53";
+
+/// A server that has all its zones from the old primary.
+#[derive(Debug)]
+struct Secondary(FakeServer, Guard);
+
+#[async_trait::async_trait]
+impl Backend for Secondary {
+    async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        self.0.ensure_zone(zone).await
+    }
+
+    async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError> {
+        self.0.ensure_absent(zone, hard_delete).await
+    }
+
+    async fn remove_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
+        self.1.check_sources(zone, call, &[OLD_PRIMARY.to_owned()])?;
+        self.ensure_absent(zone, call.hard_delete).await
+    }
+}
 
 #[tokio::test(start_paused = true)]
 async fn zone_that_was_never_served_does_not_remove_the_old_primarys_zone() {
     for was_served in [false, true] {
         let mut fx = Fixture::new(1, |_| {}).await;
-        let (server, refusing) = (fx.server(0), FakeBackend::default());
-        let reason = String::from("it is transferred from 192.0.2.9:53");
-        refusing.follow(Script::Fail(BackendError::Conflict { name: fx.zone.name.clone(), reason }));
-        fx.pool.targets[0].options.insert(ADOPT_OPTION.to_owned(), "192.0.2.9:53".to_owned());
-        fx.pool_cache = PoolCache::new(Backends::default().with("fake", move |target| {
-            if target.options.contains_key(ADOPT_OPTION) {
-                return Ok(Arc::new(server.clone()));
-            }
-            Ok(Arc::new(refusing.clone()))
-        }));
+        let server = fx.server(0);
+        fx.pool.targets[0].options.insert(ADOPT_OPTION.to_owned(), OLD_PRIMARY.to_owned());
+        fx.pool_cache = PoolCache::new(
+            Backends::default()
+                .with("fake", move |target| Ok(Arc::new(Secondary(server.clone(), Guard::new(target))))),
+        );
         fx.publish(7);
         fx.server(0).add_zone(&fx.zone.name);
         sleep(Duration::from_millis(10)).await;
