@@ -72,7 +72,7 @@ async fn has_shop(server: &NameServer) -> bool {
 }
 
 #[tokio::test]
-async fn copy_touches_nothing_until_production_has_stopped() {
+async fn copy_touches_nothing_until_it_is_restarted_without_production() {
     let mut production = Production::with_copy(true, "");
     assert!(production.run_on_copy(&["db", "detach"]).unwrap_err().contains("another running deployment"));
     let mut verify = std::process::Command::new(program());
@@ -97,6 +97,9 @@ async fn copy_touches_nothing_until_production_has_stopped() {
     );
 
     production.cloud.ordain.kill();
+    production.copy.until_health(|health| health.contains("this database is a copy"));
+    production.copy.kill();
+    production.copy.start_again();
     production.copy.until_ready();
     assert!(production.copy.log().contains("the database was restored"));
 }
@@ -130,4 +133,29 @@ async fn replaced_instance_does_not_take_the_name_server_back() {
     production.cloud.ordain.kill();
     production.cloud.ordain.start_again();
     assert!(!has_shop(&production.cloud.servers[0]).await);
+}
+
+/// Here the copy is the server that has moved, and production the old one that was switched on again.
+#[tokio::test]
+async fn moved_server_starts_although_its_old_address_answers() {
+    let mut production = Production::with_copy(true, "");
+    production.copy.kill();
+    let servers = [NameServer::start(Product::Bind, production.dns.port())];
+    let pools = production.cloud.folder().join("moved.yaml");
+    fs::write(&pools, pool_of(&servers)).unwrap();
+    production.run_on_copy(&["pool", "update", "--file", pools.to_str().unwrap()]).unwrap();
+    production.copy.start_again();
+    production.copy.until_ready();
+    assert!(!has_shop(&production.cloud.servers[0]).await);
+}
+
+#[tokio::test]
+async fn unrelated_ordain_at_a_master_does_not_hold_a_restored_server() {
+    let mut production = Production::with_copy(true, "");
+    production.copy.kill();
+    let database = rusqlite::Connection::open(production.cloud.folder().join("copy.db")).unwrap();
+    database.execute_batch("UPDATE deployment SET database_id = 'unrelated'").unwrap();
+    production.copy.start_again();
+    production.copy.until_ready();
+    assert!(production.copy.log().contains("the database was restored"));
 }

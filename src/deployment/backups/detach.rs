@@ -5,8 +5,7 @@ use futures::future::LocalBoxFuture;
 use super::BackupError;
 use crate::actors::central::repair::restore;
 use crate::config::Config;
-use crate::deployment::Dependencies;
-use crate::deployment::original::{Search, shown_masters};
+use crate::deployment::{Dependencies, original};
 use crate::store::Store;
 use crate::store::repo::admin::deployment;
 
@@ -21,25 +20,16 @@ pub fn detach<'a>(
     force: bool,
 ) -> LocalBoxFuture<'a, Result<(), BackupError>> {
     Box::pin(async move {
-        let Dependencies { clock, exchange, backends, .. } = Dependencies::real();
-        let shown = &shown_masters(store, &backends).await?;
-        let heartbeat_interval = config.heartbeat_interval;
-        let search = Search {
-            store,
-            exchange: &*exchange,
-            heartbeat_interval,
-            is_expected: true,
-            with_former: false,
-            shown,
-        };
-        if !force && let Some((at, _)) = search.run().await? {
+        let real = Dependencies::real();
+        if !force && let Some((at, _)) = original::find(store, &real, config.heartbeat_interval, true).await?
+        {
             return Err(BackupError::Refused(format!(
                 "a pool still leads to {at}, where another running deployment answers; give the pools name servers and \
                  masters of their own with `ordain pool update` first. With --force, this database takes that \
                  deployment's name servers over"
             )));
         }
-        restore::notice(store, clock.now()).await?;
+        restore::notice(store, real.clock.now()).await?;
         Ok(store.transact(|tx| Box::pin(deployment::detach(tx))).await?)
     })
 }

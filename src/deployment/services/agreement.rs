@@ -13,7 +13,7 @@ use crate::actors::central::Membership;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::deployment::StartError;
 use crate::deployment::comparison::{Comparison, own_user};
-use crate::deployment::original::{Search, shown_masters};
+use crate::deployment::original;
 use crate::deployment::peers::Peers;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::domain::service::beacon;
@@ -29,6 +29,8 @@ use crate::store::repo::admin::deployment;
 const SHORT_WAIT: Duration = Duration::from_secs(2);
 /// How long a central waits for the others to answer. The queue of a crashed one can swallow every call.
 const LONG_WAIT: Duration = Duration::from_secs(15);
+/// The heartbeat intervals without an answer after which the other centrals count as gone. A restart takes fewer.
+const QUIET_HEARTBEATS: u32 = 60;
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// The comparisons of a process so far. A process without a broker makes none.
@@ -98,7 +100,7 @@ impl Assembly {
             standing: Standing::new(has_central),
             is_proven: false,
             accompanied_at: Instant::now(),
-            quiet_period: beacon::quiet_period(self.config.heartbeat_interval),
+            quiet_period: self.config.heartbeat_interval.saturating_mul(QUIET_HEARTBEATS),
         };
         let (own, deadline) =
             (own_user(&self.config), Instant::now() + if has_mdns { SHORT_WAIT } else { LONG_WAIT });
@@ -120,40 +122,31 @@ impl Assembly {
         Agreement(Some(watch))
     }
 
-    /// Waits until no other running deployment answers at the masters that the database knows.
+    /// Holds a copy of a running deployment's database, even after that deployment has stopped.
     pub(super) async fn await_no_original(
         &self,
         store: &Store,
         condition: &Condition,
     ) -> Result<(), StartError> {
-        let backends = &self.dependencies.backends;
-        let shown =
-            retry_with_backoff(condition, || async { Ok(shown_masters(store, backends).await?) }).await?;
-        let mut search = Search {
-            store,
-            exchange: self.dependencies.exchange.as_ref(),
-            heartbeat_interval: self.config.heartbeat_interval,
-            is_expected: false,
-            with_former: true,
-            shown: &shown,
-        };
-        let read = move || async move { Ok(store.read(|tx| Box::pin(deployment::beacon(tx))).await?.1) };
-        let heartbeat = move || retry_with_backoff(condition, read);
-        let (mut first, mut until, at_start) = (None, None, heartbeat().await?);
+        let (dependencies, interval) = (&self.dependencies, self.config.heartbeat_interval);
+        let read = move || async move { Ok(store.read(|tx| Box::pin(deployment::beacon(tx))).await?) };
+        let (first_id, first_heartbeat) = retry_with_backoff(condition, read).await?;
+        let (mut first_seen, mut is_copy) = (None, false);
         loop {
-            match retry_with_backoff(condition, move || async move { Ok(search.run().await?) }).await? {
-                None if until.is_none_or(|until| Instant::now() >= until) => break,
-                // Another central runs on this database, so it is the deployment's.
-                _ if heartbeat().await? > at_start => break,
-                Some((at, sighting)) => {
-                    if sighting.confirms(*first.get_or_insert(sighting)) {
-                        until = Some(Instant::now() + beacon::quiet_period(search.heartbeat_interval));
-                    }
-                    self.hold_back_all(true, Some(beacon::finding(&at, until.is_some())));
-                }
-                None => {}
+            if !is_copy {
+                let is_expected = first_seen.is_some();
+                let find = move || async move {
+                    Ok(original::find(store, dependencies, interval, is_expected).await?)
+                };
+                let Some((at, seen)) = retry_with_backoff(condition, find).await? else { break };
+                is_copy = seen.heartbeat > *first_seen.get_or_insert(seen.heartbeat);
+                self.hold_back_all(true, Some(beacon::finding(&at, is_copy)));
             }
-            search.is_expected = true;
+            // `db detach` changes the id. A new heartbeat shows that another central runs on this database.
+            let (id, heartbeat) = retry_with_backoff(condition, read).await?;
+            if id != first_id || heartbeat > first_heartbeat {
+                break;
+            }
             tokio::time::sleep(RETRY_DELAY).await;
         }
         self.hold_back_all(false, None);

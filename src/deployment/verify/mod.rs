@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 
 use self::content::Content;
 use super::Dependencies;
-use super::original::{Search, shown_masters};
+use super::original;
 use crate::actors::central::pools::recheck;
 use crate::actors::central::repair::newer_copies;
 use crate::actors::central::repair::serials::examine;
@@ -340,16 +340,8 @@ impl Verifier {
     }
 
     async fn list_targets(&self, remove: bool, print: &dyn Fn(&str)) -> Result<u64, StoreError> {
-        let (store, exchange) = (&self.store, self.dependencies.exchange.as_ref());
-        let search = Search {
-            store,
-            exchange,
-            heartbeat_interval: self.heartbeat_interval,
-            is_expected: true,
-            with_former: true,
-            shown: &shown_masters(store, &self.dependencies.backends).await?,
-        };
-        if remove && let Some((at, _)) = search.run().await? {
+        let search = original::find(&self.store, &self.dependencies, self.heartbeat_interval, true);
+        if remove && let Some((at, _)) = search.await? {
             print(&format!("no zone is removed: this database is a copy of that of the deployment at {at}"));
             return Ok(1);
         }

@@ -61,11 +61,6 @@ impl Evidence {
     }
 }
 
-/// True if the driver gives a zone its masters by address. The others name a setting on the server that has them.
-pub(crate) fn has_addresses(driver: &str) -> bool {
-    !matches!(driver, "nsd4" | "infoblox")
-}
-
 /// What the target's driver tells a server to transfer a zone from.
 pub(crate) fn sources(target: &Target) -> Vec<String> {
     let option = |name: &str| target.options.get(name).filter(|text| !text.is_empty()).cloned();

@@ -24,14 +24,6 @@ const MIN_SILENCE: Duration = Duration::from_secs(5);
 /// What an mdns announces while its database has no heartbeat.
 pub(crate) const NO_HEARTBEAT: Timestamp = Timestamp::from_micros(0);
 
-/// The heartbeat intervals for which the original must be gone before a copy takes over. A restart takes fewer.
-const QUIET_HEARTBEATS: u32 = 60;
-
-/// How long a copy waits after the last sign of its running original.
-pub(crate) const fn quiet_period(heartbeat_interval: Duration) -> Duration {
-    heartbeat_interval.saturating_mul(QUIET_HEARTBEATS)
-}
-
 /// The name that an mdns on the database with this id answers for.
 pub(crate) fn name(database_id: &str) -> Option<Name> {
     Name::parse(&format!("{}.ordain.invalid.", digest(&format!("beacon {database_id}")))).ok()
@@ -46,6 +38,13 @@ pub(crate) struct Beacon {
 }
 
 impl Beacon {
+    /// True if another running deployment may be answering. Our own mdns can seem to be one for a moment, so only a
+    /// later beacon with a newer heartbeat proves it.
+    pub(crate) fn is_other_deployment(self, own: Own) -> bool {
+        (own.is_restored || self.heartbeat > own.heartbeat.unwrap_or(NO_HEARTBEAT))
+            && self.age < own.heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS).max(MIN_SILENCE)
+    }
+
     pub(crate) fn to_text(self) -> String {
         format!("{} {}", self.heartbeat.micros(), self.age.as_millis())
     }
@@ -58,18 +57,7 @@ impl Beacon {
     }
 }
 
-/// What answers at an address.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Sighting {
-    /// No answer, or another program.
-    Nothing,
-    /// An mdns on this database, or on another copy of it.
-    Beacon(Beacon),
-    /// An mdns of an earlier release, or on an unrelated database.
-    OtherMdns,
-}
-
-/// What this process's database shows, read after the sighting.
+/// What this process's database shows, read after the beacon.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Own {
     pub(crate) heartbeat: Option<Timestamp>,
@@ -77,33 +65,6 @@ pub(crate) struct Own {
     /// The database is a restored backup, and no central has acted on that yet. A fail-over does not count, because it can
     /// happen during a rolling upgrade.
     pub(crate) is_restored: bool,
-    /// The address is a master of a target. At others, an unrelated mdns is no surprise: a second server is one.
-    pub(crate) is_master: bool,
-}
-
-impl Sighting {
-    /// True if two sightings of another deployment prove that it runs. Our own mdns can seem to be one for a moment, but
-    /// its heartbeat does not advance.
-    pub(crate) fn confirms(self, first: Self) -> bool {
-        match (first, self) {
-            (Self::Beacon(first), Self::Beacon(later)) => later.heartbeat > first.heartbeat,
-            _ => true,
-        }
-    }
-
-    /// True if another running deployment may be answering. [`Self::confirms`] makes sure.
-    pub(crate) fn is_other_deployment(self, own: Own) -> bool {
-        match self {
-            Self::Nothing => false,
-            Self::Beacon(Beacon { heartbeat, age }) => {
-                (own.is_restored || heartbeat > own.heartbeat.unwrap_or(NO_HEARTBEAT))
-                    && age < own.heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS).max(MIN_SILENCE)
-            }
-            // An mdns without a beacon counts only if the database was restored and the address is a master. Otherwise
-            // it is more likely our own mdns of an earlier release, during a rolling upgrade.
-            Self::OtherMdns => own.is_restored && own.is_master,
-        }
-    }
 }
 
 pub(crate) fn finding(at: &HostPort, is_confirmed: bool) -> Finding {
@@ -118,8 +79,8 @@ pub(crate) fn finding(at: &HostPort, is_confirmed: bool) -> Finding {
             "this database is a copy, and another running deployment serves its name servers from {at}, so this \
              process touches nothing"
         ),
-        "to test a backup, use `ordain db drill`; to replace that deployment, stop it, and restart this process or \
-         wait; to run both, give the copy name servers and masters of its own with `ordain pool update`, and run \
+        "to test a backup, use `ordain db drill`; to replace that deployment, stop it, and restart this process; \
+         to run both, give the copy name servers and masters of its own with `ordain pool update`, and run \
          `ordain db detach`",
     )
 }
@@ -135,24 +96,20 @@ mod tests {
     #[test]
     fn only_a_deployment_that_writes_elsewhere_is_another_one() {
         for (sighting, is_restored, expected) in [
-            (Sighting::Nothing, true, false),
-            (Sighting::Beacon(beacon(6, 0)), true, true),
-            (Sighting::Beacon(beacon(6, 29)), false, true),
+            (beacon(6, 0), true, true),
+            (beacon(6, 29), false, true),
             // The original, a moment after the backup.
-            (Sighting::Beacon(beacon(5, 0)), true, true),
+            (beacon(5, 0), true, true),
             // Our own mdns: on this database, a moment behind it, and cut off from the lost one.
-            (Sighting::Beacon(beacon(5, 30)), true, false),
-            (Sighting::Beacon(beacon(5, 0)), false, false),
-            (Sighting::Beacon(beacon(4, 0)), false, false),
-            (Sighting::Beacon(beacon(6, 30)), true, false),
-            (Sighting::OtherMdns, true, true),
-            (Sighting::OtherMdns, false, false),
+            (beacon(5, 30), true, false),
+            (beacon(5, 0), false, false),
+            (beacon(4, 0), false, false),
+            (beacon(6, 30), true, false),
         ] {
             let own = Own {
                 heartbeat: Some(Timestamp::from_micros(5)),
                 heartbeat_interval: Duration::from_secs(10),
                 is_restored,
-                is_master: true,
             };
             assert_eq!(sighting.is_other_deployment(own), expected, "{sighting:?} {is_restored}");
         }
@@ -160,24 +117,11 @@ mod tests {
 
     #[test]
     fn mdns_on_a_database_without_heartbeats_is_our_own() {
-        let own = Own {
-            heartbeat: None,
-            heartbeat_interval: Duration::from_secs(10),
-            is_restored: false,
-            is_master: true,
-        };
-        let fresh = Sighting::Beacon(beacon(NO_HEARTBEAT.micros(), 0));
+        let own = Own { heartbeat: None, heartbeat_interval: Duration::from_secs(10), is_restored: false };
+        let fresh = beacon(NO_HEARTBEAT.micros(), 0);
         assert!(!fresh.is_other_deployment(own));
         assert!(fresh.is_other_deployment(Own { is_restored: true, ..own }));
-        assert!(Sighting::Beacon(beacon(6, 0)).is_other_deployment(own));
-    }
-
-    #[test]
-    fn only_an_advancing_heartbeat_confirms_a_beacon() {
-        let first = Sighting::Beacon(beacon(6, 0));
-        assert!(
-            !Sighting::Beacon(beacon(6, 2)).confirms(first) && Sighting::Beacon(beacon(7, 0)).confirms(first)
-        );
+        assert!(beacon(6, 0).is_other_deployment(own));
     }
 
     #[test]

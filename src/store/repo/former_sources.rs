@@ -18,16 +18,11 @@ pub(super) async fn remember(tx: &mut dyn Tx, pool: &Pool) -> Result<(), StoreEr
     Ok(())
 }
 
-/// Returns the pool's former sources, each after the name of its driver.
-pub(crate) async fn of_pool(tx: &mut dyn Tx, pool: &Pool) -> Result<Vec<(String, String)>, StoreError> {
-    let sql = "SELECT driver, source FROM former_sources WHERE pool_id = $1 ORDER BY driver, source";
-    let read = |mut row: Row| Ok((row.text("driver")?, row.text("source")?));
-    tx.rows(sql, args![pool.id]).await?.into_iter().map(read).collect()
-}
-
 /// Returns the pool as drivers need it: each target adopts the zones of the former sources. It must not be stored.
 pub(crate) async fn adopted_by(tx: &mut dyn Tx, mut pool: Pool) -> Result<Pool, StoreError> {
-    let former = of_pool(tx, &pool).await?;
+    let sql = "SELECT driver, source FROM former_sources WHERE pool_id = $1 ORDER BY driver, source";
+    let read = |mut row: Row| Ok::<_, StoreError>((row.text("driver")?, row.text("source")?));
+    let former = tx.rows(sql, args![pool.id]).await?.into_iter().map(read).collect::<Result<Vec<_>, _>>()?;
     for target in &mut pool.targets {
         let driver = target.driver.clone();
         let of_driver = former.iter().filter(|(known, _)| *known == driver);
