@@ -286,3 +286,20 @@ fn undelete_does_not_end_a_hold_for_lost_keys() {
         Ok(())
     });
 }
+
+/// A copy knows that its original runs by the advance of the latest heartbeat.
+#[test]
+fn heartbeat_from_the_future_does_not_stay_the_latest() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        world.advance(SECOND).await;
+        let ahead =
+            "UPDATE service_statuses SET hostname = 'killed', heartbeated_at = heartbeated_at + 7200000000";
+        assert!(sql(&world, ahead).await? > 0);
+        world.advance(30 * SECOND).await;
+        let latest = "UPDATE service_statuses SET status = status WHERE hostname <> 'killed' \
+                      AND heartbeated_at = (SELECT MAX(heartbeated_at) FROM service_statuses)";
+        assert!(sql(&world, latest).await? > 0);
+        Ok(())
+    });
+}

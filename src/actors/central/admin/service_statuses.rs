@@ -59,7 +59,12 @@ impl Handle<Heartbeat> for CentralService {
             updated_at: Some(now),
         };
         self.store
-            .transact(|tx| Box::pin(async { Ok::<_, CentralError>(statuses::heartbeat(tx, &beat).await?) }))
+            .transact(|tx| {
+                Box::pin(async {
+                    statuses::heartbeat(tx, &beat).await?;
+                    Ok::<_, CentralError>(statuses::date_back(tx, now).await?)
+                })
+            })
             .await?;
         Ok(())
     }

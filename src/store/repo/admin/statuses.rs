@@ -75,6 +75,13 @@ pub async fn heartbeat(tx: &mut dyn Tx, status: &ServiceStatus) -> Result<(), St
     tx.run(sql, status.values(())?).await.map(drop)
 }
 
+/// Dates back the heartbeats that a clock has written while it was over a minute ahead. Such a heartbeat would stay the
+/// latest, so the deployment would seem to have stopped.
+pub(crate) async fn date_back(tx: &mut dyn Tx, now: Timestamp) -> Result<(), StoreError> {
+    let sql = "UPDATE service_statuses SET heartbeated_at = $1 WHERE heartbeated_at > $2";
+    tx.defer(sql, args![now, now.plus(Duration::from_secs(60))]).await
+}
+
 /// Returns a page of statuses. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
 pub async fn find(
     tx: &mut dyn Tx,
