@@ -405,3 +405,39 @@ fn pool_file_changes_emit_notifications() {
         Ok(())
     });
 }
+
+#[test]
+fn returning_server_loses_only_the_zones_that_were_deleted() {
+    run(async {
+        let world = World::start(Spec::all_in_one().nameservers(2)).await?;
+        let mut paths = Vec::new();
+        for name in ["abandoned.test.", "again.test.", "deleted.test.", "live.test.", "newer.test."] {
+            let zone = world.api().create_zone(name).await?;
+            world.zone_becomes(&zone.id, "ACTIVE").await?;
+            paths.push(format!("/v2/zones/{}", zone.id));
+        }
+        let put = async |pool: &Pool| {
+            let now = world.clock().now();
+            world.store().transact(|tx| Box::pin(pools::put(tx, pool, now))).await
+        };
+        let both = default_pool(&world).await?;
+        let (nameservers, targets) = (both.nameservers[..1].to_vec(), both.targets[..1].to_vec());
+        put(&Pool { nameservers, targets, ..both.clone() }).await?;
+        world.api().post(&format!("{}/tasks/abandon", paths[0]), json!({})).await.is(204);
+        for at in [1, 2, 4] {
+            world.api().delete(&paths[at]).await.is(202);
+        }
+        world.advance(Duration::from_secs(5)).await;
+        world.api().create_zone("again.test.").await?;
+        let older = "UPDATE zones SET serial = serial - 1 WHERE name = 'newer.test.'";
+        world.store().transact(|tx| tx.execute(older.into(), Vec::new())).await?;
+        assert_eq!(world.nameserver(2).zones().len(), 5);
+
+        put(&both).await?;
+        world.advance(Duration::from_secs(30)).await;
+        let mut left: Vec<_> = world.nameserver(2).zones().keys().map(ToString::to_string).collect();
+        left.sort();
+        assert_eq!(left, ["abandoned.test.", "again.test.", "live.test.", "newer.test."]);
+        Ok(())
+    });
+}

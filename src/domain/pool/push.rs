@@ -16,7 +16,7 @@ pub(crate) enum PushAction {
     Remove {
         /// Also delete the zone files.
         hard: bool,
-        /// The zone has propagated at some time. If not, one of its name with an old primary's address is left alone.
+        /// The zone is known to have propagated. If not, one of its name with an old primary's address is left alone.
         was_served: bool,
     },
 }
@@ -30,7 +30,7 @@ pub(crate) struct PushPlan {
     pub(crate) expects_absence: bool,
     /// Central is told if the server lacked the zone.
     pub(crate) reports_absence: bool,
-    /// NSD drops its copy when a zone gets another pattern. A newer copy must stay until central has decided on it.
+    /// A copy with a newer serial is left alone. A removal would drop it, and so would another pattern on NSD.
     pub(crate) spares_newer_copy: bool,
 }
 
@@ -43,7 +43,7 @@ pub(crate) fn plan(action: PushAction, target: &Target, sends_commands: bool) ->
         polls_first: expects_absence && adopted_sources(target).next().is_some(),
         expects_absence,
         reports_absence: sends_commands && matches!(action, PushAction::Ensure | PushAction::Recreate),
-        spares_newer_copy: target.driver == "nsd4" && action != PushAction::Create,
+        spares_newer_copy: is_unserved || target.driver == "nsd4" && action != PushAction::Create,
     }
 }
 
@@ -66,7 +66,7 @@ mod tests {
             (Create, "nsd4", "", "expects"),
             (Ensure, "nsd4", "", "reports spares"),
             (Remove { hard: false, was_served: true }, "bind9", "any", ""),
-            (Remove { hard: false, was_served: false }, "bind9", "any", "own"),
+            (Remove { hard: false, was_served: false }, "bind9", "any", "own spares"),
         ] {
             let target = Target {
                 id: TargetId::random(),

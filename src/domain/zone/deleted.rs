@@ -27,3 +27,10 @@ impl Contents {
         zone.recordset_count > 0 && self.recordsets >= zone.recordset_count
     }
 }
+
+impl DeletedZone {
+    /// True if the zone was deleted without being removed from its name servers.
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.zone.progress.propagated < self.zone.progress.generation
+    }
+}

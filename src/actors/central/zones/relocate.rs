@@ -18,7 +18,7 @@ use crate::domain::ids::PoolId;
 use crate::domain::pool::Pool;
 use crate::domain::pool::scheduler;
 use crate::domain::time::Timestamp;
-use crate::domain::zone::status::{Outcome, Verdict};
+use crate::domain::zone::status::{Outcome, Progress, Verdict};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
 use crate::store::repo::admin::tsig_keys;
@@ -43,7 +43,8 @@ impl Handle<AbandonZone> for CentralService {
                 let deleting = zone.progress.deleting();
                 let mut gone = Zone { progress: deleting, ..zone };
                 if let Verdict::Gone(progress) = deleting.reported(deleting.generation, Outcome::Propagated) {
-                    gone.progress = progress;
+                    // The deletion never propagates, which keeps a later change of the pool from completing it.
+                    gone.progress = Progress { propagated: deleting.propagated, ..progress };
                 }
                 zones::mark_gone(tx, &gone, now).await?;
                 delegations::update_parents(tx, &gone.name, now).await?;

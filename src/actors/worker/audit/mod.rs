@@ -4,6 +4,7 @@
 //! - A server that does not answer is counted, but changes no zone.
 //! - A difference is reported only after central has confirmed that the zone did not change meanwhile.
 
+mod deleted_zones;
 mod probes;
 mod signatures;
 mod unknown_zones;
@@ -53,6 +54,7 @@ impl Handle<AuditZones> for WorkerService {
         let find = FindAuditZones { leases: leases.clone(), after, limit };
         let AuditPage { zones, signed, next, pools, restored_at } = self.core.central.call(cx, find).await?;
         let pools = self.bind_pools(pools);
+        pools.iter().for_each(|pool| deleted_zones::sweep_new_targets(&self.core, pool));
         unknown_zones::report(&self.core, &pools, list_interval);
         let signed: HashMap<ZoneId, Expected> = signed.into_iter().collect();
         let audits = pools.iter().map(|bound| self.audit_pool(cx, &leases, bound, &zones, &signed));

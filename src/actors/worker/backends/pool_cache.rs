@@ -66,6 +66,8 @@ pub(crate) struct BoundTarget {
     pushed: Mutex<HashSet<ZoneId>>,
     /// This worker has reordered the masters of some zone since all masters last responded.
     is_steered: AtomicBool,
+    /// This worker has begun to remove the zones that were deleted before the target joined its pool.
+    pub(crate) is_swept: AtomicBool,
     /// When a push last succeeded.
     pub(crate) succeeded_at: Mutex<Option<Instant>>,
 }
@@ -81,6 +83,7 @@ impl BoundTarget {
             follows_catalog: has_catalog && follows_catalog(target) == Ok(true),
             pushed: Mutex::default(),
             is_steered: AtomicBool::new(false),
+            is_swept: AtomicBool::new(false),
             succeeded_at: Mutex::default(),
         }
     }
@@ -158,6 +161,11 @@ impl BoundTarget {
 
     pub(crate) fn needs_transfer_request(&self) -> bool {
         self.backend.as_ref().is_ok_and(|backend| backend.needs_transfer_request())
+    }
+
+    /// True if the driver adds and removes the server's zones.
+    pub(crate) fn sends_commands(&self) -> bool {
+        self.takes_notify() && !self.follows_catalog
     }
 
     pub(crate) fn takes_notify(&self) -> bool {

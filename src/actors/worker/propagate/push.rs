@@ -51,7 +51,7 @@ pub(crate) async fn push(
         tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "pool target is misconfigured");
         error.clone()
     })?;
-    let mut plan = plan(action, &bound.target, bound.takes_notify() && !bound.follows_catalog);
+    let mut plan = plan(action, &bound.target, bound.sends_commands());
     let adds = !matches!(action, PushAction::Remove { .. });
     if adds && action != PushAction::Verify && bound.has_pushed(zone.id) {
         return Ok(());
