@@ -441,3 +441,28 @@ fn returning_server_loses_only_the_zones_that_were_deleted() {
         Ok(())
     });
 }
+
+#[test]
+fn key_that_a_pool_names_cannot_be_deleted() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let key = json!({"name": "k", "algorithm": "hmac-sha256", "secret": "c2VjcmV0", "scope": "POOL",
+            "resource_id": PoolId::DEFAULT.to_string()});
+        let created = world.api().post("/v2/tsigkeys", key).await.is(201).body;
+        let id = created["id"].as_str().unwrap();
+        let (path, named) = (format!("/v2/tsigkeys/{id}"), format!(", tsigkey_id: {id}"));
+        for (server, target) in [(named.as_str(), ""), ("", &named), ("", "")] {
+            let parts = format!(
+                "nameservers: [{{ host: ns.test, port: 53{server} }}], targets: [{{ type: native{target} }}]"
+            );
+            update(&world, &format!("[{{ name: default, {parts} }}]"), Options::default()).await?;
+            let deleted = world.api().delete(&path).await;
+            if server == target {
+                deleted.is(204);
+            } else {
+                deleted.refused(409, "tsigkey_in_use");
+            }
+        }
+        Ok(())
+    });
+}

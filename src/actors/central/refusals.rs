@@ -51,6 +51,11 @@ pub(super) fn duplicate_tsigkey() -> Fault {
     Fault::conflict("duplicate_tsigkey", "Duplicate TsigKey")
 }
 
+pub(super) fn tsigkey_in_use(pool: &str) -> Fault {
+    let message = format!("The pool {pool} uses this key; change tsigkey_id in the pool file first");
+    Fault::conflict("tsigkey_in_use", message)
+}
+
 pub(super) fn tsigkey_resource_missing(scope: TsigScope) -> Fault {
     let message = format!("There is no {} with this resource_id", scope.as_str().to_ascii_lowercase());
     Fault::invalid("invalid_tsigkey", message)

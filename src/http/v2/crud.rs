@@ -43,6 +43,8 @@ pub(super) trait Resource: Sized + 'static {
     /// The singular and plural for the summaries of the operations.
     const NOUNS: [&'static str; 2];
     const FIELDS: FieldSet<Self::Changes>;
+    /// The statuses with which only this resource's deletion can be refused.
+    const DELETE_FAILURES: &'static [u16] = &[];
     const FILTERS: &'static [&'static str];
     const SORT_KEYS: [(&'static str, NamedSortKey); 4] = BY_NAME;
     /// The status of a successful update.
@@ -93,7 +95,7 @@ pub(super) fn routes<R: Resource>(routes: &mut Routes) {
                 .answers::<R::View<'_>>(R::UPDATED.as_u16())
                 .fails(&[409])
         })
-        .delete(delete::<R>, || operation::<R>("delete", "Deletes").done(204));
+        .delete(delete::<R>, || operation::<R>("delete", "Deletes").done(204).fails(R::DELETE_FAILURES));
 }
 
 fn collection<R: Resource>() -> &'static str {

@@ -57,6 +57,7 @@ impl Resource for TsigKey {
         ],
     };
     const FILTERS: &'static [&'static str] = &["name", "algorithm", "scope"];
+    const DELETE_FAILURES: &'static [u16] = &[409];
     const IS_CREDENTIAL: bool = true;
 
     fn check(ctx: &Ctx, given: &TsigKeyChanges) -> Result<(), ApiError> {

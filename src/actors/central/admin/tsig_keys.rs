@@ -106,6 +106,9 @@ impl Handle<DeleteTsigKey> for CentralService {
         self.once::<DeleteTsigKey, _, _>(cx, |tx| {
             Box::pin(async {
                 let key = tsig_keys::shown(tx, m.id).await?.ok_or_else(refusals::tsigkey_not_found)?;
+                if let Some(pool) = tsig_keys::pool_naming(tx, m.id).await? {
+                    return Err(refusals::tsigkey_in_use(&pool).into());
+                }
                 tsig_keys::delete(tx, m.id).await?;
                 self.emit(tx, cx, Event::of("dns.tsigkey.delete", resource::tsig_key(&key)), now).await?;
                 Ok(())

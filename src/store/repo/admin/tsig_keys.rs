@@ -184,6 +184,13 @@ pub async fn delete(tx: &mut dyn Tx, id: TsigKeyId) -> Result<bool, StoreError> 
     Ok(tx.run("DELETE FROM tsig_keys WHERE id = $1", args![id]).await? > 0)
 }
 
+/// Returns the name of a pool whose targets or name servers name the key.
+pub(crate) async fn pool_naming(tx: &mut dyn Tx, id: TsigKeyId) -> Result<Option<String>, StoreError> {
+    let sql = "SELECT name FROM pools WHERE id IN (SELECT pool_id FROM pool_targets WHERE tsigkey_id = $1 \
+               UNION SELECT pool_id FROM pool_nameservers WHERE tsigkey_id = $1) ORDER BY name LIMIT 1";
+    tx.row(sql, args![id]).await?.map(|mut row| row.text("name")).transpose()
+}
+
 /// True if the pool or zone that a key would be scoped to exists.
 pub async fn resource_exists(tx: &mut dyn Tx, scope: TsigScope, id: Uuid) -> Result<bool, StoreError> {
     let sql = match scope {
