@@ -4,7 +4,7 @@
 : "${work:?source scripts/lib/private.sh first}" "${slow_tests:?only scripts/test sources this}"
 # In the order in which they run.
 # shellcheck disable=SC2034 # scripts/test reads it.
-all_suites=(rust rabbitmq4 console api build package start-pages status openstack tempest faults patroni)
+all_suites=(rust rabbitmq4 console api build package start-pages status openstack tempest faults patroni operations)
 ordain=$(realpath -m "${CARGO_TARGET_DIR:-target}")/debug/ordain
 
 # Like step_with, but also skipped if RabbitMQ 4 cannot be installed.
@@ -98,4 +98,9 @@ suite_faults() {
 suite_patroni() {
     step_with "NETNS RABBITMQ POSTGRES BIND HAPROXY" "database fail-over and backup with Patroni" \
         scripts/reliability --short --patroni
+}
+
+suite_operations() {
+    step_with_rabbitmq4 "NETNS RABBITMQ POSTGRES BIND HAPROXY" "the procedures for operating a cluster" \
+        tests/start_pages/operations.py "$ordain"
 }

@@ -1,0 +1,89 @@
+#!/usr/bin/env python3
+"""Runs the procedures of docs/operations as they are written, on examples/split under a light load.
+
+  tests/start_pages/operations.py BINARY              all procedures, which must run every block; needs root
+  tests/start_pages/operations.py BINARY PROCEDURE…   only these
+
+The cluster is inside private network, mount and PID namespaces. Each host has further ones, with the example's paths,
+and cluster/systemctl.py for systemd. After a failure, the hosts' logs are in target/operations/logs.
+"""
+
+import os
+import shutil
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pages
+from cluster import example
+from cluster.hosts import FOLDER, LOGS
+from cluster.load import Load
+from cluster.procedures import PROCEDURES, Operator
+from host import isolate, output_of
+from pages import ROOT, Failure
+
+TIMEOUT = 3600
+
+
+def install() -> None:
+    output_of(ROOT / "scripts/lib/install.sh")
+    output_of(ROOT / "scripts/lib/install.sh", "patroni")
+    for name, packages in example.CONDA_PACKAGES.items():
+        if not (FOLDER / name / "bin").exists():
+            output_of("micromamba", "create", "--yes", "--prefix", FOLDER / name, "--channel", "conda-forge", *packages)
+
+
+def become_init() -> None:
+    """Returns in a child. This process stays behind, to reap the servers that have stopped."""
+    if child := os.fork():
+        while (ended := os.wait())[0] != child:
+            pass
+        sys.exit(os.waitstatus_to_exitcode(ended[1]))
+
+
+def run(name: str, operator: Operator) -> None:
+    print(f"--- {name}", flush=True)
+    start = time.monotonic()
+    with operator.load.running():
+        PROCEDURES[name](operator)
+    operator.load.compare("ns1", "ns2")
+    operator.check()
+    print(f"{name}: passed in {time.monotonic() - start:.0f} s; {operator.load.summary()}", flush=True)
+
+
+def run_isolated(binary: Path, names: list[str]) -> None:
+    isolate()
+    become_init()
+    hosts = example.start(binary)
+    operator = Operator(hosts, Load(hosts))
+    operator.check()
+    for name in names or PROCEDURES:
+        run(name, operator)
+    guides = [str(page.relative_to(ROOT)) for page in (ROOT / "docs/operations").glob("*.md")]
+    skipped = {block.place for page in guides for block in pages.blocks(page)} - operator.followed
+    if skipped and not names:
+        raise Failure("\n".join(f"{place}: no procedure runs it" for place in skipped))
+
+
+def main() -> None:
+    match sys.argv[1:]:
+        case ["--isolated", binary, *names]:
+            run_isolated(Path(binary), names)
+        case [binary, *names] if Path(binary).is_file() and set(names) <= set(PROCEDURES):
+            install()
+            shutil.rmtree(LOGS, ignore_errors=True)
+            limit = ["timeout", "--signal=KILL", "--foreground", str(TIMEOUT)]
+            unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
+            inner = [sys.executable, "-B", __file__, "--isolated", str(Path(binary).resolve()), *names]
+            sys.exit(subprocess.run([*limit, *unshare, *inner], check=False).returncode)
+        case _:
+            print(__doc__, f"Procedures: {', '.join(PROCEDURES)}", sep="\n", file=sys.stderr)
+            sys.exit(2)
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except Failure as failure:
+        sys.exit(f"FAILED: {failure}")
