@@ -52,8 +52,8 @@ fn bind_settings(place: &str, target: &Target) -> Report {
         return Report::default();
     }
     let reason = format!(
-        "{place}: rndc does not show whether named.conf has `try-tcp-refresh no;`, without which a frozen \
-         master delays some changes by 30 s"
+        "{place}: rndc does not show whether named.conf has `try-tcp-refresh no;`, without which a silent \
+         master can delay changes by up to ten minutes"
     );
     Report::skipped(MASTERS, reason)
 }
