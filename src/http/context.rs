@@ -68,6 +68,10 @@ impl Api {
             FaultCode::Unreachable if lacks("database") => {
                 ("database_unavailable", "The database is unavailable")
             }
+            // The request that makes the broker block its connection gets no answer.
+            FaultCode::Unreachable | FaultCode::Timeout if lacks("broker") => {
+                ("broker_blocked", "the broker is blocking publishers, or does not answer")
+            }
             FaultCode::Timeout if lacks(Central::NAME) => ("unreachable", "central is unreachable"),
             _ => return fault,
         };

@@ -5,7 +5,6 @@
 //! - Each new connection declares exchanges and queues again.
 //! - Brokers are tried round-robin with exponential backoff.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -15,6 +14,7 @@ use lapin::tcp::OwnedTLSConfig;
 use lapin::types::FieldTable;
 use lapin::uri::AMQPScheme;
 use lapin::{Channel, Connection, ConnectionProperties, Event};
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -51,7 +51,8 @@ pub(super) enum Link {
 #[derive(Debug)]
 pub(super) struct Session {
     connection: Connection,
-    blocked: AtomicBool,
+    /// The broker's reason, such as "low on memory".
+    blocked: Mutex<Option<String>>,
     /// The error that ended the connection.
     failure: OnceLock<String>,
     condition: Condition,
@@ -60,9 +61,9 @@ pub(super) struct Session {
 }
 
 impl Session {
-    /// True while the broker blocks publishers because of a memory or disk alarm.
-    pub(super) fn is_blocked(&self) -> bool {
-        self.blocked.load(Ordering::Relaxed)
+    /// The reason, while the broker blocks publishers because of a memory or disk alarm.
+    pub(super) fn blocked(&self) -> Option<String> {
+        self.blocked.lock().clone()
     }
 
     /// Opens a channel.
@@ -106,7 +107,7 @@ impl Session {
         let publisher = Publisher::new(channel, config.confirm_window, Arc::clone(&waiting), ended.clone());
         let session = Arc::new(Self {
             connection,
-            blocked: AtomicBool::new(false),
+            blocked: Mutex::default(),
             failure: OnceLock::new(),
             condition,
             publisher: Arc::new(publisher),
@@ -139,11 +140,11 @@ impl Session {
         match event {
             Event::ConnectionBlocked(reason) => {
                 self.condition.set_unhealthy(format!("broker is blocking publishers: {reason}"));
-                self.blocked.store(true, Ordering::Relaxed);
+                *self.blocked.lock() = Some(reason);
             }
             Event::ConnectionUnblocked => {
                 self.condition.set_healthy();
-                self.blocked.store(false, Ordering::Relaxed);
+                *self.blocked.lock() = None;
             }
             // Channel errors surface on their channel. A connection error ends the session.
             event if !self.connection.status().connected() => {

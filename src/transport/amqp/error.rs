@@ -26,8 +26,8 @@ pub(super) fn away() -> Fault {
 }
 
 /// The broker is blocking publishers because of a memory or disk alarm. Nothing was sent.
-pub(super) fn blocked() -> Fault {
-    Fault::unavailable("broker_blocked", "the broker is blocking publishers")
+pub(super) fn blocked(reason: &str) -> Fault {
+    Fault::unavailable("broker_blocked", format!("the broker is blocking publishers: {reason}"))
 }
 
 /// The connection failed while the request was in flight.

@@ -182,8 +182,10 @@ impl Amqp {
     fn session(&self) -> Result<Arc<Session>, Fault> {
         match &*self.0.link.borrow() {
             Link::Up(session) if session.ended.is_cancelled() => Err(error::away()),
-            Link::Up(session) if session.is_blocked() => Err(error::blocked()),
-            Link::Up(session) => Ok(Arc::clone(session)),
+            Link::Up(session) => match session.blocked() {
+                Some(reason) => Err(error::blocked(&reason)),
+                None => Ok(Arc::clone(session)),
+            },
             Link::Starting | Link::Down => Err(error::away()),
         }
     }
