@@ -28,8 +28,12 @@ pub(super) fn of(Overview { status, answering }: &Overview, peers: &[Peer]) -> V
     let voting = up.iter().filter(|member| member.voter).count();
     // An isolated leader still calls itself the leader.
     if 2 * voting <= voters || !up.iter().any(|member| Some(member.node) == status.leader) {
-        let problem = format!("there is no leader: {voting} of {voters} voters answer");
-        found.push(finding("leader", problem, "bring a majority back; `ordain cluster status` lists them"));
+        // The members that it does not reach may be the healthy ones, so none of them is blamed.
+        let seen_by = &status.peer.name;
+        let problem = format!("as {seen_by} sees it, there is no leader: {voting} of {voters} voters answer");
+        let fix = "bring a majority back (`ordain cluster status` lists them); if they run, compare that producer's \
+                   [coordinator.raft] secret and certificates with theirs, and check its network";
+        return vec![finding("leader", problem, fix)];
     }
     for Peer { name, address } in down.iter().map(|member| &member.peer) {
         found.push(match node_at(address) {
