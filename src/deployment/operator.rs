@@ -13,6 +13,7 @@ use coordinator::cluster::net::Network;
 use coordinator::cluster::{Call, Identity, Link, LinkError, NodeId, OperateError, Peer, Request, Response};
 use serde::Serialize;
 use thiserror::Error;
+use tokio::time::{Instant, sleep};
 
 use super::{StartError, cluster};
 #[doc(hidden)]
@@ -22,6 +23,9 @@ use crate::config::{Config, CoordinatorKind};
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Long, because a membership change may have to wait for a new node to catch up.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(90);
+const ELECTION_WAIT: Duration = Duration::from_secs(10);
+/// How every release refuses an operation that it has not begun, for lack of a leader.
+const NO_LEADER: &str = "no leader is known";
 
 /// Why a cluster operation failed.
 #[derive(Debug, Error)]
@@ -117,6 +121,21 @@ impl Operator {
     /// # Errors
     /// If the cluster rejects it, no node is reachable or the outcome is unknown.
     pub async fn operate(&self, operation: &Operation) -> Result<OperationOutcome, OperatorError> {
+        let deadline = Instant::now() + ELECTION_WAIT;
+        loop {
+            match self.operate_once(operation).await {
+                // The operation before this one may have caused an election.
+                Err(OperatorError::Refused(OperateError::Failed { reason }))
+                    if reason == NO_LEADER && Instant::now() < deadline =>
+                {
+                    sleep(ELECTION_WAIT / 50).await;
+                }
+                outcome => return outcome,
+            }
+        }
+    }
+
+    async fn operate_once(&self, operation: &Operation) -> Result<OperationOutcome, OperatorError> {
         let mut refused = None;
         for (_, peer) in self.statuses_by_recency().await? {
             match self.send(peer, operation.clone(), OPERATION_TIMEOUT).await {
