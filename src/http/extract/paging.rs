@@ -86,7 +86,7 @@ fn invalid_sort_key<'a>(name: &str, keys: impl Iterator<Item = &'a str>) -> ApiE
         .into()
 }
 
-fn limit(text: Option<&str>, settings: &ApiSettings) -> Result<u64, ApiError> {
+pub(crate) fn limit(text: Option<&str>, settings: &ApiSettings) -> Result<u64, ApiError> {
     let Some(text) = text else { return Ok(settings.default_limit) };
     if text.is_empty() {
         return Err(Fault::invalid("value_error", "limit is empty").into());

@@ -15,26 +15,30 @@ use actix_web::http::Method;
 use actix_web::http::header::{CONTENT_LENGTH, HeaderName, HeaderValue};
 use actix_web::middleware::Next;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use super::observe::Observation;
 use super::slashes::set_path;
 use crate::actors::central::api::outbox::EmitFault;
 use crate::domain::ids::RequestId;
+use crate::domain::page::FEW_ITEMS;
 use crate::http::Api;
 use crate::http::auth::{AUTH_TOKEN, Caller};
 use crate::http::console;
 use crate::http::context::Prepared;
 use crate::http::error::ApiError;
-use crate::http::extract::flags;
 use crate::http::extract::query::Query;
-use crate::sync::fair_limit::Permit;
+use crate::http::extract::{flags, paging};
+use crate::sync::fair_limit::{FairLimit, Permit};
 use crate::transport::{Cx, Fault, FaultCode, TraceParent};
 
 /// Tracing target of the access log.
 const ACCESS_LOG: &str = "ordain::access";
 /// Timeout for handing a fault notification to central.
 const NOTIFY_TIMEOUT: Duration = Duration::from_secs(1);
+/// The pages of more than [`FEW_ITEMS`] that one project gets at a time. Each can take megabytes, and is serialised on a
+/// thread that other projects' requests share.
+const MAX_LARGE_PAGES: usize = 4;
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-openstack-request-id");
 
 /// What differs between the APIs behind the pipeline. A scope other than Designate's has its own as application data.
@@ -64,7 +68,7 @@ pub(crate) async fn run(
     let trace = observation.as_ref().and_then(Observation::trace);
     let mut response = match prepare(&mut request, id, trace, &mut logged_caller).await {
         Ok(Step::Answer(response)) => request.into_response(response),
-        Ok(Step::Serve(prepared, _permit)) => {
+        Ok(Step::Serve(prepared, _permits)) => {
             let fault_context = api.as_ref().filter(|api| api.settings.tell_faults).map(|api| {
                 let url = format!("{}{}", api.link_base(request.request()), request.uri());
                 (api.clone(), prepared.cx.clone(), url)
@@ -111,9 +115,12 @@ async fn notify_fault(api: &Api, cx: &Cx, fault: EmitFault) {
     }
 }
 
+/// The permit of a request, and that of a large page.
+type Permits = (Permit, Option<Permit>);
+
 enum Step {
     Answer(HttpResponse),
-    Serve(Prepared, Permit),
+    Serve(Prepared, Permits),
 }
 
 /// The caller, as shown in the access log.
@@ -167,17 +174,33 @@ async fn prepare(
     if let Some(trace) = trace {
         cx = cx.with_trace(trace);
     }
-    let permit = project_permit(&api, &cx, request.method() == Method::GET).await?;
-    Ok(Step::Serve(Prepared { cx, query, hide_counts, catalogue, token }, permit))
+    let is_large_page = query
+        .get("limit")
+        .is_some_and(|text| paging::limit(Some(text), &api.settings).is_ok_and(|items| items > FEW_ITEMS));
+    let permits = project_permits(&api.requests, &cx, request.method() == Method::GET, is_large_page).await?;
+    Ok(Step::Serve(Prepared { cx, query, hide_counts, catalogue, token }, permits))
 }
 
-/// Waits until the caller's project may run one more request. Its reads and its writes count apart, so that writes to
-/// a locked zone, or slow uploads, do not stop its reads.
-async fn project_permit(api: &Api, cx: &Cx, is_read: bool) -> Result<Permit, Fault> {
-    api.requests.acquire(&(&cx.caller.project, is_read), cx.deadline).await.map_err(|_| {
+/// Waits until the caller's project may run one more request. Its reads, its large pages and its writes count apart, so
+/// that writes to a locked zone, or slow uploads, do not stop its reads.
+async fn project_permits(
+    limit: &FairLimit,
+    cx: &Cx,
+    is_read: bool,
+    is_large_page: bool,
+) -> Result<Permits, Fault> {
+    let too_many = || {
         Fault::new(FaultCode::Other(429), "too_many_requests")
             .with_message("The project has too many requests in progress; retry later")
-    })
+    };
+    let (project, is_large_page) = (&cx.caller.project, is_read && is_large_page);
+    let request =
+        limit.acquire(&(project, is_read, is_large_page), cx.deadline).await.map_err(|_| too_many())?;
+    if !is_large_page {
+        return Ok((request, None));
+    }
+    let page = timeout_at(cx.deadline, limit.take(project, MAX_LARGE_PAGES)).await.map_err(|_| too_many())?;
+    Ok((request, Some(page)))
 }
 
 /// Returns the client's address, taking trusted proxies into account.
@@ -211,4 +234,25 @@ fn render(
         None => respond(&Fault::internal("unknown", error.to_string()).into(), Some(id)),
     };
     response.into_response(rendered)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sync::fair_limit::Limits;
+
+    #[tokio::test(start_paused = true)]
+    async fn large_pages_wait_only_for_each_other() {
+        let limit = FairLimit::new(Limits::NONE);
+        let read = async |is_large| {
+            project_permits(&limit, &Cx::system(Duration::from_secs(1)), true, is_large).await
+        };
+        let mut held = Vec::new();
+        for _ in 0..MAX_LARGE_PAGES {
+            held.push(read(true).await.unwrap());
+        }
+        assert!(read(true).await.is_err() && read(false).await.is_ok());
+        held.pop();
+        assert!(read(true).await.is_ok());
+    }
 }
