@@ -88,7 +88,7 @@ impl Assembly {
                         false => membership.remove(),
                     }
                 }
-                setup.lock().raft_findings = streaks.lasting(found, GRACE_HEARTBEATS);
+                setup.lock().raft_findings = streaks.lasting(found, |_| GRACE_HEARTBEATS);
                 Ok(Next::After(interval.saturating_sub(begun.elapsed())))
             })
         });

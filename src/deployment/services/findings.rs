@@ -18,9 +18,11 @@ use crate::domain::service::finding::{Finding, Streaks};
 use crate::health::Health;
 use crate::store::Store;
 
-/// A problem is shown once this many reads in a row have found it. After a start or an outage, the first read can
-/// come before the other services' heartbeats.
-const READS: u32 = 2;
+/// A problem is shown once this many reads in a row have found it. After a start or an outage, the other processes
+/// need time to connect and to send their heartbeats.
+const fn reads(check: Check) -> u32 {
+    if matches!(check, Check::Service | Check::Instance | Check::Health) { 4 } else { 2 }
+}
 
 struct Monitor {
     store: Arc<OnceLock<Store>>,
@@ -76,7 +78,7 @@ impl Monitor {
         }
         let found = causes::combine(stored, &self.host, &self.health.failing_for(reader.heartbeat_interval));
         let is_outage = found.iter().any(|one| one.check.stops_a_process());
-        let found = self.streaks.lasting(found, READS);
+        let found = self.streaks.lasting(found, reads);
         // The list must not look empty while an outage replaces the entries that it hides.
         if found.is_empty() && is_outage {
             return;

@@ -64,14 +64,14 @@ impl From<Finding> for ShownFinding {
 pub(crate) struct Streaks(BTreeMap<(Check, String), u32>);
 
 impl Streaks {
-    /// Records what a pass has found, and returns the problems that the last `passes` have all found.
-    pub(crate) fn lasting(&mut self, mut found: Vec<Finding>, passes: u32) -> Vec<Finding> {
+    /// Records what a pass has found, and returns the problems that have lasted for the `passes` of their check.
+    pub(crate) fn lasting(&mut self, mut found: Vec<Finding>, passes: fn(Check) -> u32) -> Vec<Finding> {
         let before = std::mem::take(&mut self.0);
         found.retain(|one| {
             let key = (one.check, one.subject.clone());
             let streak = before.get(&key).map_or(1, |streak| streak.saturating_add(1));
             self.0.insert(key, streak);
-            streak >= passes
+            streak >= passes(one.check)
         });
         found
     }
@@ -88,7 +88,7 @@ mod tests {
             [("a", 0), ("a", 1), ("b", 0), ("a", 0), ("a", 1)].into_iter().enumerate()
         {
             let found = Finding::new(Check::Clock, format!("{pass} s ahead"), "").about(host);
-            assert_eq!(streaks.lasting(vec![found], 2).len(), lasts, "{pass}");
+            assert_eq!(streaks.lasting(vec![found], |_| 2).len(), lasts, "{pass}");
         }
     }
 }

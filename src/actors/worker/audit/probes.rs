@@ -23,8 +23,8 @@ use crate::transport::Open;
 const HEARTBEATS_PER_PROBE: u32 = 2;
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_TIMEOUT: Duration = Duration::from_secs(5);
-/// The intervals, each with one timeout, for which a server must fail.
-const GRACE_INTERVALS: u32 = 2;
+/// The intervals for which a server must fail. One counts as at least the timeout.
+const GRACE_INTERVALS: u32 = 3;
 const MAX_CONCURRENT_SERVERS: usize = 256;
 
 impl WorkerService {
@@ -75,7 +75,7 @@ async fn probe(ctx: Arc<PropagationContext>, probe: ServerProbe, interval: Durat
         }
     }
     let reason = reason.or(unanswered.filter(|_| !has_answered)).filter(|_| !serves);
-    let grace = interval.saturating_add(timeout).saturating_mul(GRACE_INTERVALS);
+    let grace = interval.max(timeout).saturating_mul(GRACE_INTERVALS);
     let failure = reason.map(|reason| Failure { reason, grace, interval });
     if (failure.is_some() || (serves && has_failed))
         && let Err(fault) = ctx.central.call(ReportServer { server, failure }).await
