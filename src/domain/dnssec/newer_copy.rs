@@ -16,9 +16,8 @@ use crate::domain::service::finding::Finding;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::serial_check::{SerialCheck, ahead_of};
 
-const FIX: &str = "go back to the database that the restore replaced (ordain.db.before-restore-* or ordain_old), \
-    which has those keys; or import them with `ordain zone dnssec enable --key`; or remove or replace the parent's DS \
-    records and run `ordain zone dnssec confirm --key-loss`";
+const FIX: &str = "import those keys with `ordain zone dnssec enable --key`, or remove or replace the parent's DS records \
+    and run `ordain zone dnssec confirm --key-loss`";
 
 /// A version of a zone that a server has and that the database may not know.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -155,7 +154,11 @@ impl KeyHold {
     }
 
     pub(crate) fn finding(&self, zone: &Name) -> Finding {
-        Finding::new(Check::LostKeys, format!("{zone} is not published: {}", self.cause()), FIX)
+        let fix = format!(
+            "go back to the database that the restore replaced (ordain.db.before-restore-* or ordain_old), which loses \
+             no key; otherwise {FIX}"
+        );
+        Finding::new(Check::LostKeys, format!("{zone} is not published: {}", self.cause()), fix)
             .about(zone.key())
     }
 
