@@ -15,7 +15,7 @@ use crate::domain::ids::{TsigKeyId, ZoneId};
 use crate::domain::pool::survey::{PoolSurvey, SampleZone};
 use crate::domain::pool::{Nameserver, Target};
 use crate::domain::service::check::Check;
-use crate::domain::service::servers::{KEY_FIX, ProbeFailure};
+use crate::domain::service::servers::{KEY_FIX, ProbeFailure, advice_if_joined};
 use crate::store::vault;
 
 const CONTROL: Check = Check::ControlChannel;
@@ -89,8 +89,10 @@ async fn control_channel(survey: &PoolSurvey, target: &Target) -> Report {
                 "pdns4" | "ns1" => "api_endpoint and api_token",
                 _ => "address and credentials",
             };
-            let fix =
-                format!("start the server, or correct the target's {options}; then run `ordain pool update`");
+            let advice = advice_if_joined(&survey.pool, &target.notify_at());
+            let fix = format!(
+                "start the server, or correct the target's {options}; then run `ordain pool update`{advice}"
+            );
             Report::problem(CONTROL, format!("{place}: {error}"), fix)
         }
     }

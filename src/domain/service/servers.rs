@@ -3,10 +3,12 @@
 use super::alarm::{Alarm, GRACE_HEARTBEATS};
 use super::check::Check;
 use super::finding::Finding;
+use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::{Nameserver, Pool, ns_addresses};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::{Problem, Source};
 
+const RELOAD: &str = "run `systemctl reload ordain` (`ordain@central` in a cluster)";
 /// How a stored [`ProbeFailure`] says that it is about the key.
 const BAD_KEY: &str = "cannot be queried with its TSIG key";
 
@@ -38,7 +40,7 @@ impl ProbeFailure {
 }
 
 pub(crate) const KEY_FIX: &str = "give the server the name, algorithm and secret of the key that its `tsigkey_id` names \
-    (`GET /v2/tsigkeys`), or correct `tsigkey_id` in the pool file and reload";
+    (`GET /v2/tsigkeys`), or correct `tsigkey_id` in the pool file";
 
 /// The problems that a name server or target has with any zone.
 #[derive(Debug)]
@@ -89,8 +91,10 @@ pub(crate) fn findings<'a>(
         if let Some(failing) = problem_of(source).filter(|_| !reported.contains(&source)) {
             let place =
                 format!("the {} target {} of the pool {}", target.driver, target.notify_at(), pool.name);
-            let fix = "repair it, or correct its options in the pool file (`ordain doctor` tests them)";
-            found.push(propagation_finding(pool, place, failing, fix));
+            let fix = format!(
+                "repair it (`ordain doctor` tests it), or correct its options in the pool file and {RELOAD}"
+            );
+            found.push(propagation_finding(place, failing, remedy(pool, &target.notify_at(), &fix)));
             reported.push(source);
         }
     }
@@ -99,7 +103,11 @@ pub(crate) fn findings<'a>(
         for server in &pool.nameservers {
             if let Some(failing) = problem_of(Source::Nameserver(server.id)) {
                 let fix = "make sure that it runs and can transfer zones (see its log, and `ordain doctor`)";
-                found.push(propagation_finding(pool, describe(pool, server), failing, fix));
+                found.push(propagation_finding(
+                    describe(pool, server),
+                    failing,
+                    remedy(pool, &server.at, fix),
+                ));
                 reported.push(failing.problem.source);
             }
         }
@@ -115,17 +123,18 @@ fn alarm_finding(pool: &Pool, server: &Nameserver, alarm: &Alarm) -> Finding {
         _ => "start or repair it (`ordain doctor` tests it), or remove it from the pool file",
     };
     let problem = format!("{place} {}, since {}{error}", failure.summary, alarm.since.to_text());
-    Finding::new(failure.check(), problem, format!("{fix}; then run {}", recheck(pool))).about(place)
+    Finding::new(failure.check(), problem, remedy(pool, &server.at, &format!("{fix} and {RELOAD}")))
+        .about(place)
 }
 
-fn propagation_finding(pool: &Pool, place: String, failing: &Failing, fix: &str) -> Finding {
+fn propagation_finding(place: String, failing: &Failing, fix: String) -> Finding {
     let Failing { problem: Problem { summary, detail, .. }, zone, since, zones, .. } = failing;
     let problem = format!(
         "{place} has lacked changes since {} (zones: {zones}); for {zone} it {summary}{}",
         since.to_text(),
         after_colon(detail.as_deref())
     );
-    Finding::new(Check::Propagation, problem, format!("{fix}; then run {}", recheck(pool))).about(place)
+    Finding::new(Check::Propagation, problem, fix).about(place)
 }
 
 fn describe(pool: &Pool, server: &Nameserver) -> String {
@@ -133,11 +142,22 @@ fn describe(pool: &Pool, server: &Nameserver) -> String {
     format!("the name server {}{} of the pool {}", server.at, name.unwrap_or_default(), pool.name)
 }
 
-/// The command that retries a pool's zones without waiting for their backoff.
-fn recheck(pool: &Pool) -> String {
-    match pool.name.as_str() {
-        "default" => String::from("`ordain pool recheck`"),
-        _ => format!("`ordain pool recheck --pool-id {}`", pool.id),
+/// Completes the fix for the server `at`. The recheck retries the pool's zones without waiting for their backoff.
+fn remedy(pool: &Pool, at: &HostPort, fix: &str) -> String {
+    let option = if pool.name == "default" { String::new() } else { format!(" --pool-id {}", pool.id) };
+    format!("{fix}; then run `ordain pool recheck{option}`{}", advice_if_joined(pool, at))
+}
+
+/// Two more sentences for the end of a fix, if the server `at` is another Ordain that has joined the built-in one.
+pub(crate) fn advice_if_joined(pool: &Pool, at: &HostPort) -> &'static str {
+    let is_joined = pool.targets.iter().any(|target| target.driver == "native")
+        && pool.targets.iter().any(|target| target.driver == "designate" && target.notify_at() == *at);
+    match is_joined {
+        true => {
+            ". `ordain status` on that server shows its own problems. If it was set up again, or its token or \
+             certificate is lost, join it with a new code and `ordain pool add-server --replace`"
+        }
+        false => "",
     }
 }
 
