@@ -25,7 +25,7 @@ export function operatorTests() {
 
       await click(page, 'Status', 'link');
       await shows(row(page, 'slow.example.'), `${relay.port} does not answer`);
-      await shows(page.locator('.servers tr', { hasText: `:${relay.port}` }), 'Lagging');
+      await shows(page.locator('.servers tr', { hasText: `:${relay.port}` }), 'Failing');
       await shows(page.locator('.servers tr', { hasText: `:${server.dnsPort}` }), 'Current');
       await shows(page.getByRole('figure', { name: 'Changes' }), /[1-9] recordsets? changed/);
       relay.silent = false;

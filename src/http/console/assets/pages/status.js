@@ -21,7 +21,7 @@ const hasTrouble = (server) => server.error !== null || server.lag_seconds > NOR
 
 /** @param {ServerLag} server */
 function serverState(server) {
-  if (hasTrouble(server)) return [badge(server.zones_behind > 0 ? 'Lagging' : 'Failing', 'bad'), h('small', {}, server.error)];
+  if (hasTrouble(server)) return [badge(server.error === null ? 'Lagging' : 'Failing', 'bad'), h('small', {}, server.error)];
   return server.zones_behind > 0 ? badge('Updating', 'busy') : badge('Current', 'good');
 }
 
