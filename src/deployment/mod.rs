@@ -286,8 +286,12 @@ impl Deployment {
     pub async fn reload(&self) -> Result<(), StartError> {
         // A renewed certificate must not wait for an unrelated file to be corrected, nor the reverse.
         let certificate = self.assembly.reload_api_certificate();
-        self.assembly.reload_policy()?;
-        self.assembly.reconcile_pools().await.and(certificate)
+        let reloaded = match self.assembly.reload_policy() {
+            Ok(()) => self.assembly.reconcile_pools().await.and(certificate),
+            failed => failed,
+        };
+        self.assembly.report_reload(reloaded.as_ref().err());
+        reloaded
     }
 
     /// Shuts down gracefully: reports not ready, waits `api.drain_delay` for clients to move away, stops accepting

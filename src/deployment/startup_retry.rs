@@ -34,7 +34,7 @@ pub(super) async fn retry_with_backoff<T, F: Future<Output = Result<T, StartErro
 }
 
 /// Formats the error chain without repeating a cause.
-fn format_chain(error: &StartError) -> String {
+pub(super) fn format_chain(error: &StartError) -> String {
     let (mut message, mut cause) = (error.to_string(), error.source());
     while let Some(error) = cause {
         let text = error.to_string();

@@ -39,11 +39,39 @@ def second_dead(site: Pair) -> Steps:
     site.admin(fix.command("ordain pool recheck"))
 
 
+def second_removed(site: Pair) -> Steps:
+    site.stop("ns2", signal.SIGKILL)
+    fix = yield
+    fix.says("remove it from the pool file")
+    before = POOLS.read_text()
+    POOLS.write_text(
+        f"- name: default\n  ns_records: [{{ hostname: ns1.{ZONE}., priority: 1 }}]\n"
+        f"  attributes: {{ ns_addresses_1: ns1.{ZONE}. {site.FIRST} }}\n"
+        f"  nameservers: [{{ host: {site.FIRST}, port: 53 }}]\n  targets: [{{ type: native }}]\n"
+    )
+    apply_as_told(site, "ns1", fix)
+    yield
+    site.start("ns2")
+    POOLS.write_text(before)
+    site.restart("ns1")
+    site.change("--wait")
+
+
+def reload_failed(site: Pair) -> Steps:
+    edit(POOLS, "  nameservers:", "  nameserver:")
+    site.send("ns1", signal.SIGHUP)
+    fix = yield
+    edit(POOLS, "  nameserver:", "  nameservers:")
+    site.admin(fix.command("ordain config check"))
+    apply_as_told(site, "ns1", fix)
+
+
 def second_stale(site: Pair) -> Steps:
     site.restart("ns1", {"mdns.allow_transfer": "127.0.0.0/8"})
     site.change()
     fix = yield
     fix.says("can transfer zones")
+    fix.says("`ordain status` on that server")
     site.restart("ns1", {"mdns.allow_transfer": None})
     site.admin(fix.command("ordain pool recheck"))
     serves(site.SECOND, f"www.{ZONE}", f"203.0.113.{site.changes}")
@@ -70,9 +98,8 @@ def second_token(site: Pair) -> Steps:
     site.restart("ns2")
     site.client("ordain zone create token.example")
     fix = yield
-    fix.says("repair it")
     site.stop("ns2")
-    site.admin("ordain pool add-server --replace", stdin=site.new_server("ns2", site.SECOND))
+    site.admin(fix.command("ordain pool add-server --replace"), stdin=site.new_server("ns2", site.SECOND))
     site.admin(fix.command("ordain pool recheck"))
     serves(site.SECOND, "token.example NS", "ns2")
 
@@ -147,6 +174,23 @@ def master_dead(site: Pair) -> Steps:
     fix = yield
     fix.says("start or repair the master")
     master = start_master(site)
+    yield
+    site.client(f"ordain zone delete {SECONDARY} --wait")
+    stop_master(master)
+
+
+def master_went_back(site: Pair) -> Steps:
+    def restart_with(master: subprocess.Popen[bytes], old: int, new: int) -> subprocess.Popen[bytes]:
+        stop_master(master)
+        edit(site.work / "master/zone", f"admin {old} ", f"admin {new} ")
+        return start_master(site)
+
+    master = restart_with(create_secondary(site, round(2 * site.heartbeat)), 1, 100)
+    serves(site.SECOND, f"{SECONDARY} SOA", " 100 ")
+    master = restart_with(master, 100, 50)
+    fix = yield
+    fix.says("no lower serial")
+    master = restart_with(master, 50, 101)
     yield
     site.client(f"ordain zone delete {SECONDARY} --wait")
     stop_master(master)

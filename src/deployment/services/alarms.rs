@@ -1,4 +1,4 @@
-//! The periodic checks of backups, certificates, disks and the Raft cluster.
+//! A process's checks of backups, certificates, disks, reloads and the Raft cluster.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::{Arc, Weak};
@@ -14,7 +14,8 @@ use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::config::{DatabaseUrl, Settings};
 use crate::deployment::doctor::certificate_findings;
 use crate::deployment::operator::Operator;
-use crate::deployment::{ServiceName, cluster, raft_findings};
+use crate::deployment::startup_retry::format_chain;
+use crate::deployment::{ServiceName, StartError, cluster, raft_findings};
 use crate::domain::service::alarm::{self, GRACE_HEARTBEATS};
 use crate::domain::service::check::Check;
 use crate::domain::service::finding::{Finding, Streaks};
@@ -57,6 +58,16 @@ impl Assembly {
             })
         });
         self.repeat_until_drain(task);
+    }
+
+    /// Records the result of a reload. The heartbeats carry a failure until a reload succeeds.
+    pub(in crate::deployment) fn report_reload(&self, error: Option<&StartError>) {
+        self.setup.lock().failed_reload = error.map(|error| {
+            let problem = format!("the last reload has failed: {}", format_chain(error));
+            let fix =
+                "correct that until `ordain config check` passes, and run `systemctl reload` for the service";
+            on_host(Finding::new(Check::Files, problem, fix), &self.config.node.host)
+        });
     }
 
     /// Checks the Raft cluster and this process's node. Its heartbeats carry the problems that outlast a restart.

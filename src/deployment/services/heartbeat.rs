@@ -46,6 +46,8 @@ pub(super) struct Setup {
     pub(super) pools: BTreeMap<String, String>,
     /// The problems of this process's certificates and disks.
     pub(super) file_findings: Vec<Finding>,
+    /// Why the last reload has failed. The next start would probably fail too.
+    pub(super) failed_reload: Option<Finding>,
     /// The lasting problems of the Raft cluster, as this process's producer sees it.
     pub(super) raft_findings: Vec<Finding>,
     /// Unset if the coordinator was injected, or this process is only its client.
@@ -75,7 +77,8 @@ impl Setup {
         if service == Central::NAME {
             told.extend(self.pools.iter().map(|(pool, digest)| (format!("{POOL}{pool}"), digest.clone())));
         }
-        told.extend(self.file_findings.iter().chain(&self.raft_findings).map(to_capability));
+        let findings = self.file_findings.iter().chain(&self.failed_reload).chain(&self.raft_findings);
+        told.extend(findings.map(to_capability));
         let coordinator =
             self.coordinator.as_ref().filter(|_| service == Producer::NAME).and_then(|name| match name {
                 CoordinatorName::Solo => Some(SOLO.to_owned()),

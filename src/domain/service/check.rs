@@ -93,6 +93,7 @@ checks! {
         Disk "disk" Warning
             "The disk of the SQLite database or of the coordinator has less than 10 % and less than 200 MiB free.";
         Certificates "certificates" Warning "A certificate has expired or soon will, or its file cannot be used.";
+        Files "files" Warning "The last reload of a process has failed, as its next start probably would.";
         Backup "backup" Warning "The last backup is older than `[backup] max_age`.";
         Clock "clock" Warning "A host's clock differs by more than 10 seconds from that of the database's host.";
         Policy "policy" Warning "The policy differs between processes.";
@@ -114,7 +115,6 @@ checks! {
         DatabaseIdentity "database identity";
         Deployment "deployment";
         FailOver "fail-over";
-        Files "files";
         Layout "layout";
         Listeners "listeners";
         Masters "masters";
