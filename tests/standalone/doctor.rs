@@ -47,7 +47,7 @@ fn create_zone(server: &Server, name: &str) -> String {
     path
 }
 
-fn native_pool(names: &[&str], port: u16) -> String {
+pub(crate) fn native_pool(names: &[&str], port: u16) -> String {
     let records: Vec<_> = names.iter().map(|name| json!({"hostname": name, "priority": 1})).collect();
     let servers = json!([{"host": "127.0.0.1", "port": port}]);
     json!([{"name": "default", "ns_records": records, "nameservers": servers, "targets": [{"type": "native"}]}])

@@ -7,6 +7,7 @@ use ordain::config::{Config, DatabaseUrl};
 use ordain::deployment::backups::record_backup;
 use serde_json::{Value, json};
 
+use crate::doctor::native_pool;
 use crate::support::client::Client as _;
 use crate::support::part::program;
 use crate::support::ports::free_port;
@@ -169,4 +170,28 @@ fn expired_certificate_is_a_warning_until_it_is_renewed() {
     issue(2200);
     until_status(folder.path(), 0, "Findings: 0");
     assert_logged_once(&server, "certificate no longer needs renewal");
+}
+
+#[test]
+fn failed_reload_is_a_warning_that_shows_no_secret() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("pools.yaml");
+    let settings = format!("{FAST}pools.file = \"{}\"\n", file.display());
+    let server = Server::serve(folder.path(), &settings, |port| native_pool(&["ns1.example.net."], port));
+    let good = std::fs::read_to_string(&file).unwrap();
+    let reload = |text: &str| {
+        std::fs::write(&file, text).unwrap();
+        assert!(
+            Command::new("kill")
+                .args(["-HUP", &server.pid().unwrap().to_string()])
+                .status()
+                .unwrap()
+                .success()
+        );
+    };
+    reload("- name: default\n  targets:\n    type: pdns4\n    options: {api_token: hunter2}\n");
+    let text = until_status(folder.path(), 1, "the last reload has failed");
+    assert!(text.contains("found a section") && !text.contains("hunter2"), "{text}");
+    reload(&good);
+    until_status(folder.path(), 0, "OK: no problems");
 }

@@ -44,9 +44,13 @@ pub(crate) trait Setting: Sized {
     fn print(&self) -> String;
 }
 
-/// Builds the error message for a value of the wrong type.
+/// Builds the error message for a value of the wrong type. A section or a list is not shown, because it may hold a secret.
 pub(crate) fn expected(what: &str, found: &Value) -> String {
-    format!("expected {what}, found {found}")
+    match found {
+        Value::Object(_) => format!("expected {what}, found a section"),
+        Value::Array(_) => format!("expected {what}, found a list"),
+        _ => format!("expected {what}, found {found}"),
+    }
 }
 
 fn quoted(text: &str) -> String {
