@@ -92,6 +92,11 @@ impl Health {
         self.0.parts.lock().get(name).is_some_and(|part| part.failure.is_some())
     }
 
+    /// Like [`Self::is_missing`], but false for a condition that has not been checked yet.
+    pub(crate) fn has_failed(&self, name: &str) -> bool {
+        self.0.parts.lock().get(name).is_some_and(|part| part.complaint.outage.is_some())
+    }
+
     /// Returns the conditions that have failed for at least `time`, with their reasons.
     pub(crate) fn failing_for(&self, time: Duration) -> Vec<(&'static str, String)> {
         let lasts =

@@ -57,7 +57,7 @@ pub(super) struct Ctx {
 impl Api {
     /// If central has not answered and this process knows why, returns a 503 that names the failing part.
     pub(super) fn with_cause(&self, fault: Fault) -> Fault {
-        let lacks = |condition| self.health.health.is_missing(condition);
+        let lacks = |condition| self.health.health.has_failed(condition);
         let (kind, message) = match fault.code {
             FaultCode::Unreachable if lacks(DEPLOYMENT) => {
                 ("held_back", "The server refuses to serve, because its database is a copy or the wrong one")
@@ -72,7 +72,9 @@ impl Api {
             FaultCode::Unreachable | FaultCode::Timeout if lacks("broker") => {
                 ("broker_blocked", "the broker is blocking publishers, or does not answer")
             }
-            FaultCode::Timeout if lacks(Central::NAME) => ("unreachable", "central is unreachable"),
+            FaultCode::Timeout if self.health.health.is_missing(Central::NAME) => {
+                ("unreachable", "central is unreachable")
+            }
             _ => return fault,
         };
         Fault { maybe_done: fault.maybe_done, ..Fault::unavailable(kind, message) }
