@@ -120,7 +120,10 @@ fn alarm_finding(pool: &Pool, server: &Nameserver, alarm: &Alarm) -> Finding {
     let error = after_colon(failure.error.as_deref());
     let fix = match failure.check() {
         Check::TsigKey => KEY_FIX,
-        _ => "start or repair it (`ordain doctor` tests it), or remove it from the pool file",
+        _ => {
+            "start or repair it (`ordain doctor` tests it), or remove it from the pool file (its entry in \
+              `nameservers`, its target, its NS record and its addresses)"
+        }
     };
     let problem = format!("{place} {}, since {}{error}", failure.summary, alarm.since.to_text());
     Finding::new(failure.check(), problem, remedy(pool, &server.at, &format!("{fix} and {RELOAD}")))
