@@ -59,9 +59,12 @@ pub(crate) enum Discrepancy {
 }
 
 impl Discrepancy {
-    /// True if validators would reject this server's answers. The other discrepancies pass with time.
-    pub(crate) const fn is_fault(self) -> bool {
-        !matches!(self, Self::Silent | Self::NotServed | Self::Behind)
+    /// The discrepancies that pass with time.
+    pub(crate) const PASSING: [Self; 3] = [Self::Silent, Self::NotServed, Self::Behind];
+
+    /// True if validators would reject this server's answers.
+    pub(crate) fn is_fault(self) -> bool {
+        !Self::PASSING.contains(&self)
     }
 
     const fn cause(self) -> &'static str {

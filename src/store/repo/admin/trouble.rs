@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::gauges::AWAITS_WORKER;
 use super::overview::IN_ERROR;
 use crate::domain::dns::name::Name;
+use crate::domain::dnssec::served::Discrepancy;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::{NAME_CONFLICT, Source};
@@ -106,7 +107,7 @@ pub(crate) async fn overdue_work(
 }
 
 /// Some of the signed zones that may fail validation: their signatures expire before `expires_before` or were made
-/// after `signed_after`, or a check of their name servers has found something. Such a check is due again soon.
+/// after `signed_after`, or a check of their name servers has found a fault. Such a check is due again soon.
 pub(crate) async fn doubtful_signatures(
     tx: &mut dyn Tx,
     now: Timestamp,
@@ -114,10 +115,14 @@ pub(crate) async fn doubtful_signatures(
     signed_after: Timestamp,
 ) -> Result<Vec<(Name, State)>, StoreError> {
     let mut found = Vec::new();
+    let mut fault = String::from("d.due_at < $1 AND d.state LIKE '%\"obstacle\":{%'");
+    for passing in Discrepancy::PASSING {
+        fault.push_str(&format!(" AND d.state NOT LIKE '%\"{passing:?}\"%'"));
+    }
     for (condition, at) in [
         ("d.expires_at < $1", expires_before),
         ("d.signed_at > $1", signed_after),
-        ("d.due_at < $1 AND d.state LIKE '%\"obstacle\":{%'", now.plus(Duration::from_secs(300))),
+        (fault.as_str(), now.plus(Duration::from_secs(300))),
     ] {
         let sql = format!(
             "SELECT z.name, d.state FROM dnssec_zones d CROSS JOIN zones z WHERE z.id = d.zone_id AND {condition} \
