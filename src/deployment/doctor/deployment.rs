@@ -18,7 +18,9 @@ use crate::transport::{Cx, TransportExt as _};
 const CHECK: Check = Check::Deployment;
 
 pub(super) async fn check(process: &Process<'_>) -> Report {
-    let (read, local) = tokio::join!(read(process), LocalHealth::ask(process.settings));
+    let read = read(process).await;
+    // The process is asked afterwards, because it may only just have noticed why the read has timed out.
+    let local = LocalHealth::ask(process.settings).await;
     let mut report = Report::default();
     let (stored, was_started) = match read {
         Ok(Some((stored, instances))) => (stored, was_started(process, &instances)),
