@@ -42,7 +42,7 @@ pub(super) async fn check(settings: &Settings) -> Report {
     }
     match overview {
         Ok(overview) => {
-            report.add(raft_findings::of(&overview, &peers).into_iter().map(Report::from).collect())
+            report.add(raft_findings::of(&overview, &peers).into_iter().map(Report::from).collect());
         }
         Err(error) if report.is_clean() => report.add(Report::problem(CHECK, error.to_string(), fix_for(""))),
         Err(_same_cause) => {}
