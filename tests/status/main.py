@@ -68,7 +68,7 @@ def main() -> None:
     parser.add_argument("binary", type=Path)
     parser.add_argument("rows", nargs="*", default=["*"], help="names of rows, or patterns such as 'broker-*'")
     parser.add_argument("--site", choices=SITES, help="only the rows of this site")
-    parser.add_argument("--heartbeat", type=float, default=1, metavar="SECONDS", help="the heartbeat interval (1)")
+    parser.add_argument("--heartbeat", type=float, default=2, metavar="SECONDS", help="the heartbeat interval (2)")
     parser.add_argument(
         "--default-intervals",
         dest="heartbeat",
