@@ -254,6 +254,10 @@ pub async fn statuses_follow_heartbeats(bench: Bench) {
     assert_eq!(bench.write(|tx| Box::pin(statuses::remove_gone(tx, at(11)))).await, 1);
     send(&beat("a", Health::Stopped, 40)).await;
     assert_eq!(bench.write(|tx| Box::pin(statuses::remove_gone(tx, at(0)))).await, 1);
+    // A crash that a later instance has followed must not outlast that instance's row.
+    send(&ServiceStatus { instance: InstanceId::random(), ..beat("a", Health::Down, 41) }).await;
+    send(&beat("a", Health::Stopped, 42)).await;
+    assert_eq!(bench.write(|tx| Box::pin(statuses::remove_gone(tx, at(0)))).await, 2);
     send(&beat("a", Health::Up, 50)).await;
     assert_eq!(bench.write(|tx| Box::pin(statuses::delete_silent(tx, at(51)))).await, 1);
     assert!(list(ServiceFilter::default()).await.is_empty());

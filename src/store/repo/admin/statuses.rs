@@ -145,10 +145,15 @@ pub(crate) async fn stop_other_hosts(tx: &mut dyn Tx, host: &str) -> Result<(), 
 }
 
 /// Deletes STOPPED services, and DOWN services whose last heartbeat is older than `before`. Returns their number.
+///
+/// A STOPPED instance takes its crashed predecessors with it, or their host would count as DOWN again.
 pub async fn remove_gone(tx: &mut dyn Tx, before: Timestamp) -> Result<u64, StoreError> {
-    let sql =
-        "DELETE FROM service_statuses WHERE status = 'STOPPED' OR (status = 'DOWN' AND heartbeated_at < $1)";
-    tx.run(sql, args![before]).await
+    let sql = "DELETE FROM service_statuses WHERE status = 'DOWN' AND (heartbeated_at < $1 OR EXISTS (\
+               SELECT 1 FROM service_statuses later WHERE later.status = 'STOPPED' \
+               AND later.service_name = service_statuses.service_name AND later.hostname = service_statuses.hostname \
+               AND later.created_at > service_statuses.heartbeated_at))";
+    let down = tx.run(sql, args![before]).await?;
+    Ok(down + tx.run("DELETE FROM service_statuses WHERE status = 'STOPPED'", args![]).await?)
 }
 
 /// Deletes all services whose last heartbeat is older than `before`. Returns their number.
