@@ -157,7 +157,7 @@ fn secondary_zone_is_a_finding_while_it_is_still_served() {
 fn refresh_that_no_producer_starts_is_overdue() {
     run(async {
         let spec = with_fewer_ticks().configured(|config| {
-            config.producer.enabled_tasks.retain(|task| *task != TaskName::SecondaryRefresh)
+            config.producer.enabled_tasks.retain(|task| *task != TaskName::SecondaryRefresh);
         });
         let world = World::start(spec).await?;
         follow(&world, "60 60 86400").await?;
