@@ -27,7 +27,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) enum ServiceCommand {
     /// List instances, one per line: service, host, status, seconds since the last heartbeat, instance id.
     List(Configured),
-    /// Remove the statuses of instances that have missed two heartbeats.
+    /// Remove the statuses of instances that have stopped, or missed two heartbeats.
     Clean(Configured),
     /// Take an API instance out of rotation before maintenance. It signals clients to move elsewhere but still serves
     /// requests.
@@ -88,8 +88,9 @@ pub(super) fn list_or_clean(from: &Configured, clean: bool) -> anyhow::Result<()
         let now = store.read(|tx| Box::pin(statuses::now(tx, Clock::system().now()))).await?;
         if clean {
             let before = now.minus(config.heartbeat_interval * MAX_MISSED_HEARTBEATS);
-            let removed = store.transact(|tx| Box::pin(statuses::delete_silent(tx, before))).await?;
-            return super::print_stdout(format_args!("{removed} removed\n"));
+            let stopped = store.transact(|tx| Box::pin(statuses::remove_gone(tx, before))).await?;
+            let silent = store.transact(|tx| Box::pin(statuses::delete_silent(tx, before))).await?;
+            return super::print_stdout(format_args!("{} removed\n", stopped + silent));
         }
         let page = PageRequest {
             limit: u64::from(u32::MAX),
