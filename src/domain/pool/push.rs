@@ -26,9 +26,9 @@ pub(crate) struct PushPlan {
     pub(crate) adoption: Adoption,
     /// The server is first asked for the zone, because a driver does not tell a zone that it adds from one it adopts.
     pub(crate) polls_first: bool,
-    /// Central is told if the server had the zone.
+    /// The worker reports to central if the server had the zone.
     pub(crate) expects_absence: bool,
-    /// Central is told if the server lacked the zone.
+    /// The worker reports to central if the server lacked the zone.
     pub(crate) reports_absence: bool,
     /// A copy with a newer serial is left alone. A removal would drop it, and so would another pattern on NSD.
     pub(crate) spares_newer_copy: bool,
