@@ -156,7 +156,7 @@ impl KeyHold {
     pub(crate) fn finding(&self, zone: &Name) -> Finding {
         let fix = format!(
             "go back to the database that the restore replaced (ordain.db.before-restore-* or ordain_old), which loses \
-             no key; otherwise {FIX}"
+             no key, and then run `ordain pool recheck`; otherwise {FIX}"
         );
         Finding::new(Check::LostKeys, format!("{zone} is not published: {}", self.cause()), fix)
             .about(zone.key())

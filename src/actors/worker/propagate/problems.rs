@@ -64,7 +64,8 @@ pub(super) fn transfer_advice(pool: &Pool, server: &Nameserver) -> Option<String
     let masters =
         if masters.is_empty() { String::new() } else { format!(" ({})", Vec::from_iter(masters).join(", ")) };
     Some(format!(
-        "if mdns logs \"transfer refused\", correct [mdns] allow_transfer or what else the line names, and otherwise \
+        "if mdns logs \"transfer refused\", correct [mdns] allow_transfer or what else the line names; if it logs \
+         \"TSIG verification failed\", correct the server's key; otherwise \
          check that the server reaches mdns at its masters{masters}"
     ))
 }
