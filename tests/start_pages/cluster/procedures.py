@@ -237,7 +237,8 @@ def tsig_key(operator: Operator) -> None:
     new = create("new")
     require(operator.load.send("DELETE", f"/v2/tsigkeys/{old}")[0] == 409, "a key in use was not protected")
     operator.change_pool(old, new)
-    operator.follow(CENTRAL, TSIG, heading, 3, OLD=old)
+    operator.follow(CENTRAL, TSIG, heading, 3, NAME="new")
+    operator.follow(CENTRAL, TSIG, heading, 4, OLD=old)
     change_servers('key "old".*\n', "")
     hosts.run("ns1", "grep \"transferred serial.*TSIG 'new'\" /var/log/named.log")
 
