@@ -12,8 +12,9 @@ use crate::support::ports::free_port;
 use crate::support::server::{Server, configure, configure_on};
 use crate::table::Table;
 
-/// More than a project's share of central, so that requests wait. A refusal fails the run.
-const MANY_CLIENTS: usize = 128;
+/// More than a project's share of central, so that requests wait. A refusal fails the run, and release 0.4.0
+/// queues no more writes than this for one zone.
+const MANY_CLIENTS: usize = 64;
 /// Many short turns, so that both servers meet the same disturbances.
 const ROUNDS: usize = 9;
 const SPAN: Duration = Duration::from_millis(300);
