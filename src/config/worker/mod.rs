@@ -17,7 +17,7 @@ section! {
         /// ACTIVE.
         pub threshold_percentage: u8 = within(100, 0..=100);
         /// Window in which changes to a zone are batched into one serial. The first change to an idle zone is
-        /// published immediately.
+        /// published immediately, unless the worker is under load.
         pub batch_window: Duration = get(Duration::from_millis(100));
         /// Target for the longest time a changed zone waits to be published under load. Must be at least
         /// batch_window.
