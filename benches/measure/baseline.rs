@@ -13,8 +13,8 @@ use crate::support::server::{Server, configure, configure_on};
 use crate::table::Table;
 
 /// More than a project's share of central, so that requests wait. A refusal fails the run, and release 0.4.0
-/// queues no more writes than this for one zone.
-const MANY_CLIENTS: usize = 64;
+/// refuses a write when 64 messages wait for its zone.
+const MANY_CLIENTS: usize = 48;
 /// Many short turns, so that both servers meet the same disturbances.
 const ROUNDS: usize = 9;
 const SPAN: Duration = Duration::from_millis(300);
