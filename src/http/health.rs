@@ -37,7 +37,7 @@ pub struct HealthCheck {
 
 /// The result of one check.
 #[derive(Serialize, JsonSchema)]
-#[schemars(rename = "Finding")]
+#[schemars(rename = "HealthCheck")]
 struct CheckResult {
     #[serde(rename = "class")]
     part: &'static str,

@@ -16,6 +16,7 @@ on_every_wire!(
     documented_methods_match_served_methods,
     document_is_public_and_cacheable,
     references_resolve_and_examples_validate,
+    every_body_has_a_name_that_stays,
 );
 
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "TRACE"];
@@ -67,6 +68,33 @@ fn operation_ids_match_golden_file(wire: &Wire) {
         // Disabled admin extensions are not documented.
         let plain = operations(&document(&Rig::on(wire).await).await);
         assert!(plain.len() < found.len() && plain.keys().all(|(path, _)| !path.starts_with("/admin")));
+    });
+}
+
+/// Schema names are the type names of generated clients. `ORDAIN_BLESS=1` accepts new ones, but drops none.
+fn every_body_has_a_name_that_stays(wire: &Wire) {
+    wire.run(async {
+        let document = document(&Rig::configured(wire, with_admin).await).await;
+        let paths = document["paths"].to_string();
+        assert!(
+            !paths.contains(r#""type":"object""#) && !paths.contains(r#""enum":"#),
+            "a schema has no name"
+        );
+        let schemas = document["components"]["schemas"].as_object().unwrap();
+        let numbered: Vec<_> = schemas.keys().filter(|name| name.ends_with(char::is_numeric)).collect();
+        assert_eq!(numbered, ["Finding2"], "two different schemas have one name");
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/api/schemas.txt");
+        for name in std::fs::read_to_string(file).unwrap().lines() {
+            assert!(schemas.contains_key(name), "{name} is gone; add it to ALIASES");
+        }
+        let lines: Vec<String> = schemas.keys().map(|name| format!("{name}\n")).collect();
+        if std::env::var_os("ORDAIN_BLESS").is_some() {
+            std::fs::write(file, lines.concat()).unwrap();
+        }
+        assert_eq!(lines.concat(), std::fs::read_to_string(file).unwrap());
+        // The response's field of this name has another type.
+        let key = &schemas["ZoneDnssecUpdate"]["properties"]["keys"]["items"]["$ref"];
+        assert_eq!(key, "#/components/schemas/DnssecKeyFiles");
     });
 }
 

@@ -87,6 +87,7 @@ async fn tenant(ctx: Ctx, request: HttpRequest) -> HandlerResult {
 
 /// Counts, keyed by what is counted.
 #[derive(Serialize, JsonSchema)]
+#[schemars(rename = "AdminCounts")]
 struct Counts {
     counts: Vec<BTreeMap<String, u64>>,
 }
@@ -106,6 +107,7 @@ struct Tenant<'a> {
 }
 
 #[derive(Serialize, JsonSchema)]
+#[schemars(rename = "TenantReport")]
 struct Report<'a> {
     id: &'a ProjectId,
     zones_count: usize,

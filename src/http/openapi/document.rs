@@ -8,7 +8,8 @@ use schemars::generate::{Contract, SchemaSettings};
 use schemars::{Schema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 
-use super::example::example;
+use super::example::Example;
+use super::names::{self, Components, pascal_case, reference};
 use super::operation::{Body, BodySchema, Content, Count, DocumentedResponse, Operation};
 use super::parameters::{Parameter, in_path};
 use super::schemas;
@@ -28,6 +29,7 @@ pub(crate) struct DocOptions {
 
 struct Builder {
     generator: SchemaGenerator,
+    components: Components,
     parameters: BTreeMap<&'static str, Value>,
     doc_options: DocOptions,
 }
@@ -39,11 +41,20 @@ pub(super) fn document(tables: &[Routes], doc_options: DocOptions) -> Value {
         settings.definitions_path = SCHEMAS.into();
         settings.meta_schema = None;
     });
-    let mut builder =
-        Builder { generator: settings.into_generator(), parameters: BTreeMap::new(), doc_options };
+    let mut builder = Builder {
+        generator: settings.into_generator(),
+        components: Components::default(),
+        parameters: BTreeMap::new(),
+        doc_options,
+    };
     let mut paths: BTreeMap<String, Map<String, Value>> = BTreeMap::new();
+    let examples = Example::all();
     for (method, path, operation) in tables.iter().flat_map(Routes::operations) {
-        let described = builder.operation(&path, operation);
+        let example = examples.iter().find(|example| example.operation == operation.id);
+        let mut described = builder.operation(&path, operation);
+        if let Some(example) = example {
+            example.add_to(&mut described);
+        }
         paths.entry(path).or_default().insert(method.as_str().to_ascii_lowercase(), described);
     }
     builder.finish(&paths)
@@ -52,17 +63,7 @@ pub(super) fn document(tables: &[Routes], doc_options: DocOptions) -> Value {
 impl Builder {
     fn operation(&mut self, path: &str, operation: Operation) -> Value {
         let in_pipeline = path.starts_with("/v2") || path.starts_with("/admin");
-        let tag = path
-            .split('/')
-            .find(|segment| !["", "v2", "admin"].contains(segment) && !segment.starts_with('{'));
-        let tag = match path {
-            _ if path.contains("/tasks/") => "tasks",
-            _ if path.contains("/recordsets") => "recordsets",
-            _ if path.contains("/shares") => "shares",
-            _ if path.starts_with("/admin") => "admin",
-            _ if !in_pipeline => "service",
-            _ => tag.unwrap_or("service"),
-        };
+        let tag = names::tag(path);
         let Operation { id, summary, mut parameters, body, answers, failures, .. } = operation;
         let mut listed: Vec<Value> = in_path(path).collect();
         let mut failed: BTreeSet<u16> = failures.into_iter().collect();
@@ -80,10 +81,10 @@ impl Builder {
                 ]);
             }
         }
-        listed.extend(parameters.iter().map(|parameter| self.parameter(parameter)));
+        listed.extend(parameters.iter().map(|parameter| self.parameter(&id, parameter)));
         let mut responses = Map::new();
         for answer in answers {
-            responses.insert(answer.status.to_string(), self.answer(answer, in_pipeline));
+            responses.insert(answer.status.to_string(), self.answer(&id, answer, in_pipeline));
         }
         for status in failed {
             let status = status.to_string();
@@ -95,7 +96,7 @@ impl Builder {
             "operationId": id, "summary": summary, "tags": [tag], "parameters": listed, "responses": responses,
         });
         if let (Some(body), Value::Object(described)) = (body, &mut described) {
-            described.insert("requestBody".to_owned(), self.body(body));
+            described.insert("requestBody".to_owned(), self.body(&id, body));
         }
         if let (false, Value::Object(described)) = (in_pipeline, &mut described) {
             described.insert("security".to_owned(), json!([]));
@@ -103,19 +104,26 @@ impl Builder {
         described
     }
 
-    fn parameter(&mut self, parameter: &Parameter) -> Value {
-        let Some(name) = parameter.shared() else { return parameter.describe() };
-        self.parameters.entry(name).or_insert_with(|| parameter.describe());
+    fn parameter(&mut self, operation: &str, parameter: &Parameter) -> Value {
+        let mut described = parameter.describe();
+        let key = described.get("name").and_then(Value::as_str).unwrap_or_default();
+        let own_name = pascal_case(&format!("{}_{key}", operation.trim_start_matches("list")));
+        if let Some(schema) = described.get_mut("schema") {
+            self.components.extract(parameter.shared().unwrap_or(&own_name), schema);
+        }
+        let Some(name) = parameter.shared() else { return described };
+        self.parameters.insert(name, described);
         json!({"$ref": format!("#/components/parameters/{name}")})
     }
 
-    fn answer(&mut self, answer: DocumentedResponse, in_pipeline: bool) -> Value {
+    fn answer(&mut self, operation: &str, answer: DocumentedResponse, in_pipeline: bool) -> Value {
         let description = match answer.status {
             200 => "Success.",
             201 => "Created.",
             202 => "Accepted for asynchronous processing.",
             204 => "Success, with no response body.",
             301 => "Moved permanently.",
+            302 => "A browser is sent to the web console.",
             304 => "Not modified.",
             _ => "The health check failed.",
         };
@@ -134,7 +142,7 @@ impl Builder {
         let content: Map<String, Value> = answer
             .content
             .into_iter()
-            .map(|(media, content)| (media.to_owned(), self.content(&content)))
+            .map(|(media, content)| (media.to_owned(), self.content(operation, &content)))
             .collect();
         if !content.is_empty() {
             described.insert("content".to_owned(), Value::Object(content));
@@ -142,7 +150,7 @@ impl Builder {
         Value::Object(described)
     }
 
-    fn content(&mut self, content: &Content) -> Value {
+    fn content(&mut self, operation: &str, content: &Content) -> Value {
         let schema = match content {
             Content::Text => json!({"type": "string"}),
             Content::Of(make) => make(&mut self.generator).to_value(),
@@ -151,10 +159,10 @@ impl Builder {
                 list(collection, &item, *count)
             }
         };
-        self.media(&schema)
+        self.media(&format!("{}Result", pascal_case(operation)), schema)
     }
 
-    fn body(&mut self, body: Body) -> Value {
+    fn body(&mut self, operation: &str, body: Body) -> Value {
         let mut content = Map::new();
         for (media, sent) in body.content {
             let schema = match sent {
@@ -162,25 +170,22 @@ impl Builder {
                 BodySchema::Of(make) => make(&mut self.generator).to_value(),
                 BodySchema::Members { of, fields } => {
                     let response = of(&mut self.generator);
-                    object(&fields, |spec| match self.property(&response, spec.name) {
-                        Some(property) => Some(with_limits(property, spec)),
-                        None => self.own_schema(spec),
+                    object(&fields, |spec| {
+                        self.own_schema(spec)
+                            .or_else(|| Some(with_limits(self.property(&response, spec.name)?, spec)))
                     })
                 }
                 BodySchema::Named { name, description, fields } => self.component(name, description, &fields),
             };
-            content.insert(media.to_owned(), self.media(&schema));
+            content.insert(media.to_owned(), self.media(&names::of_body(operation), schema));
         }
         json!({"required": body.required, "content": content})
     }
 
-    /// Builds a media type object: the schema and, for JSON, a generated example.
-    fn media(&self, schema: &Value) -> Value {
-        let text = schema.get("type").is_some_and(|kind| kind == "string");
-        match text {
-            true => json!({"schema": schema}),
-            false => json!({"schema": schema, "example": example(schema, self.generator.definitions())}),
-        }
+    /// Builds a media type object. The schema gets `name` unless it has one.
+    fn media(&mut self, name: &str, mut schema: Value) -> Value {
+        self.components.extract(name, &mut schema);
+        json!({"schema": schema})
     }
 
     /// Returns a property of the component that `reference` refers to.
@@ -202,14 +207,14 @@ impl Builder {
         let mut schema = object(fields, |spec| self.own_schema(spec));
         describe(&mut schema, description);
         self.generator.definitions_mut().insert(name.to_owned(), schema);
-        json!({"$ref": format!("#{SCHEMAS}/{name}")})
+        reference(name)
     }
 
     fn finish(mut self, paths: &BTreeMap<String, Map<String, Value>>) -> Value {
         let mut definitions = self.generator.take_definitions(true);
         definitions.extend(schemas::errors().map(|(name, schema)| (name.to_owned(), schema)));
         let mut components = json!({
-            "schemas": definitions,
+            "schemas": self.components.finish(definitions),
             "parameters": self.parameters,
             "responses": failures(),
             "headers": {
@@ -283,41 +288,28 @@ fn extend(schema: &mut Value, key: &str, value: Option<Value>) {
     }
 }
 
+/// The schema of a list, named after its item.
 fn list(collection: &str, item: &Value, count: Count) -> Value {
-    let mut links = json!({"self": {"type": "string", "format": "uri-reference"}});
-    if let (Value::Object(links), true) = (&mut links, count != Count::Unpaged) {
-        links.insert("next".to_owned(), json!({"type": "string", "format": "uri-reference"}));
-    }
-    let mut properties = Map::from_iter([
-        (collection.to_owned(), json!({"type": "array", "items": item})),
-        ("links".to_owned(), json!({"type": "object", "properties": links, "required": ["self"]})),
-    ]);
-    let mut required = vec![json!(collection), json!("links")];
-    let total = json!({"total_count": {"type": "integer", "minimum": 0, "examples": [1]}});
+    let links = schemas::link_properties(&["self", "next"]);
+    let links = json!({"title": "PageLinks", "type": "object", "properties": links, "required": ["self"]});
+    let mut properties = json!({collection: {"type": "array", "items": item}, "links": links});
+    let mut required = vec![collection, "links"];
     if let Count::Always | Count::UnlessHidden = count {
-        let mut metadata = json!({"type": "object", "properties": total});
-        if let (Count::Always, Value::Object(metadata)) = (count, &mut metadata) {
-            metadata.insert("required".to_owned(), json!(["total_count"]));
-        }
-        properties.insert("metadata".to_owned(), metadata);
-        required.push(json!("metadata"));
+        let title = if count == Count::Always { "PageMetadata" } else { "OptionalPageMetadata" };
+        let total = json!({"total_count": {"type": "integer", "minimum": 0, "examples": [1]}});
+        let mut metadata = json!({"title": title, "type": "object", "properties": total});
+        extend(&mut metadata, "required", (count == Count::Always).then(|| json!(["total_count"])));
+        extend(&mut properties, "metadata", Some(metadata));
+        required.push("metadata");
     }
-    json!({"type": "object", "properties": properties, "required": required})
+    let title = item.get("$ref").and_then(|to| Some(format!("{}List", to.as_str()?.rsplit('/').next()?)));
+    json!({"title": title, "type": "object", "properties": properties, "required": required})
 }
 
 /// Builds the shared error responses, keyed by status.
 fn failures() -> Map<String, Value> {
-    let json = |name: &str| {
-        let reference = format!("#/components/schemas/{name}");
-        ("application/json".to_owned(), json!({"schema": {"$ref": reference}}))
-    };
+    let json = |name: &str| ("application/json".to_owned(), json!({"schema": reference(name)}));
     let text = |media: &str| (media.to_owned(), json!({"schema": {"type": "string"}}));
-    let unacceptable = json!({
-        "type": "object",
-        "required": ["code", "title", "description"],
-        "properties": {"code": {"const": 406}, "title": {"type": "string"}, "description": {"type": "null"}},
-    });
-    let unacceptable = ("application/json".to_owned(), json!({"schema": unacceptable}));
     [
         (400, "The request is malformed, or invalid in the current state.", vec![json("Error")]),
         (401, "Authentication failed, or the caller has no project.", Vec::new()),
@@ -326,7 +318,7 @@ fn failures() -> Map<String, Value> {
         (
             406,
             "No available media type matches the Accept header.",
-            vec![unacceptable, text("text/plain"), text("text/html")],
+            vec![json("NotAcceptable"), text("text/plain"), text("text/html")],
         ),
         (408, "Timed out reading the request body.", vec![json("Error")]),
         (409, "The request conflicts with an existing resource.", vec![json("Error")]),
@@ -342,8 +334,7 @@ fn failures() -> Map<String, Value> {
     .map(|(status, description, content)| {
         let mut content = Map::from_iter(content);
         if status == 401 {
-            let either =
-                ["Unauthorized", "Error"].map(|name| json!({"$ref": format!("#/components/schemas/{name}")}));
+            let either = ["Unauthorized", "Error"].map(reference);
             content.insert("application/json".to_owned(), json!({"schema": {"anyOf": either}}));
         }
         (format!("E{status}"), json!({"description": description, "content": content}))

@@ -6,6 +6,7 @@
 
 mod document;
 mod example;
+mod names;
 mod operation;
 mod parameters;
 mod schemas;
@@ -64,7 +65,9 @@ pub(super) fn routes(routes: &mut Routes) {
     routes
         .at("/openapi.json", serve)
         .described(Method::GET, || {
-            Operation::new("getOpenApi", "Returns this OpenAPI document").answers::<Value>(200).done(304)
+            Operation::new("getOpenApi", "Returns this OpenAPI document")
+                .answers::<schemas::OpenApiDocument>(200)
+                .done(304)
         })
         .described(Method::HEAD, || {
             Operation::new("headOpenApi", "Checks whether this document has changed").done(200).done(304)

@@ -81,9 +81,11 @@ impl Parameter {
                 "The field to sort by (default: created_at). Ties are sorted by ID.",
                 json!({"type": "string", "enum": keys}),
             ),
-            Self::SortDirection => {
-                query("sort_dir", "The sort direction.", json!({"enum": ["asc", "desc"], "default": "asc"}))
-            }
+            Self::SortDirection => query(
+                "sort_dir",
+                "The sort direction.",
+                json!({"type": "string", "enum": ["asc", "desc"], "default": "asc"}),
+            ),
             Self::Filter(name) => query(
                 name,
                 "Filters by this field. `*` matches any characters and may occur up to 64 times.",

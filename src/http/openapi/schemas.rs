@@ -44,8 +44,8 @@ fn id() -> Schema {
     json_schema!({"type": "string", "format": "uuid", "examples": [EXAMPLE_ID]})
 }
 
-fn string_enum<const N: usize>(string_enum: [&'static str; N]) -> Schema {
-    json_schema!({"type": "string", "enum": string_enum.as_slice()})
+fn string_enum<const N: usize>(title: &str, values: [&'static str; N]) -> Schema {
+    json_schema!({"title": title, "type": "string", "enum": values.as_slice()})
 }
 
 inline! {
@@ -79,6 +79,7 @@ pub(crate) fn link_properties(relations: &[&str]) -> Value {
 }
 
 // Marker types for `#[schemars(with = "…")]`.
+pub(super) struct OpenApiDocument;
 pub(crate) struct AnyId;
 pub(crate) struct StatusSchema;
 pub(crate) struct ActionSchema;
@@ -95,31 +96,33 @@ pub(crate) struct EffectSchema;
 pub(crate) struct Hosts;
 
 inline! {
+    [] OpenApiDocument => json_schema!({"title": "OpenApiDocument", "type": "object"});
     [] AnyId => id();
-    [] StatusSchema => string_enum([Status::Pending, Status::Active, Status::Error, Status::Deleted].map(Status::as_str));
-    [] ActionSchema => string_enum([Action::Create, Action::Update, Action::Delete, Action::None].map(Action::as_str));
-    [] ZoneKindSchema => string_enum([ZoneKind::Primary, ZoneKind::Secondary, ZoneKind::Catalog].map(ZoneKind::as_str));
+    [] StatusSchema => string_enum("PropagationStatus", [Status::Pending, Status::Active, Status::Error, Status::Deleted].map(Status::as_str));
+    [] ActionSchema => string_enum("PendingAction", [Action::Create, Action::Update, Action::Delete, Action::None].map(Action::as_str));
+    [] ZoneKindSchema => string_enum("ZoneType", [ZoneKind::Primary, ZoneKind::Secondary, ZoneKind::Catalog].map(ZoneKind::as_str));
     [] RecordTypeSchema => {
         let kinds = RecordType::NAMED.iter().copied().chain(RecordType::others_with_mnemonic());
         let names: Vec<&str> = kinds.filter_map(RecordType::mnemonic).collect();
         json_schema!({"anyOf": [
-            {"type": "string", "enum": names},
+            {"title": "RecordType", "type": "string", "enum": names},
             {"description": "A type by number (RFC 3597).", "type": "string", "pattern": "^TYPE[0-9]{1,5}$"},
         ]})
     };
-    [] StepSchema => string_enum(Step::ALL.map(Step::as_str));
-    [] EffectSchema => string_enum(Effect::ALL.map(Effect::as_str));
-    [] TaskStatusSchema => string_enum([TaskStatus::Pending, TaskStatus::Complete, TaskStatus::Error].map(TaskStatus::as_str));
-    [] TransferStatusSchema => string_enum([TransferStatus::Active, TransferStatus::Complete].map(TransferStatus::as_str));
-    [] TsigAlgorithmSchema => string_enum(TsigAlgorithm::ALL.map(TsigAlgorithm::as_str));
-    [] TsigScopeSchema => string_enum([TsigScope::Pool, TsigScope::Zone].map(TsigScope::as_str));
-    [] HealthSchema => string_enum([Health::Up, Health::Down, Health::Warning, Health::Stopped].map(Health::as_str));
+    [] StepSchema => string_enum("ChangeOperation", Step::ALL.map(Step::as_str));
+    [] EffectSchema => string_enum("ChangeEffect", Effect::ALL.map(Effect::as_str));
+    [] TaskStatusSchema => string_enum("TaskStatus", [TaskStatus::Pending, TaskStatus::Complete, TaskStatus::Error].map(TaskStatus::as_str));
+    [] TransferStatusSchema => string_enum("TransferStatus", [TransferStatus::Active, TransferStatus::Complete].map(TransferStatus::as_str));
+    [] TsigAlgorithmSchema => string_enum("TsigAlgorithm", TsigAlgorithm::ALL.map(TsigAlgorithm::as_str));
+    [] TsigScopeSchema => string_enum("TsigScope", [TsigScope::Pool, TsigScope::Zone].map(TsigScope::as_str));
+    [] HealthSchema => string_enum("ServiceHealth", [Health::Up, Health::Down, Health::Warning, Health::Stopped].map(Health::as_str));
     [] Hosts => json_schema!({"type": "array", "items": {"type": "string", "examples": ["192.0.2.53:5300"]}});
 }
 
 /// Returns the error body schemas with their component names.
-pub(super) fn errors() -> [(&'static str, Value); 2] {
+pub(super) fn errors() -> [(&'static str, Value); 3] {
     let violation = json!({
+        "title": "Violation",
         "type": "object",
         "properties": {
             "path": {
@@ -148,7 +151,7 @@ pub(super) fn errors() -> [(&'static str, Value); 2] {
             "errors": {
                 "description": "Validation errors. Present instead of message.",
                 "anyOf": [
-                    {"type": "object", "properties": {"errors": violations}, "required": ["errors"]},
+                    {"title": "Violations", "type": "object", "properties": {"errors": violations}, "required": ["errors"]},
                     violations,
                 ],
             },
@@ -178,5 +181,10 @@ pub(super) fn errors() -> [(&'static str, Value); 2] {
         },
         "required": ["error"],
     });
-    [("Error", error), ("Unauthorized", unauthorized)]
+    let not_acceptable = json!({
+        "type": "object",
+        "required": ["code", "title", "description"],
+        "properties": {"code": {"const": 406}, "title": {"type": "string"}, "description": {"type": "null"}},
+    });
+    [("Error", error), ("Unauthorized", unauthorized), ("NotAcceptable", not_acceptable)]
 }

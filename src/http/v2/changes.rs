@@ -149,6 +149,7 @@ struct SetView<'a> {
 
 /// The TTL and records of a recordset.
 #[derive(Serialize, JsonSchema)]
+#[schemars(rename = "RecordsetContent")]
 struct Records<'a> {
     /// TTL in seconds. Null means the zone's TTL.
     ttl: Option<u32>,

@@ -148,6 +148,7 @@ pub(super) struct View<'a> {
     #[schemars(example = &"default")]
     name: &'a str,
     description: Option<&'a str>,
+    #[schemars(title = "Attributes")]
     attributes: &'a BTreeMap<String, String>,
     ns_records: Vec<NsView<'a>>,
     created_at: ApiTime,

@@ -84,7 +84,6 @@ struct OwnerView<'a> {
 
 /// An inclusive range of shards.
 #[derive(Serialize, JsonSchema)]
-#[schemars(inline)]
 struct ShardRange {
     first: u16,
     last: u16,
@@ -147,7 +146,7 @@ struct BackupView {
 }
 
 #[derive(Serialize, JsonSchema)]
-#[schemars(rename = "Finding")]
+#[schemars(rename = "StatusFinding")]
 struct FindingView {
     /// The kind of problem. The manual's page on diagnostics lists them.
     #[schemars(example = &"clock")]

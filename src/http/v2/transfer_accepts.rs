@@ -60,7 +60,7 @@ pub(super) fn routes(routes: &mut Routes) {
         .post(create, || {
             Operation::new("acceptTransfer", "Accepts a zone transfer request")
                 .takes(Body::named(
-                    "Acceptance",
+                    "NewTransferAccept",
                     "A request to accept a zone ownership transfer.",
                     FIELDS.specs(),
                 ))

@@ -180,6 +180,7 @@ async fn delete(ctx: Ctx, path: TransferRequestPath) -> HandlerResult {
 #[schemars(rename = "TransferRequest")]
 enum View<'a> {
     /// The detailed view, for callers that policy allows to see it.
+    #[schemars(title = "TransferRequestDetails")]
     Whole {
         id: TransferRequestId,
         zone_id: ZoneId,
@@ -198,6 +199,7 @@ enum View<'a> {
         links: Links<'a>,
     },
     /// The summary view, for all other callers.
+    #[schemars(title = "TransferRequestSummary")]
     Short {
         id: TransferRequestId,
         zone_id: ZoneId,

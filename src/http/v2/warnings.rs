@@ -54,7 +54,7 @@ struct PageView {
 
 /// Data that is legal, but almost surely a mistake.
 #[derive(Serialize, JsonSchema)]
-#[schemars(rename = "Warning")]
+#[schemars(rename = "ZoneWarning")]
 pub(super) struct WarningView {
     /// Identifies the kind of mistake, and never changes.
     #[schemars(example = &"dangling_cname")]

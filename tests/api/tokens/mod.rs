@@ -1,6 +1,7 @@
 //! Tokens that are made through the API: their life cycle, roles and limits.
 
 mod central;
+mod examples;
 mod routes;
 mod rules;
 mod sizes;

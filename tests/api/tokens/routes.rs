@@ -98,6 +98,9 @@ impl Place {
             "createZone" => json!({"name": "new.example.", "email": "admin@example.org"}),
             "updateZone" => json!({"ttl": 60}),
             "setZoneDnssec" => json!({"enabled": true}),
+            "setFloatingIp" => json!({"ptrdname": "www.example.com."}),
+            "moveZone" => json!({"pool_id": uuid::Uuid::nil()}),
+            "rollZoneKey" => json!({"role": "csk"}),
             "createImport" => self.file(),
             _ => operation.example.clone(),
         };

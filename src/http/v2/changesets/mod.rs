@@ -62,7 +62,7 @@ struct Changes(Vec<Change>);
 
 /// An operation on one recordset, identified by name and type or, for `replace` and `delete`, by ID.
 #[derive(JsonSchema)]
-#[schemars(rename = "Change", deny_unknown_fields)]
+#[schemars(rename = "ChangesetItem", deny_unknown_fields)]
 #[expect(dead_code, reason = "only its schema is used")]
 struct Change {
     /// `create` requires that the recordset does not exist, `replace` and `delete` that it does. `upsert` allows both.
@@ -165,7 +165,7 @@ struct View<'a> {
 
 /// The result of one operation.
 #[derive(Serialize, JsonSchema)]
-#[schemars(rename = "Changed")]
+#[schemars(rename = "ChangesetResult")]
 struct Changed<'a> {
     #[schemars(with = "StepSchema")]
     op: &'static str,

@@ -85,6 +85,7 @@ struct Order {
     name: Option<String>,
     /// Attributes that the scheduler uses to select a pool.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(title = "Attributes")]
     attributes: Option<BTreeMap<String, String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     dnssec: Option<OrderDnssec>,

@@ -259,6 +259,7 @@ async fn redirect(AnyCtx(ctx): AnyCtx, path: LoneRecordsetPath, request: HttpReq
 }
 
 #[derive(Serialize, JsonSchema)]
+#[schemars(rename = "RecordsetRedirect")]
 struct Moved {
     code: u16,
     title: &'static str,

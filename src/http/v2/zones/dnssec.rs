@@ -43,7 +43,8 @@ macro_rules! enum_schemas {
             }
 
             fn json_schema(_: &mut SchemaGenerator) -> Schema {
-                json_schema!({"type": "string", "enum": Self::NAMES})
+                let title = concat!("Dnssec", stringify!($name));
+                json_schema!({"title": title, "type": "string", "enum": Self::NAMES})
             }
         }
     )+};
@@ -144,7 +145,7 @@ struct View<'a> {
 
 #[derive(Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-#[schemars(inline)]
+#[schemars(rename = "DnssecState")]
 enum State {
     Unsigned,
     Signing,

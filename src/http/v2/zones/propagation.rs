@@ -67,7 +67,7 @@ struct ServerView<'a> {
 
 #[derive(Serialize, JsonSchema)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
-#[schemars(inline)]
+#[schemars(rename = "NameserverState")]
 enum State {
     Current,
     Behind,

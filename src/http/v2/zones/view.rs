@@ -48,6 +48,7 @@ pub(crate) struct ZoneView<'a> {
     action: &'static str,
     version: u64,
     /// Attributes that the scheduler uses to select a pool.
+    #[schemars(title = "Attributes")]
     attributes: &'a BTreeMap<String, String>,
     #[serde(rename = "type")]
     #[schemars(with = "ZoneKindSchema")]

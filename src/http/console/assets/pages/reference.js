@@ -8,7 +8,9 @@ import { fill, h } from '../lib/dom.js';
 import { searchBox } from '../lib/live.js';
 import { empty, section, snippet, table } from '../lib/ui.js';
 
-const FIRST_TAGS = ['zones', 'recordsets', 'tasks'];
+const FIRST_TAGS = ['zones', 'recordsets', 'zone_files'];
+/** @type {Record<string, string>} */
+const TAG_TITLES = { dnssec: 'DNSSEC', floating_ips: 'Floating IPs', tlds: 'TLDs', tsig_keys: 'TSIG keys' };
 const MAX_DEPTH = 3;
 
 /**
@@ -82,7 +84,7 @@ class Reference {
       return [
         rows.length > 0 && table('fields', ['Field', 'Type', 'Description'], rows),
         example === undefined
-          ? h('p', { class: 'hint' }, `As text: ${media}`)
+          ? schema.type === 'string' && h('p', { class: 'hint' }, `As text: ${media}`)
           : snippet(`Example, ${media}`, JSON.stringify(example, null, 2)),
       ];
     });
@@ -127,7 +129,7 @@ export async function referencePage({ query, signal }) {
     const found = operations.filter(({ text }) => wanted.every((word) => text.includes(word)));
     fill(list, found.length === 0 && empty('No operation matches', 'Search for a path, a method or a word.'), tags.map((tag) => {
       const own = found.filter((operation) => operation.tag === tag).map(({ element }) => element);
-      const title = tag.charAt(0).toUpperCase() + tag.slice(1).replaceAll('_', ' ');
+      const title = TAG_TITLES[tag] ?? tag.charAt(0).toUpperCase() + tag.slice(1).replaceAll('_', ' ');
       return own.length > 0 && section(title, h('div', { class: 'operations' }, own));
     }));
   };
