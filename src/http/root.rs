@@ -55,10 +55,13 @@ fn routes() -> Routes {
     routes
         .at("/", versions)
         .described(Method::GET, || {
-            Operation::new("listVersions", "Lists API versions").answers::<Versions<'_>>(200).fails(&[503])
+            Operation::new("listVersions", "Lists API versions")
+                .answers::<Versions<'_>>(200)
+                .done(302)
+                .fails(&[503])
         })
         .described(Method::HEAD, || {
-            Operation::new("headVersions", "Checks that the API responds").done(200).fails(&[503])
+            Operation::new("headVersions", "Checks that the API responds").done(200).done(302).fails(&[503])
         });
     health::routes(&mut routes);
     openapi::routes(&mut routes);
@@ -84,6 +87,9 @@ async fn versions(request: HttpRequest, api: web::Data<Api>) -> HttpResponse {
     }
     if ![Method::GET, Method::HEAD].contains(request.method()) {
         return not_allowed("OPTIONS, GET, HEAD");
+    }
+    if let Some(redirect) = api.console.redirect_browser(&request) {
+        return redirect;
     }
     let own = format!("{}/v2", api.link_base(&request));
     let versions = VERSIONS.map(|(id, status, updated)| Version {

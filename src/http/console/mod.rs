@@ -14,8 +14,10 @@ mod single_sign_on;
 
 use std::net::SocketAddr;
 
-use actix_web::web;
+use actix_web::http::header::LOCATION;
+use actix_web::{HttpRequest, HttpResponse, web};
 
+use super::auth::noauth::header;
 use super::routes::Routes;
 use crate::config::{ConsoleConfig, Settings};
 use crate::remote::oidc::Provider;
@@ -34,6 +36,15 @@ impl Console {
     pub(crate) fn new(settings: &Settings, oidc: Option<Provider>) -> Self {
         let (config, mdns) = (settings.console.clone(), settings.mdns.listen.first().copied());
         Self { config, mdns, logins: login::Limits::default(), oidc }
+    }
+
+    /// The response to a browser that opens `/`. `Accept` alone does not show one, because Java's default prefers HTML.
+    pub(super) fn redirect_browser(&self, request: &HttpRequest) -> Option<HttpResponse> {
+        let has =
+            |name, part: &str| header(request.headers(), name).is_some_and(|value| value.contains(part));
+        // Relative, so that it also works below a proxy's path prefix.
+        (self.config.enabled && has("accept", "text/html") && has("user-agent", "Gecko"))
+            .then(|| HttpResponse::Found().insert_header((LOCATION, "console/")).finish())
     }
 }
 

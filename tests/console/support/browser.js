@@ -23,8 +23,8 @@ export function browser() {
       '--disable-component-update',
       '--disable-gpu',
       '--no-proxy-server',
-      // Names under .test lead here, as they would after DNS rebinding. All others fail without a query.
-      '--host-resolver-rules=MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
+      // Names under .test lead here, as they would after DNS rebinding, and so does the guides' name. All others fail without a query.
+      '--host-resolver-rules=MAP *.test 127.0.0.1, MAP dns.example.org 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
     ],
   }));
 }

@@ -104,6 +104,11 @@ export class Server {
     return server;
   }
 
+  /** A server that is running already, behind the proxy at this URL. */
+  static behind(proxy) {
+    return Object.assign(new Server(0, 53), { url: new URL(proxy).origin, console: `${proxy}/console/` });
+  }
+
   constructor(port, dnsPort) {
     Object.assign(this, { port, dnsPort, folder: newFolder(), url: `http://127.0.0.1:${port}`, headers: {} });
     this.console = `${this.url}/console/`;
@@ -115,7 +120,7 @@ export class Server {
   }
 
   stop() {
-    return this.process.stop();
+    return this.process?.stop();
   }
 
   /** Creates a static token. */
