@@ -7,7 +7,7 @@ use ordain::config::{Config, Settings};
 use ordain::deployment::{ServiceName, SinkOptions, check_certificate, check_files, doctor};
 
 use super::serve::service_name;
-use super::{Configured, InvalidConfigFile};
+use super::{Configured, InvalidConfigFile, default_files};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ConfigCommand {
@@ -69,5 +69,16 @@ fn check(from: &Configured, services: Option<&[ServiceName]>) -> anyhow::Result<
     if !lacks(ServiceName::Sink) {
         SinkOptions::new(Handlers::standard()).planner(&settings).map_err(InvalidConfigFile)?;
     }
-    Ok(doctor::warnings(&settings, services).map_err(InvalidConfigFile)?)
+    let mut warnings = doctor::warnings(&settings, services).map_err(InvalidConfigFile)?;
+    // A pipe cannot be opened again.
+    let file = from.own_file().filter(|file| file.is_file());
+    let installed = file.as_deref().filter(|file| default_files::is_installed(file));
+    doctor::check_file_access(&settings, services.unwrap_or(ServiceName::ALL), installed)?;
+    // A file elsewhere may be a draft, which the service never reads.
+    if let Some(file) = file
+        && let Err(error) = std::fs::File::open(&file)
+    {
+        warnings.push(format!("the service's user cannot read {}: {error}", file.display()));
+    }
+    Ok(warnings)
 }

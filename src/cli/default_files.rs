@@ -14,7 +14,7 @@ const INIT_VARIABLE: &str = "ORDAIN_INIT_CONFIG";
 /// The container image names its own file with this variable.
 const IMAGE_VARIABLE: &str = "ORDAIN_DEFAULT_CONFIG";
 
-fn variable(name: &str) -> Option<PathBuf> {
+pub(super) fn variable(name: &str) -> Option<PathBuf> {
     std::env::var_os(name).filter(|path| !path.is_empty()).map(PathBuf::from)
 }
 
@@ -33,6 +33,11 @@ pub(super) fn of_image() -> Option<PathBuf> {
 pub(super) fn is_read_by_image(file: &Path) -> bool {
     let of_init = variable(INIT_VARIABLE).and_then(|path| std::path::absolute(path).ok());
     variable(IMAGE_VARIABLE).is_some() && of_init.as_deref() == Some(file)
+}
+
+/// Whether a file is in the directory from which the systemd units read their configuration.
+pub(super) fn is_installed(file: &Path) -> bool {
+    std::path::absolute(file).is_ok_and(|file| file.parent() == Path::new(PACKAGE_FILE).parent())
 }
 
 /// Whether the environment sets a key of the configuration.

@@ -43,6 +43,7 @@ use clap::{Parser, Subcommand};
 use futures::future::LocalBoxFuture;
 use ordain::config::Config;
 use ordain::config::load::ConfigError;
+use ordain::deployment::doctor::UnreadableFiles;
 use ordain::deployment::{StartError, singleton};
 use ordain::domain::dns::zonefile::decode;
 use ordain::store::Store;
@@ -163,7 +164,7 @@ fn exit_code(outcome: anyhow::Result<ExitCode>) -> ExitCode {
         Ok(code) => code,
         Err(error) => {
             print_stderr(Level::ERROR, &format!("ordain: {}", format_error_chain(&error)));
-            if error.is::<ConfigError>() || error.is::<InvalidConfigFile>() {
+            if error.is::<ConfigError>() || error.is::<InvalidConfigFile>() || error.is::<UnreadableFiles>() {
                 ExitCode::from(2)
             } else {
                 ExitCode::FAILURE

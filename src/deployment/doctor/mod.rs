@@ -14,6 +14,7 @@ mod coordinator;
 mod database;
 mod deployment;
 mod fail_over;
+mod file_access;
 mod listeners;
 mod ns_names;
 mod pools;
@@ -32,6 +33,7 @@ use futures::future::LocalBoxFuture;
 
 pub(super) use self::certificates::findings as certificate_findings;
 pub use self::configuration::warnings;
+pub use self::file_access::{UnreadableFiles, check_file_access};
 pub use self::report::Report;
 pub use self::user::become_service_user;
 use super::ServiceName;

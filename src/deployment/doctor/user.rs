@@ -70,7 +70,7 @@ fn account(uid: u32) -> Option<User> {
 }
 
 /// Takes the user's groups too, as systemd does. Certificates are often shared through one.
-fn switch_to(owner: &Metadata) -> nix::Result<()> {
+pub(super) fn switch_to(owner: &Metadata) -> nix::Result<()> {
     let account = account(owner.uid());
     let group = account.as_ref().map_or(Gid::from_raw(owner.gid()), |user| user.gid);
     match account.and_then(|user| CString::new(user.name).ok()) {
