@@ -20,6 +20,7 @@ use hyper_util::client::proxy::matcher::Intercept;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 
 use super::proxy::{Connector, Proxies, is_https};
+pub use super::proxy_error::ProxyError;
 use super::tls::ClientTls;
 #[doc(hidden)]
 pub use crate::compat::names::http::{Answer, Ask};
@@ -173,6 +174,11 @@ impl HttpClient {
         if body.is_some() {
             let json = HeaderValue::from_static("application/json");
             request.headers_mut().entry(hyper::header::CONTENT_TYPE).or_insert(json);
+        }
+        // hyper sends no length for an empty body. nginx forwards with HTTP/1.0 by default, where a POST must have one.
+        let takes_body = [Method::POST, Method::PUT, Method::PATCH].contains(request.method());
+        if takes_body && body.as_ref().is_none_or(Bytes::is_empty) {
+            request.headers_mut().insert(hyper::header::CONTENT_LENGTH, HeaderValue::from_static("0"));
         }
         let exchange = async {
             let (head, body) = self.client.request(request).await.map_err(|e| failed(&e))?.into_parts();

@@ -10,6 +10,7 @@ pub(crate) mod oidc;
 pub(crate) mod otlp;
 pub mod policy;
 pub(crate) mod proxy;
+mod proxy_error;
 pub(crate) mod tls;
 
 #[doc(hidden)]

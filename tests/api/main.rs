@@ -29,6 +29,7 @@ mod paging;
 mod plans;
 mod powerdns;
 mod protocol;
+mod proxies;
 mod recordsets;
 mod secondaries;
 mod shares;

@@ -4,6 +4,7 @@
 //! - The token is sent only to `--url`: links in responses are not followed.
 //! - A zone name selects exactly one zone, and is never a pattern.
 
+mod address;
 mod aliases;
 mod apex;
 pub(super) mod apply;
@@ -39,7 +40,7 @@ use clap::Args;
 use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::{Method, StatusCode};
 use ordain::domain::ids::ZoneId;
-use ordain::remote::http::{HttpClient, HttpRequest, HttpResponse, Token, encoded};
+use ordain::remote::http::{HttpClient, HttpRequest, HttpResponse, ProxyError, Token, encoded};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
@@ -60,9 +61,9 @@ const ALL_PROJECTS: (HeaderName, HeaderValue) =
 #[derive(Debug, Args)]
 #[command(next_help_heading = "API options")]
 pub(super) struct Connection {
-    /// The API's address.
-    #[arg(long, env = "ORDAIN_URL", default_value = "http://127.0.0.1:9001")]
-    url: String,
+    /// The API's address. Defaults to this host's server if that has TLS, or else to `http://127.0.0.1:9001`.
+    #[arg(long, env = "ORDAIN_URL")]
+    url: Option<String>,
     /// A token from `ordain token create` or from Keystone.
     #[arg(long, env = "ORDAIN_TOKEN", hide_env_values = true)]
     token: Option<String>,
@@ -111,7 +112,13 @@ impl Connection {
     }
 
     fn client(self) -> anyhow::Result<Client> {
-        let base = self.url.trim_end_matches('/').trim_end_matches("/v2");
+        let is_url_given = self.url.is_some();
+        let local = if is_url_given { None } else { address::of_local_tls_server() };
+        let (url, ca_file) = match local {
+            Some((url, certificate)) => (url, Some(certificate)),
+            None => (self.url.unwrap_or_else(|| address::DEFAULT_URL.to_owned()), self.ca_file),
+        };
+        let base = url.trim_end_matches('/').trim_end_matches("/v2");
         ensure!(
             base.starts_with("http://") || base.starts_with("https://"),
             "--url must start with http:// or https://"
@@ -121,9 +128,9 @@ impl Connection {
         let token = token.map(|token| Token::new(token.trim()).context("the token has invalid characters"));
         let timeout = Duration::from_secs(self.timeout.into());
         Ok(Client {
-            http: HttpClient::pinning(self.ca_file.as_deref(), timeout)?
-                .with_response_limit(MAX_RESPONSE_BYTES),
+            http: HttpClient::pinning(ca_file.as_deref(), timeout)?.with_response_limit(MAX_RESPONSE_BYTES),
             base: format!("{base}/v2"),
+            is_url_given,
             token: token.transpose()?,
             timeout,
             json: self.json,
@@ -136,6 +143,7 @@ impl Connection {
 struct Client {
     http: HttpClient,
     base: String,
+    is_url_given: bool,
     token: Option<Token>,
     timeout: Duration,
     json: bool,
@@ -152,9 +160,12 @@ impl Client {
     ) -> anyhow::Result<HttpResponse> {
         let headers =
             self.token.iter().map(Token::header).chain(self.project_header.clone()).chain(header).collect();
-        let response =
-            self.http.send(HttpRequest { method, url: format!("{}{path}", self.base), headers, body }).await;
-        response.with_context(|| format!("no answer from {}", self.base))
+        let url = format!("{}{path}", self.base);
+        let sent =
+            self.http.send(HttpRequest { method: method.clone(), url: url.clone(), headers, body }).await;
+        let response = sent.map_err(|error| address::no_answer(error, &self.base, self.is_url_given))?;
+        ProxyError::check(&method, &url, &response)?;
+        Ok(response)
     }
 
     async fn call<T: DeserializeOwned>(

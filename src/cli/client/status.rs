@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use clap::Args;
 use hyper::StatusCode;
 use ordain::deployment::status::Status;
-use ordain::remote::http::HttpError;
+use ordain::remote::http::{HttpError, ProxyError};
 
 use super::Connection;
 use super::output::text;
@@ -37,7 +37,7 @@ impl OverApi {
     /// A server that fails has a status. A mistake on this side, such as a wrong token, is an error.
     pub(in crate::cli) async fn read(self, url: String) -> anyhow::Result<Status> {
         let Self { token, token_file, ca_file, .. } = self;
-        let timeout = TIMEOUT_SECONDS;
+        let (url, timeout) = (Some(url), TIMEOUT_SECONDS);
         let client =
             Connection { url, token, token_file, ca_file, timeout, json: false, project_header: None }
                 .client()?;
@@ -52,6 +52,9 @@ impl OverApi {
             }
             Err(error) => error,
         };
+        if error.downcast_ref::<ProxyError>().is_some_and(|proxy| proxy.status.is_server_error()) {
+            return Ok(Status::from_api_failure("", error.to_string()));
+        }
         match (error.downcast_ref::<Refusal>(), error.downcast_ref::<HttpError>()) {
             (Some(refusal), _) if refusal.status.is_server_error() => Ok(Status::from_api_failure(
                 &text(&refusal.body, "type"),
@@ -61,7 +64,7 @@ impl OverApi {
                 Err(error.context("the status needs a token with the role admin"))
             }
             (_, Some(HttpError::Timeout { .. } | HttpError::Failed { .. })) => {
-                Ok(Status::from_api_failure("", format!("{error:#}")))
+                Ok(Status::from_api_failure("", error.to_string()))
             }
             _ => Err(error),
         }

@@ -33,6 +33,7 @@ pub(super) use self::add_server::AddServer;
 pub(super) use self::change_address::ChangeAddress;
 use self::files::{Access, NewFiles};
 use self::join_code::JoinCode;
+pub(super) use self::name_server::from_here;
 use self::name_server::{LocalAddresses, NameServer};
 
 const PACKAGE_CONFIG: &str = "/etc/ordain/ordain.toml";

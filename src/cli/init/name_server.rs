@@ -150,7 +150,7 @@ impl LocalAddresses {
 }
 
 /// Where this host reaches its own listener.
-pub(super) fn from_here(listener: SocketAddr) -> SocketAddr {
+pub(in crate::cli) fn from_here(listener: SocketAddr) -> SocketAddr {
     let host = match listener.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => Ipv4Addr::LOCALHOST.into(),
         IpAddr::V6(ip) if ip.is_unspecified() => Ipv6Addr::LOCALHOST.into(),

@@ -19,7 +19,7 @@ use crate::config::{Config, KeystoneConfig, KeystoneOptions};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::pool::Target;
-use crate::remote::http::encoded;
+use crate::remote::http::{ProxyError, encoded};
 use crate::remote::keystone::{Keystone, KeystoneError};
 
 #[derive(Debug)]
@@ -126,6 +126,7 @@ impl Designate {
             let credential = (HeaderName::from_static("x-auth-token"), token.clone());
             let response = self.client.send(method.clone(), &url, Some(credential), body).await?;
             if !response.is(StatusCode::UNAUTHORIZED) || expired.replace(token).is_some() {
+                ProxyError::check(&method, &url, &response.http).map_err(BackendError::refused)?;
                 return Ok(response);
             }
         }

@@ -1,0 +1,37 @@
+//! The API's address, for a command that is given none.
+
+use std::path::PathBuf;
+
+use ordain::config::designate::Needs;
+use ordain::config::load::Sources;
+use ordain::remote::http::HttpError;
+
+use crate::cli::default_files;
+use crate::cli::init::from_here;
+
+pub(super) const DEFAULT_URL: &str = "http://127.0.0.1:9001";
+
+/// The URL and the certificate file of this host's server, if its configuration is readable and turns on TLS.
+///
+/// The URL has the listener's address, because a name from the certificate may not resolve yet, or may lead to another
+/// host. The client accepts that very certificate under any name.
+pub(super) fn of_local_tls_server() -> Option<(String, PathBuf)> {
+    let file = default_files::variable("ORDAIN_CONFIG").unwrap_or_else(default_files::of_init);
+    let settings = Sources::of_process(Some(&file)).settings(Needs::PRINT.ignoring_database()).ok()?;
+    let listener = from_here(*settings.api.listen.first()?);
+    Some((format!("https://{listener}"), settings.api_tls?.cert_file))
+}
+
+/// Adds the address to a failed request's error, and what to set if the address may be the cause.
+pub(super) fn no_answer(error: HttpError, base: &str, is_given: bool) -> anyhow::Error {
+    // This is how hyper reads the alert with which a TLS listener refuses plain HTTP.
+    let advice = if base.starts_with("http:") && error.to_string().contains("invalid HTTP version") {
+        "; if the API uses TLS, set ORDAIN_URL or --url to https://NAME:PORT, with a name from its certificate"
+    } else if is_given {
+        ""
+    } else {
+        "; if the API has another address, set ORDAIN_URL or --url"
+    };
+    let message = format!("no answer from {base}: {error}{advice}");
+    anyhow::Error::new(error).context(message)
+}
