@@ -10,6 +10,7 @@ import { layoutTests } from './flows/layout.js';
 import { operatorTests } from './flows/operators.js';
 import { recordTests } from './flows/records.js';
 import { searchTests } from './flows/search.js';
+import { sessionTests } from './flows/sessions.js';
 import { settingsTests } from './flows/settings.js';
 import { singleSignOnTests } from './flows/single-sign-on.js';
 import { tokenTests } from './flows/tokens.js';
@@ -29,6 +30,7 @@ describe('the console', () => {
   describe('layout', layoutTests);
   describe('operators', operatorTests);
   describe('access', accessTests);
+  describe('sessions', sessionTests);
   describe('tokens', tokenTests);
   describe('single sign-on', singleSignOnTests);
 });

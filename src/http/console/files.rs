@@ -30,6 +30,7 @@ const FILES: &[(&str, &str)] = embedded! {
     "main.js"
     "pages.css"
     "lib/api.js"
+    "lib/credential.js"
     "lib/diff.js"
     "lib/dom.js"
     "lib/format.js"

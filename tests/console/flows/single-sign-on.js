@@ -62,6 +62,23 @@ export function singleSignOnTests() {
     });
   });
 
+  test('single sign-on can stay signed in, and another tab’s sign-out revokes its token', async (t) => {
+    const { server } = await setUp(t);
+    await open(server, '/zones', async (page) => {
+      await page.getByLabel('Stay signed in').check();
+      await signIn(page, 'ada');
+      await shows(page.getByRole('banner'), 'ada · web');
+      const { token } = await page.evaluate(() => JSON.parse(localStorage.getItem('credential /console/')));
+      assert.equal(await status(server, token), 200);
+      const tab = await page.context().newPage();
+      await tab.goto(server.console);
+      await shows(tab.getByRole('banner'), 'ada · web');
+      await click(tab, 'Sign out');
+      await Promise.all([shows(tab, START), shows(page, START)]);
+      assert.equal(await status(server, token), 401);
+    });
+  });
+
   test('single sign-on keeps the chosen project, the page and its edits across a new sign-in', async (t) => {
     const { server } = await setUp(t);
     const zone = await server.zone('example.org.');

@@ -1,8 +1,10 @@
 // The frame around all pages: sign-in, navigation, theme and keyboard shortcuts.
 
 /** @import {Page, Session} from '../types.js' */
+/** @import {Credential} from './lib/credential.js' */
 /** @import {Child} from './lib/dom.js' */
 import { ApiError, request } from './lib/api.js';
+import { credential, followOtherTabs, forget, forgetEverywhere, watchOtherTabs } from './lib/credential.js';
 import { fill, h } from './lib/dom.js';
 import { refreshTimes } from './lib/format.js';
 import { leftEditsPage } from './lib/resume.js';
@@ -63,13 +65,21 @@ function runShortcut(event) {
   control.click();
 }
 
+/**
+ * Revokes a token that a sign-in has issued. A pasted token is the user's to revoke: it may be in use elsewhere.
+ * @param {Credential} ended
+ */
+async function revoke({ token, issued }) {
+  if (issued) await request('DELETE', 'console/login', { token });
+}
+
 async function signOut() {
+  // First, so that a poll without a token does not count as an expired session.
+  session = null;
   try {
-    // A pasted token is the user's to revoke: it may be in use elsewhere.
-    if (sessionStorage.getItem('issued')) await request('DELETE', 'console/login');
+    await Promise.all(forgetEverywhere().map(revoke));
   } finally {
     sessionStorage.clear();
-    session = null;
     history.replaceState(null, '', '#/zones');
     await show();
   }
@@ -91,7 +101,7 @@ function drawHeader(current) {
       link('zones', 'Zones'), strategy !== 'none' && session?.permissions.find_tokens && link('tokens', 'Tokens'),
       session?.is_admin && link('status', 'Status'), link('api', 'API')),
     session && h('span', { class: 'user desktop', title: user },
-      strategy === 'none' ? 'No authentication' : (sessionStorage.getItem('issued') ?? session.user_id)),
+      strategy === 'none' ? 'No authentication' : (credential().issued ?? session.user_id)),
     shortcuts,
     iconButton('theme', 'Switch between light and dark', toggleTheme),
     session && strategy !== 'none' && button('Sign out', signOut, { class: 'quiet' })));
@@ -122,9 +132,12 @@ function route([name, id, tab], context) {
 async function identify() {
   if (!strategy) ({ strategy, oidc } = await request('GET', 'console/login'));
   await singleSignOn;
-  if (session || (strategy !== 'none' && !sessionStorage.getItem('token'))) return;
+  if (session) return;
+  followOtherTabs();
+  if (strategy !== 'none' && !credential().token) return;
   try {
     session = await request('GET', 'v2/session');
+    sessionStorage.removeItem('expired');
   } catch (error) {
     if (!(error instanceof ApiError && error.status === 401)) throw error;
     expire();
@@ -133,8 +146,7 @@ async function identify() {
 
 /** Forgets a token that the API no longer accepts. Unapplied edits stay for the next sign-in. */
 function expire() {
-  sessionStorage.removeItem('token');
-  sessionStorage.removeItem('issued');
+  forget();
   sessionStorage.setItem('expired', 'true');
   session = null;
 }
@@ -176,6 +188,17 @@ addEventListener('unauthorized', () => {
   if (!session) return;
   expire();
   show();
+});
+watchOtherTabs((ended) => {
+  // As when a token expires, so that this tab keeps its drafts and the text of an open dialog.
+  if (session) {
+    dispatchEvent(new Event('unauthorized'));
+  } else {
+    forget();
+    show();
+  }
+  // If this fails, the token is forgotten all the same, and expires by itself.
+  revoke(ended).catch(() => {});
 });
 setInterval(refreshTimes, 5000);
 show();

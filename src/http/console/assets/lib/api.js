@@ -1,6 +1,7 @@
-// The REST client. The token lives in sessionStorage, so it ends with the tab and is never sent by the browser itself.
+// The REST client.
 
 /** @import {Task, Violation} from '../../types.js' */
+import { credential } from './credential.js';
 
 /**
  * @typedef {object} Options
@@ -8,6 +9,7 @@
  * @property {object} [body] Sent as JSON; a file is sent as a zone file.
  * @property {boolean} [allProjects]
  * @property {AbortSignal} [signal]
+ * @property {string | null} [token] In place of the token of the user who is signed in.
  */
 
 const MAX_RETRIES = 2;
@@ -22,6 +24,15 @@ const STATUS_TEXT = {
   413: 'This is too large, or exceeds a quota.',
   429: 'The server is busy. Try again in a moment.',
   503: 'The service is unavailable. Try again in a moment.',
+};
+
+/** @type {Record<number, string>} */
+const PROXY_ADVICE = {
+  401: 'It demands its own authentication. Reload the page.',
+  413: 'Its limit on request bodies is too low for this.',
+  502: 'It cannot reach Ordain.',
+  503: 'Ordain is unavailable.',
+  504: 'Ordain did not answer in time.',
 };
 
 /**
@@ -46,6 +57,27 @@ export class ApiError extends Error {
     this.violations = violations;
   }
 }
+
+/** A response that a proxy sent in the API's place. It is no ApiError, because its status is not about the resource. */
+class ProxyError extends Error {
+  /**
+   * @param {string} method
+   * @param {URL} url
+   * @param {Response} response
+   */
+  constructor(method, url, { type, status }) {
+    // A page can read neither the status nor the location of a redirect.
+    const answer = type === 'opaqueredirect' ? 'a redirect. Reload the page.' : `status ${status}. ${PROXY_ADVICE[status] ?? ''}`;
+    super(`A proxy answered ${method} ${url.origin}${url.pathname} with ${answer}`.trim());
+  }
+}
+
+/**
+ * The API's own responses have a request id, JSON or a zone file.
+ * @param {Response} response
+ */
+const isFromApi = ({ headers }) =>
+  headers.has('X-Openstack-Request-Id') || /^(application\/json|text\/dns)/.test(headers.get('Content-Type') ?? '');
 
 /**
  * Resolves after a delay, or rejects as soon as the signal is aborted.
@@ -73,23 +105,23 @@ export function sleep(milliseconds, signal) {
  * @param {Options} options
  * @returns {Promise<any>}
  */
-export async function request(method, path, { query = {}, body, allProjects, signal } = {}) {
+export async function request(method, path, { query = {}, body, allProjects, signal, token = credential().token } = {}) {
   const url = new URL(`../${path}`, location.href);
   for (const [name, value] of Object.entries(query)) {
     if (value !== undefined && value !== '') url.searchParams.set(name, String(value));
   }
-  const [headers, token] = [new Headers(), sessionStorage.getItem('token')];
+  const headers = new Headers();
   if (token) headers.set('X-Auth-Token', token);
   if (allProjects) headers.set('X-Auth-All-Projects', 'true');
   if (body) headers.set('Content-Type', body instanceof Blob ? 'text/dns' : 'application/json');
   const payload = body instanceof Blob ? body : JSON.stringify(body);
   for (let retries = 0; ; retries += 1) {
-    const response = await fetch(url, { method, headers, body: payload, signal, cache: 'no-store' }).catch(() => {
+    const response = await fetch(url, { method, headers, body: payload, signal, cache: 'no-store', redirect: 'manual' }).catch(() => {
       signal?.throwIfAborted();
       throw new ApiError(0, {});
     });
     if (response.status === 204) return null;
-    if (response.ok) {
+    if (response.ok && isFromApi(response)) {
       return response.headers.get('Content-Type')?.startsWith('text/dns') ? response.blob() : response.json();
     }
     const wait = Number(response.headers.get('Retry-After') ?? Infinity);
@@ -97,9 +129,10 @@ export async function request(method, path, { query = {}, body, allProjects, sig
       await sleep(wait * 1000, signal);
       continue;
     }
+    if (!isFromApi(response)) throw new ProxyError(method, url, response);
     const error = new ApiError(response.status, await response.json().catch(() => ({})));
     // A 401 with a type is about the request, not the token.
-    if (error.status === 401 && !error.type) dispatchEvent(new Event('unauthorized'));
+    if (error.status === 401 && !error.type && token === credential().token) dispatchEvent(new Event('unauthorized'));
     throw error;
   }
 }

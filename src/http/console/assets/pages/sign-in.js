@@ -2,6 +2,7 @@
 
 /** @import {Child} from '../lib/dom.js' */
 import { request } from '../lib/api.js';
+import { keep } from '../lib/credential.js';
 import { fill, h } from '../lib/dom.js';
 import { button, failure, field, form, input, notice, select, submit } from '../lib/ui.js';
 
@@ -14,17 +15,21 @@ let unfinished = {};
 /**
  * Keeps a token if the API accepts it.
  * @param {string} token
+ * @param {string} [issued] The user's label, unless the token was pasted.
  */
-async function adopt(token) {
+async function adopt(token, issued) {
   if (!/^[!-~]+$/.test(token)) throw new Error('A token has only ASCII characters and no spaces.');
-  sessionStorage.setItem('token', token);
-  try {
-    await request('GET', 'v2/session');
-  } catch (error) {
-    sessionStorage.removeItem('token');
-    throw error;
-  }
-  sessionStorage.removeItem('expired');
+  await request('GET', 'v2/session', { token });
+  keep(token, issued, !!sessionStorage.getItem('stay'));
+}
+
+/** The choice is in sessionStorage, because single sign-on leaves the page. */
+function staySignedIn() {
+  const box = h('input', { type: 'checkbox', checked: !!sessionStorage.getItem('stay') });
+  box.addEventListener('change', () => sessionStorage.setItem('stay', box.checked ? 'true' : ''));
+  return h('div', {},
+    h('label', { class: 'check' }, box, 'Stay signed in'),
+    h('p', { class: 'hint' }, 'In all tabs, and after the browser restarts. Not for a shared computer.'));
 }
 
 /**
@@ -33,7 +38,7 @@ async function adopt(token) {
  */
 function tokenForm(command, done) {
   const token = input({ type: 'password', required: true, autofocus: true });
-  return form(field('Token', token, [h('code', {}, command), ' prints one.']), submit('Sign in'), async () => {
+  return form([field('Token', token, [h('code', {}, command), ' prints one.']), staySignedIn()], submit('Sign in'), async () => {
     await adopt(token.value.trim());
     await done();
   });
@@ -53,10 +58,10 @@ function passwordForm(done) {
     field('Password', fields.password),
     field('Project', fields.project),
     h('div', { class: 'pair' }, field('User domain', fields.user_domain), field('Project domain', fields.project_domain)),
+    staySignedIn(),
   ], submit('Sign in'), async () => {
     const body = Object.fromEntries(Object.entries(fields).map(([name, control]) => [name, control.value]));
-    await adopt((await request('POST', 'console/login', { body })).token);
-    sessionStorage.setItem('issued', `${body.username} · ${body.project}`);
+    await adopt((await request('POST', 'console/login', { body })).token, `${body.username} · ${body.project}`);
     await done();
   });
 }
@@ -94,8 +99,7 @@ export async function finishSingleSignOn() {
     const { projects, token, name, project_id } = await request('POST', 'console/login/oidc/finish', { body });
     unfinished = { projects };
     if (!token) return;
-    await adopt(token);
-    sessionStorage.setItem('issued', `${name} · ${project_id}`);
+    await adopt(token, `${name} · ${project_id}`);
     // After the token has expired, the next sign-in leads to the same project.
     sessionStorage.setItem('project', project_id);
   } catch (error) {
@@ -111,7 +115,7 @@ function singleSignOnForm(projects) {
   const project = projects && select(projects.map((id) => [id, id]), null);
   const go = submit(project ? 'Continue' : 'Sign in with single sign-on');
   (project ?? go).autofocus = true;
-  return form(project && field('Project', project, 'To change it later, sign out.'), go, () => {
+  return form([project && field('Project', project, 'To change it later, sign out.'), staySignedIn()], go, () => {
     if (project) sessionStorage.setItem('project', project.value);
     return startSingleSignOn();
   });
