@@ -14,7 +14,7 @@ const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/http/openapi/exampl
 /// Members that differ from run to run.
 const RANDOM_MEMBERS: [&str; 8] = ["dnskey", "ds", "key", "key_tag", "port", "refresh", "secret", "token"];
 /// Ids, times, and serials with the random refresh time that follows them in an SOA record.
-const RANDOM_TEXT: &str = r"[0-9a-f-]{36}|\d{4}-\d\d-\d\dT[\d:.]+|\d{10}( \d+)?";
+const RANDOM_TEXT: &str = r"[0-9a-f]{8}-[0-9a-f-]{27}|\d{4}-\d\d-\d\dT[\d:.]+|\d{10}( \d+)?";
 
 /// A value without what is random, which includes the order of items that were made in the same second.
 fn comparable(value: &Value, random: &Regex) -> Value {
