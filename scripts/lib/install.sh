@@ -69,8 +69,13 @@ for program in "$@"; do
             [ -d /usr/share/fonts/opentype/inter ] || missing+=(fonts-inter)
             ;;
         shellcheck) need shellcheck shellcheck ;;
-        certbot) /usr/bin/python3 -c 'import certbot_dns_rfc2136' 2>/dev/null || missing+=(python3-certbot-dns-rfc2136) ;;
+        certbot)
+            need certbot certbot
+            /usr/bin/python3 -c 'import certbot_dns_rfc2136' 2>/dev/null || missing+=(python3-certbot-dns-rfc2136)
+            ;;
         lego) need lego lego; need pebble pebble ;;
+        nginx | caddy | pebble | jq) need "$program" "$program" ;;
+        apache) need apache2 apache2 ;;
         kea) need kea-dhcp-ddns kea-dhcp-ddns-server ;;
         prometheus) need promtool prometheus ;;
         lintian) need lintian lintian ;;

@@ -4,7 +4,8 @@
 : "${work:?source scripts/lib/private.sh first}" "${slow_tests:?only scripts/test sources this}"
 # In the order in which they run.
 # shellcheck disable=SC2034 # scripts/test reads it.
-all_suites=(rust rabbitmq4 console api build package start-pages status openstack tempest faults patroni operations)
+all_suites=(rust rabbitmq4 console api build package start-pages https api-clients status openstack tempest
+    faults patroni operations)
 ordain=$(realpath -m "${CARGO_TARGET_DIR:-target}")/debug/ordain
 
 # Like step_with, but also skipped if RabbitMQ 4 cannot be installed.
@@ -70,6 +71,20 @@ suite_package() {
 suite_start_pages() {
     step_with NETNS "start pages" tests/start_pages/main.py "$ordain"
     step_with "NETNS RABBITMQ POSTGRES BIND HAPROXY" "start pages: the cluster" tests/start_pages/main.py "$ordain" cluster
+}
+
+install_proxies() { scripts/lib/install.sh nginx caddy apache certbot pebble && scripts/console install; }
+
+suite_https() {
+    step_with "NETNS NODE HAPROXY" "install the proxies" install_proxies
+    step_with "NETNS NODE HAPROXY" "HTTPS and proxies" tests/start_pages/main.py "$ordain" own_tls nginx caddy apache haproxy
+}
+
+install_generators() { scripts/lib/install.sh jq node venv && scripts/lib/generators.sh; }
+
+suite_api_clients() {
+    step_with "NETNS NODE" "install the generators of clients" install_generators
+    step_with "NETNS NODE" "the API guide and generated clients" tests/start_pages/main.py "$ordain" api_guide generated_clients
 }
 
 suite_status() {

@@ -3,7 +3,7 @@
 
   tests/start_pages/main.py                     only checks that every block has a test, and the Rust version
   tests/start_pages/main.py BINARY              also runs the scenarios that need only the binary; needs root
-  tests/start_pages/main.py BINARY SCENARIO…    runs those of scenarios.py instead
+  tests/start_pages/main.py BINARY SCENARIO…    runs the named ones instead
 
 Each scenario has its own network, mount and PID namespaces, so the machine does not change and no process stays.
 BINARY stands in for what cargo would compile, and tests/support/programs/systemctl.py for systemd.
@@ -18,6 +18,8 @@ import time
 import tomllib
 from pathlib import Path
 
+import api_clients  # noqa: F401 (registers scenarios)
+import https  # noqa: F401 (registers scenarios)
 import pages
 from elsewhere import ELSEWHERE, problem_with
 from host import WHEELS, Host, output_of
@@ -27,6 +29,7 @@ from scenarios import SCENARIOS
 SCENARIO_TIMEOUT = 900
 # scripts/test and tests/release/files.sh name these.
 ON_REQUEST = ("cluster", "downloaded_package", "downloaded_tarball")
+ON_REQUEST += ("nginx", "caddy", "apache", "haproxy", "own_tls", "api_guide", "generated_clients")
 
 
 def check_coverage() -> None:

@@ -13,14 +13,17 @@ FIRST_SERVER = "docs/first-server.md"
 SECOND_DAY = "docs/second-day.md"
 INSTALL = "docs/install.md"
 CLIENT = "docs/client.md"
+HTTPS = "docs/https.md"
+API_CLIENTS = "docs/api-clients.md"
+PROXIES = "docs/reference/proxies.md"
 TESTING = "docs/testing-your-code.md"
 INSTALL_REFERENCE = "docs/reference/install.md"
 CLIENT_REFERENCE = "docs/reference/client.md"
 SMALL_SITE = "docs/reference/small-site.md"
 # Only its commands for SQLite are run.
 BACKUP = "docs/backup-restore.md"
-GUIDES = (QUICKSTART, FIRST_SERVER, SECOND_DAY, INSTALL, CLIENT, TESTING)
-PAGES = (README, *GUIDES, INSTALL_REFERENCE, CLIENT_REFERENCE, SMALL_SITE)
+GUIDES = (QUICKSTART, FIRST_SERVER, SECOND_DAY, INSTALL, CLIENT, HTTPS, API_CLIENTS, TESTING)
+PAGES = (README, *GUIDES, INSTALL_REFERENCE, CLIENT_REFERENCE, SMALL_SITE, PROXIES)
 
 # Indented lines after an empty one count as code even in a list, so that no block can be missed.
 PARTS = re.compile(

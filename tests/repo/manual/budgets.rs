@@ -26,6 +26,7 @@ const BUDGETS: [(usize, &[&str]); 3] = [
     (
         700,
         &[
+            "api-clients",
             "dnssec",
             "dnssec-moving",
             "first-server",

@@ -6,6 +6,7 @@ The pid and the log are in the folder $UNIT_STATE.
 """
 
 import os
+import shlex
 import signal
 import socket
 import subprocess
@@ -93,8 +94,10 @@ def main() -> None:
         case ["restart" | "try-restart", "ordain"], int(pid):
             stop(pid)
             start()
-        case ["reload-or-restart", "ordain"], int(pid):
+        case ["reload" | "reload-or-restart", "ordain"], int(pid):
             os.kill(pid, signal.SIGHUP)
+        case ["reload", "nginx" | "caddy" as proxy], _:
+            subprocess.run(shlex.split(unit_value("ExecReload", f"{proxy}.service")), check=True)
         case ["try-restart", "ordain"], None:
             pass
         case ["enable", "ordain-db-backup.timer" as unit], _:
