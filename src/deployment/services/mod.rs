@@ -258,6 +258,10 @@ impl Assembly {
             if central.is_some() || mdns.is_some() {
                 mdns_started.cancelled().await;
             }
+            if mdns.is_some() {
+                let addresses = self.config.mdns.listen.iter().map(SocketAddr::ip);
+                self.dependencies.exchange.set_notify_sources(addresses.collect());
+            }
             self.worker().await?;
             condition.set_healthy();
             Ok(())

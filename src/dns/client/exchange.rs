@@ -5,6 +5,7 @@
 
 use std::fmt;
 use std::io;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -66,6 +67,10 @@ pub struct DnsRequest {
 pub trait Exchange: Send + Sync + fmt::Debug {
     /// Sends a request to `server` and waits for a valid response.
     async fn exchange(&self, server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError>;
+
+    /// Names the addresses on which this process serves zones. Secondaries expect NOTIFY from one of those.
+    #[doc(hidden)]
+    fn set_notify_sources(&self, _addresses: Vec<IpAddr>) {}
 }
 
 /// Wraps an exchange to sign every request with one key.

@@ -12,17 +12,17 @@
 //!   because a resolver is as slow as the name that it is asked for.
 
 use std::io;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use hickory_proto::op::{Message, OpCode};
+use hickory_proto::op::{Message, OpCode, ResponseCode};
 use nix::libc;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpStream, UdpSocket};
+use tokio::net::{TcpSocket, UdpSocket};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
@@ -47,6 +47,7 @@ pub struct SocketExchange {
     sockets: Semaphore,
     resolver_sockets: Semaphore,
     servers: Mutex<Bounded<(HostPort, OpCode), Arc<ServerState>>>,
+    notify_sources: Mutex<Vec<IpAddr>>,
 }
 
 /// Whether a server responds to one opcode.
@@ -62,6 +63,7 @@ impl Default for SocketExchange {
             sockets: Semaphore::new(MAX_SOCKETS),
             resolver_sockets: Semaphore::new(MAX_SOCKETS),
             servers: Mutex::new(Bounded::new(MAX_SERVERS)),
+            notify_sources: Mutex::default(),
         }
     }
 }
@@ -71,11 +73,15 @@ impl Exchange for SocketExchange {
     async fn exchange(&self, server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError> {
         if request.message.metadata.recursion_desired {
             let _permit = self.resolver_sockets.try_acquire().map_err(|_| no_socket("all are in use"))?;
-            let outcome = timeout(request.timeout, send(server, request)).await;
+            let outcome = timeout(request.timeout, send(server, request, &[])).await;
             return outcome.unwrap_or(Err(ExchangeError::TimedOut { limit: request.timeout }));
         }
         let (limit, state): (Duration, _) =
             (request.timeout, self.server_state(server, request.message.metadata.op_code));
+        let sources = match request.message.metadata.op_code {
+            OpCode::Notify => self.notify_sources.lock().clone(),
+            _ => Vec::new(),
+        };
         let mut has_begun = false;
         let asked = async {
             let _permit_if_silent = match state.is_silent.load(Ordering::Relaxed) {
@@ -84,7 +90,7 @@ impl Exchange for SocketExchange {
             };
             let _permit = self.sockets.acquire().await;
             has_begun = true;
-            send(server, request).await
+            send(server, request, &sources).await
         };
         let outcome = timeout(limit, asked).await;
         let outcome = outcome.unwrap_or(Err(ExchangeError::TimedOut { limit }));
@@ -94,6 +100,10 @@ impl Exchange for SocketExchange {
             state.is_silent.store(is_silent, Ordering::Relaxed);
         }
         outcome
+    }
+
+    fn set_notify_sources(&self, addresses: Vec<IpAddr>) {
+        *self.notify_sources.lock() = addresses;
     }
 }
 
@@ -139,17 +149,18 @@ fn no_socket(reason: &str) -> io::Error {
     io::Error::new(io::ErrorKind::ResourceBusy, format!("no socket is available: {reason}"))
 }
 
-async fn send(server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError> {
+async fn send(server: &HostPort, request: &DnsRequest, sources: &[IpAddr]) -> Result<Message, ExchangeError> {
     let (question, answers) = written(request)?;
     let found = tokio::net::lookup_host((server.host.as_str(), server.port)).await?;
     let addresses: Vec<SocketAddr> = found.collect();
-    let outcome = ask_any(&addresses, request, &question, answers.as_ref()).await;
+    let outcome = ask_any(&addresses, sources, request, &question, answers.as_ref()).await;
     outcome.unwrap_or_else(|| Err(ExchangeError::NoAddress { host: server.host.clone() }))
 }
 
 /// Tries each address in turn, since a server may listen on only some. `None` if there is no address.
 async fn ask_any(
     addresses: &[SocketAddr],
+    sources: &[IpAddr],
     request: &DnsRequest,
     question: &[u8],
     answers: Option<&Answers>,
@@ -157,7 +168,16 @@ async fn ask_any(
     let limit = request.timeout / u32::try_from(addresses.len()).unwrap_or(u32::MAX).max(1);
     let mut outcome = None;
     for address in addresses {
-        let asked = timeout(limit, ask_at(*address, request, question, answers)).await;
+        // The system's choice of the source comes second. The server may allow only that address, or have no route
+        // back to the preferred one.
+        if let Some(source) = preferred_source(*address, sources).await
+            && let Ok(Ok(answer)) =
+                timeout(limit / 2, ask_at(*address, Some(source), request, question, answers)).await
+            && answer.metadata.response_code == ResponseCode::NoError
+        {
+            return Some(Ok(answer));
+        }
+        let asked = timeout(limit, ask_at(*address, None, request, question, answers)).await;
         let answer = asked.unwrap_or(Err(ExchangeError::TimedOut { limit }));
         let is_answer = answer.is_ok();
         outcome = Some(answer);
@@ -168,36 +188,54 @@ async fn ask_any(
     outcome
 }
 
+/// The first of `sources` that can reach `server`. `None` if the system chooses one of them by itself.
+async fn preferred_source(server: SocketAddr, sources: &[IpAddr]) -> Option<IpAddr> {
+    let can_reach = |ip: &&IpAddr| {
+        !ip.is_unspecified()
+            && ip.is_ipv4() == server.is_ipv4()
+            && ip.is_loopback() == server.ip().is_loopback()
+    };
+    let first = sources.iter().find(can_reach)?;
+    let chosen = udp_socket(server, None).await.ok()?.local_addr().ok()?;
+    (!sources.contains(&chosen.ip())).then_some(*first)
+}
+
+async fn udp_socket(server: SocketAddr, source: Option<IpAddr>) -> io::Result<UdpSocket> {
+    let any: IpAddr =
+        if server.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    let socket =
+        UdpSocket::bind((source.unwrap_or(any), 0)).await.map_err(|error| match error.raw_os_error() {
+            Some(libc::EMFILE | libc::ENFILE | libc::EADDRINUSE) => no_socket(&error.to_string()),
+            _ => error,
+        })?;
+    socket.connect(server).await?;
+    Ok(socket)
+}
+
 async fn ask_at(
     address: SocketAddr,
+    source: Option<IpAddr>,
     request: &DnsRequest,
     question: &[u8],
     answers: Option<&Answers>,
 ) -> Result<Message, ExchangeError> {
     if !request.tcp {
-        let answer = over_udp(address, &request.message, question, answers).await?;
+        let answer = over_udp(address, source, &request.message, question, answers).await?;
         if !answer.metadata.truncation {
             return Ok(answer);
         }
     }
-    over_tcp(address, &request.message, question, answers.cloned()).await
+    over_tcp(address, source, &request.message, question, answers.cloned()).await
 }
 
 async fn over_udp(
     server: SocketAddr,
+    source: Option<IpAddr>,
     asked: &Message,
     question: &[u8],
     answers: Option<&Answers>,
 ) -> Result<Message, ExchangeError> {
-    let local: SocketAddr = match server {
-        SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
-        SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
-    };
-    let socket = UdpSocket::bind(local).await.map_err(|error| match error.raw_os_error() {
-        Some(libc::EMFILE | libc::ENFILE | libc::EADDRINUSE) => no_socket(&error.to_string()),
-        _ => error,
-    })?;
-    socket.connect(server).await?;
+    let socket = udp_socket(server, source).await?;
     socket.send(question).await?;
     let mut buffer = [0; MAX_DATAGRAM];
     loop {
@@ -219,11 +257,16 @@ async fn over_udp(
 
 async fn over_tcp(
     server: SocketAddr,
+    source: Option<IpAddr>,
     asked: &Message,
     question: &[u8],
     answers: Option<Answers>,
 ) -> Result<Message, ExchangeError> {
-    let mut stream = TcpStream::connect(server).await?;
+    let socket = if server.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    if let Some(source) = source {
+        socket.bind((source, 0).into())?;
+    }
+    let mut stream = socket.connect(server).await?;
     stream.set_nodelay(true)?;
     let length = u16::try_from(question.len())
         .map_err(|_| ExchangeError::Encode { reason: "the message exceeds 65535 octets".to_owned() })?;

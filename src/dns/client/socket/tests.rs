@@ -151,8 +151,8 @@ async fn a_server_may_listen_on_one_of_its_addresses() {
     let addresses = [[127, 0, 0, 2], [127, 0, 0, 1]].map(|host| SocketAddr::from((host, at.port)));
     let ask = ask(10_000);
     let question = ask.message.to_vec().unwrap();
-    ask_any(&addresses, &ask, &question, None).await.unwrap().unwrap();
-    assert!(ask_any(&[], &ask, &question, None).await.is_none());
+    ask_any(&addresses, &[], &ask, &question, None).await.unwrap().unwrap();
+    assert!(ask_any(&[], &[], &ask, &question, None).await.is_none());
 }
 
 #[tokio::test]
@@ -220,4 +220,37 @@ async fn recursive_queries_neither_wait_nor_mark_the_resolver_silent() {
     let _all = exchange.resolver_sockets.acquire_many(u32::try_from(MAX_SOCKETS).unwrap()).await.unwrap();
     let (client, target) = (super::super::AddressClient::default(), "example.org.".parse().unwrap());
     assert_eq!(client.look_up(&exchange, &[at], &target).await, None, "an unsent query is no failure");
+}
+
+#[tokio::test]
+async fn notify_leaves_from_the_name_servers_address_first() {
+    for (opcode, expected) in [
+        (OpCode::Notify, &["127.0.0.7"][..]),
+        (OpCode::Notify, &["127.0.0.7", "127.0.0.1"]),
+        (OpCode::Query, &["127.0.0.1"]),
+    ] {
+        let (socket, exchange) = (UdpSocket::bind("127.0.0.1:0").await.unwrap(), SocketExchange::default());
+        exchange.set_notify_sources(["::1", "0.0.0.0", "127.0.0.7"].map(|ip| ip.parse().unwrap()).to_vec());
+        let (at, mut request) =
+            (HostPort::new("127.0.0.1", socket.local_addr().unwrap().port()), ask(10_000));
+        request.message.metadata.op_code = opcode;
+        // Refuses all sources but the last.
+        let secondary = async {
+            for source in expected {
+                let (_, peer) = socket.recv_from(&mut [0; 512]).await.unwrap();
+                assert_eq!(peer.ip().to_string(), *source);
+                let code = if Some(source) == expected.last() {
+                    ResponseCode::NoError
+                } else {
+                    ResponseCode::Refused
+                };
+                let response = answer(&request.message, |response| response.metadata.response_code = code);
+                socket.send_to(&response, peer).await.unwrap();
+            }
+        };
+        let (response, served) =
+            tokio::join!(exchange.exchange(&at, &request), timeout(request.timeout, secondary));
+        served.unwrap();
+        assert_eq!(response.unwrap().metadata.response_code, ResponseCode::NoError);
+    }
 }
