@@ -54,6 +54,7 @@ const ALL: &[Files] = files![
     "V0029__creators_and_transfers",
     "V0030__safe_repair",
     "V0031__alarms_and_backups",
+    "V0032__master_keys",
 ];
 
 /// The latest schema version in this build.

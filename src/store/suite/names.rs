@@ -205,6 +205,16 @@ pub async fn tsig_keys_are_stored(bench: Bench) {
         bench.read(|tx| Box::pin(async move { tsig_keys::resource_exists(tx, scope, id).await })).await
     };
     assert!(exists(TsigScope::Pool, pool.id.uuid()).await && !exists(TsigScope::Zone, pool.id.uuid()).await);
+    let (secondary, again) = (&zone("secondary.example."), &key("A.", TsigAlgorithm::HmacSha512, 4));
+    bench.write(|tx| Box::pin(zones::insert(tx, secondary, at(1)))).await;
+    assert_eq!(bench.write(|tx| Box::pin(tsig_keys::equal_to(tx, again))).await, Some(a.id));
+    assert_eq!(bench.write(|tx| Box::pin(tsig_keys::equal_to(tx, same))).await, None);
+    for id in [b.id, a.id] {
+        bench.write(|tx| Box::pin(tsig_keys::use_for_masters(tx, secondary.id, id))).await;
+    }
+    let for_masters = async || bench.read(|tx| Box::pin(tsig_keys::for_masters(tx, secondary.id))).await;
+    assert_eq!(for_masters().await.as_ref(), Some(a));
     assert!(bench.write(|tx| Box::pin(tsig_keys::delete(tx, a.id))).await);
+    assert_eq!(for_masters().await, None);
     assert!(bench.read(|tx| Box::pin(tsig_keys::get(tx, a.id))).await.is_none());
 }

@@ -11,10 +11,12 @@ use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
-use crate::domain::dns::tsig_key::TsigKey;
+use crate::domain::dns::tsig_key::{TsigKey, TsigScope};
 use crate::domain::ids::TsigKeyId;
 use crate::domain::page::Page;
+use crate::domain::zone::ZoneKind;
 use crate::store::repo::admin::tsig_keys;
+use crate::store::repo::zones;
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -37,6 +39,9 @@ impl Handle<CreateTsigKey> for CentralService {
             .once::<CreateTsigKey, _, _>(cx, |tx| {
                 Box::pin(async {
                     check_resource_exists(tx, &key).await?;
+                    if let Some(id) = reuse_for_secondary(tx, &key).await? {
+                        return Ok(id);
+                    }
                     tsig_keys::insert(tx, &key).await.map_err(map_duplicate)?;
                     self.emit(tx, cx, Event::of("dns.tsigkey.create", resource::tsig_key(&key)), now).await?;
                     Ok(key.id)
@@ -125,6 +130,19 @@ impl CentralService {
             .read(|tx| Box::pin(async move { Ok::<_, CentralError>(tsig_keys::shown(tx, id).await?) }));
         get.await?.ok_or_else(refusals::tsigkey_not_found)
     }
+}
+
+/// If `key` is for a secondary zone and is stored already, gives the zone the stored one and returns its id. A master
+/// usually has one key for all its zones, but key names are unique.
+async fn reuse_for_secondary(tx: &mut dyn Tx, key: &TsigKey) -> Result<Option<TsigKeyId>, StoreError> {
+    if key.scope != TsigScope::Zone {
+        return Ok(None);
+    }
+    let zone = zones::get_any(tx, key.resource_id.into()).await?;
+    let Some(zone) = zone.filter(|zone| zone.kind == ZoneKind::Secondary) else { return Ok(None) };
+    let Some(id) = tsig_keys::equal_to(tx, key).await? else { return Ok(None) };
+    tsig_keys::use_for_masters(tx, zone.id, id).await?;
+    Ok(Some(id))
 }
 
 async fn check_resource_exists(tx: &mut dyn Tx, key: &TsigKey) -> Result<(), CentralError> {

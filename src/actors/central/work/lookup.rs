@@ -42,7 +42,9 @@ async fn find(tx: &mut dyn Tx, lookup: &Lookup) -> Result<Found, StoreError> {
             versions::published_at(tx, *zone, *serial).await?.map(|_| Found::Serial)
         }
         Lookup::Key(id) => tsig_keys::get(tx, *id).await?.map(|key| Found::Key(Box::new(key))),
-        Lookup::ZoneKey(zone) => tsig_keys::of_zone(tx, *zone).await?.map(|key| Found::Key(Box::new(key))),
+        Lookup::ZoneKey(zone) => {
+            tsig_keys::for_masters(tx, *zone).await?.map(|key| Found::Key(Box::new(key)))
+        }
     };
     Ok(found.unwrap_or(Found::Nothing))
 }

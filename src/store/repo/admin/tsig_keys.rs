@@ -132,6 +132,32 @@ pub async fn of_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<TsigKey>, S
     row.map(|row| read(tx.vault(), row)).transpose()
 }
 
+/// Returns the key that signs a secondary zone's requests: the one of [`use_for_masters`], or else [`of_zone`].
+pub(crate) async fn for_masters(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<TsigKey>, StoreError> {
+    match tx.row("SELECT tsigkey_id FROM zone_master_keys WHERE zone_id = $1", args![zone]).await? {
+        Some(mut row) => get(tx, row.id("tsigkey_id")?).await,
+        None => of_zone(tx, zone).await,
+    }
+}
+
+/// Makes a secondary zone sign its requests with this key, which may be scoped to another zone.
+pub(crate) async fn use_for_masters(tx: &mut dyn Tx, zone: ZoneId, key: TsigKeyId) -> Result<(), StoreError> {
+    let sql = "INSERT INTO zone_master_keys (zone_id, tsigkey_id) VALUES ($1, $2) \
+               ON CONFLICT (zone_id) DO UPDATE SET tsigkey_id = excluded.tsigkey_id";
+    tx.run(sql, args![zone, key]).await.map(drop)
+}
+
+/// Returns the stored key that has the name, scope, algorithm and secret of `key`.
+pub(crate) async fn equal_to(tx: &mut dyn Tx, key: &TsigKey) -> Result<Option<TsigKeyId>, StoreError> {
+    hold_key_names(tx).await?;
+    let plain = key.name.trim_end_matches('.').to_ascii_lowercase();
+    let sql = format!("SELECT {COLUMNS} FROM tsig_keys k WHERE lower(k.name) IN ($1, $2)");
+    let rows = tx.rows(sql, args![plain.as_str(), format!("{plain}.")]).await?;
+    let is_equal =
+        |own: &TsigKey| (own.scope, own.algorithm, &own.secret) == (key.scope, key.algorithm, &key.secret);
+    Ok(rows.into_iter().filter_map(|row| read(tx.vault(), row).ok()).find(is_equal).map(|own| own.id))
+}
+
 /// True if a key is scoped to the pool.
 pub async fn pool_has_one(tx: &mut dyn Tx, pool: PoolId) -> Result<bool, StoreError> {
     let sql = "SELECT 1 AS one FROM tsig_keys WHERE scope = 'POOL' AND resource_id = $1 LIMIT 1";

@@ -1,0 +1,8 @@
+-- The TSIG key with which a secondary zone signs its requests to its masters. Several zones can have the same one. A zone
+-- without a row uses the oldest key that is scoped to it.
+CREATE TABLE zone_master_keys (
+    zone_id    UUID PRIMARY KEY REFERENCES zones (id) ON DELETE CASCADE,
+    tsigkey_id UUID NOT NULL REFERENCES tsig_keys (id) ON DELETE CASCADE
+);
+
+CREATE INDEX zone_master_keys_key ON zone_master_keys (tsigkey_id);
