@@ -12,7 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use crate::actors::central::api::creators::{
     CreateUpdateKeyBy, FindAllUpdateKeys, FindUpdateKeyCreators, ListedUpdateKey, NewUpdateKey,
 };
-use crate::actors::central::api::update_keys::CopyUpdateKey;
+use crate::actors::central::api::update_keys::{CopyUpdateKey, ImportUpdateKey};
 use crate::actors::central::api::updates::{CreateUpdateKey, DeleteUpdateKey, FindUpdateKeys, GetUpdateKey};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
@@ -60,6 +60,26 @@ impl Handle<CopyUpdateKey> for CentralService {
     async fn handle(&self, cx: &Cx, m: CopyUpdateKey) -> Result<UpdateKey, Fault> {
         let creator = self.creator(cx, None).await?;
         self.copy_update_key(cx, m, &creator).await
+    }
+}
+
+impl Handle<ImportUpdateKey> for CentralService {
+    async fn handle(&self, cx: &Cx, m: ImportUpdateKey) -> Result<Open<NewUpdateKey>, Fault> {
+        let creator = self.creator(cx, m.user_name.as_deref()).await?;
+        let created = self.once::<ImportUpdateKey, _, _>(cx, |tx| {
+            Box::pin(async {
+                zones::hold_key_names(tx).await?;
+                let (zone, draft) = self.draft_update_key(tx, cx, m.zone_id, &m.name, &m.grant).await?;
+                if update_keys::same_name_zone_has(tx, &zone, &m.name, &m.secret).await? {
+                    return Err(refusals::update_key_of_same_name_zone(&zone.name).into());
+                }
+                let key = UpdateKey { algorithm: m.algorithm, ..draft };
+                self.store_update_key(tx, cx, &key, &m.secret, &creator).await?;
+                Ok(key)
+            })
+        });
+        let key = created.await?;
+        Ok(Open(NewUpdateKey { key, secret: None, creator }))
     }
 }
 

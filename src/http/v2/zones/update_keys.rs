@@ -4,6 +4,8 @@
 use std::collections::HashMap;
 
 use actix_web::HttpResponse;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
@@ -11,11 +13,11 @@ use serde_json::Value;
 use crate::actors::central::api::creators::{
     CreateUpdateKeyBy, FindAllUpdateKeys, FindUpdateKeyCreators, NewUpdateKey,
 };
-use crate::actors::central::api::update_keys::CopyUpdateKey;
+use crate::actors::central::api::update_keys::{CopyUpdateKey, ImportUpdateKey};
 use crate::actors::central::api::updates::{CreateUpdateKey, DeleteUpdateKey, FindUpdateKeys, GetUpdateKey};
 use crate::domain::auth::creator::Creator;
 use crate::domain::dns::hostname::is_label;
-use crate::domain::dns::tsig_key::TsigSecret;
+use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigSecret};
 use crate::domain::ids::{ProjectId, UpdateKeyId, ZoneId};
 use crate::domain::page::NamedSortKey;
 use crate::domain::zone::update::key::{Grant, UpdateKey};
@@ -24,7 +26,7 @@ use crate::http::error::{ApiError, UPGRADE_INCOMPLETE, json};
 use crate::http::extract::body::Object;
 use crate::http::extract::fields::{FieldSet, Input, field, put};
 use crate::http::extract::path_id::{UpdateKeyPath, ZonePath};
-use crate::http::extract::value::{bad_value, plain, uuid};
+use crate::http::extract::value::{bad_value, one_of, plain, uuid};
 use crate::http::link::{Link, Links};
 use crate::http::openapi::{Body, Count, Operation, TsigAlgorithmSchema, link_properties};
 use crate::http::routes::Routes;
@@ -35,6 +37,8 @@ use crate::http::v2::{HandlerResult, method_not_allowed};
 
 /// In characters, as for TSIG keys.
 const MAX_NAME: usize = 160;
+/// The sizes of a given secret. A shorter one could be guessed from a signed request.
+const SECRET_OCTETS: std::ops::RangeInclusive<usize> = 16..=512;
 const FIELDS: FieldSet<Given> = FieldSet {
     resource: "update_key",
     read_only: &[],
@@ -51,6 +55,18 @@ const FIELDS: FieldSet<Given> = FieldSet {
                 Value::Null => Ok(()),
                 id => put(&mut to.same_as, uuid(id, "same_as").map(UpdateKeyId::from)),
             }),
+        field("secret")
+            .typed::<Option<String>>("An existing secret in base64, which the response leaves out. It needs `algorithm`.")
+            .set(|to, input| match input.value {
+                Value::Null => Ok(()),
+                given => put(&mut to.secret, secret(given)),
+            }),
+        field("algorithm").typed::<Option<String>>("The algorithm of `secret`, such as hmac-sha512.").set(
+            |to, input| match input.value {
+                Value::Null => Ok(()),
+                given => put(&mut to.algorithm, one_of(given, TsigAlgorithm::from_text)),
+            },
+        ),
     ],
 };
 const FILTERS: [&str; 1] = ["name"];
@@ -62,6 +78,8 @@ struct Given {
     name: Option<String>,
     grant: Grant,
     same_as: Option<UpdateKeyId>,
+    secret: Option<TsigSecret>,
+    algorithm: Option<TsigAlgorithm>,
 }
 
 pub(in crate::http::v2) fn routes(routes: &mut Routes) {
@@ -92,14 +110,28 @@ pub(in crate::http::v2) fn routes(routes: &mut Routes) {
 }
 
 async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
-    let Given { name: Some(name), grant, same_as } = FIELDS.read(&object).map_err(plain)? else {
+    let Given { name: Some(name), grant, same_as, secret, algorithm } =
+        FIELDS.read(&object).map_err(plain)?
+    else {
         return Err(FIELDS.missing(&object));
     };
     let user_name = ctx.check_delegation().await?;
-    let message = CreateUpdateKeyBy { zone_id: path.zone_id, name, grant, same_as, user_name };
-    let NewUpdateKey { key, secret, creator } = match ctx.central(message.clone()).await {
-        Err(error) if error.is(UPGRADE_INCOMPLETE) => create_without_creator(&ctx, message).await?,
-        created => created?.into_inner(),
+    let zone_id = path.zone_id;
+    let NewUpdateKey { key, secret, creator } = match (secret, algorithm) {
+        (None, None) => {
+            let message = CreateUpdateKeyBy { zone_id, name, grant, same_as, user_name };
+            match ctx.central(message.clone()).await {
+                Err(error) if error.is(UPGRADE_INCOMPLETE) => create_without_creator(&ctx, message).await?,
+                created => created?.into_inner(),
+            }
+        }
+        (Some(secret), Some(algorithm)) if same_as.is_none() => ctx
+            .central(ImportUpdateKey { zone_id, name, grant, algorithm, secret, user_name })
+            .await?
+            .into_inner(),
+        _ => {
+            return Err(plain(bad_value("secret and algorithm must be given together, and without same_as")));
+        }
     };
     let view =
         View { secret: secret.as_ref().map(TsigSecret::reveal), ..View::of(&key, Some(&creator), &ctx.base) };
@@ -123,6 +155,15 @@ async fn create_without_creator(ctx: &Ctx, message: CreateUpdateKeyBy) -> Result
 
 fn link<'a>(key: &UpdateKey, base: &'a str) -> Link<'a> {
     Link::in_zone(base, key.zone_id, "/update_keys", key.id.uuid())
+}
+
+/// Secrets are compared as text, so this encodes them in one way. The error does not quote the value.
+fn secret(given: &Value) -> Result<TsigSecret, ApiError> {
+    let octets =
+        given.as_str().and_then(|text| STANDARD.decode(text.split_whitespace().collect::<String>()).ok());
+    let octets = octets.filter(|octets| SECRET_OCTETS.contains(&octets.len()));
+    let octets = octets.ok_or_else(|| bad_value("secret must be 16 to 512 octets in base64"))?;
+    Ok(TsigSecret::new(STANDARD.encode(octets)))
 }
 
 fn key_name(input: Input<'_>) -> Result<String, ApiError> {
@@ -202,7 +243,7 @@ struct View<'a> {
     name: &'a str,
     #[schemars(with = "TsigAlgorithmSchema")]
     algorithm: &'static str,
-    /// In base64. Only the response to the key's creation has it, unless that has `same_as`.
+    /// In base64. Only the response to the key's creation has it, unless that has `same_as` or `secret`.
     #[serde(skip_serializing_if = "Option::is_none")]
     secret: Option<&'a str>,
     /// Patterns for the names that the key may change, in which `*` matches any characters. Null allows all.

@@ -1,14 +1,18 @@
-//! Messages for using one update key in several zones.
+//! Messages for using one update key in several zones, and for bringing one from another server.
 
 use serde::{Deserialize, Serialize};
 
 use super::Central;
+use super::creators::NewUpdateKey;
+use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigSecret};
 use crate::domain::ids::{UpdateKeyId, ZoneId};
 use crate::domain::zone::update::key::{Grant, UpdateKey};
 use crate::rpcs;
+use crate::transport::Open;
 
 rpcs! { @visibility pub(crate), Central;
     "copy_update_key" CopyUpdateKey => UpdateKey, once, key = zone_id;
+    "import_update_key" ImportUpdateKey => Open<NewUpdateKey>, once, key = zone_id;
 }
 
 /// Creates a key with the name and secret of a key of another zone of the same owner. The reply has no secret.
@@ -22,4 +26,16 @@ pub(crate) struct CopyUpdateKey {
     pub name: String,
     /// What the new key may change.
     pub grant: Grant,
+}
+
+/// Creates a key with a secret that its clients already have. The reply has no secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ImportUpdateKey {
+    pub zone_id: ZoneId,
+    pub name: String,
+    pub grant: Grant,
+    pub algorithm: TsigAlgorithm,
+    pub secret: TsigSecret,
+    /// The caller's name in Keystone.
+    pub user_name: Option<String>,
 }
