@@ -35,6 +35,7 @@ use crate::domain::ids::{ProjectId, RecordsetId, TaskId, ZoneId};
 use crate::domain::tenancy::quota::Quotas;
 use crate::domain::tenancy::record_bytes;
 use crate::domain::zone::alias::{self, AliasError};
+use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::task::{TaskOutcome, TaskStatus};
 use crate::domain::zone::{SoaTimers, ZoneKind};
 use crate::store::repo::admin::quotas;
@@ -287,7 +288,7 @@ impl CentralService {
                 return Ok(());
             }
             if let Some(limit) = max_bytes {
-                bytes += batch.iter().map(|set| record_bytes::of(&set.records)).sum::<u64>();
+                bytes += batch.iter().map(|(set, _)| record_bytes::of(&set.records)).sum::<u64>();
                 if bytes > limit {
                     return Err(refusals::too_many_record_bytes(limit));
                 }
@@ -301,11 +302,11 @@ impl CentralService {
                 .into_iter()
                 .skip(skipped)
                 .zip(ids)
-                .map(|(set, id)| match file.aliases().ttl_for(&set) {
+                .map(|((set, description), id)| match file.aliases().ttl_for(&set) {
                     Some(ttl) => {
                         alias::into_derived(imported::row(ImportedSet { ttl, ..set }, new, &zone, id))
                     }
-                    None => imported::row(set, new, &zone, id),
+                    None => Recordset { description, ..imported::row(set, new, &zone, id) },
                 })
                 .collect();
             if rows.is_empty() {

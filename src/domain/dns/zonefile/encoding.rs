@@ -29,11 +29,29 @@ pub(crate) fn needs_conversion(bytes: &[u8]) -> bool {
     is_utf16(bytes) || str::from_utf8(bytes).is_err()
 }
 
+/// Says what to do about a file that begins with `start`, if it is in one of BIND's binary formats.
+pub(crate) fn binary_format(start: &[u8]) -> Option<&'static str> {
+    match start {
+        [0, 0, 0, 2, 0, 0, 0, 0 | 1, ..] => Some(
+            "the file is in BIND's raw format; take the zone from the running server with `ordain zone import --from \
+             ADDRESS ZONE`, or convert it with `named-compilezone -j -f raw -o NEW_FILE ZONE FILE`",
+        ),
+        _ if start.starts_with(b";BIND LOG V9") && start.contains(&0) => Some(
+            "the file is a journal of BIND; take the zone from the running server with `ordain zone import --from \
+             ADDRESS ZONE`, or run `rndc sync` and import the zone file",
+        ),
+        _ => None,
+    }
+}
+
 /// Converts a file to text. Valid UTF-8 is not copied.
 ///
 /// # Errors
 /// Fails if the bytes are not text.
 pub fn decode(bytes: Vec<u8>) -> Result<String, Finding> {
+    if let Some(message) = binary_format(&bytes) {
+        return Err(Finding { line: None, message: message.into() });
+    }
     let mut text = match utf16_order(&bytes) {
         Some(unit) => from_utf16(&bytes, unit)?,
         None => String::from_utf8(bytes).or_else(|error| escape_octets(error.as_bytes()))?,

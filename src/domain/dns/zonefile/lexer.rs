@@ -24,6 +24,8 @@ pub(super) struct Entry {
     pub(super) line: u32,
     /// True if the line starts with whitespace and therefore omits its owner.
     pub(super) is_indented: bool,
+    /// The byte offsets of the semicolon and the end of the comment that follows the whole entry.
+    pub(super) comment: Option<(usize, usize)>,
 }
 
 #[derive(Debug)]
@@ -84,8 +86,10 @@ impl<'a> Lexer<'a> {
                     entry = self.start();
                 }
                 b';' => {
+                    let start = self.at;
                     self.seen_comment = true;
                     self.skip_line();
+                    entry.comment = (self.depth == 0).then_some((start, self.at));
                 }
                 b'(' => (self.depth, self.at) = (self.depth + 1, self.at + 1),
                 b')' if self.depth == 0 => return Err(self.fail(Problem::Parenthesis)),
@@ -138,6 +142,7 @@ impl<'a> Lexer<'a> {
             first: self.at,
             line: self.line,
             is_indented: matches!(self.peek(), Some(b' ' | b'\t')),
+            comment: None,
         }
     }
 

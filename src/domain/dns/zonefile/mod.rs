@@ -30,7 +30,7 @@ use super::name::Name;
 use super::rdata::{RData, Soa};
 use super::ttl::Ttl;
 
-pub(crate) use self::encoding::needs_conversion;
+pub(crate) use self::encoding::{binary_format, needs_conversion};
 pub use self::encoding::{decode, is_utf16};
 pub use self::error::{Problem, ZoneFileError};
 pub use self::joined::Joined;

@@ -67,6 +67,8 @@ pub(super) struct Scanner {
     /// The offset of the owner that is the zone although it lacks the final dot, and the zone.
     pub(super) apex: Option<(u32, Name)>,
     pub(super) warnings: Findings,
+    /// [`Entry::comment`] of the last entry.
+    pub(super) comment: Option<(usize, usize)>,
 }
 
 impl Scanner {
@@ -100,6 +102,7 @@ impl Scanner {
                     return Some(Event::Error(error.line, error.problem.into()));
                 }
             };
+            self.comment = entry.comment;
             let event = match fields.as_slice() {
                 [Field { text, quoted: false }, values @ ..] if text.starts_with('$') => {
                     self.directive(entry, text, values)
@@ -339,6 +342,12 @@ fn fields_at(text: &str, at: u32) -> Option<(Entry, Vec<Field<'_>>)> {
     let mut fields = Vec::new();
     let entry = Lexer::at(text, usize::try_from(at).ok()?, 1).next_entry(&mut fields).ok()??;
     Some((entry, fields))
+}
+
+/// The text of a record's trailing comment.
+pub(super) fn comment_of(text: &str, source: Source) -> Option<&str> {
+    let (start, end) = fields_at(text, source.at)?.0.comment?;
+    text.get(start..end)
 }
 
 /// Reads the owner and data of a record again. `origin_at` gives the origin at a byte offset.

@@ -83,6 +83,8 @@ pub(crate) struct Content {
     pub(crate) records: Vec<String>,
     /// The line of each record.
     pub(crate) lines: Vec<u32>,
+    /// The zone's own, or else the file's comment. It is never a difference by itself.
+    pub(crate) description: Option<String>,
 }
 
 /// One recordset to change. At least one side is set.
@@ -321,5 +323,6 @@ fn content(new: &LocatedSet, old: Option<&Recordset>, default_ttl: Option<Ttl>) 
     let text = |data: &RData| held.get(data).map_or_else(|| to_text(data), |text| String::clone(text));
     let (records, lines) = new.records.iter().map(|(data, line)| (text(data), *line)).unzip();
     let keeps_inheriting = old.is_some_and(|old| old.ttl.is_none()) && new.ttl == default_ttl;
-    Content { ttl: new.ttl.filter(|_| !keeps_inheriting), records, lines }
+    let description = old.and_then(|old| old.description.clone()).or_else(|| new.description.clone());
+    Content { ttl: new.ttl.filter(|_| !keeps_inheriting), records, lines, description }
 }

@@ -9,7 +9,7 @@ use bytes::BytesMut;
 use crate::actors::central::api::imports::{AddImportPart, DiscardUpload, StartImport};
 use crate::actors::central::api::signing::StartSignedImport;
 use crate::domain::dns::name::Name;
-use crate::domain::dns::zonefile::is_utf16;
+use crate::domain::dns::zonefile::{binary_format, is_utf16};
 use crate::domain::dnssec::move_in::Choices;
 use crate::domain::ids::TaskId;
 use crate::domain::zone::task::Task;
@@ -70,7 +70,9 @@ impl<'c> Upload<'c> {
         self.parts += 1;
         self.is_utf16 |= part == 0 && is_utf16(&bytes);
         if !self.is_utf16 && bytes.contains(&0) {
-            return Err(ApiError::bad_request("the zone file contains a NUL character and is not UTF-16"));
+            return Err(ApiError::bad_request(
+                binary_format(&bytes).unwrap_or("the zone file contains a NUL character and is not UTF-16"),
+            ));
         }
         Ok(AddImportPart { id: self.id, part, bytes })
     }

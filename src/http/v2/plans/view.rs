@@ -185,15 +185,20 @@ fn needs_rules_of_import(Difference { name, kind, old, new }: &Difference<'_>) -
 fn item(difference: &Difference<'_>) -> Value {
     let Difference { name, kind, old, new } = difference;
     let (ttl, records) = (new.as_ref().and_then(|new| new.ttl), new.as_ref().map(|new| &new.records));
+    let description = new.as_ref().and_then(|new| new.description.as_deref());
     match old {
         None => {
-            json!({"op": "create", "name": name.as_str(), "type": kind.to_string(), "ttl": ttl, "records": records})
+            let mut item = json!({"op": "create", "name": name.as_str(), "type": kind.to_string(), "ttl": ttl, "records": records});
+            if let Some((item, text)) = item.as_object_mut().zip(description) {
+                item.insert("description".into(), text.into());
+            }
+            item
         }
         Some(old) if new.is_none() => json!({"op": "delete", "id": old.id, "if_match": old.version}),
-        // A file has no descriptions, and `replace` clears an omitted one.
+        // `replace` clears an omitted description.
         Some(old) => json!({
             "op": "replace", "id": old.id, "if_match": old.version,
-            "ttl": ttl, "records": records, "description": old.description,
+            "ttl": ttl, "records": records, "description": description,
         }),
     }
 }

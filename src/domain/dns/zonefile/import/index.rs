@@ -51,6 +51,8 @@ impl Slot {
 pub(super) struct Index {
     pub(super) text: String,
     pub(super) slots: Vec<Slot>,
+    /// A record has a trailing comment. Otherwise no record is read again for its description.
+    pub(super) has_comments: bool,
     /// The origins that records use, by the offset of the first such record.
     origins: Vec<(u32, Name)>,
     apex: Option<(u32, Name)>,
@@ -61,7 +63,7 @@ impl Index {
     /// Reserves a slot per line, up to `max_records`, because growing the list would briefly need twice its memory.
     pub(super) fn new(text: String, apex: Option<(u32, Name)>, max_records: usize) -> Self {
         let slots = Vec::with_capacity(text.split('\n').take(max_records).count());
-        Self { text, slots, origins: Vec::new(), apex, hasher: RandomState::new() }
+        Self { text, slots, has_comments: false, origins: Vec::new(), apex, hasher: RandomState::new() }
     }
 
     /// The number of records or, if that is higher, of the origins that they use.

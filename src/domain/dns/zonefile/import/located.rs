@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
-use super::Import;
 use super::index::Slot;
+use super::{Import, descriptions};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
@@ -18,6 +18,7 @@ pub(crate) struct LocatedSet {
     pub(crate) ttl: Option<Ttl>,
     /// The distinct records in file order, each with its first line.
     pub(crate) records: Vec<(RData, u32)>,
+    pub(crate) description: Option<String>,
 }
 
 /// What a file says about the apex records that the service manages.
@@ -49,6 +50,12 @@ impl Import {
                 records.push((data, slot.line));
             }
         }
-        Some(LocatedSet { name, kind, ttl: slots.last()?.ttl(), records })
+        Some(LocatedSet {
+            name,
+            kind,
+            ttl: slots.last()?.ttl(),
+            records,
+            description: descriptions::read(&self.index, slots),
+        })
     }
 }

@@ -11,11 +11,13 @@
 
 mod aliases;
 mod apex;
+mod descriptions;
 mod file_name;
 mod hidden;
 mod index;
 mod located;
 mod mistakes;
+mod providers;
 mod scan;
 mod sets;
 
@@ -155,6 +157,12 @@ impl Import {
         (&self.soa, self.ttl)
     }
 
+    /// The data of the DNSKEY records at the apex. Empty unless [`Rules::is_signed`] was set.
+    #[must_use]
+    pub fn dnskeys(&self) -> Vec<String> {
+        self.signing.dnskeys.iter().map(|(_, fields)| fields.join(" ")).collect()
+    }
+
     pub(crate) const fn signing_data(&self) -> &SigningData {
         &self.signing
     }
@@ -166,16 +174,16 @@ impl Import {
     /// Returns the next recordsets: `max_sets`, or fewer if their text reaches `max_bytes`. Empty at the end.
     /// The addresses of aliases are left out.
     pub fn next_sets(&mut self, max_sets: usize, max_bytes: usize) -> Vec<ImportedSet> {
-        self.read_sets(max_sets, max_bytes, false)
+        self.read_sets(max_sets, max_bytes, false).into_iter().map(|(set, _)| set).collect()
     }
 
-    /// Like [`Self::next_sets`], with the managed recordsets of aliases if `with_addresses` is set.
+    /// Like [`Self::next_sets`], with their descriptions, and with the managed recordsets of aliases if `with_addresses` is set.
     pub(crate) fn read_sets(
         &mut self,
         max_sets: usize,
         max_bytes: usize,
         with_addresses: bool,
-    ) -> Vec<ImportedSet> {
+    ) -> Vec<(ImportedSet, Option<String>)> {
         let (mut sets, mut bytes) = (Vec::new(), 0);
         while sets.len() < max_sets
             && bytes < max_bytes
@@ -186,7 +194,8 @@ impl Import {
                 .filter(|set| with_addresses || self.aliases.ttl_for(set).is_none());
             bytes += set.iter().flat_map(|set| &set.records).map(String::len).sum::<usize>();
             let placeholder = set.as_ref().and_then(|set| self.aliases.placeholder_for(set));
-            sets.extend(set.into_iter().chain(placeholder.filter(|_| with_addresses)));
+            sets.extend(set.map(|set| (set, descriptions::read(&self.index, slots))));
+            sets.extend(placeholder.filter(|_| with_addresses).map(|set| (set, None)));
         }
         sets
     }

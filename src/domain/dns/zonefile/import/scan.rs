@@ -11,6 +11,7 @@ use super::super::{MAX_RECORDS, ZoneRecord};
 use super::aliases::Aliases;
 use super::index::Index;
 use super::located::ApexLines;
+use super::providers::ProviderFeatures;
 use super::sets::{self, GENERATED_SETS};
 use super::{Apex, Rules, SigningData, Size};
 use super::{hidden, mistakes};
@@ -51,6 +52,7 @@ struct Scan<'r> {
     signed: Option<(u32, BTreeMap<String, u64>)>,
     /// The name servers of hosted child zones, whose addresses are glue.
     glue: Vec<Name>,
+    providers: ProviderFeatures,
 }
 
 /// The result of a scan that reached the end of the file.
@@ -85,6 +87,7 @@ pub(super) fn check(
         servers: Vec::new(),
         signed: None,
         glue: Vec::new(),
+        providers: ProviderFeatures::default(),
     };
     if let Some(warning) = &apex.warning {
         scan.report.warnings.add(warning.line, &warning.message);
@@ -198,6 +201,8 @@ impl Scan<'_> {
                 }
                 Event::Record(record, source) => {
                     let line = record.line;
+                    index.has_comments |= scanner.comment.is_some();
+                    self.providers.note(&record, &index.text, scanner.comment, &mut self.report.warnings);
                     self.record(record, source, scanner.origin.as_ref(), index);
                     if index.slots.len() > unchecked {
                         // Duplicates do not count, so only the recordsets show whether a quota is passed.
@@ -275,7 +280,9 @@ impl Scan<'_> {
         } else if kind == RecordType::Ns && name.is_wildcard() {
             format!("an NS record cannot have the wildcard owner {name}")
         } else if kind == RecordType::Cname && name == self.zone {
-            format!("a CNAME record cannot be at the zone's apex {name}, which has SOA and NS records")
+            format!(
+                "a CNAME record cannot be at the zone's apex {name}, which has SOA and NS records; use ALIAS, or A and AAAA"
+            )
         } else if kind == RecordType::DS && name == self.zone {
             format!("the DS record of {name} belongs in its parent zone")
         } else {
@@ -320,6 +327,7 @@ impl Scan<'_> {
             }
             return;
         };
+        self.providers.warn(*ttl, &mut report.warnings);
         if let Some(message) = sets::low_ttl(*ttl, self.rules) {
             report.errors.add(Some(*line), message);
         }
