@@ -37,6 +37,7 @@ pub use auth::policy::{PolicyConfig, QuestionForm};
 pub use auth::tokens::TokenConfig;
 pub use auth::{AuthConfig, AuthStrategy, KeystoneConfig, KeystoneOptions, Password};
 pub use central::alias::AliasConfig;
+pub use central::delegation::DelegationConfig;
 pub use central::dnssec::DnssecConfig;
 pub use central::neutron::{Interface, NeutronConfig, RegionUrl};
 pub use central::searches::SearchConfig;

@@ -12,11 +12,11 @@ use super::messaging::{notifications, sink};
 use super::parse::reader::{Section, defaults, read_tree};
 use super::{
     AliasConfig, ApiConfig, ApiTls, AuditConfig, AuthConfig, AuthStrategy, BackupConfig, CentralConfig,
-    Config, ConsoleConfig, CoordinatorConfig, CorsConfig, DatabaseConfig, DnssecConfig, HealthConfig,
-    KeystoneOptions, LogConfig, LogFileConfig, MastersConfig, MdnsConfig, MdnsOptions, MdnsTlsConfig,
-    MetricsConfig, NeutronConfig, NodeConfig, NotificationsConfig, OidcConfig, PolicyConfig, PowerdnsConfig,
-    ProducerConfig, ProxyConfig, SearchConfig, SecretsConfig, SinkConfig, TokenConfig, TracesConfig,
-    TransportConfig, ValidationError, WorkerConfig, ZonesConfig,
+    Config, ConsoleConfig, CoordinatorConfig, CorsConfig, DatabaseConfig, DelegationConfig, DnssecConfig,
+    HealthConfig, KeystoneOptions, LogConfig, LogFileConfig, MastersConfig, MdnsConfig, MdnsOptions,
+    MdnsTlsConfig, MetricsConfig, NeutronConfig, NodeConfig, NotificationsConfig, OidcConfig, PolicyConfig,
+    PowerdnsConfig, ProducerConfig, ProxyConfig, SearchConfig, SecretsConfig, SinkConfig, TokenConfig,
+    TracesConfig, TransportConfig, ValidationError, WorkerConfig, ZonesConfig,
 };
 
 /// The complete configuration. Dereferences to [`Config`].
@@ -27,6 +27,8 @@ pub struct Settings {
     pub config: Config,
     /// The resolvers and limits for ALIAS records.
     pub alias: AliasConfig,
+    /// How zones are compared with their parents.
+    pub delegation: DelegationConfig,
     /// The certificate of the API, if it serves TLS.
     pub api_tls: Option<ApiTls>,
     /// The comparison of zones with their name servers.
@@ -191,6 +193,11 @@ impl Settings {
             sink: root.section("sink", "Records from the notifications of Nova and Neutron.", sink::read),
             tokens,
             dnssec: root.section("dnssec", "Key rollovers of signed zones.", DnssecConfig::read),
+            delegation: root.section(
+                "delegation",
+                "Checks of what parent zones publish.",
+                DelegationConfig::read,
+            ),
             alias: root.section("alias", "ALIAS records.", AliasConfig::read),
             backup: root.section("backup", "Backups of the database.", BackupConfig::read),
             metrics: root.section("metrics", "Prometheus metrics.", MetricsConfig::read),

@@ -19,6 +19,7 @@ mod history;
 mod import_reports;
 mod journal;
 mod large_requests;
+mod moving_in;
 mod names;
 mod nameserver_status;
 mod one_label_zones;

@@ -215,6 +215,8 @@ pub(super) fn all() -> Vec<Input> {
 
         input(Heavy, "GET /v2/zones/{zone_id}/recordsets?limit=max&sort_key=ttl", 200, "a heavy zone, sorted"),
         input(Heavy, "GET /v2/zones/{zone_id}/recordsets/{recordset_id}", 200, "the largest record"),
+        input(Heavy, "GET /v2/zones/{zone_id}/delegation", 200, "a heavy zone, without resolvers"),
+        input(Heavy, "GET /v2/delegation?name=example.org", 200, "without resolvers"),
         input(Heavy, "GET /v2/zones/{zone_id}/warnings", 200, "a heavy zone"),
         input(Heavy, "GET /v2/recordsets/{recordset_id}", 301, "the largest record"),
         input(Heavy, "GET /v2/zones/tasks/exports/{complete_export}/export", 200, "a heavy zone"),

@@ -15,7 +15,7 @@ use crate::domain::pool::Nameserver;
 use crate::transport::{Cx, Fault, Handle};
 
 /// A search for the parent's DS records that takes longer shows nothing, and is repeated later.
-const PARENT_TIMEOUT: Duration = Duration::from_secs(15);
+pub(super) const PARENT_TIMEOUT: Duration = Duration::from_secs(15);
 
 impl Handle<CheckDnssec> for WorkerService {
     async fn handle(&self, cx: &Cx, CheckDnssec { leases, limit }: CheckDnssec) -> Result<Recovered, Fault> {

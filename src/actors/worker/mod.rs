@@ -14,6 +14,7 @@ pub mod backends;
 mod central_client;
 mod context;
 mod dnssec;
+mod parent;
 mod propagate;
 mod publish;
 mod recover;

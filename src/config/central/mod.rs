@@ -3,6 +3,7 @@
 //! Invariants: the SOA refresh range is not empty; a negative quota means unlimited.
 
 pub(super) mod alias;
+pub(super) mod delegation;
 pub(super) mod dnssec;
 pub(super) mod neutron;
 pub(super) mod searches;

@@ -1,4 +1,4 @@
-//! A process's checks of backups, certificates, disks, reloads and the Raft cluster.
+//! A process's checks of backups, delegations, certificates, disks, reloads and the Raft cluster.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::{Arc, Weak};
@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::Assembly;
 use super::heartbeat::CoordinatorName;
-use crate::actors::central::check_backup;
+use crate::actors::central::{CentralService, check_backup};
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::config::{DatabaseUrl, Settings};
 use crate::deployment::doctor::certificate_findings;
@@ -42,6 +42,20 @@ impl Assembly {
             })
         });
         self.repeat_until_drain(task);
+    }
+
+    /// Compares the zones with their parents, if that is turned on. The first pass comes soon after the start, so that
+    /// a server that restarts every day is checked too.
+    pub(super) fn watch_parents(&self, central: &CentralService) {
+        let interval = self.config.delegation.check_interval;
+        if interval.is_zero() {
+            return;
+        }
+        let cadence = Cadence::exact(self.check_interval().min(interval));
+        let task = Periodic::new("delegation check", cadence, central.clone(), move |central, _| {
+            Box::pin(async move { central.check_all_parents().await.map(|()| Next::After(interval)) })
+        });
+        self.repeat_until_drain(task.delayed());
     }
 
     /// Checks the certificates and disks of this process. Its heartbeats carry the result.

@@ -76,6 +76,7 @@ impl Assembly {
             membership: Some(membership.clone()),
         };
         let service = CentralService::from_settings(&self.config, dependencies);
+        self.watch_parents(&service);
         self.mount(Tier::Central, at, Arc::new(service), CentralService::routes).await?;
         Ok(membership)
     }

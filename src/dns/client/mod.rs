@@ -9,6 +9,7 @@ mod exchange;
 mod notify;
 mod parent;
 mod poll;
+mod referral;
 mod signatures;
 mod socket;
 mod transfer;
@@ -24,6 +25,7 @@ pub use self::exchange::{DnsRequest, Exchange, ExchangeError, Signed};
 pub use self::notify::{Notify, NotifyError, NotifyPolicy, notify};
 pub(crate) use self::parent::parent_ds;
 pub use self::poll::{PollAnswer, poll_serial};
+pub(crate) use self::referral::ask_parent;
 pub(crate) use self::signatures::{check_served, served_keys};
 pub use self::socket::SocketExchange;
 #[cfg(feature = "fuzzing")]

@@ -2,6 +2,7 @@
 //!
 //! Invariant: there is a result only if every one of the parent's NS hosts answers with authority, and all agree.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -18,6 +19,8 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// A parent with more NS hosts is not checked.
 const MAX_HOSTS: usize = 16;
 const MAX_ADDRESSES_PER_TYPE: usize = 2;
+/// Some servers leave out the glue that does not fit, without marking the response as truncated.
+const MAX_PAYLOAD: u16 = 1232;
 
 /// The sorted data of DS records, and their greatest TTL.
 pub(crate) type DsSet = (Vec<Vec<u8>>, Option<u32>);
@@ -25,15 +28,7 @@ pub(crate) type DsSet = (Vec<Vec<u8>>, Option<u32>);
 /// Returns the DS records of `zone`. The resolvers are tried in order, and only find the parent's servers.
 pub(crate) async fn parent_ds(exchange: &dyn Exchange, resolvers: &[HostPort], zone: &Name) -> Option<DsSet> {
     let (client, zone) = (Client { exchange, resolvers }, wire_name(zone).ok()?);
-    let (mut parent, mut hosts) = (zone.clone(), Vec::new());
-    while hosts.is_empty() && !parent.is_root() {
-        parent = parent.base_name();
-        let answer = client.resolve(&parent, RecordType::NS).await?;
-        hosts.extend(answer.answers.into_iter().filter_map(|record| match record.data {
-            RData::NS(host) if record.name == parent => Some(host.0),
-            _ => None,
-        }));
-    }
+    let (_, hosts) = client.find_parent(&zone).await?;
     if hosts.len() > MAX_HOSTS {
         return None;
     }
@@ -45,31 +40,65 @@ pub(crate) async fn parent_ds(exchange: &dyn Exchange, resolvers: &[HostPort], z
     answers.iter().all(|(other, _)| other == records).then(|| (records.clone(), ttl))
 }
 
-struct Client<'a> {
-    exchange: &'a dyn Exchange,
-    resolvers: &'a [HostPort],
+pub(super) struct Client<'a> {
+    pub(super) exchange: &'a dyn Exchange,
+    pub(super) resolvers: &'a [HostPort],
 }
 
 impl Client<'_> {
-    /// Returns the response if it is an answer or a denial.
-    async fn ask(
+    /// The closest zone above `zone`, and its NS hosts.
+    pub(super) async fn find_parent(&self, zone: &rr::Name) -> Option<(rr::Name, Vec<rr::Name>)> {
+        let (mut parent, mut hosts) = (zone.clone(), Vec::new());
+        while hosts.is_empty() && !parent.is_root() {
+            parent = parent.base_name();
+            let answer = self.resolve(&parent, RecordType::NS).await?;
+            hosts.extend(answer.answers.into_iter().filter_map(|record| match record.data {
+                RData::NS(host) if record.name == parent => Some(host.0),
+                _ => None,
+            }));
+        }
+        Some((parent, hosts))
+    }
+
+    /// Returns the response unless it reports a failure. It may be a referral.
+    pub(super) async fn query(
         &self,
         server: &HostPort,
         name: &rr::Name,
         kind: RecordType,
         recursive: bool,
     ) -> Option<Message> {
-        let mut message = Message::query();
+        let (mut message, mut edns) = (Message::query(), Edns::new());
+        edns.set_max_payload(MAX_PAYLOAD);
         message.add_query(Query::query(name.clone(), kind));
-        message.set_edns(Edns::new());
+        message.set_edns(edns);
         message.metadata.recursion_desired = recursive;
         let request = DnsRequest { message, tcp: false, signed_by: None, timeout: TIMEOUT };
         let answer = self.exchange.exchange(server, &request).await.ok()?;
+        matches!(answer.metadata.response_code, ResponseCode::NoError | ResponseCode::NXDomain)
+            .then_some(answer)
+    }
+
+    /// Returns the response if it is an answer or a denial.
+    pub(super) async fn ask(
+        &self,
+        server: &HostPort,
+        name: &rr::Name,
+        kind: RecordType,
+        recursive: bool,
+    ) -> Option<Message> {
+        let answer = self.query(server, name, kind, recursive).await?;
         let is_trusted =
             if recursive { answer.metadata.recursion_available } else { answer.metadata.authoritative };
-        (is_trusted
-            && matches!(answer.metadata.response_code, ResponseCode::NoError | ResponseCode::NXDomain))
-        .then_some(answer)
+        is_trusted.then_some(answer)
+    }
+
+    pub(super) async fn addresses(&self, host: &rr::Name) -> Vec<IpAddr> {
+        let answers = join_all([RecordType::A, RecordType::AAAA].map(|kind| self.resolve(host, kind))).await;
+        let addresses = |answer: Message| {
+            answer.answers.into_iter().filter_map(|record| record.data.ip_addr()).take(MAX_ADDRESSES_PER_TYPE)
+        };
+        answers.into_iter().flatten().flat_map(addresses).collect()
     }
 
     async fn resolve(&self, name: &rr::Name, kind: RecordType) -> Option<Message> {
@@ -83,16 +112,8 @@ impl Client<'_> {
 
     /// The answers of a host's addresses, of which some may be unreachable from here. `None` if none answers.
     async fn ask_host(&self, host: &rr::Name, zone: &rr::Name) -> Option<Vec<DsSet>> {
-        let mut servers = Vec::new();
-        for answer in join_all([RecordType::A, RecordType::AAAA].map(|kind| self.resolve(host, kind))).await {
-            let addresses = answer
-                .into_iter()
-                .flat_map(|answer| answer.answers)
-                .filter_map(|record| record.data.ip_addr());
-            servers.extend(
-                addresses.take(MAX_ADDRESSES_PER_TYPE).map(|ip| HostPort::new(ip.to_string(), HostPort::DNS)),
-            );
-        }
+        let addresses = self.addresses(host).await;
+        let servers = Vec::from_iter(addresses.iter().map(|ip| HostPort::new(ip.to_string(), HostPort::DNS)));
         let answers =
             join_all(servers.iter().map(|server| self.ask(server, zone, RecordType::DS, false))).await;
         let ds_set = |answer: Message| {

@@ -1,6 +1,7 @@
 //! DNSSEC: keys, their rollovers, and the signer.
 
 pub(crate) mod canonical;
+pub(crate) mod ds;
 pub(crate) mod extent;
 pub(crate) mod given_keys;
 pub(crate) mod key;
@@ -19,6 +20,8 @@ pub(crate) mod start;
 mod tests;
 
 use serde::{Deserialize, Serialize};
+
+pub use self::ds::ds_names_key;
 
 /// The pool attribute that signs the pool's new zones. Its value is a [`Denial`].
 pub const POOL_ATTRIBUTE: &str = "sign_new_zones";

@@ -104,6 +104,8 @@ checks! {
             "A change, the refresh of a secondary zone or the lookup of an ALIAS has waited five minutes for a worker.";
         SecondaryZones "secondary zones" Warning
             "A secondary zone has missed three refreshes, or its refreshes fail and a quarter of its expiry time has passed.";
+        Delegation "delegation" Warning
+            "The parent of a zone that is delegated here has a wrong DS record or wrong glue. It needs `[delegation] check_interval`.";
         Aliases "aliases" Warning "Three lookups of an ALIAS's target in a row have failed.";
         Zones "zones" Warning "A zone is in ERROR, and no problem above is the cause.";
     }

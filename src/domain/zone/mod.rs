@@ -20,6 +20,7 @@ pub(crate) mod journal_share;
 pub(crate) mod lookup;
 pub(crate) mod managed;
 pub(crate) mod occlusion;
+pub(crate) mod parent;
 pub(crate) mod powerdns;
 pub mod problem;
 pub(crate) mod publication;

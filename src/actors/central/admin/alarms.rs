@@ -55,7 +55,7 @@ impl Handle<ReportServer> for CentralService {
     }
 }
 
-async fn store_result(
+pub(super) async fn store_result(
     tx: &mut dyn Tx,
     subject: &str,
     failure: Option<&Failure>,

@@ -73,6 +73,7 @@ impl FindingsReader {
 
         found.extend(dnssec(tx, now).await?);
         found.extend(overdue(tx, now).await?);
+        found.extend(super::parents::finding(tx, &raised).await?);
         found.extend(stale_zones(tx, &pools, reported, now).await?);
         Ok(found)
     }

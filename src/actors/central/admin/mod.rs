@@ -6,6 +6,7 @@ pub(super) mod deployment;
 pub(super) mod findings;
 pub(crate) mod leases;
 pub(crate) mod overview;
+pub(super) mod parents;
 pub(crate) mod quotas;
 pub(crate) mod reports;
 pub(crate) mod service_statuses;

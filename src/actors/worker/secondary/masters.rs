@@ -17,7 +17,7 @@ const MAX_ADDRESSES: usize = 16;
 
 #[derive(Debug)]
 pub(crate) struct MasterAccess {
-    config: MastersConfig,
+    pub(crate) config: MastersConfig,
     tls: TlsClient,
     lookups: HostLookups,
 }

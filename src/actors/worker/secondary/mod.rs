@@ -43,7 +43,7 @@ const TASKS_PER_PERMIT: usize = 512;
 #[derive(Debug)]
 pub(super) struct Secondaries {
     transfers: Arc<dyn Transfers>,
-    access: MasterAccess,
+    pub(super) access: MasterAccess,
     pub(super) registry: Arc<TaskRegistry>,
     /// A project gets a quarter of the refresh tasks, and of the refreshes that run.
     by_project: FairLimit,

@@ -4,6 +4,7 @@
 
 mod apex;
 pub(crate) mod body;
+mod delegation;
 mod deleted;
 mod dnssec;
 pub(super) mod dnssec_body;
@@ -96,6 +97,7 @@ pub(super) fn routes(routes: &mut Routes) {
     super::warnings::routes(routes);
     dnssec::routes(routes);
     deleted::routes(routes);
+    delegation::routes(routes);
     routes.at("/zones/{zone_id}/nameservers/{name}", method_not_allowed);
     routes.at("/zones/{zone_id}/nameservers/{name}/{rest:.*}", method_not_allowed);
     routes.at("/zones/{zone_id}/tasks", no_such_path);

@@ -1,0 +1,22 @@
+//! `[delegation]`: how zones are compared with their parents' NS, glue and DS records.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use crate::config::parse::section::section;
+
+section! {
+    /// `[delegation]`, read by central.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub struct DelegationConfig {
+        /// Recursive resolvers, as address and port, through which workers find the servers of a parent zone.
+        /// The answers are only advice, and never advance a key rollover. If empty, the resolvers of the section
+        /// dnssec are used. Without any, nothing is looked up.
+        pub(crate) resolvers: Vec<SocketAddr> = get(Vec::new());
+        /// How often the zones of the default pool are checked for a wrong DS record or wrong glue, which
+        /// `ordain status` then reports; 0 for never.
+        pub(crate) check_interval: Duration = get(Duration::ZERO);
+    }
+    impl Default;
+}

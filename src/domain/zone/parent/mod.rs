@@ -1,0 +1,249 @@
+//! Compares the NS, glue and DS records of a zone's parent with the zone, and says what to enter at the registrar.
+//!
+//! Invariants:
+//! - A verdict is advice. It changes no zone.
+//! - Only a zone that is wholly delegated here is advised to add a DS record, because other servers lack its keys.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::domain::dns::name::Name;
+use crate::domain::dnssec::ds_names_key;
+
+/// Name servers, each with the addresses that are known for it.
+pub(crate) type Servers = BTreeMap<Name, BTreeSet<IpAddr>>;
+
+/// What the servers of the parent zone publish, taken together.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Parent {
+    pub(crate) name: Name,
+    /// The NS records with their glue.
+    pub(crate) servers: Servers,
+    /// The data of the DS records.
+    pub(crate) ds: BTreeSet<String>,
+    /// Every server that answered also hosts the zone. `servers` are then the zone's own NS records, without glue.
+    pub(crate) hides_referral: bool,
+    pub(crate) servers_disagree: bool,
+}
+
+/// What the zone expects of its parent.
+#[derive(Debug, Default)]
+pub(crate) struct Child {
+    pub(crate) servers: Servers,
+    /// The data of the DNSKEY records that a DS record may name. Empty if the zone is unsigned.
+    pub(crate) keys: Vec<String>,
+    /// The keys that the parent should name now: the data of the DNSKEY record, and of its DS record.
+    pub(crate) offered: Vec<(String, String)>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum State {
+    Here,
+    PartlyHere,
+    Elsewhere,
+    NotDelegated,
+    /// No registry delegates such a name.
+    Private,
+    Unknown,
+    /// No resolvers are configured.
+    Off,
+}
+
+impl State {
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Here => "here",
+            Self::PartlyHere => "partly_here",
+            Self::Elsewhere => "elsewhere",
+            Self::NotDelegated => "not_delegated",
+            Self::Private => "private",
+            Self::Unknown => "unknown",
+            Self::Off => "off",
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Verdict {
+    pub(crate) state: State,
+    pub(crate) summary: String,
+    /// Each with its correction, in the order in which to make them.
+    pub(crate) faults: Vec<String>,
+    /// What does no harm.
+    pub(crate) notes: Vec<String>,
+    /// The first fault of the DS records or the glue, if resolvers come here for the zone.
+    pub(crate) alarm: Option<String>,
+    pub(crate) parent: Option<Parent>,
+}
+
+impl Verdict {
+    fn new(state: State, summary: impl Into<String>) -> Self {
+        Self {
+            state,
+            summary: summary.into(),
+            faults: Vec::new(),
+            notes: Vec::new(),
+            alarm: None,
+            parent: None,
+        }
+    }
+
+    pub(crate) fn off() -> Self {
+        Self::new(State::Off, "The parent zone was not asked, because [delegation] resolvers is not set.")
+    }
+
+    pub(crate) fn private() -> Self {
+        Self::new(State::Private, "The name is for private use, so no registrar delegates it.")
+    }
+
+    pub(crate) fn unknown(reason: &str) -> Self {
+        Self::new(State::Unknown, format!("The delegation could not be checked: {reason}."))
+    }
+}
+
+/// True for the names that resolvers answer locally (RFC 6303, RFC 8375), and for zones such as `lan`.
+pub(crate) fn is_private(zone: &Name) -> bool {
+    let key = zone.key();
+    match key.rsplit_terminator('.').collect::<Vec<_>>().as_slice() {
+        [_]
+        | ["internal" | "local" | "localhost", ..]
+        | ["arpa", "home", ..]
+        | ["arpa", "ip6", "f", "d", ..]
+        | ["arpa", "in-addr", "10" | "127", ..]
+        | ["arpa", "in-addr", "169", "254", ..]
+        | ["arpa", "in-addr", "192", "168", ..] => true,
+        ["arpa", "in-addr", "172", second, ..] => matches!(second.parse::<u8>(), Ok(16..=31)),
+        _ => false,
+    }
+}
+
+pub(crate) fn compare(zone: &Name, child: &Child, parent: Parent) -> Verdict {
+    if parent.servers.is_empty() && parent.name.is_root() {
+        return Verdict::private();
+    }
+    let own_addresses: BTreeSet<IpAddr> = child.servers.values().flatten().copied().collect();
+    // After a move on the same hosts, the parent may still know the servers under their old names.
+    let leads_here = |(name, glue): &(&Name, &BTreeSet<IpAddr>)| {
+        child.servers.contains_key(*name) || !glue.is_disjoint(&own_addresses)
+    };
+    let (state, summary) = match parent.servers.iter().filter(leads_here).count() {
+        _ if parent.servers.is_empty() => (State::NotDelegated, "does not delegate the zone"),
+        0 => (State::Elsewhere, "delegates the zone to other name servers"),
+        count if count < parent.servers.len() => {
+            (State::PartlyHere, "also delegates the zone to other name servers")
+        }
+        _ => (State::Here, "delegates the zone to its name servers"),
+    };
+    let mut verdict = Verdict::new(state, format!("The parent {} {summary}.", parent.name));
+    verdict.check_ds(zone, child, &parent);
+    verdict.check_glue(zone, child, &parent);
+    verdict.alarm =
+        verdict.faults.first().filter(|_| matches!(state, State::Here | State::PartlyHere)).cloned();
+    verdict.check_servers(zone, child, &parent);
+    if parent.servers_disagree {
+        verdict.notes.push(
+            "The parent's servers differ, as they do for a while after a change. Check again later.".into(),
+        );
+    }
+    Verdict { parent: Some(parent), ..verdict }
+}
+
+impl Verdict {
+    /// One DS record that names a key is enough (RFC 6840, section 5.11).
+    fn check_ds(&mut self, zone: &Name, child: &Child, parent: &Parent) {
+        let (matching, others): (Vec<_>, Vec<_>) =
+            parent.ds.iter().partition(|ds| child.keys.iter().any(|key| ds_names_key(zone, ds, key)));
+        let tags = list(others.iter().filter_map(|ds| ds.split(' ').next()));
+        let is_missing =
+            |(key, _): &&(String, String)| !matching.iter().any(|ds| ds_names_key(zone, ds, key));
+        let missing = list(child.offered.iter().filter(is_missing).map(|(_, ds)| labelled(ds)));
+        let may_add = self.state == State::Here && !missing.is_empty();
+        if matching.is_empty() && !others.is_empty() {
+            let correction = if may_add {
+                format!("At the registrar, replace it by: {missing}")
+            } else if child.keys.is_empty() {
+                String::from(
+                    "Bring the old signer's keys with `ordain zone dnssec enable ZONE --key FILE`, or remove the DS \
+                     record at the registrar and wait for its TTL",
+                )
+            } else {
+                String::from("Remove it at the registrar, and wait for its TTL")
+            };
+            self.faults.push(format!(
+                "The DS record with key tag {tags} names no key of the zone, so validating resolvers reject the \
+                 answers from here. {correction}."
+            ));
+            return;
+        }
+        if may_add {
+            self.notes.push(format!("At the registrar, add the DS record: {missing}."));
+        }
+        if !others.is_empty() {
+            self.notes.push(format!(
+                "The DS record with key tag {tags} names no key of the zone. Remove it once no other signer needs it."
+            ));
+        }
+    }
+
+    fn check_glue(&mut self, zone: &Name, child: &Child, parent: &Parent) {
+        if parent.hides_referral {
+            let note =
+                "The parent's servers also host the zone, so they show its own NS records and no glue.";
+            self.notes.push(note.into());
+            return;
+        }
+        for (name, glue) in &parent.servers {
+            let Some(own) = child.servers.get(name).filter(|own| !own.is_empty()) else { continue };
+            let correction = format!("At the registrar of that name, set its addresses to {}.", list(own));
+            if !glue.is_subset(own) {
+                self.faults.push(format!(
+                    "The glue of {name} has the wrong address {}. {correction}",
+                    list(glue - own)
+                ));
+            } else if name.is_within(zone) && glue.is_empty() {
+                self.faults.push(format!("The glue of {name} is missing. {correction}"));
+            } else if name.is_within(zone) && glue != own {
+                self.notes.push(format!("The glue of {name} lacks {}. {correction}", list(own - glue)));
+            }
+        }
+    }
+
+    fn check_servers(&mut self, zone: &Name, child: &Child, parent: &Parent) {
+        if parent.servers.keys().eq(child.servers.keys()) {
+            return;
+        }
+        let with_glue = |(name, addresses): (&Name, &BTreeSet<IpAddr>)| match name.is_within(zone)
+            && !addresses.is_empty()
+        {
+            true => format!("{} (with the glue {})", host(name), list(addresses)),
+            false => host(name).to_owned(),
+        };
+        let listed = match parent.servers.is_empty() {
+            true => String::from("no name servers"),
+            false => list(parent.servers.keys().map(host)),
+        };
+        let wanted = list(child.servers.iter().map(with_glue));
+        self.faults
+            .push(format!("The parent lists {listed}. At the registrar, set the name servers to {wanted}."));
+    }
+}
+
+/// A name as registrars take it.
+fn host(name: &Name) -> &str {
+    name.as_str().trim_end_matches('.')
+}
+
+/// The data of a DS record, with the labels of a registrar's form.
+fn labelled(ds: &str) -> String {
+    let fields = ["key tag", "algorithm", "digest type", "digest"].into_iter().zip(ds.split(' '));
+    list(fields.map(|(label, value)| format!("{label} {value}")))
+}
+
+fn list(items: impl IntoIterator<Item: ToString>) -> String {
+    Vec::from_iter(items.into_iter().map(|item| item.to_string())).join(", ")
+}

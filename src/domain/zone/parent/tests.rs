@@ -1,0 +1,92 @@
+//! Verdicts for the states in which a parent can be.
+
+use super::*;
+
+/// A key of `example.test.`, and the DS records that `dnssec-dsfromkey` computes for it.
+const KEY: &str = "257 3 15 aYJdogBaxm7IusBjA3iG/1J/d4PRquzIB+x+jG3nx/U=";
+const DS: &str = "59999 15 2 AAAE588A0D8609DFF3D8B5224CFEDE83A6624AB18B53E516ACF729C5418300B3";
+const SHA1: &str = "59999 15 1 E87EA780C3D8C95FC3A9CC9E0C6E557543E3BC53";
+const SHA384: &str = "59999 15 4 3AF77735A79AAA5E246E721ABE4599864457FC6A22FA178F596C0A391851517ACA893B1E37754C7AE578A780D931E746";
+const MISTYPED: &str = "59999 15 1 E87EA780C3D8C95FC3A9CC9E0C6E557543E3BC54";
+const OWN: &str = "ns1.example.test. 192.0.2.1 2001:db8::1,ns.partner.test.";
+
+fn name(text: &str) -> Name {
+    Name::parse(text).unwrap()
+}
+
+fn servers(text: &str) -> Servers {
+    let server = |entry: &str| {
+        let mut words = entry.split(' ');
+        (name(words.next().unwrap()), words.map(|word| word.parse().unwrap()).collect())
+    };
+    text.split_terminator(',').map(server).collect()
+}
+
+/// The state, whether there is an alarm, the faults and the notes.
+fn judge(listed: &str, ds: &[&str], is_signed: bool) -> String {
+    let mut child = Child { servers: servers(OWN), ..Child::default() };
+    if is_signed {
+        (child.keys, child.offered) = (vec![KEY.into()], vec![(KEY.into(), DS.into())]);
+    }
+    let (servers, ds) = (servers(listed), ds.iter().map(ToString::to_string).collect());
+    let parent = Parent { name: name("test."), servers, ds, hides_referral: false, servers_disagree: false };
+    let Verdict { state, faults, notes, alarm, .. } = compare(&name("Example.test."), &child, parent);
+    format!("{state:?} {} {faults:?} {notes:?}", alarm.is_some())
+}
+
+#[test]
+fn name_servers_and_glue_are_compared() {
+    for (listed, start, advice) in [
+        (OWN, "Here false [] []", ""),
+        (
+            "",
+            "NotDelegated false",
+            "ns1.example.test (with the glue 192.0.2.1, 2001:db8::1), ns.partner.test.",
+        ),
+        ("ns.old.test.", "Elsewhere false", "The parent lists ns.old.test. At the registrar"),
+        ("ns.old.test.,NS.partner.test.", "PartlyHere false", "set the name servers"),
+        ("ns.partner.test.", "Here false", "set the name servers"),
+        ("dns.example.test. 192.0.2.1", "Here false", "set the name servers"),
+        ("ns1.example.test. 192.0.2.9,ns.partner.test.", "Here true", "wrong address 192.0.2.9"),
+        ("ns1.example.test.,ns.partner.test.", "Here true", "is missing"),
+        ("ns1.example.test. 192.0.2.1,ns.partner.test. 192.0.2.7", "Here false []", "lacks 2001:db8::1"),
+    ] {
+        let found = judge(listed, &[], false);
+        assert!(found.starts_with(start) && found.contains(advice), "{listed}: {found}");
+    }
+}
+
+#[test]
+fn one_matching_ds_record_is_enough() {
+    for (listed, ds, is_signed, start, advice) in [
+        (OWN, &[DS][..], true, "Here false [] []", ""),
+        (OWN, &[SHA1, SHA384], true, "Here false [] []", ""),
+        (OWN, &[DS, MISTYPED], true, "Here false []", "once no other signer needs it"),
+        (
+            OWN,
+            &[],
+            true,
+            "Here false []",
+            "add the DS record: key tag 59999, algorithm 15, digest type 2, digest AA",
+        ),
+        (OWN, &[MISTYPED], true, "Here true", "replace it by: key tag 59999"),
+        (OWN, &[DS], false, "Here true", "Bring the old signer's keys"),
+        ("ns.old.test.", &[MISTYPED], true, "Elsewhere false", "Remove it at the registrar"),
+        ("ns.old.test.", &[], true, "Elsewhere false", "] []"),
+    ] {
+        let found = judge(listed, ds, is_signed);
+        assert!(found.starts_with(start) && found.contains(advice), "{ds:?}: {found}");
+    }
+}
+
+#[test]
+fn private_names_are_recognised() {
+    for zone in
+        ["lan.", "a.Internal.", "home.arpa.", "10.in-addr.arpa.", "1.31.172.in-addr.arpa.", "0.d.f.ip6.arpa."]
+    {
+        assert!(is_private(&name(zone)), "{zone}");
+    }
+    for zone in ["local.org.", "32.172.in-addr.arpa.", "64/26.2.0.192.in-addr.arpa."] {
+        assert!(!is_private(&name(zone)), "{zone}");
+    }
+}

@@ -1,0 +1,87 @@
+//! Checks of delegations, and TSIG keys that come from another server.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use ordain::testing::{Spec, World, run};
+use serde_json::json;
+use tokio::time::Instant;
+
+use crate::support::client::{Client as _, Scope as _};
+use crate::support::zones::{callers, create};
+
+const SECRET: &str = "MDEyMzQ1Njc4OWFiY2RlZg==";
+
+#[test]
+fn nothing_is_looked_up_without_resolvers() {
+    run(async {
+        let world = World::start(Spec::all_in_one().with_aliases()).await?;
+        let (owner, _) = callers(&world);
+        let zone = create(&world, &owner, "example.org.").await?;
+        assert_eq!(owner.in_zone(&zone).read("/delegation").await["state"], "off");
+        assert_eq!(
+            owner.read("/v2/delegation?name=example.net").await,
+            json!({"parent": null, "error": null})
+        );
+        owner.get("/v2/delegation").await.is(400).says("name is required");
+        assert_eq!(world.resolver().queries(), 0);
+        Ok(())
+    });
+}
+
+#[test]
+fn lookups_of_a_project_are_limited() {
+    run(async {
+        let spec = Spec::all_in_one().with_aliases();
+        let world =
+            World::start(spec.with_settings(|all| all.dnssec.resolvers.clone_from(&all.alias.resolvers)))
+                .await?;
+        let ((owner, _), start) = (callers(&world), Instant::now());
+        owner.get("/v2/delegation?name=10.in-addr.arpa").await.is(200);
+        assert_eq!(world.resolver().queries(), 0);
+        let replies =
+            join_all((0..40).map(|_| async { owner.get("/v2/delegation?name=example.net").await })).await;
+        let (answered, refused): (Vec<_>, Vec<_>) = replies.iter().partition(|reply| reply.status == 200);
+        assert!(answered.len() >= 16 && answered.iter().all(|reply| reply.body["error"].is_string()));
+        assert!(!refused.is_empty() && refused.iter().all(|reply| reply.status == 429));
+        assert!(start.elapsed() >= Duration::from_millis(1750));
+        Ok(())
+    });
+}
+
+#[test]
+fn equal_tsig_key_is_shared_only_with_secondary_zones() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (owner, admin) = callers(&world);
+        let mut zones = vec![json!(create(&world, &owner, "primary.example.").await?)];
+        for name in ["a.example.", "b.example."] {
+            let body = json!({"name": name, "type": "SECONDARY", "masters": ["192.0.2.1"]});
+            zones.push(owner.post("/v2/zones", body).await.is(202)["id"].clone());
+        }
+        let key = |zone: usize, name: &str, secret: &str| json!({"name": name, "algorithm": "hmac-sha256", "secret": secret, "scope": "ZONE", "resource_id": zones[zone]});
+        let first = admin.post("/v2/tsigkeys", key(1, "xfr", SECRET)).await.is(201).body;
+        owner.post("/v2/tsigkeys", key(2, "xfr", SECRET)).await.is(403);
+        admin.post("/v2/tsigkeys", key(0, "xfr", SECRET)).await.is(409);
+        admin.post("/v2/tsigkeys", key(2, "xfr", "b3RoZXI=")).await.is(409);
+        assert_eq!(admin.post("/v2/tsigkeys", key(2, "XFR.", SECRET)).await.is(201).body, first);
+        Ok(())
+    });
+}
+
+#[test]
+fn given_secret_needs_its_algorithm_and_is_not_returned() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (owner, _) = callers(&world);
+        let keys = format!("/v2/zones/{}/update_keys", create(&world, &owner, "example.org.").await?);
+        owner.post(&keys, json!({"name": "k", "secret": SECRET})).await.is(400).says("together");
+        let key = owner
+            .post(&keys, json!({"name": "k", "secret": SECRET, "algorithm": "hmac-sha1"}))
+            .await
+            .is(201)
+            .body;
+        assert_eq!((&key["algorithm"], key.get("secret")), (&json!("hmac-sha1"), None));
+        Ok(())
+    });
+}
