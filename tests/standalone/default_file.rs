@@ -29,7 +29,14 @@ fn succeeds(folder: &Path, variables: &[(&str, &str)], arguments: &str) -> Strin
 
 fn init(folder: &Path, variables: &[(&str, &str)]) -> String {
     let listeners = format!("--api {} --dns {} --health {}", free_port(), free_port(), free_port());
-    succeeds(folder, variables, &format!("init --ns ns1.example.org=127.0.0.1 --data-dir data {listeners}"))
+    succeeds(
+        folder,
+        variables,
+        &format!(
+            "init --ns ns1.example.org=127.0.0.1 --data-dir data {listeners} --resolver {}",
+            free_port()
+        ),
+    )
 }
 
 fn with_broken_file() -> tempfile::TempDir {

@@ -14,6 +14,7 @@ mod name_server;
 mod own_records;
 mod rebuild;
 mod remove;
+mod resolvers;
 mod summary;
 mod systemd;
 mod templates;
@@ -65,6 +66,10 @@ pub(super) struct Init {
     /// Listen address of /healthcheck and /metrics.
     #[arg(long, value_name = "ADDR", value_parser = fixed_address, default_value = "127.0.0.1:9002")]
     health: SocketAddr,
+    /// A recursive resolver for the checks of delegations; repeatable. Defaults to those of /etc/resolv.conf.
+    #[arg(long = "resolver", value_name = "ADDRESS[:PORT]", value_parser = name_server::dns_address)]
+    #[arg(conflicts_with = "from_backup")]
+    resolvers: Vec<SocketAddr>,
     /// PEM certificate chain, with which the API accepts only TLS.
     #[arg(long, value_name = "FILE", requires = "tls_key", conflicts_with = "secondary_of")]
     tls_cert: Option<PathBuf>,
@@ -97,6 +102,7 @@ struct Setup {
     /// The API's certificate and key.
     tls: Option<(PathBuf, PathBuf)>,
     local: LocalAddresses,
+    resolvers: Vec<SocketAddr>,
     has_backup_timer: bool,
 }
 
@@ -164,7 +170,25 @@ impl Init {
         }
         let api = api.unwrap_or(SocketAddr::from(([127, 0, 0, 1], API_PORT)));
         let (config, data_dir, health) = (self.config, self.data_dir, self.health);
-        Ok(Setup { own, others, primary, config, data_dir, dns, api, health, tls, local, has_backup_timer })
+        let resolvers = if self.resolvers.is_empty() && primary.is_none() {
+            resolvers::of_system()
+        } else {
+            self.resolvers
+        };
+        Ok(Setup {
+            own,
+            others,
+            primary,
+            config,
+            data_dir,
+            dns,
+            api,
+            health,
+            tls,
+            local,
+            resolvers,
+            has_backup_timer,
+        })
     }
 }
 

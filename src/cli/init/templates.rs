@@ -37,7 +37,7 @@ pub(super) fn config(setup: &Setup) -> String {
     let trusted = trusted.into_iter().filter(|ip| !ip.is_loopback()).map(|ip| IpNet::from(ip).to_string());
     let trusted = list(["127.0.0.0/8", "::1/128"].map(String::from).into_iter().chain(trusted));
     let (console, role) = match setup.primary {
-        None => (true, first(&setup.own)),
+        None => (true, first(setup)),
         Some(primary) => (false, secondary(primary)),
     };
     let key = quoted(format_args!(
@@ -104,7 +104,8 @@ listen = {health}
     )
 }
 
-fn first(own: &NameServer) -> String {
+fn first(setup: &Setup) -> String {
+    let (own, resolvers) = (&setup.own, list(&setup.resolvers));
     let domain = own.host().split_once('.').map(|(_, domain)| domain).filter(|domain| domain.contains('.'));
     let contact = quoted(format_args!("hostmaster@{}", domain.unwrap_or(own.host())));
     format!(
@@ -123,6 +124,12 @@ zone_recordsets = 100000
 zone_records = 100000
 recordset_records = 500
 api_export_size = 100000
+
+[delegation]
+# Recursive resolvers, through which Ordain finds out what the registrars have published.
+resolvers = {resolvers}
+# `ordain status` reports a wrong DS record or wrong glue.
+check_interval = \"1d\"
 "
     )
 }

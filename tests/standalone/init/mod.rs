@@ -62,7 +62,9 @@ impl Host {
     }
 
     fn init_arguments(&self) -> String {
-        format!("init --data-dir data --api {} --dns {} --health {}", self.api, self.dns, self.health)
+        // The resolver is a closed UDP port, so that no query goes to the system's.
+        let Self { api, dns, health, .. } = self;
+        format!("init --data-dir data --api {api} --dns {dns} --health {health} --resolver {health}")
     }
 
     #[track_caller]
