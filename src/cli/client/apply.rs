@@ -18,12 +18,14 @@ use ordain::domain::ids::ZoneId;
 use ordain::remote::http::encoded;
 use serde_json::{Map, Value, json};
 
-use super::local::{LocalZone, Reading, Remarks, file_name, without_parts};
+use super::local::{LocalZone, Reading, Remarks, file_name};
 use super::output::{items, printable, table, text};
 use super::plan::Plan;
 use super::refusal::Refusal;
 use super::resources::Applied;
-use super::{Changing, Client, files, names, path};
+use super::shared_warnings::SharedWarnings;
+use super::source::{Source, SourceOptions};
+use super::{Changing, Client, delegation, files, names, path};
 
 /// The exit code of `--exit-code` if a zone differed. The codes 1 and 2 already mean failure and wrong usage.
 const EXIT_DIFFERENCES: u8 = 3;
@@ -43,12 +45,15 @@ pub(in crate::cli) struct Apply {
 
 #[derive(Debug, Args)]
 struct Request {
-    /// Zone files. One that does not name its zone is named by its file name, such as example.org.zone.
+    /// Zone files, or with --from the names of zones. A file that does not name its zone is named by its file name,
+    /// such as example.org.zone.
     #[arg(required = true)]
     files: Vec<PathBuf>,
     /// The zone's name or id, for a single file.
     #[arg(long, visible_alias = "name", value_name = "ZONE")]
     zone: Option<String>,
+    #[command(flatten)]
+    source: SourceOptions,
     /// Print the plan and have the server check it, but change nothing.
     #[arg(long, conflicts_with = "wait")]
     dry_run: bool,
@@ -72,10 +77,15 @@ impl Apply {
     pub(in crate::cli) fn run(self) -> anyhow::Result<ExitCode> {
         let Self { request, exit_code, options: Changing { wait, api } } = self;
         let query = request.query()?;
+        let source = &request.source.open()?;
+        let subjects = source.subjects(&request.files, &request.reading);
         let (mut results, mut statuses) = (Vec::new(), Vec::new());
         api.run(async |client| {
-            let mut run = Run { client, request: &request, query, wait, seen: HashMap::new(), warnings: Vec::new() };
-            for file in &without_parts(&request.files, &request.reading) {
+            let (seen, warnings) = Default::default();
+            let shared = (subjects.len() > 1 && !client.json).then(SharedWarnings::default);
+            let mut run = Run { client, request: &request, source, query, wait, seen, warnings, shared };
+            for (index, file) in subjects.iter().enumerate() {
+                source.show_progress(client, index, &subjects);
                 let mut plan = Value::Null;
                 let outcome = run.apply(file, &mut plan).await;
                 let (status, message) =
@@ -86,11 +96,17 @@ impl Apply {
                     json!({"file": file, "zone": zone, "status": status, "message": message, "plan": plan, "warnings": std::mem::take(&mut run.warnings)}),
                 );
             }
-            let columns = [("FILE", "file"), ("ZONE", "zone"), ("STATUS", "status"), ("MESSAGE", "message")];
+            run.shared.iter().for_each(SharedWarnings::print);
+            let mut columns = match source {
+                Source::Files => vec![("FILE", "file"), ("ZONE", "zone")],
+                Source::Server(..) => vec![("ZONE", "file")],
+            };
+            columns.extend([("STATUS", "status"), ("MESSAGE", "message")]);
             client.print(&results, || table(&columns, &results))
         })?;
         let count = |status| statuses.iter().filter(|one| **one == status).count();
-        ensure!(count(ERROR) == 0, "{} of {} files failed", count(ERROR), results.len());
+        let noun = if matches!(source, Source::Files) { "files" } else { "zones" };
+        ensure!(count(ERROR) == 0, "{} of {} {noun} failed", count(ERROR), results.len());
         let has_differences = count(UNCHANGED) < results.len();
         Ok(if exit_code && has_differences { EXIT_DIFFERENCES.into() } else { ExitCode::SUCCESS })
     }
@@ -123,12 +139,15 @@ impl Request {
 struct Run<'a> {
     client: &'a Client,
     request: &'a Request,
+    source: &'a Source,
     query: String,
     wait: bool,
     /// The file of each zone so far, by the zone's name.
     seen: HashMap<String, PathBuf>,
     /// The warnings about the file that is being applied.
     warnings: Vec<String>,
+    /// With several files, their warnings are printed at the end.
+    shared: Option<SharedWarnings>,
 }
 
 impl Run<'_> {
@@ -136,7 +155,8 @@ impl Run<'_> {
     /// `--json` shows it also if a later step fails.
     async fn apply(&mut self, file: &Path, plan_json: &mut Value) -> anyhow::Result<(&'static str, String)> {
         let Request { dry_run, force, .. } = *self.request;
-        let local = LocalZone::read(file, self.zone_name().await?, &self.request.reading)?;
+        let local =
+            self.source.read(self.client, file, self.zone_name().await?, &self.request.reading).await?;
         let mut rules = Rules::default();
         rules.is_partial = self.request.no_delete;
         local.admit(rules.clone(), &mut self.warnings)?;
@@ -155,9 +175,12 @@ impl Run<'_> {
             bail!("{} is for the same zone", other.display());
         }
         self.seen.insert(name.to_ascii_lowercase(), file.to_owned());
-        let remarks = local.remarks_in(plan.findings(), rules.clone());
+        let mut remarks = local.remarks_in(plan.findings(), rules.clone());
+        self.warnings.clone_from(&remarks.warnings);
+        if let Some(shared) = &mut self.shared {
+            shared.add(file, &std::mem::take(&mut remarks.warnings));
+        }
         self.show(&plan.describe(file, &remarks))?;
-        self.warnings = remarks.warnings;
         if let Some((first, more)) = remarks.errors.split_first() {
             bail!(
                 "{first}{}",
@@ -166,6 +189,7 @@ impl Run<'_> {
         }
         self.ensure_no_warnings("nothing was changed")?;
         let Some(id) = &plan.zone_id else {
+            delegation::expect_matching_ds(self.client, &local, &Map::new()).await?;
             if dry_run {
                 return Ok(("PLANNED", format!("a new zone: {}", plan.summary.describe())));
             }
@@ -239,7 +263,9 @@ impl Run<'_> {
         let shown: HashSet<&str> = self.warnings.iter().map(String::as_str).chain(without_line).collect();
         warnings.retain(|text| !shown.contains(text.as_str()));
         let further = Remarks { errors: Vec::new(), warnings };
-        if !self.client.json {
+        if let Some(shared) = &mut self.shared {
+            shared.add(local.path, &further.warnings);
+        } else if !self.client.json {
             local.print(&further);
         }
         self.warnings.extend(further.warnings);

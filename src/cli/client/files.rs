@@ -1,22 +1,20 @@
-//! `ordain zone import` and `ordain zone export`.
+//! The tasks that import and export zone files, and `ordain zone export`.
 //!
 //! Invariant: an export replaces a file only once it is complete.
 
 use std::collections::HashSet;
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::zonefile::import::Rules;
 use ordain::domain::dns::zonefile::{Finding, decode};
 use ordain::remote::http::encoded;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use super::local::{LocalZone, Reading, Remarks, without_parts};
+use super::local::LocalZone;
 use super::output::{printable, table, text};
 use super::refusal::Refusal;
 use super::reply::{Reply, nullable};
@@ -35,7 +33,7 @@ struct Started {
 /// An import or an export that has ended.
 #[derive(Debug, Deserialize)]
 pub(super) struct Task {
-    status: String,
+    pub(super) status: String,
     #[serde(deserialize_with = "nullable")]
     message: Option<String>,
     /// Null if an import has failed.
@@ -68,64 +66,6 @@ impl Task {
             ServerFindings { listed: &self.warnings, total: self.total_warnings },
         ]
     }
-}
-
-pub(super) async fn import_all(
-    client: &Client,
-    files: &[PathBuf],
-    name: Option<&Name>,
-    dnssec: &Map<String, Value>,
-    reading: &Reading,
-    wait: bool,
-) -> anyhow::Result<()> {
-    let mut rules = Rules::default();
-    rules.is_signed = !dnssec.is_empty();
-    let (files, mut results) = (without_parts(files, reading), Vec::new());
-    let mut failed = 0;
-    for file in &files {
-        let mut refused = Remarks::default();
-        let import = async {
-            let local = LocalZone::read(file, name.cloned(), reading)?.with_soa();
-            local.admit(rules.clone(), &mut refused.warnings)?;
-            let task = import(client, &local, local.name.as_ref().map(Name::as_str), dnssec).await?;
-            let remarks = local.remarks_in(task.findings(), rules.clone());
-            if !client.json {
-                local.print(&remarks);
-            }
-            let waited = if wait { until_imported(client, &task).await } else { Ok(()) };
-            if let Err(error) = waited {
-                return Ok((
-                    String::from("ERROR"),
-                    crate::cli::format_error_chain(&error),
-                    remarks,
-                    task.json,
-                ));
-            } else if reading.fails(remarks.warnings.len()) && task.is_complete() {
-                let message =
-                    String::from("the zone was created, but has warnings that only the server could find");
-                return Ok((String::from("ERROR"), message, remarks, task.json));
-            }
-            let message = match task.status.as_str() {
-                "COMPLETE" if !client.json => imported(&task),
-                _ => local.localized(task.message()),
-            };
-            anyhow::Ok((task.status.clone(), message, remarks, task.json))
-        };
-        let outcome = import.await;
-        let (status, message, Remarks { errors, warnings }, task) = outcome.unwrap_or_else(|error| {
-            (String::from("ERROR"), crate::cli::format_error_chain(&error), refused, Value::Null)
-        });
-        failed += usize::from(status != "COMPLETE");
-        results.push(json!({
-            "file": file.to_string_lossy(), "status": status, "message": message, "errors": errors, "warnings": warnings,
-            "task": task,
-        }));
-    }
-    client.print(&results, || {
-        table(&[("FILE", "file"), ("STATUS", "status"), ("MESSAGE", "message")], &results)
-    })?;
-    ensure!(failed == 0, "{failed} of {} imports failed", files.len());
-    Ok(())
 }
 
 /// The message of a complete import without its first warning, which is printed with the others.

@@ -2,7 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use anyhow::Context as _;
 use clap::Args;
+use ordain::domain::dns::name::Name;
 use serde_json::{Map, Value, json};
 
 use crate::cli::read_text;
@@ -31,6 +33,21 @@ impl ForeignKeys {
         }
         Ok(members)
     }
+}
+
+/// Reads the keys that BIND has for `zone` in its key directory.
+pub(super) fn in_folder(folder: &Path, zone: &Name) -> anyhow::Result<Vec<Value>> {
+    // BIND escapes the slash of an RFC 2317 zone.
+    let (prefix, mut paths) = (format!("k{}+", zone.key().replace('/', "%2f")), Vec::new());
+    for entry in std::fs::read_dir(folder).with_context(|| format!("failed to read {}", folder.display()))? {
+        let path = entry?.path();
+        let is_own = super::local::file_name(&path).to_ascii_lowercase().starts_with(&prefix);
+        if is_own && path.extension().is_some_and(|suffix| suffix == "private") {
+            paths.push(path);
+        }
+    }
+    paths.sort();
+    paths.iter().map(|path| files(path)).collect()
 }
 
 /// Reads the files of a key. `path` may also be their common stem, which `dnssec-keygen` prints.

@@ -24,6 +24,16 @@ use crate::cli::read_text;
 const UNCODED: &str = "file";
 const ADDED_SOA: &str =
     "the file has no SOA record, so the zone gets the default timers and the contact hostmaster";
+const COMPANIONS: [(&str, &str); 2] = [
+    (
+        ".jnl",
+        "it may lack BIND's latest dynamic updates; take the zone with --from, or run `rndc sync -clean` first",
+    ),
+    (
+        ".signed",
+        "BIND signs the zone; import it with --from and --key-dir, or a DS record in its parent makes it fail",
+    ),
+];
 
 /// How zone files are read, and what their warnings mean.
 #[derive(Debug, Default, Args)]
@@ -86,6 +96,8 @@ pub(super) struct LocalZone<'a> {
     joined: Result<Joined, Finding>,
     may_get_soa: bool,
     has_added_soa: bool,
+    /// The text was made from a zone transfer, and `path` is the zone's name as it was typed.
+    pub(super) is_transferred: bool,
     reading: &'a Reading,
 }
 
@@ -122,7 +134,25 @@ fn read(file: &Path) -> anyhow::Result<Vec<u8>> {
 
 impl<'a> LocalZone<'a> {
     pub(super) fn read(path: &'a Path, given: Option<Name>, reading: &'a Reading) -> anyhow::Result<Self> {
-        let bytes = read(path)?;
+        Self::new(path, read(path)?, given, reading)
+    }
+
+    /// `text` has one record in each line, with its owner, TTL, class and type.
+    pub(super) fn transferred(
+        typed: &'a Path,
+        zone: Name,
+        text: String,
+        reading: &'a Reading,
+    ) -> anyhow::Result<Self> {
+        Ok(Self { is_transferred: true, ..Self::new(typed, text.into_bytes(), Some(zone), reading)? })
+    }
+
+    fn new(
+        path: &'a Path,
+        bytes: Vec<u8>,
+        given: Option<Name>,
+        reading: &'a Reading,
+    ) -> anyhow::Result<Self> {
         let mut local = Self {
             path,
             name: given,
@@ -130,6 +160,7 @@ impl<'a> LocalZone<'a> {
             joined: Ok(Joined::default()),
             may_get_soa: false,
             has_added_soa: false,
+            is_transferred: false,
             reading,
         };
         let text = match decode(local.bytes.clone()) {
@@ -177,6 +208,35 @@ impl<'a> LocalZone<'a> {
             }
         };
         self.joined.as_ref().is_ok_and(|joined| joined.has_soa() || joined.text().lines().any(is_soa))
+    }
+
+    fn apex(&self) -> Option<Apex> {
+        Apex::find_allowing(self.joined.as_ref().ok()?.text(), self.name.as_ref(), |_| true).ok()
+    }
+
+    /// The name that an import would give the zone.
+    pub(super) fn zone(&self) -> Option<Name> {
+        self.apex().map(|apex| apex.name().clone())
+    }
+
+    /// The data of the DNSKEY records at the apex. `None` if the zone has errors.
+    pub(super) fn dnskeys(&self) -> Option<Vec<String>> {
+        let (text, mut rules) = (self.joined.as_ref().ok()?.text(), Rules::default());
+        rules.is_signed = true;
+        Some(Import::check(text.to_owned(), &self.apex()?, &rules, &AtomicBool::new(false)).0?.dnskeys())
+    }
+
+    /// Warnings about the files in which BIND keeps what the zone file lacks.
+    fn companions(&self) -> impl Iterator<Item = String> {
+        let exists = |(suffix, _): &(&str, &str)| {
+            let mut file = self.path.as_os_str().to_owned();
+            file.push(suffix);
+            !self.is_transferred && Path::new(&file).exists()
+        };
+        COMPANIONS
+            .into_iter()
+            .filter(exists)
+            .map(|(suffix, advice)| format!("a {suffix} file lies beside the file, so {advice}"))
     }
 
     pub(super) fn included(&self) -> &[PathBuf] {
@@ -243,17 +303,28 @@ impl<'a> LocalZone<'a> {
     fn remarks(&self, errors: &[Finding], warnings: &[Finding]) -> Remarks {
         let is_written = |line| self.joined.as_ref().is_ok_and(|joined| joined.source(line).is_some());
         let warnings = warnings.iter().filter(|warning| warning.line.is_none_or(is_written));
-        let warnings = warnings.map(|warning| self.localized(&warning.to_string()));
-        let warnings = self.has_added_soa.then(|| ADDED_SOA.to_owned()).into_iter().chain(warnings);
+        let warnings = warnings.map(|warning| match self.is_transferred {
+            true => self.localized(&warning.message),
+            false => self.localized(&warning.to_string()),
+        });
+        let warnings = self
+            .has_added_soa
+            .then(|| ADDED_SOA.to_owned())
+            .into_iter()
+            .chain(self.companions())
+            .chain(warnings);
         Remarks {
             errors: errors.iter().map(|error| self.localized(&error.to_string())).collect(),
             warnings: warnings.filter(|text| self.reading.shows(text)).collect(),
         }
     }
 
-    /// Replaces each "line N" of the text that was sent by the line of the file that it came from.
+    /// Replaces each "line N" of the text that was sent by the line of the file that it came from. A transfer has no
+    /// lines, so its record is named instead.
     pub(super) fn localized(&self, message: &str) -> String {
-        let Some(joined) = self.joined.as_ref().ok().filter(|joined| !joined.included().is_empty()) else {
+        let Some(joined) =
+            self.joined.as_ref().ok().filter(|joined| self.is_transferred || !joined.included().is_empty())
+        else {
             return message.to_owned();
         };
         let mut parts = message.split("line ");
@@ -261,6 +332,11 @@ impl<'a> LocalZone<'a> {
         parts.fold(start, |done, part| {
             let rest = part.trim_start_matches(|c: char| c.is_ascii_digit());
             match part.strip_suffix(rest).and_then(|digits| joined.source(digits.parse().ok()?)) {
+                Some((_, line)) if self.is_transferred => {
+                    let record =
+                        joined.text().lines().nth((line as usize).saturating_sub(1)).unwrap_or_default();
+                    format!("{done}'{}'{rest}", Vec::from_iter(record.split(' ').take(4)).join(" "))
+                }
                 Some((Some(file), line)) => format!("{done}line {line} of {}{rest}", file_name(file)),
                 Some((None, line)) => format!("{done}line {line}{rest}"),
                 None => format!("{done}line {part}"),

@@ -1,6 +1,7 @@
 //! `ordain zone update-key`.
 
 use std::collections::HashSet;
+use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 use clap::builder::NonEmptyStringValueParser;
@@ -13,6 +14,7 @@ use serde_json::json;
 use super::creator::Credential;
 use super::output::{Column, fields, printable, table};
 use super::reply::{Reply, Unread};
+use super::tsig_file::TsigFile;
 use super::{Client, Connection, absolute, creator, path};
 
 const COLUMNS: [Column; 8] = [
@@ -57,6 +59,9 @@ pub(in crate::cli) enum UpdateKeyRequest {
         /// Use the secret of the key NAME of this zone, and print none. Its names and types are not copied.
         #[arg(long, value_name = "OTHER_ZONE")]
         same_as: Option<String>,
+        /// Use the secret and the algorithm of the key NAME in this file, which is in BIND's format, and print no secret.
+        #[arg(long, value_name = "FILE", conflicts_with_all = ["same_as", "bind"])]
+        tsig_key: Option<PathBuf>,
         /// Print a key file in BIND's format, for nsupdate -k.
         #[arg(long, conflicts_with_all = ["same_as", "json"])]
         bind: bool,
@@ -116,21 +121,28 @@ impl KeyWithSecret {
 impl UpdateKeyRequest {
     pub(super) fn run(self) -> anyhow::Result<()> {
         match self {
-            Self::Create { zone, name, names, types, same_as, bind, api } => api.run(async |client| {
-                let types = types.map(|all| Vec::from_iter(all.iter().map(|kind| kind.to_uppercase())));
-                let mut body = json!({"name": name, "names": names, "types": types});
-                if let (Some(other), Some(body)) = (&same_as, body.as_object_mut()) {
-                    body.insert("same_as".into(), find(client, other, &name).await?.1.id.as_str().into());
-                }
-                let collection = collection(client, &zone).await?;
-                if same_as.is_some() {
-                    // The API does not return a secret that was copied from another key.
-                    let key = client.call::<Unread>(Method::POST, &collection, Some(body)).await?;
-                    return client.print(&key, || fields(&key.json));
-                }
-                let key = client.call::<KeyWithSecret>(Method::POST, &collection, Some(body)).await?;
-                client.print(&key, || if bind { key.file() } else { fields(&key.json) })
-            }),
+            Self::Create { zone, name, names, types, same_as, tsig_key, bind, api } => {
+                api.run(async |client| {
+                    let types = types.map(|all| Vec::from_iter(all.iter().map(|kind| kind.to_uppercase())));
+                    let mut body = json!({"name": name, "names": names, "types": types});
+                    if let (Some(other), Some(body)) = (&same_as, body.as_object_mut()) {
+                        body.insert("same_as".into(), find(client, other, &name).await?.1.id.as_str().into());
+                    }
+                    if let (Some(file), Some(body)) = (&tsig_key, body.as_object_mut()) {
+                        let key = TsigFile::read(file, Some(&name))?;
+                        body.insert("algorithm".into(), key.algorithm.as_str().into());
+                        body.insert("secret".into(), key.secret.reveal().into());
+                    }
+                    let collection = collection(client, &zone).await?;
+                    if same_as.is_some() || tsig_key.is_some() {
+                        // The API does not return a secret that it did not make.
+                        let key = client.call::<Unread>(Method::POST, &collection, Some(body)).await?;
+                        return client.print(&key, || fields(&key.json));
+                    }
+                    let key = client.call::<KeyWithSecret>(Method::POST, &collection, Some(body)).await?;
+                    client.print(&key, || if bind { key.file() } else { fields(&key.json) })
+                })
+            }
             Self::List { zone, selection, api } => api.covering(selection.all_projects).run(async |client| {
                 let mut keys = keys_of(client, zone.as_deref()).await?;
                 if let Some(user) = &selection.created_by {

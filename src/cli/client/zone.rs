@@ -2,23 +2,24 @@
 
 use std::path::PathBuf;
 
-use anyhow::ensure;
-use clap::builder::PossibleValuesParser;
-use clap::{ArgGroup, Subcommand};
+use anyhow::Context as _;
+use clap::Subcommand;
 use hyper::Method;
-use ordain::domain::dnssec::Denial;
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::apex::{NsRequest, SoaRequest};
+use super::delegation::DelegationRequest;
 use super::dnssec::DnssecRequest;
-use super::keys::ForeignKeys;
-use super::local::Reading;
+use super::import::Import;
+use super::masters::use_key;
 use super::output::{Column, fields, printable, table};
 use super::reply::{Reply, nullable};
 use super::resources::{Records, Zone};
 use super::transfer_key::TransferKeyRequest;
+use super::tsig_file::TsigFile;
 use super::update_key::UpdateKeyRequest;
+use super::zone_set::SetRequest;
 use super::{Changing, Client, Connection, deletion, files, names};
 
 const COLUMNS: [Column; 5] =
@@ -69,26 +70,14 @@ pub(in crate::cli) enum ZoneRequest {
         /// Create a secondary zone that is transferred from this server; repeatable.
         #[arg(long = "master", value_name = "HOST[:PORT]", conflicts_with_all = ["email", "ttl"])]
         masters: Vec<String>,
+        /// A file in BIND's format with the TSIG key that the masters require. Needs the admin role.
+        #[arg(long, value_name = "FILE", requires = "masters", conflicts_with_all = ["email", "ttl"])]
+        tsig_key: Option<PathBuf>,
         #[command(flatten)]
         options: Changing,
     },
-    /// Change a zone's default TTL, its contact or its description.
-    #[command(group = ArgGroup::new("fields").required(true).multiple(true))]
-    Set {
-        /// The zone's name or id.
-        zone: String,
-        /// The TTL of the recordsets that have none of their own, in seconds or as in 1h.
-        #[arg(long, group = "fields", value_parser = names::seconds)]
-        ttl: Option<u32>,
-        /// The contact in the SOA record.
-        #[arg(long, group = "fields")]
-        email: Option<String>,
-        /// A free-form description. An empty one removes it.
-        #[arg(long, group = "fields")]
-        description: Option<String>,
-        #[command(flatten)]
-        options: Changing,
-    },
+    /// Change a zone's default TTL, its contact, its description or its masters.
+    Set(SetRequest),
     /// Delete a zone with all its records.
     Delete {
         /// The zone's name or id.
@@ -106,24 +95,11 @@ pub(in crate::cli) enum ZoneRequest {
         #[command(flatten)]
         options: Changing,
     },
-    /// Create a zone from each file. Goes on after a failure, and then exits with 1.
-    Import {
-        /// Zone files. One that does not name its zone is named by its file name, such as example.org.zone.
-        #[arg(required = true)]
-        files: Vec<PathBuf>,
-        /// The zone's name, for a single file that has only relative names.
-        #[arg(long)]
-        name: Option<String>,
-        #[command(flatten)]
-        foreign: ForeignKeys,
-        /// Sign the zone from its first version on, with this denial type. With keys, the default is that of the file.
-        #[arg(long, value_parser = PossibleValuesParser::new(Denial::NAMES))]
-        denial: Option<String>,
-        #[command(flatten)]
-        reading: Reading,
-        #[command(flatten)]
-        options: Changing,
-    },
+    /// Create a zone from each file, or by zone transfer. Goes on after a failure, and then exits with 1.
+    Import(Import),
+    /// Compare the parent's NS, glue and DS records with zones, and say what to enter at the registrar. Exits with 1 if
+    /// a zone has a fault or could not be checked.
+    Delegation(DelegationRequest),
     /// Print a zone as a zone file, or write all zones to files.
     Export {
         /// The zone's name or id.
@@ -207,7 +183,8 @@ impl ZoneRequest {
                 let zone = client.get::<Zone>(&client.zone(&zone).await?.path()).await?;
                 client.print(&zone, || fields(&zone.json))
             }),
-            Self::Create { name, email, ttl, description, masters, options } => {
+            Self::Create { name, email, ttl, description, masters, tsig_key, options } => {
+                let key = tsig_key.map(|file| TsigFile::read(&file, None)).transpose()?;
                 let name = names::new_zone(&name)?;
                 let email =
                     email.map_or_else(|| Ok(names::hostmaster(&name)), |email| names::email(&email))?;
@@ -222,6 +199,10 @@ impl ZoneRequest {
                 body.as_object_mut().into_iter().for_each(|body| body.retain(|_, value| !value.is_null()));
                 options.api.run(async |client| {
                     let mut zone = client.call::<Zone>(Method::POST, "/zones", Some(body)).await?;
+                    if let Some(key) = &key {
+                        let context = "the zone was created without its key; add that with `ordain zone set`";
+                        use_key(client, &zone, key).await.context(context)?;
+                    }
                     print_warnings(client, &zone).await;
                     if options.wait {
                         zone = client.until_active(&zone.path()).await?;
@@ -229,23 +210,7 @@ impl ZoneRequest {
                     client.print(&zone, || table(&COLUMNS, std::slice::from_ref(&zone)))
                 })
             }
-            Self::Set { zone, ttl, email, description, options } => options.api.run(async |client| {
-                let email = email.as_deref().map(names::email).transpose()?;
-                let description = description.map(|text| json!(Some(text).filter(|text| !text.is_empty())));
-                let given = [
-                    ("ttl", ttl.map(Value::from)),
-                    ("email", email.map(Value::from)),
-                    ("description", description),
-                ];
-                let body: Map<_, _> =
-                    given.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
-                let path = client.zone(&zone).await?.path();
-                let mut zone = client.call::<Zone>(Method::PATCH, &path, Some(body.into())).await?;
-                if options.wait {
-                    zone = client.until_active(&path).await?;
-                }
-                client.print(&zone, || fields(&zone.json))
-            }),
+            Self::Set(request) => request.run(),
             Self::Delete { zone, yes, options } => {
                 options.api.run(async |client| deletion::delete(client, &zone, yes, options.wait).await)
             }
@@ -253,19 +218,8 @@ impl ZoneRequest {
                 let zone = deletion::undelete(client, &zone, options.wait).await?;
                 client.print(&zone, || table(&COLUMNS, std::slice::from_ref(&zone)))
             }),
-            Self::Import { files, name, foreign, denial, reading, options } => {
-                ensure!(name.is_none() || files.len() == 1, "--name needs exactly one file");
-                let name = name.as_deref().map(names::new_zone).transpose()?;
-                let mut dnssec = foreign.members()?;
-                ensure!(
-                    dnssec.is_empty() || files.len() == 1,
-                    "--key and --extra-dnskey need exactly one file"
-                );
-                dnssec.extend(denial.map(|denial| (String::from("denial"), denial.into())));
-                options.api.run(async |client| {
-                    files::import_all(client, &files, name.as_ref(), &dnssec, &reading, options.wait).await
-                })
-            }
+            Self::Import(request) => request.run(),
+            Self::Delegation(request) => request.run(),
             Self::Soa(request) => request.run(),
             Self::Ns(request) => request.run(),
             Self::Dnssec(request) => request.run(),

@@ -4,6 +4,7 @@ mod alias;
 mod apply;
 mod check;
 mod everyday;
+mod moving_in;
 mod refusals;
 mod replies;
 

@@ -10,6 +10,7 @@ use thiserror::Error;
 
 use super::auth::{Key, KeyError};
 use super::syntax::{self, SyntaxError};
+use crate::domain::dns::tsig_key::TsigSecret;
 
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum KeyFileError {
@@ -36,6 +37,25 @@ pub fn included_files(text: &str) -> Vec<String> {
         (words.next()? == "include").then(|| words.next())?
     });
     includes.collect()
+}
+
+/// Returns the name, the algorithm and the secret of each `key` statement, as they are written.
+///
+/// # Errors
+/// If the text is malformed, or a key is incomplete.
+pub fn key_statements(text: &str) -> Result<Vec<(String, String, TsigSecret)>, KeyFileError> {
+    let mut keys = Vec::new();
+    for statement in syntax::parse(text)? {
+        if let [kind, name] = statement.words.as_slice()
+            && kind == "key"
+        {
+            let mut settings = statement.settings()?;
+            let given = settings.remove("algorithm").zip(settings.remove("secret"));
+            let (algorithm, secret) = given.ok_or_else(|| KeyFileError::Incomplete { name: name.clone() })?;
+            keys.push((name.clone(), algorithm, TsigSecret::new(secret)));
+        }
+    }
+    Ok(keys)
 }
 
 /// Selects the key for `host`: the one in its `server` statement, else the `default-key`, else the only key.

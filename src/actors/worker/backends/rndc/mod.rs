@@ -26,7 +26,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 pub use self::auth::{Algorithm, Key, KeyError};
-pub use self::key_file::{KeyFileError, included_files, key_from_text};
+pub use self::key_file::{KeyFileError, included_files, key_from_text, key_statements};
 use self::session::Session;
 pub use self::session::{Reply, SessionError};
 pub use self::wire::WireError;
