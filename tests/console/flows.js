@@ -4,6 +4,7 @@ import { describe, after } from 'node:test';
 import { accessTests } from './flows/access.js';
 import { aliasTests } from './flows/aliases.js';
 import { bulkTests } from './flows/bulk.js';
+import { delegationTests } from './flows/delegation.js';
 import { editorTests } from './flows/editor.js';
 import { fileTests } from './flows/files.js';
 import { layoutTests } from './flows/layout.js';
@@ -26,6 +27,7 @@ describe('the console', () => {
   describe('aliases', aliasTests);
   describe('files', fileTests);
   describe('settings', settingsTests);
+  describe('delegation', delegationTests);
   describe('layout', layoutTests);
   describe('operators', operatorTests);
   describe('access', accessTests);

@@ -55,6 +55,7 @@ const FILES: &[(&str, &str)] = embedded! {
     "zone/access.js"
     "zone/alias.js"
     "zone/apex.js"
+    "zone/delegation.js"
     "zone/dnssec.js"
     "zone/draft.js"
     "zone/editor.js"

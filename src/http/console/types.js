@@ -95,6 +95,14 @@
  */
 
 /**
+ * @typedef {object} Delegation
+ * @property {string} state
+ * @property {string} summary
+ * @property {string[]} faults
+ * @property {string[]} notes
+ */
+
+/**
  * @typedef {object} Dnssec
  * @property {boolean} enabled
  * @property {string} state

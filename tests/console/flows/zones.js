@@ -147,6 +147,10 @@ export function zoneTests() {
       await shows(page, 'Copied');
       const [, tag] = /^signed\.example\. IN DS (\d+) 15 2 [0-9A-F]{64}$/i.exec(await clipboard(page));
       assert.match((await server.dig('signed.example', 'DNSKEY', '+rrcomments')).join(), new RegExp(`key id = ${tag}\\b`));
+      const shown = (name) => page.getByRole('figure', { name, exact: true }).locator('pre').textContent();
+      const fields = await Promise.all(['Key tag', 'Algorithm', 'Digest type', 'Digest'].map(shown));
+      assert.equal(`signed.example. IN DS ${fields.join(' ')}`, await clipboard(page));
+      assert.deepEqual(await server.dig('signed.example', 'DNSKEY'), [await shown('DNSKEY')]);
       assert.match((await server.dig('www.signed.example', 'A', '+dnssec')).join(), /A 15 3 1 /);
       await click(page, 'The DS record is in place');
       await complete(page, {}, 'Confirm');

@@ -91,10 +91,28 @@ async function report(file, { errors = [], warnings = [], total_errors: errorCou
 const zoneLink = (id) => h('a', { class: 'button small', href: `#/zones/${id}` }, 'Open the zone');
 
 /**
+ * Asks the parent of a new zone for its records. A failure must not stop the import.
+ * @param {string} name
+ * @returns {Promise<{parent: {name: string, ds: string[]} | null, error: string | null}>}
+ */
+const askParent = (name) => request('GET', 'v2/delegation', { query: { name } })
+  .catch(() => ({ parent: null, error: 'The delegation could not be checked.' }));
+
+/**
+ * @param {string} zone
+ * @param {() => unknown} force
+ */
+const signedElsewhere = (zone, force) => notice('bad',
+  h('div', {}, `Nothing was imported. The parent of ${zone} has a DS record, so validating resolvers would reject the zone without its keys.`,
+    h('small', {}, 'Bring the keys with ', h('code', {}, 'ordain zone import --key-dir DIR'),
+      ', or remove the DS record at the registrar and wait for its TTL.')),
+  button('Import anyway', force, { class: 'small' }));
+
+/**
  * Imports one file, or offers to apply it if its zone exists, and shows the outcome in `element`.
  * @param {File} file
  * @param {HTMLElement} element
- * @param {{query: Record<string, string | undefined>, allProjects: boolean, isOnly: boolean}} options
+ * @param {{query: Record<string, string | undefined>, allProjects: boolean, isOnly: boolean, force?: boolean}} options
  */
 async function take(file, element, options) {
   const { query, allProjects, isOnly } = options;
@@ -130,6 +148,11 @@ async function take(file, element, options) {
       if (isOnly && element.isConnected) review(plan);
     } else {
       fill(element, notice('busy', `Importing ${file.name}…`));
+      const asked = options.force ? null : await askParent(plan.zone_name ?? '');
+      if (asked?.parent?.ds.length) {
+        fill(element, signedElsewhere(zone, () => take(file, element, { ...options, force: true })));
+        return;
+      }
       const { id } = await request('POST', 'v2/zones/tasks/imports', { query: { name: plan.zone_name ?? '' }, body: file });
       const task = await finished(`v2/zones/tasks/imports/${id}`, {});
       const { total_errors: errorCount, total_warnings: warningCount } = task;
@@ -137,6 +160,7 @@ async function take(file, element, options) {
         ? notice('good', h('div', {}, `Imported ${file.name} as ${zone}`, warningCount ? h('small', {}, `With ${count(warningCount, 'warning')}`) : null),
           zoneLink(task.zone_id))
         : failed(`Nothing was imported. ${errorCount ? `${file.name} has ${count(errorCount, 'error')}.` : `${file.name}: ${task.message}`}`),
+      asked?.error && notice('warn', `${asked.error} Look for a DS record at the registrar yourself.`),
       await withFindings(task));
     }
   } catch (error) {

@@ -82,6 +82,26 @@ function keyList({ keys, state }, send) {
   }))));
 }
 
+/**
+ * A DS record and its key, as the fields of a registrar's form.
+ * @param {string} record
+ * @param {Dnssec['keys']} keys
+ */
+function registrarFields(record, keys) {
+  const [tag = '', algorithm = '', digestType = '', digest = ''] = record.split(' ').slice(-4);
+  const key = keys.find((one) => String(one.key_tag) === tag);
+  const [flags = '', protocol = '', , publicKey = ''] = key?.dnskey.split(' ') ?? [];
+  return section(`Fields of key ${tag}`, h('div', { class: 'stack' },
+    h('div', { class: 'snippets' }, snippet('Key tag', tag), snippet('Algorithm', algorithm), snippet('Digest type', digestType)),
+    snippet('Digest', digest),
+    key && [
+      h('p', { class: 'hint' }, `Algorithm ${algorithm} is ${key.algorithm.toUpperCase()}, and digest type 2 is SHA-256. Some registries ask for the key instead:`),
+      snippet('DNSKEY', key.dnskey),
+      h('div', { class: 'snippets' }, snippet('Flags', flags), snippet('Protocol', protocol)),
+      snippet('Public key', publicKey),
+    ]));
+}
+
 /** @param {ZonePage} page */
 export function dnssecTab({ session, call, changed, signal }) {
   /** @type {Send} */
@@ -110,6 +130,7 @@ export function dnssecTab({ session, call, changed, signal }) {
         step && nextStep(step, mayChange && send),
         extra.length > 0 && snippet('Keys of another signer', extra.join('\n')),
         ds.length > 0 && snippet(`DS record${ds.length > 1 ? 's' : ''} for your registrar`, ds.join('\n'))),
+      ds.map((record) => registrarFields(record, dnssec.keys)),
       keyList(dnssec, mayChange && send),
     ];
   };

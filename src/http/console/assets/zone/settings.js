@@ -6,6 +6,7 @@ import { absolute, words } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { ask, button, card, field, form, input, notice, submit, toast } from '../lib/ui.js';
 import { nameServersCard, timersCard } from './apex.js';
+import { delegationCard } from './delegation.js';
 
 /** @param {ZonePage} page */
 async function remove({ zone, call }) {
@@ -62,6 +63,7 @@ export function settingsTab(page) {
       field('Description', description),
     ], permissions.update_zone && submit('Save', ''), save)),
     nameServersCard(page),
+    delegationCard(page),
     isPrimary && timersCard(page),
     permissions.delete_zone && h('div', { class: 'card setting' },
       h('div', {}, h('h2', {}, 'Delete this zone'), h('p', { class: 'hint' }, 'It can be undeleted until it is purged. Export it first to keep it longer.')),
