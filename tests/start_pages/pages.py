@@ -10,6 +10,7 @@ ROOT = Path(__file__).resolve().parents[2]
 README = "README.md"
 QUICKSTART = "docs/quickstart.md"
 FIRST_SERVER = "docs/first-server.md"
+FROM_BIND = "docs/moving-from-bind.md"
 SECOND_DAY = "docs/second-day.md"
 INSTALL = "docs/install.md"
 CLIENT = "docs/client.md"
@@ -19,7 +20,7 @@ CLIENT_REFERENCE = "docs/reference/client.md"
 SMALL_SITE = "docs/reference/small-site.md"
 # Only its commands for SQLite are run.
 BACKUP = "docs/backup-restore.md"
-GUIDES = (QUICKSTART, FIRST_SERVER, SECOND_DAY, INSTALL, CLIENT, TESTING)
+GUIDES = (QUICKSTART, FIRST_SERVER, FROM_BIND, SECOND_DAY, INSTALL, CLIENT, TESTING)
 PAGES = (README, *GUIDES, INSTALL_REFERENCE, CLIENT_REFERENCE, SMALL_SITE)
 
 # Indented lines after an empty one count as code even in a list, so that no block can be missed.

@@ -6,6 +6,7 @@ import shutil
 from collections.abc import Callable
 from pathlib import Path
 
+import from_bind
 import pages
 from host import Host
 from pages import (
@@ -359,3 +360,13 @@ def sentences(host: Host) -> None:
         raise Failure("no command was found in a sentence")
     for command in sorted(commands):
         host.run(f"{command} --help", "^Usage: ordain")
+
+
+@runs(*from_bind.PLACES)
+def moving_from_bind(host: Host) -> None:
+    from_bind.follow_guide(host)
+
+
+@runs()
+def beside_bind(host: Host) -> None:
+    from_bind.leave_the_guide(host)

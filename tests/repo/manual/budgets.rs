@@ -31,6 +31,7 @@ const BUDGETS: [(usize, &[&str]); 3] = [
             "first-server",
             "high-availability",
             "migration",
+            "moving-from-bind",
             "pools",
             "postgresql",
             "security",

@@ -88,7 +88,7 @@ def main() -> None:
     match sys.argv[1:], running():
         case ["enable", "--now", "ordain"] | ["start" | "restart" | "reload-or-restart", "ordain"], None:
             start()
-        case ["stop", "ordain"], int(pid):
+        case ["stop", "ordain"] | ["disable", "--now", "ordain"], int(pid):
             stop(pid)
         case ["restart" | "try-restart", "ordain"], int(pid):
             stop(pid)
