@@ -26,6 +26,7 @@ pub(super) fn routes(routes: &mut Routes) {
         )
         .with(Parameter::Condition("name", "The zone's name. It is required."))
         .answers::<LookupView>(200)
+        .fails(&[400])
     });
 }
 
