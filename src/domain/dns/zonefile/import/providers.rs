@@ -64,7 +64,7 @@ impl ProviderFeatures {
             let message = format!(
                 "the text of {} is not in quotes, so '{}' is a comment and is not served; put the whole text in quotes",
                 record.name,
-                excerpt(comment)
+                excerpt(comment.trim_end())
             );
             warnings.add(Some(record.line), message);
         }
