@@ -2,7 +2,19 @@
 
 from pathlib import Path
 
-from estate import DYNAMIC, FIRST, HEAD, SECOND, SIGNED, ZONE_FOLDER, ZONES, Estate, Visitors, name_servers, options
+from estate import (
+    DYNAMIC,
+    FIRST,
+    HEAD,
+    SECOND,
+    SIGNED,
+    ZONE_FOLDER,
+    ZONES,
+    Estate,
+    Visitors,
+    name_servers,
+    options,
+)
 from host import Host
 from pages import FROM_BIND, Place
 
