@@ -123,6 +123,14 @@ zone_recordsets = 100000
 zone_records = 100000
 recordset_records = 500
 api_export_size = 100000
+
+[producer.journal_trim]
+# How far the history and undo reach back.
+time_threshold = \"90d\"
+
+[producer.zone_purge]
+# How long a deleted zone can be undeleted. Its history and its DNSSEC keys stay as long.
+time_threshold = \"90d\"
 "
     )
 }

@@ -118,6 +118,7 @@ async fn first_server_requires_its_token_and_serves_a_team() {
         assert_eq!(host.path(name).metadata().unwrap().permissions().mode() & 0o777, mode, "{name}");
     }
     assert_eq!(host.run(0, "config check", ""), "the configuration is valid\n");
+    assert_eq!(host.read("etc/ordain.toml").matches("time_threshold = \"90d\"").count(), 2);
 
     let server = host.start();
     let get = |path| host.api.get(path).status;
