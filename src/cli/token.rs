@@ -233,7 +233,11 @@ fn revoke(name: &str, from: &Configured) -> anyhow::Result<()> {
     super::run_in_system(async move {
         let store = open_store(&config).await?;
         super::prepare(&config, &store).await?;
+        let survivors = store.read(|tx| Box::pin(static_tokens::credentials_made_with(tx, name))).await?;
         let removed = store.transact(|tx| Box::pin(static_tokens::remove(tx, name))).await?;
+        for what in survivors {
+            super::warn(format_args!("{} still works; this token's user made it", what.escape_debug()));
+        }
         removed.then_some(()).with_context(|| {
             format!("there is no token named {name}; one that was made through the API needs --token")
         })

@@ -42,9 +42,18 @@ impl<T> Credential<T> {
         behind_token.or(self.created_by.as_deref()).unwrap_or_default()
     }
 
+    pub(super) fn is_made_with<U>(&self, token: &Credential<U>) -> bool {
+        self.project_id == token.project_id && self.is_made_by(&token_user(&token.name))
+    }
+
     fn is_made_by(&self, id: &str) -> bool {
         self.created_by.as_deref().unwrap_or_default() == id || self.user() == id
     }
+}
+
+/// The user id under which the API token of this name acts.
+fn token_user(name: &str) -> String {
+    format!("token:{name}")
 }
 
 /// The ids of the users who have this name and made one of the items. A user whose id is also `name` is left out.
@@ -54,20 +63,31 @@ fn users_named<T>(items: &[Reply<Credential<T>>], name: &str) -> BTreeSet<String
     named.map(|item| item.user().to_owned()).filter(|id| id != name).collect()
 }
 
-/// The items of every user who has this id or name.
+/// The items of every user who has this id or name, and of the token with this name.
 pub(super) fn of_any_user<T>(mut items: Vec<Reply<Credential<T>>>, user: &str) -> Vec<Reply<Credential<T>>> {
     let named = users_named(&items, user);
-    items.retain(|item| item.is_made_by(user) || named.contains(item.user()));
+    items.retain(|item| {
+        item.is_made_by(user) || item.is_made_by(&token_user(user)) || named.contains(item.user())
+    });
     items
 }
 
-/// The items of the user with this id, or else of the only user with this name.
+/// The items of the user with this id, or else of the only user with this name, or else of the token with this name.
 pub(super) fn of_one_user<T: Clone>(
     items: &[Reply<Credential<T>>],
     user: &str,
 ) -> anyhow::Result<Vec<Reply<Credential<T>>>> {
     let made_by = |id: &str| Vec::from_iter(items.iter().filter(|item| item.is_made_by(id)).cloned());
     let (by_id, named) = (made_by(user), users_named(items, user));
+    let token = token_user(user);
+    if !made_by(&token).is_empty() {
+        if by_id.is_empty() && named.is_empty() {
+            return of_one_user(items, &token);
+        }
+        crate::cli::warn(format_args!(
+            "{user} is also the name of a token; for what that made, give {token}"
+        ));
+    }
     let ids = Vec::from_iter(named.iter().map(|id| printable(id))).join(", ");
     if by_id.is_empty() {
         ensure!(
@@ -151,16 +171,21 @@ mod tests {
             json!({"id": "i", "created_by": "token:reused", "token_created_by": "u5", "project_id": "p1"}),
             json!({"id": "j", "created_by": "token:reused", "token_created_by": "u6", "project_id": "p1"}),
             json!({"id": "k", "created_by": "u7", "created_by_name": "Özlem"}),
+            json!({"id": "l", "created_by": "token:eve", "token_created_by": "u8"}),
         ]
         .map(credential);
         let ids =
             |found: Vec<Reply<Credential<()>>>| String::from_iter(found.iter().map(|item| item.id.as_str()));
         let one = |user| of_one_user(&items, user).map(ids).map_err(|error| error.to_string());
-        for (user, expected) in [("ada", "abc"), ("u1", "abc"), ("u2", "de"), ("a*", ""), ("özlem", "k")] {
+        for (user, expected) in
+            [("ada", "abc"), ("u1", "abc"), ("u2", "de"), ("a*", ""), ("özlem", "k"), ("eve", "l")]
+        {
             assert_eq!(one(user).unwrap(), expected, "{user}");
         }
         assert!(one("bob").unwrap_err().ends_with("u2, u3"));
         assert!(one("token:ci").unwrap_err().contains("in 2 projects"));
+        assert!(one("ci").unwrap_err().contains("in 2 projects"));
+        assert_eq!(ids(of_any_user(items.to_vec(), "eve")), "l");
         assert!(one("token:reused").unwrap_err().ends_with("u5, u6"));
         assert_eq!(ids(of_any_user(items.to_vec(), "bob")), "def");
     }

@@ -14,7 +14,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::creator::Credential;
-use super::output::{Column, fields, printable, table};
+use super::output::{Column, fields, printable, table, text};
 use super::reply::{Reply, nullable};
 use super::resources::{Session, Zone};
 use super::{Client, Connection, creator, path};
@@ -172,14 +172,25 @@ impl Connection {
                 (None, Some(user)) => creator::of_one_user(&selection.of_all_users(client).await?, user)?,
                 (None, None) => Vec::new(),
             };
+            if let (None, Some(user)) = (name, &selection.created_by)
+                && Selection::default().find(client, user).await.is_ok()
+            {
+                crate::cli::warn(format_args!(
+                    "--created-by does not select the token {user} itself; `ordain token revoke {user}` does"
+                ));
+            }
             ensure!(!tokens.is_empty(), "there is no token that this user made");
+            // This is read first, because the caller may revoke its own token.
+            let survivors = survivors(client, &tokens).await;
             if tokens.len() > 1 {
                 // The caller's own token goes last, because every request after its revocation is refused.
                 let session = client.get::<Session>("/session").await?;
                 tokens.sort_by_key(|token| session.token_id.as_ref() == Some(&token.id));
             }
             let plain = |done: &[Token]| if name.is_some() { String::new() } else { token_table(done) };
-            creator::revoke(client, &tokens, |token| path("/tokens", &token.id), plain).await
+            creator::revoke(client, &tokens, |token| path("/tokens", &token.id), plain).await?;
+            survivors.iter().for_each(|warning| crate::cli::warn(printable(warning)));
+            Ok(())
         })
     }
 }
@@ -208,6 +219,25 @@ impl Selection {
             found.len()
         );
         found.pop().with_context(|| format!("the API has no token {name}; a static token needs --config"))
+    }
+}
+
+/// A warning for each update key that was made with one of the `revoked` tokens. Such a token cannot make tokens.
+async fn survivors(client: &Client, revoked: &[Token]) -> Vec<String> {
+    let warning = |key: &Reply<Credential<()>>| {
+        let token = revoked.iter().find(|token| key.is_made_with(token))?;
+        Some(format!(
+            "the update key {} of {} still works; `ordain zone update-key delete --created-by token:{}` deletes it",
+            key.name,
+            text(&key.json, "zone_name"),
+            token.name
+        ))
+    };
+    match client.list("/update_keys", &[], ("update_keys", "id")).await {
+        Ok(keys) => keys.iter().filter_map(warning).collect(),
+        Err(error) => {
+            vec![format!("update keys outlive the token that made them, and could not be listed: {error}")]
+        }
     }
 }
 

@@ -43,6 +43,17 @@ pub async fn all(tx: &mut dyn Tx) -> Result<Vec<StaticToken>, StoreError> {
     tx.rows(sql, args![]).await?.into_iter().map(table::read).collect()
 }
 
+/// Describes the API tokens and update keys that the user of the named token has made.
+pub async fn credentials_made_with(tx: &mut dyn Tx, name: &str) -> Result<Vec<String>, StoreError> {
+    let user = "(SELECT COALESCE(t.user_id, t.name) FROM static_tokens t WHERE t.name = $1)";
+    let sql = format!(
+        "SELECT 'the token ' || a.name || ' of the project ' || a.project_id AS what FROM api_tokens a \
+         WHERE a.created_by = {user} UNION ALL SELECT 'the update key ' || k.name || ' of ' || z.name \
+         FROM update_keys k JOIN zones z ON z.id = k.zone_id WHERE k.created_by = {user}"
+    );
+    tx.rows(sql, args![name]).await?.into_iter().map(|mut row| row.text("what")).collect()
+}
+
 /// Deletes the named token and returns whether it existed.
 pub async fn remove(tx: &mut dyn Tx, name: &str) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM static_tokens WHERE name = $1", args![name]).await? > 0)
