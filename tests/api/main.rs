@@ -9,6 +9,7 @@ mod changes;
 mod changesets;
 mod dname;
 mod dnssec;
+mod edits;
 mod exports;
 mod extra_ns;
 mod fairness;

@@ -100,3 +100,13 @@ async fn busy_project_loses_only_its_own_history() {
     let server = Server::on_database_with(folder.path(), &url, journal::SETTINGS);
     journal::busy_project_loses_only_its_own_history(&server);
 }
+
+#[tokio::test]
+async fn pages_of_changes_are_complete_in_a_full_journal() {
+    let (folder, url) = (tempfile::tempdir().unwrap(), Postgres::shared().database().await);
+    crate::support::activity::pages_are_complete_in_a_full_journal(
+        &Server::on_database(folder.path(), &url),
+        &url,
+    )
+    .await;
+}

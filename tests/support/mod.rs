@@ -7,6 +7,7 @@
     reason = "tests may panic, and each test binary uses only some helpers"
 )]
 
+pub(crate) mod activity;
 pub(crate) mod alias;
 pub(crate) mod bind;
 pub(crate) mod central;

@@ -221,6 +221,9 @@ pub(super) fn all() -> Vec<Input> {
         input(Heavy, "GET /admin/zones/export/{zone_id}", 200, "a heavy zone").admin(),
         input(Heavy, "GET /api/v1/servers/localhost/zones/{zone_name}", 200, "a heavy zone"),
         input(Heavy, "POST /v2/zones/{zone_id}/tasks/export", 202, "a heavy zone").harmless(),
+        input(Heavy, "GET /v2/record_matches?value=192.0.2.1", 200, "a heavy zone"),
+        input(Heavy, "POST /v2/zones/{zone_id}/plans", 200, "a copy of a heavy zone").harmless()
+            .body(|_| of(&json!({"copy": {"name": "copy.example."}}))),
         input(Heavy, "POST /v2/zones/tasks/plan", 200, "the largest records for a heavy zone").harmless()
             .body(|_| heavy_file(ZONE)),
         input(Heavy, "PUT /v2/zones/{zone_id}/recordsets/{recordset_id}", 202, "the largest record").harmless()
@@ -242,6 +245,8 @@ pub(super) fn all() -> Vec<Input> {
 
         input(Rewritten, "GET /v2/zones/{zone_id}/changes?limit=10000", 200, "150 rewrites of the zone"),
         input(Rewritten, "GET /v2/zones/{zone_id}/changes?name={name_pattern}", 200, "64 wildcards for 150 rewrites"),
+        input(Rewritten, "GET /v2/changes?limit=max", 200, "150 rewrites of a zone"),
+        input(Rewritten, "GET /v2/changes?name={name_pattern}", 200, "64 wildcards for 150 rewrites"),
         input(Rewritten, "POST /v2/zones/{zone_id}/tasks/rollback", 202, "undo 150 rewrites").harmless()
             .body(|s| of(&json!({"serial": s.value("first_serial")}))),
         input(Rewritten, "DELETE /v2/zones/{zone_id}", 202, "a zone with 150 rewrites"),

@@ -11,7 +11,7 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::update::key::Grant;
 
 /// Begins the user of an API token. Its name follows in logs and the history, and its id in policy rules.
-pub(super) const USER_PREFIX: &str = "token:";
+pub(crate) const USER_PREFIX: &str = "token:";
 
 /// A token, without its secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,6 +3,7 @@
 //! Invariants: names preserve case but compare case-insensitively; `progress` changes only through the transitions of
 //! [`Progress`].
 
+pub(crate) mod activity;
 pub(crate) mod alias;
 pub(crate) mod batch_window;
 pub mod changeset;
@@ -19,6 +20,7 @@ pub mod history;
 pub(crate) mod journal_share;
 pub(crate) mod lookup;
 pub(crate) mod managed;
+pub(crate) mod mention;
 pub(crate) mod occlusion;
 pub(crate) mod powerdns;
 pub mod problem;

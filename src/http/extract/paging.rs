@@ -47,6 +47,19 @@ pub(crate) fn generation_page(
     Ok((limit, marker, direction))
 }
 
+/// Like [`page`], for a list that has only one order. Returns the limit, and the marker as `read` parses it.
+pub(crate) fn unsorted_page<M>(
+    query: &Query,
+    settings: &ApiSettings,
+    read: impl Fn(&str) -> Option<M>,
+) -> Result<(u64, Option<M>), ApiError> {
+    if query.get("sort_key").or_else(|| query.get("sort_dir")).is_some() {
+        return Err(ApiError::bad_request("This list takes neither sort_key nor sort_dir"));
+    }
+    let (limit, marker, ..) = parse_page(query, settings, &[], (), read)?;
+    Ok((limit, marker))
+}
+
 fn parse_page<K: Copy, M>(
     query: &Query,
     settings: &ApiSettings,

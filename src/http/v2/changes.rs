@@ -138,7 +138,7 @@ struct View<'a> {
 /// A recordset before and after a change.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "ChangedRecordset")]
-struct SetView<'a> {
+pub(super) struct SetView<'a> {
     name: &'a str,
     #[serde(rename = "type")]
     #[schemars(with = "RecordTypeSchema")]
@@ -161,18 +161,23 @@ impl<'a> Records<'a> {
     }
 }
 
+impl<'a> SetView<'a> {
+    pub(super) fn of(ChangedSet { name, kind, before, after }: &'a ChangedSet) -> Self {
+        Self {
+            name: name.as_str(),
+            kind: Printed(*kind),
+            old: before.as_ref().map(Records::of),
+            new: after.as_ref().map(Records::of),
+        }
+    }
+}
+
 impl<'a> View<'a> {
     fn of(
         change: &'a ZoneChange,
         events: &'a HashMap<Generation, String>,
         previous: &HashMap<Generation, Serial>,
     ) -> Self {
-        let set = |ChangedSet { name, kind, before, after }: &'a ChangedSet| SetView {
-            name: name.as_str(),
-            kind: Printed(*kind),
-            old: before.as_ref().map(Records::of),
-            new: after.as_ref().map(Records::of),
-        };
         Self {
             generation: change.generation.number(),
             serial: change.serial.map(Serial::number),
@@ -182,7 +187,7 @@ impl<'a> View<'a> {
             request_id: change.author.request.as_deref(),
             user_id: change.author.user.as_deref(),
             project_id: change.author.project.as_ref(),
-            recordsets: change.sets.iter().map(set).collect(),
+            recordsets: change.sets.iter().map(SetView::of).collect(),
             dnssec: events.get(&change.generation).map(String::as_str),
         }
     }

@@ -2,6 +2,7 @@
 //!
 //! An unknown path returns 404 and an unsupported method 405, both only after the pipeline has run.
 
+mod activity;
 mod blacklists;
 mod changes;
 mod changesets;
@@ -84,6 +85,7 @@ pub(super) fn routes() -> Routes {
     zones::tasks::routes(&mut routes);
     changesets::routes(&mut routes);
     changes::routes(&mut routes);
+    activity::routes(&mut routes);
     shares::routes(&mut routes);
     zones::update_keys::routes(&mut routes);
     zones::routes(&mut routes);

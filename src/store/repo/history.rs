@@ -75,7 +75,8 @@ async fn select(
 ) -> Result<Option<(Vec<Generation>, u64)>, StoreError> {
     let dialect = tx.dialect();
     let mut matching = Query::new(" FROM zone_journal j WHERE j.zone_id = ");
-    matching.bind(zone);
+    // A zone's history starts after the marker of its creation.
+    matching.bind(zone).push(" AND (j.generation > 1 OR j.kind <> 'TYPE0')");
     if let Some(serial) = filter.serial {
         let Some((after, upto)) = span(tx, zone, serial).await? else {
             return Ok(Some((Vec::new(), 0)));

@@ -17,6 +17,7 @@ use super::value::Value;
 mod list;
 mod shards;
 
+pub(crate) mod activity;
 pub mod admin;
 pub(crate) mod aliases;
 pub(crate) mod catalogs;

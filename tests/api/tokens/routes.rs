@@ -15,11 +15,14 @@ const NAME: &str = "_acme-challenge.own.example.";
 const PUBLIC: [&str; 4] = ["/console/", "/healthcheck", "/metrics", "/openapi.json"];
 
 /// The statuses for a token that may write one name, a read-only token, and one whose zone is gone.
-const WITHIN_RULES: [(&str, [u16; 3]); 18] = [
+const WITHIN_RULES: [(&str, [u16; 3]); 21] = [
     ("getSession", [200, 200, 200]),
     ("listZones", [200, 200, 200]),
     ("listRecordsets", [200, 200, 200]),
     ("planZoneFile", [200, 200, 200]),
+    ("listChanges", [200, 200, 200]),
+    ("listRecordMatches", [200, 200, 200]),
+    ("planZoneEdit", [200, 200, 404]),
     ("getZone", [200, 200, 404]),
     ("listZoneNameservers", [200, 200, 404]),
     ("getZoneSoa", [200, 200, 404]),
@@ -80,6 +83,7 @@ impl Place {
             "{zone_id}" => self.zone.clone(),
             "{recordset_id}" => self.recordset.clone(),
             "{project_id}" => "p1".into(),
+            "record_matches" => "record_matches?value=192.0.2.1".into(),
             "{what}" => "zones".into(),
             _ if segment.starts_with('{') && operation.id.ends_with("FloatingIp") => {
                 format!("one:{}", uuid::Uuid::nil())
@@ -94,6 +98,7 @@ impl Place {
             "createChangeset" => {
                 json!({"changes": [{"op": "upsert", "name": self.name, "type": "AAAA", "records": ["2001:db8::1"]}]})
             }
+            "planZoneEdit" => json!({"undo": {}}),
             "planZoneFile" => self.file(),
             "createZone" => json!({"name": "new.example.", "email": "admin@example.org"}),
             "updateZone" => json!({"ttl": 60}),
@@ -210,7 +215,7 @@ fn reader_without_rules_changes_nothing() {
         let mut unrefused = Vec::new();
         for operation in &operations(site.world.api().document()) {
             let Reply { status, body: answer, .. } = own.call(&reader, operation).await;
-            let only_reads = operation.method == "GET" || operation.id == "planZoneFile";
+            let only_reads = operation.method == "GET" || operation.id.starts_with("planZone");
             // These look for their object first, and the test has none.
             let is_missing = status == 404
                 && ["Transfer", "deleteToken", "unshareZone"].iter().any(|id| operation.id.contains(id));

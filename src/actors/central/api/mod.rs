@@ -29,8 +29,8 @@ pub use self::managed_records::{floating_ips, sink};
 pub(crate) use self::operations::{alarms, deployment};
 pub use self::operations::{inbox, leases, outbox, services};
 pub use self::ownership::{shares, transfers};
+pub(crate) use self::records::{activity, file_changes, powerdns};
 pub use self::records::{changes, lookups, recordsets, updates};
-pub(crate) use self::records::{file_changes, powerdns};
 pub use self::signed_zones::dnssec;
 pub(crate) use self::signed_zones::signing;
 pub(crate) use self::workers::{audit, lists, refresh};
@@ -56,6 +56,7 @@ impl Service for Central {
 }
 
 tables! {
+    activity,
     alarms,
     aliases,
     apex,

@@ -3,6 +3,7 @@
 //! Invariant: the gate belongs to the service [`super::Central`], so every route to it has the gate, whatever state is
 //! mounted. A message that is not in [`WITHIN_RULES`], such as a new one, is closed to such a caller.
 
+use super::activity::FindChanges;
 use super::apex::{GetZoneNs, GetZoneSoa};
 use super::changes::{ApplyChangeset, FindZoneChanges};
 use super::details::{
@@ -40,6 +41,7 @@ const WITHIN_RULES: &[&str] = &[
     GetPropagation::NAME,
     GetZoneStatus::NAME,
     FindZoneChanges::NAME,
+    FindChanges::NAME,
     FindDnssecEvents::NAME,
     FindRecordsets::NAME,
     FindExactFirst::NAME,

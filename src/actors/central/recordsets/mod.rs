@@ -1,5 +1,6 @@
 //! Recordsets: single changes, change sets, dynamic updates, history, rollback, floating IP PTR records and the sink's records.
 
+mod activity;
 pub(crate) mod batch;
 pub(crate) mod changeset;
 pub(crate) mod dynamic_update;

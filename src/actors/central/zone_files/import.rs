@@ -17,7 +17,6 @@ use super::parent_ds;
 use crate::actors::central::api::tasks::CreateImport;
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::error::CentralError;
-use crate::actors::central::notifications::Event;
 use crate::actors::central::writer::ns_addresses;
 use crate::actors::central::zones::admission::{self, Admitted, Privileges};
 use crate::actors::central::zones::creation::{self, Imported, NewZone};
@@ -357,7 +356,7 @@ impl CentralService {
                     {
                         return Err(imported::tree_changed().into());
                     }
-                    self.emit(tx, &cx, Event::ZoneCreated(&created.zone), new.now).await?;
+                    self.after_create(tx, &cx, &created.zone, new.now).await?;
                     let (mut report, zone) = (report.clone(), &created.zone);
                     if let Some(own) =
                         new.imported.as_ref().map(|file| file.serial).filter(|own| *own != zone.serial)

@@ -19,10 +19,13 @@ use crate::actors::central::batching::{self, BatchGuard, Queues};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::idempotency::Outcomes;
 use crate::actors::central::notifications::Event;
+use crate::actors::central::writer::author;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::ProjectId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
+use crate::domain::zone::activity::ChangeKind;
+use crate::store::repo::activity;
 use crate::store::{StoreError, Tx};
 use crate::telemetry::operation;
 use crate::transport::{Cx, Fault, Message as _};
@@ -145,7 +148,7 @@ impl CentralService {
         Ok(drafts.into_iter().map(|draft| Some(draft?.created)).collect())
     }
 
-    /// Schedules a secondary zone's first transfer and emits the creation event.
+    /// Schedules a secondary zone's first transfer, journals who made the zone, and emits the creation event.
     pub(crate) async fn after_create(
         &self,
         tx: &mut dyn Tx,
@@ -154,6 +157,7 @@ impl CentralService {
         now: Timestamp,
     ) -> Result<(), StoreError> {
         self.schedule_first_transfer(tx, zone).await?;
+        activity::mark(tx, zone, ChangeKind::Created, now, &author(cx)).await?;
         self.emit(tx, cx, Event::ZoneCreated(zone), now).await
     }
 }

@@ -105,7 +105,8 @@ impl Handle<DeleteZone> for CentralService {
                     }
                     self.allow_zone(cx, Rule::DeleteZone, &zone)?;
                     let now = self.clock.now();
-                    let deleting = writes::delete(tx, zone, cx.caller.flags, now).await?;
+                    let deleting = writes::delete(tx, zone.clone(), cx.caller.flags, now).await?;
+                    writes::mark_deletion(tx, &zone, now, &author(cx)).await?;
                     self.emit(tx, cx, Event::ZoneDeleted(&deleting), now).await?;
                     Ok(deleting)
                 })

@@ -9,7 +9,7 @@ use crate::actors::central::api::zones::{AbandonZone, MoveZone};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::publishing;
-use crate::actors::central::writer::ZoneWriter;
+use crate::actors::central::writer::{ZoneWriter, author};
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::{CentralService, delegations, dnssec, refusals};
 use crate::domain::auth::policy::Target;
@@ -40,6 +40,7 @@ impl Handle<AbandonZone> for CentralService {
                 // The first check keeps 403 ahead of 404. This one knows the zone's name and owner.
                 self.allow_zone(cx, Rule::AbandonZone, &zone)?;
                 writes::check_deletable(tx, &zone, cx.caller.flags).await?;
+                writes::mark_deletion(tx, &zone, now, &author(cx)).await?;
                 let deleting = zone.progress.deleting();
                 let mut gone = Zone { progress: deleting, ..zone };
                 if let Verdict::Gone(progress) = deleting.reported(deleting.generation, Outcome::Propagated) {

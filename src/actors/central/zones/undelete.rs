@@ -13,7 +13,7 @@ use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::repair::serials;
-use crate::actors::central::writer::{ZoneWriter, author, record_author};
+use crate::actors::central::writer::{ZoneWriter, author};
 use crate::actors::central::zone_access::visible;
 use crate::actors::central::{CentralService, dnssec, refusals};
 use crate::domain::auth::policy::Target;
@@ -23,6 +23,7 @@ use crate::domain::ids::ZoneId;
 use crate::domain::page::Page;
 use crate::domain::pool::Pool;
 use crate::domain::time::Timestamp;
+use crate::domain::zone::activity::ChangeKind;
 use crate::domain::zone::deleted::DeletedZone;
 use crate::domain::zone::publication::soa_text;
 use crate::domain::zone::serial_check::Cause;
@@ -30,7 +31,7 @@ use crate::domain::zone::status::Status;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::next_versions::write_version;
 use crate::store::repo::zones::{self, deleted};
-use crate::store::repo::{recordsets, refreshes, serial_checks, versions};
+use crate::store::repo::{activity, recordsets, refreshes, serial_checks, versions};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -97,7 +98,7 @@ impl CentralService {
             ..old
         };
         deleted::undelete(tx, &mut zone, now).await?;
-        record_author(tx, &zone, now, &author(cx)).await?;
+        activity::mark(tx, &zone, ChangeKind::Undeleted, now, &author(cx)).await?;
         // A name server may have had another zone of this name under one of the earlier serials.
         versions::end_ixfr_before(tx, zone.id, zone.progress.generation).await?;
         if zone.kind == ZoneKind::Secondary {

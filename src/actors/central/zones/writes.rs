@@ -9,10 +9,12 @@ use crate::domain::auth::identity::CallerFlags;
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
+use crate::domain::zone::activity::ChangeKind;
+use crate::domain::zone::history::Author;
 use crate::domain::zone::{Zone, ZoneChanges};
 use crate::store::Tx;
 use crate::store::repo::ownership::shares;
-use crate::store::repo::{fences, idempotency, zones};
+use crate::store::repo::{activity, fences, idempotency, zones};
 
 use crate::actors::central::api::zones::PurgeZones;
 use crate::actors::central::error::CentralError;
@@ -55,6 +57,20 @@ pub(crate) async fn check_deletable(
     }
     if zones::children_count(tx, zone.id).await? > 0 {
         return Err(refusals::zone_has_sub_zone().into());
+    }
+    Ok(())
+}
+
+/// Journals who deletes a zone, unless its deletion has begun already.
+pub(super) async fn mark_deletion(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    now: Timestamp,
+    author: &Author,
+) -> Result<(), CentralError> {
+    if !zone.progress.is_deleting() {
+        let deleting = Zone { progress: zone.progress.deleting(), ..zone.clone() };
+        activity::mark(tx, &deleting, ChangeKind::Deleted, now, author).await?;
     }
     Ok(())
 }

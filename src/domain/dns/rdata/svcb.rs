@@ -32,6 +32,11 @@ impl Svcb {
         self.params.iter().map(|(key, value)| (*key, value.as_slice()))
     }
 
+    /// The value of a parameter in wire format, which the caller must leave valid for its key.
+    pub(crate) fn param_mut(&mut self, key: SvcKey) -> Option<&mut Vec<u8>> {
+        self.params.get_mut(&key)
+    }
+
     #[must_use]
     pub fn has(&self, key: SvcKey) -> bool {
         self.params.contains_key(&key)

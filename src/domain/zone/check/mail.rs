@@ -20,7 +20,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 const ED25519_KEY_OCTETS: usize = 32;
 
 /// The strings of a TXT or SPF record, joined as receivers join them.
-fn text_of(data: &RData) -> Option<String> {
+pub(crate) fn text_of(data: &RData) -> Option<String> {
     let (RData::Txt(text) | RData::Spf(text)) = data else { return None };
     Some(String::from_utf8_lossy(&text.strings().concat()).into_owned())
 }

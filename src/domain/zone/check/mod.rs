@@ -12,7 +12,7 @@ pub(crate) mod changes;
 mod excerpt;
 mod mail;
 mod records;
-mod spf;
+pub(super) mod spf;
 mod targets;
 #[cfg(test)]
 mod tests;
@@ -22,6 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 pub(crate) use self::excerpt::{Excerpt, Stored};
+pub(super) use self::mail::text_of;
 pub(crate) use self::records::is_reverse;
 pub(crate) use self::targets::Contents;
 pub use self::warning::CODES;

@@ -2,29 +2,45 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use super::Code;
 use super::warning::quoted;
+use super::{Code, text_of};
+use crate::domain::dns::rdata::{RData, Text};
 
 const VERSION: &str = "v=spf1";
 /// RFC 7208, section 4.6.4.
 const MAX_LOOKUPS: usize = 10;
 
 /// A code, the harm and the correction.
-pub(super) type Flaw = (Code, String, &'static str);
+pub(crate) type Flaw = (Code, String, &'static str);
 
 /// The terms after the version, if receivers take the text for a policy.
 pub(super) fn terms(text: &str) -> Option<&str> {
     after_version(text).filter(|rest| rest.is_empty() || rest.starts_with(' '))
 }
 
+/// The single terms of a record that is a policy.
+pub(crate) fn terms_of(data: &RData) -> Option<Vec<String>> {
+    Some(terms(&text_of(data)?)?.split(' ').filter(|term| !term.is_empty()).map(str::to_owned).collect())
+}
+
+/// The policy with these terms, in as many strings as it needs.
+pub(crate) fn policy(terms: &[String]) -> Text {
+    Text::from_octets(format!("{VERSION} {}", terms.join(" ")).as_bytes())
+}
+
+/// A term in lower case, without its qualifier and a final dot. Of two terms with one mechanism, only the first counts.
+pub(crate) fn mechanism(term: &str) -> String {
+    term.trim_start_matches(['+', '-', '~', '?']).trim_end_matches('.').to_ascii_lowercase()
+}
+
 /// What follows the version, even if no space separates it.
-pub(super) fn after_version(text: &str) -> Option<&str> {
+pub(crate) fn after_version(text: &str) -> Option<&str> {
     let (start, rest) = text.split_at_checked(VERSION.len())?;
     start.eq_ignore_ascii_case(VERSION).then_some(rest)
 }
 
 /// The first flaw of a text that starts like a policy.
-pub(super) fn flaw(text: &str) -> Option<Flaw> {
+pub(crate) fn flaw(text: &str) -> Option<Flaw> {
     let Some(terms) = terms(text) else {
         let harm = "no space follows v=spf1, so receivers do not take it for an SPF policy";
         return Some((Code::InvalidSpf, harm.to_owned(), "put the whole policy in one pair of quotes"));

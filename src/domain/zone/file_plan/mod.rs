@@ -10,6 +10,7 @@
 //! - The file's recordsets are read one at a time, and only the listed differences are kept.
 
 mod apex;
+pub(crate) mod edits;
 mod ignore;
 #[cfg(test)]
 mod tests;
@@ -81,8 +82,10 @@ pub(crate) struct Content {
     pub(crate) ttl: Option<Ttl>,
     /// A record that the zone already has keeps its text, which the API accepts even if it is unusual.
     pub(crate) records: Vec<String>,
-    /// The line of each record.
+    /// The line of each record. Empty if the records do not come from a zone file.
     pub(crate) lines: Vec<u32>,
+    /// The description of a recordset that is created.
+    pub(crate) description: Option<String>,
 }
 
 /// One recordset to change. At least one side is set.
@@ -321,5 +324,5 @@ fn content(new: &LocatedSet, old: Option<&Recordset>, default_ttl: Option<Ttl>) 
     let text = |data: &RData| held.get(data).map_or_else(|| to_text(data), |text| String::clone(text));
     let (records, lines) = new.records.iter().map(|(data, line)| (text(data), *line)).unzip();
     let keeps_inheriting = old.is_some_and(|old| old.ttl.is_none()) && new.ttl == default_ttl;
-    Content { ttl: new.ttl.filter(|_| !keeps_inheriting), records, lines }
+    Content { ttl: new.ttl.filter(|_| !keeps_inheriting), records, lines, description: None }
 }

@@ -40,6 +40,14 @@ pub(super) async fn quotas(ctx: &Ctx, zone: Option<&Zone>) -> Result<Quotas, Api
 }
 
 pub(super) async fn current(ctx: &Ctx, zone: Zone) -> Result<Current, ApiError> {
+    let Current { zone, sets, .. } = without_children(ctx, zone).await?;
+    let below = zones(ctx, &format!("*.{}", zone.name)).await?.into_iter();
+    let children = below.filter(|child| child.parent_id == Some(zone.id)).map(|child| child.name).collect();
+    Ok(Current { zone, sets, children })
+}
+
+/// Like [`current`], for an edit, which does not look at child zones.
+pub(super) async fn without_children(ctx: &Ctx, zone: Zone) -> Result<Current, ApiError> {
     if zone.kind != ZoneKind::Primary {
         return Err(ApiError::bad_request(format!("{} is not a primary zone", zone.name)));
     }
@@ -55,9 +63,7 @@ pub(super) async fn current(ctx: &Ctx, zone: Zone) -> Result<Current, ApiError> 
             break;
         }
     }
-    let below = zones(ctx, &format!("*.{}", zone.name)).await?.into_iter();
-    let children = below.filter(|child| child.parent_id == Some(zone.id)).map(|child| child.name).collect();
-    Ok(Current { zone, sets, children })
+    Ok(Current { zone, sets, children: Vec::new() })
 }
 
 async fn zones(ctx: &Ctx, pattern: &str) -> Result<Vec<Zone>, ApiError> {
@@ -73,7 +79,7 @@ async fn zones(ctx: &Ctx, pattern: &str) -> Result<Vec<Zone>, ApiError> {
     }
 }
 
-fn page<K>(ctx: &Ctx, sort_key: K, marker: Option<Uuid>) -> PageRequest<K> {
+pub(super) fn page<K>(ctx: &Ctx, sort_key: K, marker: Option<Uuid>) -> PageRequest<K> {
     PageRequest { limit: ctx.api.settings.max_limit, marker, sort_key, direction: Direction::Ascending }
 }
 

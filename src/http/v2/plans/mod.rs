@@ -5,7 +5,9 @@
 //! - A request holds a large file or a zone in memory only with a [permit](Ctx::large_body_permit).
 //! - Reading stops soon after the file passes the zone's quotas.
 
+mod edits;
 mod load;
+mod matches;
 mod view;
 
 use std::sync::atomic::AtomicBool;
@@ -47,6 +49,8 @@ const PARAMETERS: [(&str, &str); 6] = [
 ];
 
 pub(super) fn routes(routes: &mut Routes) {
+    edits::routes(routes);
+    matches::routes(routes);
     routes.at("/zones/tasks/plan", method_not_allowed).post(create, || {
         let operation =
             Operation::new("planZoneFile", "Compares a zone file with its zone, and changes nothing")

@@ -27,7 +27,7 @@ const SPARE_BYTES: usize = 96;
 #[schemars(rename = "Plan")]
 pub(super) struct View<'a> {
     /// Null if the caller has no such zone.
-    zone_id: Option<ZoneId>,
+    pub(super) zone_id: Option<ZoneId>,
     /// Null if nothing names the zone.
     zone_name: Option<&'a str>,
     summary: Summary,
@@ -35,7 +35,7 @@ pub(super) struct View<'a> {
     mass_deletion: bool,
     /// Deletions, then replacements, then creations, in the order of the change set's items.
     differences: Vec<DifferenceView<'a>>,
-    /// The body for `createChangeset`. Null if nothing differs, if there are errors, or if there is no zone.
+    /// The body for `createChangeset`. Null if nothing differs, if there are errors, or if a file has no zone.
     changeset: Option<serde_json::Map<String, Value>>,
     errors: Vec<FindingView<'a>>,
     total_errors: u64,
@@ -63,7 +63,7 @@ struct DifferenceView<'a> {
     name: &'a str,
     #[serde(rename = "type")]
     kind: String,
-    /// The file's line for each new record.
+    /// The file's line for each new record. Empty in the plan of an edit.
     lines: &'a [u32],
     old: Option<Side<'a>>,
     new: Option<Side<'a>>,
@@ -187,7 +187,11 @@ fn item(difference: &Difference<'_>) -> Value {
     let (ttl, records) = (new.as_ref().and_then(|new| new.ttl), new.as_ref().map(|new| &new.records));
     match old {
         None => {
-            json!({"op": "create", "name": name.as_str(), "type": kind.to_string(), "ttl": ttl, "records": records})
+            let description = new.as_ref().and_then(|new| new.description.as_ref());
+            json!({
+                "op": "create", "name": name.as_str(), "type": kind.to_string(),
+                "ttl": ttl, "records": records, "description": description,
+            })
         }
         Some(old) if new.is_none() => json!({"op": "delete", "id": old.id, "if_match": old.version}),
         // A file has no descriptions, and `replace` clears an omitted one.

@@ -222,7 +222,7 @@ async fn find(ctx: &Ctx, zone_id: Option<ZoneId>, keys: &[(&str, RecordsetSortKe
 }
 
 /// A large page ends at its budget of bytes, unless central is too old for that.
-async fn read_page(
+pub(super) async fn read_page(
     ctx: &Ctx,
     find: FindRecordsets,
     exact_first: bool,

@@ -103,7 +103,7 @@ pub(crate) async fn changes(
 ) -> Result<(BTreeMap<i64, u64>, bool), StoreError> {
     let sql = format!(
         "SELECT step, count(*) AS n FROM (SELECT (at - $1) / {STEP_MICROS} AS step FROM zone_journal \
-         WHERE at >= $1 AND kind <> 'SOA' ORDER BY at DESC LIMIT {MAX_CHANGES}) newest GROUP BY step"
+         WHERE at >= $1 AND kind NOT IN ('SOA', 'TYPE0') ORDER BY at DESC LIMIT {MAX_CHANGES}) newest GROUP BY step"
     );
     let mut counts = BTreeMap::new();
     for mut row in tx.rows(sql, args![start]).await? {

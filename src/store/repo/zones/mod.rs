@@ -40,9 +40,9 @@ pub(crate) use self::tree::{ancestors_of_all, enclosing};
 
 pub(super) use self::find::{LISTED, NOT_ACTIVE};
 pub(crate) use self::find::{list, list_among};
-pub(super) use self::row::zone as read;
+pub(super) use self::row::{COLUMNS, read as read_from, zone as read};
 
-use self::row::{COLUMNS, FROM};
+use self::row::FROM;
 use super::BoundQuery;
 use super::ownership::shares;
 use super::versions::WITHOUT_IXFR;

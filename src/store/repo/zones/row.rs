@@ -40,13 +40,13 @@ columns! {
 pub(super) const FROM: &str = Zone::FROM;
 
 /// The columns that [`zone`] decodes.
-pub(super) const COLUMNS: &str = Zone::COLUMNS;
+pub(in crate::store::repo) const COLUMNS: &str = Zone::COLUMNS;
 
 pub(in crate::store::repo) fn zone(mut row: Row) -> Result<Zone, StoreError> {
     read(&mut row)
 }
 
 /// Like [`zone`], but leaves the row for reading further columns.
-pub(super) fn read(row: &mut Row) -> Result<Zone, StoreError> {
+pub(in crate::store::repo) fn read(row: &mut Row) -> Result<Zone, StoreError> {
     Zone::decode(row, ())
 }

@@ -1,0 +1,36 @@
+//! The handler for [`crate::actors::central::api::activity`].
+
+use crate::actors::central::CentralService;
+use crate::actors::central::api::activity::FindChanges;
+use crate::actors::central::policy::authorize::scope;
+use crate::actors::central::policy::remote::combine_queries;
+use crate::domain::auth::policy::Target;
+use crate::domain::auth::policy::rules::Rule;
+use crate::domain::zone::activity::Changes;
+use crate::store::repo::activity::Listing;
+use crate::transport::{Cx, Fault, Handle, Open};
+
+impl Handle<FindChanges> for CentralService {
+    async fn handle(&self, cx: &Cx, m: FindChanges) -> Result<Open<Changes>, Fault> {
+        match m.selection.zone_id {
+            Some(id) => self.allow_zone(cx, Rule::FindZoneChanges, &self.visible_zone(cx, id).await?)?,
+            None => self.allow(cx, Rule::FindZones, &Target::owned_by(cx.caller.project.as_ref()))?,
+        }
+        let (scope, among) = (scope(cx), cx.caller.rule_zones());
+        let listing = &Listing { scope: &scope, among: among.as_deref(), selection: &m.selection };
+        let (mut page, zones) =
+            self.searches.list(&self.store, cx, |tx, effort| Box::pin(listing.page(tx, effort))).await?;
+        // A policy can close the history of single zones.
+        let verdicts: Vec<_> =
+            zones.iter().map(|zone| self.is_allowed_zone(cx, Rule::FindZoneChanges, zone)).collect();
+        if let Some(queries) = combine_queries(verdicts.iter().filter_map(|verdict| verdict.as_ref().err())) {
+            return Err(queries);
+        }
+        for (zone, is_allowed) in zones.iter().zip(verdicts) {
+            if !is_allowed? {
+                page.items.retain(|change| change.position.zone_id != zone.id);
+            }
+        }
+        Ok(Open(page))
+    }
+}

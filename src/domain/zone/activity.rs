@@ -1,0 +1,104 @@
+//! The changes that users have made across zones, with the creation and deletion of those zones.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::generation::Generation;
+use super::history::{Author, ChangedSet};
+use crate::domain::dns::name::Name;
+use crate::domain::ids::ZoneId;
+use crate::domain::time::Timestamp;
+
+/// What a change did.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum ChangeKind {
+    Records,
+    /// The zone's own fields, its signing, or recordsets that the service manages.
+    Settings,
+    Created,
+    Deleted,
+    Undeleted,
+}
+
+impl ChangeKind {
+    pub(crate) const ALL: [Self; 5] =
+        [Self::Records, Self::Settings, Self::Created, Self::Deleted, Self::Undeleted];
+
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Records => "records",
+            Self::Settings => "settings",
+            Self::Created => "created",
+            Self::Deleted => "deleted",
+            Self::Undeleted => "undeleted",
+        }
+    }
+}
+
+/// A change's place in the list, which is sorted by these fields. Many changes can have the same time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Position {
+    pub(crate) at: Timestamp,
+    pub(crate) zone_id: ZoneId,
+    pub(crate) generation: Generation,
+}
+
+impl Position {
+    /// Reads what `Display` prints.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let mut parts = text.splitn(3, '_');
+        Some(Self {
+            at: Timestamp::from_micros(parts.next()?.parse().ok()?),
+            zone_id: parts.next()?.parse().ok()?,
+            generation: Generation::new(parts.next()?.parse().ok()?),
+        })
+    }
+}
+
+impl fmt::Display for Position {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}_{}_{}", self.at.micros(), self.zone_id, self.generation)
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Change {
+    pub(crate) position: Position,
+    pub(crate) zone_name: Name,
+    pub(crate) is_zone_deleted: bool,
+    pub(crate) author: Author,
+    pub(crate) kind: ChangeKind,
+    /// For [`ChangeKind::Records`], only those that users manage.
+    pub(crate) sets: Vec<ChangedSet>,
+}
+
+impl Change {
+    pub(crate) fn is_undoable(&self) -> bool {
+        self.kind == ChangeKind::Records
+    }
+}
+
+/// Which changes to list.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Selection {
+    /// Only this zone's, in the order of their generations.
+    pub(crate) zone_id: Option<ZoneId>,
+    pub(crate) generation: Option<Generation>,
+    /// A user's id, or the name of a token.
+    pub(crate) user: Option<String>,
+    /// The name of one of the change's recordsets, in which `*` matches any characters.
+    pub(crate) name: Option<String>,
+    pub(crate) since: Option<Timestamp>,
+    /// The end of the previous page.
+    pub(crate) after: Option<Position>,
+    pub(crate) limit: u64,
+}
+
+/// Changes, newest first.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Changes {
+    pub(crate) items: Vec<Change>,
+    /// `None` on the last page.
+    pub(crate) next: Option<Position>,
+}

@@ -1,0 +1,113 @@
+//! Plans that start from a zone's own records: merging a snippet, replacing a value, copying a zone and undoing a change.
+//!
+//! Invariants:
+//! - After a plan is applied, the same edit has no differences.
+//! - A managed recordset is never changed, and a record that stays keeps its text.
+//! - An edit with an error has no plan. What a change set refuses is left to its dry run.
+
+mod copy;
+mod merge;
+#[cfg(test)]
+mod tests;
+mod undo;
+
+use std::collections::HashSet;
+
+pub(crate) use self::copy::copy;
+pub(crate) use self::merge::merge;
+pub(crate) use self::undo::undo;
+use super::{Content, Current, Difference, Plan, is_users};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::rdata::RData;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::ttl::Ttl;
+use crate::domain::dns::zonefile::{Finding, read_stored, to_text};
+use crate::domain::ids::ProjectId;
+use crate::domain::zone::mention::{self, Match, Mention, distinct};
+use crate::domain::zone::recordset::Recordset;
+
+/// Replaces an address or a host name in the recordsets of `project`. Every other place that has it gets a warning.
+pub(crate) fn replace<'a>(
+    current: &'a Current,
+    project: Option<&ProjectId>,
+    old: &Mention,
+    new: &Mention,
+) -> Plan<'a> {
+    let mut plan = Plan::default();
+    for set in &current.sets {
+        let Recordset { name, kind, .. } = set;
+        let records = rewritten(set, |seen| (seen == old).then(|| new.clone()));
+        let in_network = |text: &String| {
+            read_stored(*kind, text).is_ok_and(|data| old.find_in(&data) == Some(Match::InNetwork))
+        };
+        if records.iter().any(in_network) {
+            plan.warnings.add(
+                None,
+                format!("{name} {kind} has a network that contains {old}; the network is not changed"),
+            );
+        }
+        if have_same_data(*kind, &records, &set.records) {
+            continue;
+        }
+        if let Some(why) = protection(current, project, set) {
+            plan.warnings.add(None, format!("{name} {kind} keeps {old}, because {why}"));
+            plan.left_alone += 1;
+        } else {
+            plan.put(name, *kind, Some(set), Some(Content::of(set.ttl, records)));
+        }
+    }
+    plan.sorted()
+}
+
+impl Content {
+    const fn of(ttl: Option<Ttl>, records: Vec<String>) -> Self {
+        Self { ttl, records, lines: Vec::new(), description: None }
+    }
+}
+
+impl<'a> Plan<'a> {
+    fn put(&mut self, name: &Name, kind: RecordType, old: Option<&'a Recordset>, new: Option<Content>) {
+        let difference = Difference { name: name.clone(), kind, old, new };
+        *self.counts.entry(difference.step()).or_default() += 1;
+        self.differences.push(difference);
+    }
+
+    fn sorted(mut self) -> Self {
+        self.differences.sort_by_cached_key(|one| {
+            (one.new.is_some(), one.old.is_none(), one.name.clone(), one.kind.number())
+        });
+        self
+    }
+}
+
+/// Why an edit for `project` may not change a recordset, if it may not.
+fn protection(current: &Current, project: Option<&ProjectId>, set: &Recordset) -> Option<&'static str> {
+    if !is_users(set, &current.zone) {
+        return Some("the service manages it");
+    }
+    let owner = set.project_id.as_ref().or(current.zone.project_id.as_ref());
+    (project.is_some() && owner != project).then_some("another project owns it")
+}
+
+/// The records of a recordset, with the values that `substitute` replaces.
+fn rewritten(set: &Recordset, mut substitute: impl FnMut(&Mention) -> Option<Mention>) -> Vec<String> {
+    let records = set.records.iter().map(|text| {
+        let new = read_stored(set.kind, text).ok().and_then(|data| mention::rewrite(&data, &mut substitute));
+        new.map_or_else(|| text.clone(), |data| to_text(&data))
+    });
+    distinct(records.collect(), |text| comparable(set.kind, text))
+}
+
+/// A record's data, or its text if that cannot be read.
+fn comparable(kind: RecordType, text: &str) -> Result<RData, String> {
+    read_stored(kind, text).map_err(|_| text.to_owned())
+}
+
+fn have_same_data(kind: RecordType, one: &[String], other: &[String]) -> bool {
+    let data = |records: &[String]| records.iter().map(|text| comparable(kind, text)).collect::<HashSet<_>>();
+    one == other || data(one) == data(other)
+}
+
+const fn error(message: String) -> Finding {
+    Finding { line: None, message }
+}

@@ -1,0 +1,195 @@
+//! Tables of zones before and after an edit. Undo needs a journal, so the API's tests cover it.
+
+use super::*;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::Zone;
+use crate::domain::zone::edit::tests::zone;
+
+/// A zone from records of the form `label TYPE data`, separated by ` | `.
+fn named(origin: &str, records: &str) -> Current {
+    let zone = Zone { name: Name::parse(origin).unwrap(), ..zone() };
+    let mut sets: Vec<Recordset> = Vec::new();
+    for record in records.split_terminator(" | ") {
+        let [label, kind, data] = record.splitn(3, ' ').collect::<Vec<_>>()[..] else { panic!("{record}") };
+        let name = Name::parse(format!("{label}.{origin}").trim_start_matches("@.")).unwrap();
+        let new = Recordset::managed(&zone, name, kind.parse().unwrap(), Timestamp::default());
+        match sets.iter_mut().find(|set| set.name == new.name && set.kind == new.kind) {
+            Some(set) => set.records.push(data.into()),
+            None => sets.push(Recordset { managed: label == "managed", records: vec![data.into()], ..new }),
+        }
+    }
+    Current { zone, sets, children: Vec::new() }
+}
+
+fn holding(records: &str) -> Current {
+    named("example.org.", records)
+}
+
+/// The zone's records after a plan, in the form that [`named`] reads: first those of the untouched recordsets.
+fn after(current: &Current, plan: &Plan<'_>) -> String {
+    let untouched =
+        current.sets.iter().filter(|set| plan.differences.iter().all(|one| one.old != Some(*set)));
+    let written =
+        plan.differences.iter().filter_map(|one| Some((&one.name, one.kind, &one.new.as_ref()?.records)));
+    let mut all = Vec::new();
+    for (name, kind, records) in untouched.map(|set| (&set.name, set.kind, &set.records)).chain(written) {
+        let label = name.as_str().strip_suffix(&format!(".{}", current.zone.name)).unwrap_or("@");
+        all.extend(records.iter().map(|data| format!("{label} {kind} {data}")));
+    }
+    all.join(" | ")
+}
+
+fn warnings(plan: &Plan<'_>) -> Vec<String> {
+    plan.warnings.listed().iter().map(|warning| warning.message.clone()).collect()
+}
+
+fn replaced<'a>(current: &'a Current, old: &str, new: &str) -> Plan<'a> {
+    replace(current, None, &Mention::parse(old).unwrap(), &Mention::parse(new).unwrap())
+}
+
+/// Also asserts that a second merge changes nothing.
+fn merged(before: &str, snippet: &str) -> String {
+    let current = holding(before);
+    let result = after(&current, &merge(&current, None, snippet).unwrap());
+    assert_eq!(merge(&holding(&result), None, snippet).unwrap().total(), 0, "{result}");
+    result
+}
+
+#[test]
+fn values_are_replaced_as_data() {
+    let (v4, v6) = (("192.0.2.1", "198.51.100.7"), ("2001:db8:0::01", "2001:db8::7"));
+    let host = ("Old.example.net", "new.example.net.");
+    #[rustfmt::skip]
+    let cases = [
+        (v4, "a A 192.0.2.1 | a A 192.0.2.10", "a A 198.51.100.7 | a A 192.0.2.10"),
+        (v4, "a A 198.51.100.7 | a A 192.0.2.1", "a A 198.51.100.7"),
+        (v4, r#"@ TXT "v=spf1 ip4:192.0.2.10 ~IP4:192.0.2.1/32 -all""#, r#"@ TXT "v=spf1 ip4:192.0.2.10 ~IP4:198.51.100.7/32 -all""#),
+        (v4, r#"@ TXT "v=spf1 ip4:192.0" ".2.1 ip4:198.51.100.7" | @ TXT ip4:192.0.2.1"#, r#"@ TXT "v=spf1 ip4:198.51.100.7" | @ TXT ip4:192.0.2.1"#),
+        (v4, "@ HTTPS 1 . ipv4hint=192.0.2.1,192.0.2.10,198.51.100.7", "@ HTTPS 1 . ipv4hint=198.51.100.7,192.0.2.10"),
+        (v6, "a AAAA 2001:DB8:0:0:0:0:0:1 | a AAAA 2001:DB8::0:10", "a AAAA 2001:db8::7 | a AAAA 2001:DB8::0:10"),
+        (v6, r#"@ SPF "v=spf1 ip6:2001:0db8::0.0.0.1""#, r#"@ SPF "v=spf1 ip6:2001:db8::7""#),
+        (v6, "a SVCB 1 . ipv6hint=2001:db8::1", "a SVCB 1 . ipv6hint=2001:db8::7"),
+        (host, "@ MX 1 OLD.example.net. | @ MX 2 a.old.example.net.", "@ MX 1 new.example.net. | @ MX 2 a.old.example.net."),
+        (host, "a CNAME old.example.net.", "a CNAME new.example.net."),
+        (host, "a ALIAS old.example.net.", "a ALIAS new.example.net."),
+        (host, "_a._tcp SRV 1 2 3 old.example.net.", "_a._tcp SRV 1 2 3 new.example.net."),
+        (host, "a HTTPS 0 old.example.net.", "a HTTPS 0 new.example.net."),
+        (host, r#"@ TXT "v=spf1 a:old.example.net/24 mx:bold.example.net redirect=old.example.net.""#, r#"@ TXT "v=spf1 a:new.example.net/24 mx:bold.example.net redirect=new.example.net""#),
+        (("bücher.example", "b.example"), "a CNAME xn--bcher-kva.example.", "a CNAME b.example."),
+    ];
+    for ((old, new), before, expected) in cases {
+        let current = holding(before);
+        assert_eq!(after(&current, &replaced(&current, old, new)), expected);
+        assert_eq!(replaced(&holding(expected), old, new).total(), 0, "{expected}");
+    }
+}
+
+#[test]
+fn networks_and_managed_records_are_reported_and_stay() {
+    let current = holding(r#"@ TXT "v=spf1 ip4:192.0.2.1/24 -all" | managed A 192.0.2.1"#);
+    let plan = replaced(&current, "192.0.2.1", "192.0.2.2");
+    let expected = [
+        "example.org. TXT has a network that contains 192.0.2.1; the network is not changed",
+        "managed.example.org. A keeps 192.0.2.1, because the service manages it",
+    ];
+    assert_eq!(warnings(&plan), expected);
+    assert_eq!(plan.total(), 0);
+}
+
+#[test]
+fn only_addresses_and_full_host_names_are_values() {
+    for text in [
+        "",
+        ".",
+        "www",
+        "192.0.2",
+        "192.0.2.300",
+        "192.0.2.0/24",
+        "*.example.org",
+        "a..example",
+        "a.example -all",
+    ] {
+        assert!(Mention::parse(text).is_err(), "{text}");
+    }
+}
+
+#[test]
+fn snippet_displaces_only_what_conflicts() {
+    #[rustfmt::skip]
+    let cases = [
+        ("@ A 192.0.2.1 | @ MX 5 old.example.", "@ MX 1 mx", "@ A 192.0.2.1 | @ MX 1 mx.example.org."),
+        ("a TXT x | a A 192.0.2.1 | a AAAA ::1", "a A 192.0.2.2", "a TXT x | a A 192.0.2.2"),
+        ("a ALIAS b.example.", "a AAAA ::1", "a AAAA ::1"),
+        ("a TXT x | a A 192.0.2.1", "A CNAME b.example.", "A CNAME b.example."),
+        ("a CNAME b.example.", "a TXT x\na TXT x", r#"a TXT "x""#),
+        ("@ TXT site=1 | @ TXT x", "@ TXT site=2\n@ TXT x", r#"@ TXT site=1 | @ TXT x | @ TXT "site=2""#),
+        (r#"d TXT "v=DMARC1; p=none" | d TXT v=other"#, r#"d TXT "v=dmarc1;p=reject""#, r#"d TXT v=other | d TXT "v=dmarc1;p=reject""#),
+        ("@ CAA 0 issue a.example", "@ CAA 0 issue b.example", r#"@ CAA 0 issue a.example | @ CAA 0 issue "b.example""#),
+        ("@ TXT x", r#"@ TXT "v=spf1 mx ~all""#, r#"@ TXT x | @ TXT "v=spf1 mx ~all""#),
+    ];
+    for (before, snippet, expected) in cases {
+        assert_eq!(merged(before, snippet), expected);
+    }
+}
+
+#[test]
+fn spf_policy_gains_senders_and_keeps_its_end() {
+    let policy = |terms: &str| format!("@ TXT \"v=spf1 {terms}\"");
+    for (own, given, expected) in [
+        ("mx -all", "include:a.example ~all", "mx include:a.example -all"),
+        ("-ALL a", "a +all mx", "a -ALL a"),
+        ("+Include:A.example.  ?all", "include:a.example -all", "+Include:A.example.  ?all"),
+        ("mx redirect=b.example", "a ~all", "mx a redirect=b.example"),
+        ("-all exp=e.example", "redirect=a.example exp=f.example", "include:a.example -all exp=e.example"),
+        ("mx", "a -all", "mx a"),
+    ] {
+        let result = merged(&format!("@ TXT proof | {}", policy(own)), &policy(given));
+        assert_eq!(result, format!("@ TXT proof | {}", policy(expected)));
+    }
+    let many = Vec::from_iter((100..115).map(|host| format!("ip4:192.0.2.{host}"))).join(" ");
+    let long = merged(&policy(&format!("{many} -all")), &policy("include:a.example"));
+    assert_eq!(long.matches("\" \"").count(), 1);
+    assert_eq!(long.replace("\" \"", ""), policy(&format!("{many} include:a.example -all")));
+}
+
+#[test]
+fn unusable_snippets_are_refused() {
+    let current = holding(r#"@ TXT "v=spf1 a" | @ TXT "v=spf1 mx" | managed A 192.0.2.1"#);
+    for (snippet, line, reason) in [
+        ("@ TXT \"v=spf1 a\"", Some(1), "several SPF policies"),
+        ("a TXT v=spf1 mx -all", Some(1), "one pair of quotes"),
+        ("\na A nonsense", Some(2), "A"),
+        ("a.example.net. A 192.0.2.1", Some(1), "outside the zone"),
+        ("@ NS a.example.", Some(1), "apex"),
+        ("managed CNAME a", None, "the service manages it"),
+        ("; nothing", None, "no records"),
+        ("$GENERATE 0-1000 a$ A 192.0.2.1", None, "more than 1000"),
+    ] {
+        let error = merge(&current, None, snippet).unwrap_err();
+        assert!(error.line == line && error.message.contains(reason), "{snippet}: {error}");
+    }
+}
+
+#[test]
+fn copy_renames_what_is_in_the_zone_and_warns_of_what_is_bound_to_it() {
+    #[rustfmt::skip]
+    let cases = [
+        ("@ MX 1 Mail.Example.org. | @ MX 2 myexample.com.", "@ MX 1 Mail.new.test. | @ MX 2 myexample.com.", None),
+        ("*.a CNAME example.org. | managed A 192.0.2.1", "*.a CNAME new.test.", None),
+        (r#"@ TXT "v=spf1 include:_spf.example.org -all""#, r#"@ TXT "v=spf1 include:_spf.new.test -all""#, None),
+        ("_acme-challenge.a TXT x", "", Some("is not copied")),
+        ("a DS 1 13 9 00", "", Some("is not copied")),
+        ("s._domainkey TXT p=x", "s._domainkey TXT p=x", Some("DKIM")),
+        ("@ TXT site-verification=x", "@ TXT site-verification=x", Some("verification string")),
+        ("@ MX 0 example-org.mail.example.", "@ MX 0 example-org.mail.example.", Some("still names example.org")),
+    ];
+    for (records, expected, warning) in cases {
+        let (source, empty) = (holding(records), named("new.test.", ""));
+        let plan = copy(&source, &empty).unwrap();
+        assert_eq!(after(&empty, &plan), expected);
+        let said = warnings(&plan).concat();
+        assert!(warning.map_or(said.is_empty(), |text| said.contains(text)), "{records}: {said}");
+        assert_eq!(copy(&source, &named("new.test.", expected)).unwrap().total(), 0);
+        assert!(copy(&source, &named("new.test.", "@ MX 9 other.example.")).is_err());
+    }
+}

@@ -1,0 +1,176 @@
+//! Finds and rewrites the addresses and host names in record data: targets, SVCB hints and the terms of SPF policies.
+//!
+//! Invariants:
+//! - Values are compared as parsed data, so spelling never matters and no value matches a part of another.
+//! - Searching and rewriting visit the same places.
+
+use std::fmt;
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+
+use super::check::spf;
+use crate::domain::dns::idna::from_typed;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::rdata::{RData, SvcKey, Svcb, Text};
+use crate::domain::dns::record_type::RecordType;
+
+/// What a record points to.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Mention {
+    Address(IpAddr),
+    Host(Name),
+    /// An SPF term for several addresses.
+    Network(IpNet),
+}
+
+/// How a record has a value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Match {
+    /// Only as one of a network's addresses.
+    InNetwork,
+    Exact,
+}
+
+/// Returns the replacement for a value, or `None` to keep it.
+type Substitute<'a> = dyn FnMut(&Mention) -> Option<Mention> + 'a;
+
+impl Mention {
+    /// Reads an address, or a full host name with or without its final dot.
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+        if let Ok(address) = text.parse() {
+            return Ok(Self::Address(address));
+        }
+        let is_host = |name: &String| {
+            let last_label = name.trim_end_matches('.').rsplit('.').next().unwrap_or_default();
+            name.contains('.')
+                && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
+                && !last_label.bytes().all(|byte| byte.is_ascii_digit())
+        };
+        let name = from_typed(text).ok().filter(is_host);
+        name.as_deref()
+            .and_then(Self::host)
+            .ok_or_else(|| format!("'{text}' is neither an IP address nor a full host name"))
+    }
+
+    fn host(text: &str) -> Option<Self> {
+        Name::parse(&format!("{}.", text.strip_suffix('.').unwrap_or(text))).ok().map(Self::Host)
+    }
+
+    /// Whether `other` can stand wherever this value does.
+    pub(crate) const fn is_like(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Address(one), Self::Address(other)) => one.is_ipv4() == other.is_ipv4(),
+            (Self::Host(_), Self::Host(_)) => true,
+            _ => false,
+        }
+    }
+
+    pub(crate) fn find_in(&self, data: &RData) -> Option<Match> {
+        let mut best = None;
+        rewrite(data, &mut |seen| {
+            best = best.max(match (seen, self) {
+                (Self::Network(network), Self::Address(address)) => {
+                    network.contains(address).then_some(Match::InNetwork)
+                }
+                _ => (seen == self).then_some(Match::Exact),
+            });
+            None
+        });
+        best
+    }
+}
+
+/// Prints a host name without its final dot, as SPF policies have it.
+impl fmt::Display for Mention {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Address(address) => address.fmt(f),
+            Self::Host(name) => f.write_str(name.as_str().trim_end_matches('.')),
+            Self::Network(network) => network.fmt(f),
+        }
+    }
+}
+
+/// Offers each value in a record to `substitute`. Returns the new data, or `None` if nothing has changed.
+pub(crate) fn rewrite(data: &RData, substitute: &mut Substitute<'_>) -> Option<RData> {
+    let mut new = data.clone();
+    match &mut new {
+        RData::A(address) => *address = rewrite_octets(address.octets(), substitute).into(),
+        RData::Aaaa(address) => *address = rewrite_octets(address.octets(), substitute).into(),
+        RData::Cname(name) | RData::Ns(name) | RData::Ptr(name) => rewrite_name(name, substitute),
+        RData::Mx(mx) => rewrite_name(&mut mx.exchange, substitute),
+        RData::Srv(srv) => rewrite_name(&mut srv.target, substitute),
+        RData::Naptr(naptr) => rewrite_name(&mut naptr.replacement, substitute),
+        RData::Svcb(service) | RData::Https(service) => {
+            rewrite_name(&mut service.target, substitute);
+            rewrite_hints::<4>(service, SvcKey::IPV4HINT, substitute);
+            rewrite_hints::<16>(service, SvcKey::IPV6HINT, substitute);
+        }
+        RData::Txt(text) | RData::Spf(text) => *text = rewrite_policy(&spf::terms_of(data)?, substitute)?,
+        RData::Other(other) if [RecordType::ALIAS, RecordType::DNAME].contains(&other.record_type()) => {
+            let (mut name, _) = Name::from_wire(other.octets()).ok()?;
+            rewrite_name(&mut name, substitute);
+            new = RData::from_wire(data.record_type(), &name.to_wire()).ok()?;
+        }
+        _ => {}
+    }
+    (new != *data).then_some(new)
+}
+
+fn rewrite_name(name: &mut Name, substitute: &mut Substitute<'_>) {
+    if let Some(Mention::Host(new)) = substitute(&Mention::Host(name.clone())) {
+        *name = new;
+    }
+}
+
+fn rewrite_octets<const N: usize>(old: [u8; N], substitute: &mut Substitute<'_>) -> [u8; N]
+where
+    IpAddr: From<[u8; N]>,
+{
+    match substitute(&Mention::Address(old.into())) {
+        Some(Mention::Address(IpAddr::V4(new))) => new.octets().as_slice().try_into().unwrap_or(old),
+        Some(Mention::Address(IpAddr::V6(new))) => new.octets().as_slice().try_into().unwrap_or(old),
+        _ => old,
+    }
+}
+
+fn rewrite_hints<const N: usize>(service: &mut Svcb, key: SvcKey, substitute: &mut Substitute<'_>)
+where
+    IpAddr: From<[u8; N]>,
+{
+    let Some(value) = service.param_mut(key) else { return };
+    let (old, _) = value.as_chunks::<N>();
+    let new: Vec<_> = old.iter().map(|hint| rewrite_octets(*hint, substitute)).collect();
+    if new != old {
+        *value = distinct(new, |hint| *hint).concat();
+    }
+}
+
+fn rewrite_policy(old: &[String], substitute: &mut Substitute<'_>) -> Option<Text> {
+    let new: Vec<_> =
+        old.iter().map(|term| rewrite_term(term, substitute).unwrap_or_else(|| term.clone())).collect();
+    (new != old).then(|| spf::policy(&distinct(new, |term| spf::mechanism(term))))
+}
+
+/// Keeps the term's qualifier and prefix lengths.
+fn rewrite_term(term: &str, substitute: &mut Substitute<'_>) -> Option<String> {
+    let (head, argument) = term.split_at_checked(term.find([':', '='])? + 1)?;
+    let (value, lengths) = argument.split_at_checked(argument.find('/').unwrap_or(argument.len()))?;
+    let old = match spf::mechanism(head).as_str() {
+        "ip4:" | "ip6:" => match argument.parse::<IpNet>() {
+            Ok(network) if network.prefix_len() < network.max_prefix_len() => Mention::Network(network),
+            _ => Mention::Address(value.parse().ok()?),
+        },
+        "a:" | "mx:" | "ptr:" | "include:" | "exists:" | "redirect=" | "exp=" => Mention::host(value)?,
+        _ => return None,
+    };
+    substitute(&old).map(|new| format!("{head}{new}{lengths}"))
+}
+
+/// Keeps the first item of each key, since a replacement can repeat a value that was there already.
+pub(super) fn distinct<T, K: Eq + std::hash::Hash>(mut items: Vec<T>, key: impl Fn(&T) -> K) -> Vec<T> {
+    let mut seen = std::collections::HashSet::new();
+    items.retain(|item| seen.insert(key(item)));
+    items
+}

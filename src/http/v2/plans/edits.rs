@@ -1,0 +1,188 @@
+//! `/v2/zones/{zone_id}/plans`: the change set that merges a snippet, replaces a value, copies the zone or undoes a change.
+
+use actix_web::HttpResponse;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::view::View;
+use super::{blocking, load};
+use crate::actors::central::api::activity::FindChanges;
+use crate::actors::central::api::zones::GetZone;
+use crate::domain::dns::zonefile::Report;
+use crate::domain::zone::Zone;
+use crate::domain::zone::activity::{Change, Selection};
+use crate::domain::zone::file_plan::{Current, Limits, edits};
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::mention::Mention;
+use crate::http::context::Ctx;
+use crate::http::error::ApiError;
+use crate::http::extract::body::Object;
+use crate::http::extract::path_id::ZonePath;
+use crate::http::openapi::{Body, Operation};
+use crate::http::routes::Routes;
+use crate::http::v2::activity::ChangeView;
+use crate::http::v2::imports::zone_name;
+use crate::http::v2::{HandlerResult, method_not_allowed};
+use crate::transport::{Fault, FaultCode};
+
+pub(super) fn routes(routes: &mut Routes) {
+    routes.at("/zones/{zone_id}/plans", method_not_allowed).post(create, || {
+        Operation::new("planZoneEdit", "Plans a merge, a replacement, a copy or an undo, and changes nothing")
+            .within_rules()
+            .takes(Body::of::<Request>())
+            .answers::<EditView<'_>>(200)
+            .fails(&[409])
+    });
+}
+
+/// An edit to plan. It has exactly one member.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "NewEditPlan", example = serde_json::json!({"replace": {"old": "192.0.2.1", "new": "192.0.2.2"}}))]
+struct Request {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    merge: Option<MergeEdit>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    replace: Option<ReplaceEdit>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    copy: Option<CopyEdit>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    undo: Option<UndoEdit>,
+}
+
+/// Adds a provider's records.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct MergeEdit {
+    /// Lines of a zone file, with names relative to the zone and without an SOA record.
+    snippet: String,
+}
+
+/// Replaces an address by another of its family, or a host name by another.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct ReplaceEdit {
+    old: String,
+    new: String,
+}
+
+/// Copies the zone's records. The plan is for the other zone, which the client must create if `zone_id` is null.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct CopyEdit {
+    /// The other zone's name.
+    name: String,
+}
+
+/// Reverses one change.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct UndoEdit {
+    /// The change's sequence number. By default the last change that a user has made.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    generation: Option<u64>,
+}
+
+/// What an edit would change.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "EditPlan")]
+struct EditView<'a> {
+    #[serde(flatten)]
+    plan: View<'a>,
+    /// The change that an undo reverses.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    undoes: Option<ChangeView<'a>>,
+}
+
+/// A request with everything that its plan needs besides the zone.
+enum Edit {
+    Merge(String),
+    Replace(Mention, Mention),
+    Copy { target: Box<Current>, exists: bool },
+    Undo(Change),
+}
+
+async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
+    let members: Value = object.members().map(|(name, value)| (name, value.clone())).collect();
+    let request: Request = serde_json::from_value(members)
+        .map_err(|error| ApiError::bad_request(format!("invalid edit: {error}")))?;
+    let zone = ctx.central(GetZone { id: path.zone_id }).await?;
+    let permit = ctx.large_body_permit().await?;
+    let edit = request.load(&ctx, &zone).await?;
+    let current = load::without_children(&ctx, zone).await?;
+    let (caller, settings) = (&ctx.cx.caller, &ctx.api.settings);
+    let project =
+        if caller.flags.all_projects { current.zone.project_id.clone() } else { caller.project.clone() };
+    let limits = Limits { items: settings.max_changeset_items, body: settings.max_changeset_body };
+    let body = blocking(move || {
+        let _permit = permit;
+        let (zone, plan) = match &edit {
+            Edit::Merge(snippet) => (&current.zone, edits::merge(&current, project.as_ref(), snippet)),
+            Edit::Replace(old, new) => {
+                (&current.zone, Ok(edits::replace(&current, project.as_ref(), old, new)))
+            }
+            Edit::Copy { target, .. } => (&target.zone, edits::copy(&current, target)),
+            Edit::Undo(change) => (&current.zone, edits::undo(&current, change)),
+        };
+        let mut report = Report::default();
+        let plan = plan.map_err(|error| report.errors.add(error.line, error.message)).ok();
+        let mut view =
+            EditView { plan: View::of(None, Some(zone), plan.as_ref(), &mut report, limits), undoes: None };
+        match &edit {
+            Edit::Copy { exists: false, .. } => view.plan.zone_id = None,
+            Edit::Undo(change) => view.undoes = Some(ChangeView::of(change)),
+            _ => {}
+        }
+        serde_json::to_vec(&view)
+    });
+    let body = body.await?.map_err(|error| Fault::internal("unknown", error.to_string()))?;
+    Ok(HttpResponse::Ok().content_type("application/json").body(body))
+}
+
+impl Request {
+    async fn load(self, ctx: &Ctx, zone: &Zone) -> Result<Edit, ApiError> {
+        match (self.merge, self.replace, self.copy, self.undo) {
+            (Some(MergeEdit { snippet }), None, None, None) => Ok(Edit::Merge(snippet)),
+            (None, Some(ReplaceEdit { old, new }), None, None) => {
+                let read =
+                    |text: &str| Mention::parse(text).map_err(|why| Fault::invalid("invalid_value", why));
+                let (old, new) = (read(&old)?, read(&new)?);
+                if !old.is_like(&new) {
+                    let why = format!(
+                        "{new} cannot replace {old}; give two IPv4 addresses, two IPv6 addresses or two host names"
+                    );
+                    return Err(Fault::invalid("invalid_value", why).into());
+                }
+                Ok(Edit::Replace(old, new))
+            }
+            (None, None, Some(CopyEdit { name }), None) => {
+                let name = zone_name(&name)?;
+                let found = load::by_name(ctx, &name).await?;
+                let exists = found.is_some();
+                let target = match found {
+                    Some(target) => load::without_children(ctx, target).await?,
+                    None => Current {
+                        zone: Zone { name, ..zone.clone() },
+                        sets: Vec::new(),
+                        children: Vec::new(),
+                    },
+                };
+                Ok(Edit::Copy { target: Box::new(target), exists })
+            }
+            (None, None, None, Some(UndoEdit { generation })) => {
+                let generation = generation.map(Generation::new);
+                let selection =
+                    Selection { zone_id: Some(zone.id), generation, limit: 1, ..Selection::default() };
+                let found =
+                    ctx.central_with_new_deadline(FindChanges { selection }).await?.into_inner().items.pop();
+                found.map(Edit::Undo).ok_or_else(|| {
+                    let number = generation.map(|number| format!(" {number}")).unwrap_or_default();
+                    let message = format!("the history of {} has no change{number} by a user", zone.name);
+                    Fault::new(FaultCode::NotFound, "change_not_found").with_message(message).into()
+                })
+            }
+            _ => Err(ApiError::bad_request("give exactly one of merge, replace, copy and undo")),
+        }
+    }
+}

@@ -1,0 +1,231 @@
+//! `/v2/zones/{zone_id}/plans`, `/v2/record_matches` and `/v2/changes`: edits, their undo, and who sees them.
+
+use ordain::testing::{ApiClient, Failure, RecordType, Spec, Wire, World, run};
+use rand::rngs::StdRng;
+use rand::{Rng as _, SeedableRng as _};
+use serde_json::{Value, json};
+
+use crate::support::changes::{delete, upsert};
+use crate::support::client::{Client as _, Scope as _};
+use crate::support::zones::{self, callers, settled};
+use crate::support::{Rig, on_every_wire};
+
+on_every_wire!(edit_keeps_settings_and_fails_on_a_concurrent_change, malformed_requests_name_their_cause);
+
+fn replacement() -> Value {
+    json!({"replace": {"old": "192.0.2.1", "new": "192.0.2.2"}})
+}
+
+fn edit_keeps_settings_and_fails_on_a_concurrent_change(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let zone = rig.member().in_zone(&rig.member().zone("example.org.").await);
+        let set = json!({"name": "www.example.org.", "type": "A", "records": ["192.0.2.1"], "ttl": 77});
+        let www = format!("/recordsets/{}", zone.post("/recordsets", set).await.id());
+        let stale = zone.post("/plans", replacement()).await.is(200);
+        zone.put(&www, json!({"description": "the shop"})).await.succeeds();
+        zone.post("/changesets", &stale["changeset"]).await.refused(412, "invalid_changeset");
+        for (edit, address) in [
+            (replacement(), "192.0.2.2"),
+            (json!({"merge": {"snippet": "www 300 A 192.0.2.3"}}), "192.0.2.3"),
+            (json!({"undo": {}}), "192.0.2.2"),
+        ] {
+            let plan = zone.post("/plans", edit).await.is(200);
+            zone.post("/changesets", &plan["changeset"]).await.is(202);
+            zone.get(&www)
+                .await
+                .has("records", json!([address]))
+                .has("ttl", 77)
+                .has("description", "the shop");
+        }
+        let copy =
+            zone.post("/plans", json!({"copy": {"name": "example.net."}})).await.has("zone_id", Value::Null);
+        let item = &copy["changeset"]["changes"][0];
+        assert_eq!(
+            json!([item["name"], item["ttl"], item["description"]]),
+            json!(["www.example.net.", 77, "the shop"])
+        );
+    });
+}
+
+fn malformed_requests_name_their_cause(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let member = rig.member();
+        let zone = member.in_zone(&member.zone("example.org.").await);
+        for (edit, status, cause) in [
+            (json!({}), 400, "exactly one"),
+            (json!({"undo": {}, "copy": {"name": "a.example."}}), 400, "exactly one"),
+            (json!({"undo": {"serial": 1}}), 400, "unknown field"),
+            (json!({"replace": {"old": "192.0.2.1", "new": "::1"}}), 400, "cannot replace"),
+            (json!({"undo": {"generation": u64::MAX}}), 404, "has no change"),
+            (json!({"undo": {}}), 200, "changed no records"),
+        ] {
+            zone.post("/plans", edit).await.is(status).mentions(cause);
+        }
+        let secondary = json!({"name": "example.net.", "type": "SECONDARY", "masters": ["192.0.2.1"]});
+        let secondary = member.in_zone(&member.post("/v2/zones", secondary).await.id());
+        secondary.post("/plans", replacement()).await.is(400).mentions("not a primary zone");
+        for path in [
+            "changes?marker=1",
+            "changes?since=soon",
+            "changes?sort_dir=asc",
+            "changes?user=%00",
+            "record_matches",
+            "record_matches?value=www",
+        ] {
+            member.get(&format!("/v2/{path}")).await.is(400);
+        }
+    });
+}
+
+async fn events(api: &ApiClient) -> Vec<String> {
+    api.get("/v2/changes").await.is(200).column("changes", "event")
+}
+
+#[test]
+fn changes_follow_the_zone_through_shares_transfers_and_deletion() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (owner, other) = (callers(&world).0, world.api().clone().member_of("p2"));
+        let file = "$ORIGIN example.org.\n$TTL 60\n@ SOA ns.example. a.example.org. 1 3600 600 86400 60\n";
+        let id = zones::import(&world, &owner, file).await?["zone_id"].as_str().unwrap().to_owned();
+        let (as_owner, as_other) = (owner.in_zone(&id), other.in_zone(&id));
+        zones::add(&owner, &id, "www.example.org.", "A", "192.0.2.1").await;
+        let found = async |api: &ApiClient| {
+            api.get("/v2/record_matches?value=192.0.2.1").await.column("matches", "name")
+        };
+        assert_eq!(events(&owner).await, ["records", "created"]);
+        assert_eq!(found(&owner).await, ["www.example.org."]);
+        assert!(events(&other).await.is_empty() && found(&other).await.is_empty());
+        as_other.post("/plans", replacement()).await.is(404);
+
+        let share = as_owner.post("/shares", json!({"target_project_id": "p2"})).await.id();
+        assert_eq!(events(&other).await, ["records"]);
+        for edit in [replacement(), json!({"merge": {"snippet": "www CNAME a.example."}})] {
+            as_other
+                .post("/plans", edit)
+                .await
+                .has("changeset", Value::Null)
+                .mentions("another project owns it");
+        }
+        let undo = as_other.post("/plans", json!({"undo": {}})).await.is(200);
+        as_other.post("/changesets", &undo["changeset"]).await.is(403);
+        as_owner.delete(&format!("/shares/{share}")).await.succeeds();
+        assert!(events(&other).await.is_empty());
+
+        as_owner.patch("", json!({"ttl": 90})).await.succeeds();
+        settled(&world, &id).await?;
+        zones::transfer(&owner, &other, &id).await.succeeds();
+        zones::remove(&world, &other, &id).await?;
+        assert!(events(&owner).await.is_empty());
+        let deletion = other.read("/v2/changes").await["changes"][0].take();
+        assert_eq!(
+            json!([deletion["event"], deletion["project_id"], deletion["zone_deleted"]]),
+            json!(["deleted", "p2", true])
+        );
+        zones::try_undelete(&other, &id).await.succeeds();
+        assert_eq!(events(&other).await, ["undeleted", "deleted", "settings", "records", "created"]);
+        Ok(())
+    });
+}
+
+#[test]
+fn undo_keeps_other_changes_of_its_serial_and_refuses_after_a_later_one() {
+    run(async {
+        // Without a worker nothing is published, so the changes would share one serial.
+        let rig = Rig::on(&Wire::Typed).await;
+        let zone = rig.member().in_zone(&rig.member().zone("example.org.").await);
+        let mut undos = Vec::new();
+        for (name, address) in [("a", "192.0.2.1"), ("b", "192.0.2.1"), ("b", "192.0.2.2")] {
+            let done = zone
+                .post(
+                    "/changesets",
+                    json!({"changes": [upsert(&format!("{name}.example.org."), "A", &[address])]}),
+                )
+                .await;
+            undos.push(json!({"undo": {"generation": done["generation"]}}));
+        }
+        zone.post("/plans", &undos[1])
+            .await
+            .has("changeset", Value::Null)
+            .mentions("b.example.org. A has changed since");
+        let plan = zone.post("/plans", &undos[0]).await;
+        zone.post("/changesets", &plan["changeset"]).await.is(202);
+        assert_eq!(zone.get("/recordsets?type=A").await.column("recordsets", "name"), ["b.example.org."]);
+        zone.post("/plans", &undos[0]).await.has("changeset", Value::Null).has("total_errors", 0);
+        Ok(())
+    });
+}
+
+const NAMES: [&str; 3] = ["a.example.org.", "b.example.org.", "c.example.org."];
+
+/// The answers for all names, with their TTLs, once aliases have their addresses.
+async fn served(world: &World, zone: &str) -> Result<Vec<String>, Failure> {
+    let aliases = format!("/v2/zones/{zone}/recordsets?type=ALIAS");
+    world
+        .until("the lookups", async || Ok(!world.api().read(&aliases).await.to_string().contains("pending")))
+        .await?;
+    settled(world, zone).await?;
+    let mut records = Vec::new();
+    for name in NAMES {
+        for kind in [RecordType::A, RecordType::TXT] {
+            records.extend(world.dig(name, kind).await?.answers.iter().map(ToString::to_string));
+        }
+    }
+    records.sort();
+    Ok(records)
+}
+
+/// Gives some names another type, other data or nothing. `kinds` has the present type of each name.
+fn random_change(rng: &mut StdRng, kinds: &mut [Option<&'static str>; 3], step: usize) -> Vec<Value> {
+    let (mut items, first) = (Vec::new(), rng.random_range(0..NAMES.len()));
+    for (name, old) in NAMES.iter().zip(kinds).skip(first) {
+        let new =
+            ["A", "TXT", "CNAME", "ALIAS"].get(rng.random_range(0..4 + usize::from(old.is_some()))).copied();
+        items.extend(old.filter(|_| *old != new).map(|kind| delete(name, kind)));
+        if let Some(kind) = new {
+            let data = if kind == "A" { format!("192.0.2.{step}") } else { format!("t{step}.example.net.") };
+            let mut item = upsert(name, kind, &[&data]);
+            item["ttl"] = json!(rng.random_bool(0.5).then(|| rng.random_range(60..99)));
+            items.push(item);
+        }
+        *old = new;
+    }
+    items
+}
+
+#[test]
+fn undoing_seeded_changes_restores_the_served_records() {
+    for seed in 0..3 {
+        run(async {
+            let world = World::start(Spec::all_in_one().with_aliases()).await?;
+            let id = zones::create(&world, world.api(), "example.org.").await?;
+            let (zone, mut rng) = (world.api().in_zone(&id), StdRng::seed_from_u64(seed));
+            let (mut kinds, mut states) = ([None; 3], Vec::new());
+            for step in 1..=10 {
+                world.resolver().set(
+                    &format!("t{step}.example.net."),
+                    3600,
+                    &[&format!("198.51.100.{step}")],
+                )?;
+                let before = served(&world, &id).await?;
+                let done = zone
+                    .post("/changesets", json!({"changes": random_change(&mut rng, &mut kinds, step)}))
+                    .await
+                    .is(202);
+                assert_ne!(served(&world, &id).await?, before, "seed {seed}, step {step}");
+                states.push((done["generation"].clone(), before));
+            }
+            for (generation, before) in states.into_iter().rev() {
+                let plan = zone
+                    .post("/plans", json!({"undo": {"generation": generation}}))
+                    .await
+                    .has("total_errors", 0);
+                zone.post("/changesets", &plan["changeset"]).await.is(202);
+                assert_eq!(served(&world, &id).await?, before, "seed {seed}, change {generation}");
+            }
+            Ok(())
+        });
+    }
+}
