@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use clap::Subcommand;
 
 use super::client::apply::Apply;
+use super::client::bulk::{Merge, Undo};
 use super::client::check::Check;
 use super::client::zone::ZoneRequest;
 
@@ -17,6 +18,10 @@ pub(super) enum ZoneCommand {
     Apply(Apply),
     /// Report the errors and the probable mistakes in zone files or hosted zones. Exits with 1 if there are errors.
     Check(Check),
+    /// Add a provider's records to zones. Joins SPF policies and keeps other TXT values. Prints the plan, and asks.
+    Merge(Merge),
+    /// Reverse one change, unless its records have changed since. Prints the plan, and asks.
+    Undo(Undo),
 }
 
 impl ZoneCommand {
@@ -25,6 +30,8 @@ impl ZoneCommand {
             Self::Request(request) => request.run().map(super::success),
             Self::Apply(apply) => apply.run(),
             Self::Check(check) => check.run(),
+            Self::Merge(merge) => merge.run().map(super::success),
+            Self::Undo(undo) => undo.run().map(super::success),
         }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Invariant: only a user at a terminal is asked for confirmation, so scripts never wait for input.
 
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal as _};
 
 use anyhow::{Context as _, bail, ensure};
 use hyper::Method;
@@ -12,7 +12,7 @@ use serde::Deserialize;
 use super::output::{Column, printable, table};
 use super::reply::{Reply, UnexpectedReply};
 use super::resources::Zone;
-use super::{Client, because, names, path};
+use super::{Client, because, is_confirmed, names, path};
 
 const DELETED_ZONES: &str = "/deleted_zones";
 /// The number of recordsets in an empty zone: its SOA and its NS.
@@ -90,10 +90,7 @@ async fn confirm(client: &Client, zone: &Zone) -> anyhow::Result<()> {
     } else if !is_unknown {
         return Ok(());
     }
-    write!(io::stderr(), "Delete the zone? [y/N] ").context("failed to write to the terminal")?;
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer).context("failed to read the answer")?;
-    ensure!(["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str()), "the zone was not deleted");
+    ensure!(is_confirmed("Delete the zone?")?, "the zone was not deleted");
     Ok(())
 }
 

@@ -2,17 +2,19 @@
 //!
 //! Invariants:
 //! - The token is sent only to `--url`: links in responses are not followed.
-//! - A zone name selects exactly one zone, and is never a pattern.
+//! - A zone name selects exactly one zone, except where a command for many zones takes a pattern.
 
 mod aliases;
 mod apex;
 pub(super) mod apply;
+pub(super) mod bulk;
 pub(super) mod check;
 mod creator;
 mod deletion;
 mod dnssec;
 mod edit;
 mod files;
+mod history;
 mod keys;
 mod local;
 pub(super) mod names;
@@ -23,6 +25,7 @@ pub(super) mod record;
 mod refusal;
 mod reply;
 mod resources;
+mod review;
 pub(super) mod status;
 pub(super) mod token;
 mod transfer_key;
@@ -47,7 +50,7 @@ use tokio::time::{Instant, sleep};
 use self::output::{Column, printable, table, text};
 use self::refusal::Refusal;
 use self::reply::{Reply, UnexpectedReply, Unread};
-use self::resources::{Applied, NameserverStatus, Page, Progress, Zone};
+use self::resources::{Applied, MarkedPage, NameserverStatus, Page, Progress, Zone};
 
 const MAX_RESPONSE_BYTES: usize = 1 << 30;
 const FIRST_POLL_DELAY: Duration = Duration::from_millis(10);
@@ -226,6 +229,31 @@ impl Client {
         }
     }
 
+    /// Like [`Self::list`], for a list whose pages name their own marker. Stops once it has more than `enough` items.
+    async fn list_by_marker<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        filters: &[(&str, Option<&str>)],
+        key: &'static str,
+        enough: usize,
+    ) -> anyhow::Result<Vec<Reply<T>>> {
+        let (mut items, mut marker) = (Vec::new(), None::<String>);
+        loop {
+            let query = filters.iter().copied().chain([("marker", marker.as_deref())]);
+            let query: Vec<_> =
+                query.filter_map(|(name, value)| Some(format!("{name}={}", encoded(value?)))).collect();
+            let page = self.get::<MarkedPage>(&format!("{path}?{}", query.join("&"))).await?;
+            let found = page.json.get(key).and_then(Value::as_array);
+            for item in found.ok_or_else(|| UnexpectedReply::missing(&Method::GET, path, key))? {
+                items.push(Reply::read(&Method::GET, path, item.clone())?);
+            }
+            marker.clone_from(&page.marker);
+            if marker.is_none() || items.len() > enough {
+                return Ok(items);
+            }
+        }
+    }
+
     /// Finds a zone by its id, its name or, for a reverse zone, its network.
     async fn zone(&self, name: &str) -> anyhow::Result<Reply<Zone>> {
         if let Ok(id) = name.parse::<ZoneId>() {
@@ -324,6 +352,14 @@ fn because(reason: Option<&str>) -> String {
 /// Prints a line on standard error.
 fn note(line: impl std::fmt::Display) {
     drop(writeln!(std::io::stderr(), "{line}"));
+}
+
+/// Asks a question on the terminal. Only a yes confirms.
+fn is_confirmed(question: &str) -> anyhow::Result<bool> {
+    write!(std::io::stderr(), "{question} [y/N] ").context("failed to write to the terminal")?;
+    let mut answer = String::new();
+    std::io::stdin().read_line(&mut answer).context("failed to read the answer")?;
+    Ok(["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str()))
 }
 
 fn absolute(name: &str) -> String {

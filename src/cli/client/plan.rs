@@ -1,4 +1,4 @@
-//! The plan that the API computes for a zone file, and its description for `ordain zone apply`.
+//! The plan that the API computes for a zone file or an edit, and its description.
 //!
 //! Invariant: every field is required. The plan decides whether a zone is created, changed or left alone, and whether
 //! the change needs `--force`, so no default would be safe.
@@ -67,26 +67,16 @@ impl Plan {
         ]
     }
 
+    pub(super) fn diff(&self) -> Vec<String> {
+        self.differences
+            .iter()
+            .flat_map(|one| diff(&one.name, &one.kind, one.old.as_ref(), one.new.as_ref()))
+            .collect()
+    }
+
     /// The plan as lines of a diff, followed by its findings. Empty if there is nothing to say.
     pub(super) fn describe(&self, file: &Path, remarks: &Remarks) -> Vec<String> {
-        let mut lines = Vec::new();
-        for Difference { name, kind, old, new, .. } in &self.differences {
-            let record_lines = |side: &Records| -> Vec<String> {
-                let ttl = side.ttl.map(|ttl| ttl.to_string()).unwrap_or_default();
-                side.records.iter().map(|data| format!("{name} {ttl} {kind} {data}")).collect()
-            };
-            let old = old.as_ref().map(record_lines).unwrap_or_default();
-            let new = new.as_ref().map(record_lines).unwrap_or_default();
-            if old.is_empty() && new.is_empty() {
-                lines.push(format!("- {name} {kind}, which has no records"));
-            }
-            lines.extend(
-                old.iter().filter(|record| !new.contains(record)).map(|record| format!("- {record}")),
-            );
-            lines.extend(
-                new.iter().map(|record| format!("{} {record}", if old.contains(record) { ' ' } else { '+' })),
-            );
-        }
+        let mut lines = self.diff();
         lines.extend(remarks.lines());
         if !lines.is_empty() {
             let zone = self.zone_name.as_deref().unwrap_or_default();
@@ -94,6 +84,21 @@ impl Plan {
         }
         lines
     }
+}
+
+/// One line for each record of a recordset, which starts with `-` if it goes and with `+` if it comes.
+pub(super) fn diff(name: &str, kind: &str, old: Option<&Records>, new: Option<&Records>) -> Vec<String> {
+    let record_lines = |side: &Records| -> Vec<String> {
+        let ttl = side.ttl.map(|ttl| format!(" {ttl}")).unwrap_or_default();
+        side.records.iter().map(|data| format!("{name}{ttl} {kind} {data}")).collect()
+    };
+    let (old, new) = (old.map(record_lines).unwrap_or_default(), new.map(record_lines).unwrap_or_default());
+    if old.is_empty() && new.is_empty() {
+        return vec![format!("- {name} {kind}, which has no records")];
+    }
+    let gone = old.iter().filter(|record| !new.contains(record)).map(|record| format!("- {record}"));
+    gone.chain(new.iter().map(|record| format!("{} {record}", if old.contains(record) { ' ' } else { '+' })))
+        .collect()
 }
 
 impl Summary {

@@ -5,6 +5,7 @@ use std::io::{self, Write as _};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
+use super::bulk::{Find, Replace};
 use super::edit::{Edit, Target};
 use super::output::{Column, printable, table};
 use super::refusal::Refusal;
@@ -29,6 +30,10 @@ pub(in crate::cli) enum RecordCommand {
         #[command(flatten)]
         api: Connection,
     },
+    /// List the records of all zones that have an address or a host name, also in SPF terms and SVCB hints.
+    Find(Find),
+    /// Replace an address or a host name in the records of all zones. Prints the plan, and asks.
+    Replace(Replace),
     /// Add records to a recordset, and keep those that it has. Creates it if necessary.
     Add {
         #[command(flatten)]
@@ -65,7 +70,8 @@ pub(in crate::cli) enum RecordCommand {
         /// A free-form description.
         #[arg(long)]
         description: Option<String>,
-        /// In the same change, delete the name's A, AAAA or CNAME for an ALIAS, or its ALIAS for one of those.
+        /// In the same change, delete what cannot share the name: a CNAME, all other types for a CNAME, A and AAAA for
+        /// an ALIAS, or the ALIAS for those.
         #[arg(long)]
         replace: bool,
         #[command(flatten)]
@@ -110,6 +116,8 @@ impl RecordCommand {
                 }
                 Ok(())
             }),
+            Self::Find(find) => find.run(),
+            Self::Replace(replace) => replace.run(),
             Self::Add { set, records, ttl, options } => set.edit(&Edit::Add { records, ttl }, options),
             Self::Remove { set, records, options } => set.edit(&Edit::Remove { records }, options),
             Self::Set { set, records, ttl, description, replace: true, options } => {
@@ -138,8 +146,7 @@ impl Recordset {
         Ok(Target { zone, name: names::owner(&self.name, Some(&kind), &zone.name)?, kind })
     }
 
-    /// Upserts the recordset with the fields of `content`. An ALIAS cannot share its name with A, AAAA or CNAME, so the
-    /// same change set deletes those recordsets for a new ALIAS, or the ALIAS for one of those types.
+    /// Upserts the recordset with the fields of `content`. The same change set deletes what cannot share its name.
     fn replace(
         &self,
         records: &[String],
@@ -155,14 +162,12 @@ impl Recordset {
                 .list::<resources::Recordset>(&list, &[("name", Some(name.as_str()))], ("recordsets", "id"))
                 .await?;
             present.retain(|set| set.name.eq_ignore_ascii_case(&name));
-            let has = |kind: &str| present.iter().any(|set| set.kind == kind);
-            let excluded: &[&str] = match kind.as_str() {
-                "ALIAS" if !has("ALIAS") => &["A", "AAAA", "CNAME"],
-                "A" | "AAAA" | "CNAME" => &["ALIAS"],
-                _ => &[],
-            };
-            let delete = |kind: &&str| json!({"op": "delete", "name": name, "type": kind});
-            let mut changes: Vec<Value> = excluded.iter().filter(|kind| has(kind)).map(delete).collect();
+            // The apex can have no CNAME, and the API says so more clearly if nothing is to be deleted.
+            present.retain(|set| kind != "CNAME" || !set.name.eq_ignore_ascii_case(&zone.name));
+            let has_alias = present.iter().any(|set| set.kind == "ALIAS");
+            let conflicting = present.iter().filter(|set| is_in_the_way(set, &kind, has_alias));
+            let mut changes: Vec<Value> =
+                conflicting.map(|set| json!({"op": "delete", "name": name, "type": set.kind})).collect();
             let mut upsert = content.as_object().cloned().unwrap_or_default();
             for (field, value) in [("op", "upsert"), ("name", name.as_str()), ("type", kind.as_str())] {
                 upsert.insert(field.into(), value.into());
@@ -194,6 +199,17 @@ impl Recordset {
             }
             client.print_changes(&zone, &done, wait).await
         })
+    }
+}
+
+/// Whether a recordset must be deleted before one of type `new` can have its name.
+fn is_in_the_way(set: &resources::Recordset, new: &str, has_alias: bool) -> bool {
+    match (set.kind.as_str(), new) {
+        (old, new) if old == new => false,
+        // The addresses of an ALIAS, and the PTR record that stands in for them, go with it.
+        ("A" | "AAAA" | "PTR", _) if has_alias => false,
+        ("CNAME", _) | (_, "CNAME") | ("A" | "AAAA", "ALIAS") | ("ALIAS", "A" | "AAAA") => true,
+        _ => false,
     }
 }
 

@@ -23,6 +23,14 @@ pub(super) struct PageLinks {
     pub(super) next: Option<Unread>,
 }
 
+/// One page of a list that names its own marker, without its items.
+#[derive(Debug, Deserialize)]
+pub(super) struct MarkedPage {
+    /// Null on the last page.
+    #[serde(deserialize_with = "nullable")]
+    pub(super) marker: Option<String>,
+}
+
 /// A zone or a task that is being polled.
 #[derive(Debug, Deserialize)]
 pub(super) struct Progress {

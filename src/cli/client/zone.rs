@@ -7,31 +7,22 @@ use clap::builder::PossibleValuesParser;
 use clap::{ArgGroup, Subcommand};
 use hyper::Method;
 use ordain::domain::dnssec::Denial;
-use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::apex::{NsRequest, SoaRequest};
 use super::dnssec::DnssecRequest;
+use super::history::History;
 use super::keys::ForeignKeys;
 use super::local::Reading;
 use super::output::{Column, fields, printable, table};
-use super::reply::{Reply, nullable};
-use super::resources::{Records, Zone};
+use super::resources::Zone;
+use super::review::Consent;
 use super::transfer_key::TransferKeyRequest;
 use super::update_key::UpdateKeyRequest;
-use super::{Changing, Client, Connection, deletion, files, names};
+use super::{Changing, Client, Connection, bulk, deletion, files, names};
 
 const COLUMNS: [Column; 5] =
     [("NAME", "name"), ("TYPE", "type"), ("SERIAL", "serial"), ("STATUS", "status"), ("ID", "id")];
-const HISTORY_COLUMNS: [Column; 7] = [
-    ("SERIAL", "change/serial"),
-    ("TIME", "change/created_at"),
-    ("USER", "change/user_id"),
-    ("NAME", "set/name"),
-    ("TYPE", "set/type"),
-    ("OLD", "old"),
-    ("NEW", "new"),
-];
 
 #[derive(Debug, Subcommand)]
 pub(in crate::cli) enum ZoneRequest {
@@ -69,6 +60,11 @@ pub(in crate::cli) enum ZoneRequest {
         /// Create a secondary zone that is transferred from this server; repeatable.
         #[arg(long = "master", value_name = "HOST[:PORT]", conflicts_with_all = ["email", "ttl"])]
         masters: Vec<String>,
+        /// Copy this zone's records and TTL, with its names and targets renamed. Prints the plan, and asks.
+        #[arg(long, value_name = "ZONE", conflicts_with = "masters")]
+        like: Option<String>,
+        #[command(flatten)]
+        consent: Consent,
         #[command(flatten)]
         options: Changing,
     },
@@ -135,16 +131,8 @@ pub(in crate::cli) enum ZoneRequest {
         #[command(flatten)]
         api: Connection,
     },
-    /// List a zone's changes, oldest first.
-    History {
-        /// The zone's name or id.
-        zone: String,
-        /// Only changes after this serial, or from this time (UTC) on.
-        #[arg(long, value_name = "SERIAL|TIME")]
-        since: Option<String>,
-        #[command(flatten)]
-        api: Connection,
-    },
+    /// List a zone's changes, oldest first, or those of all zones.
+    History(History),
     /// Restore the records that a zone had under an earlier serial.
     Rollback {
         /// The zone's name or id.
@@ -172,24 +160,6 @@ pub(in crate::cli) enum ZoneRequest {
     TransferKey(TransferKeyRequest),
 }
 
-/// An entry of a zone's history.
-#[derive(Debug, Deserialize)]
-struct Change {
-    /// Missing if a rollback cannot reach the state before this change.
-    previous_serial: Option<u32>,
-    /// Present only for a step of DNSSEC.
-    dnssec: Option<String>,
-    recordsets: Vec<Reply<ChangedRecordset>>,
-}
-
-#[derive(Debug, Deserialize)]
-struct ChangedRecordset {
-    #[serde(deserialize_with = "nullable")]
-    old: Option<Records>,
-    #[serde(deserialize_with = "nullable")]
-    new: Option<Records>,
-}
-
 impl ZoneRequest {
     pub(in crate::cli) fn run(self) -> anyhow::Result<()> {
         match self {
@@ -207,7 +177,7 @@ impl ZoneRequest {
                 let zone = client.get::<Zone>(&client.zone(&zone).await?.path()).await?;
                 client.print(&zone, || fields(&zone.json))
             }),
-            Self::Create { name, email, ttl, description, masters, options } => {
+            Self::Create { name, email, ttl, description, masters, like, consent, options } => {
                 let name = names::new_zone(&name)?;
                 let email =
                     email.map_or_else(|| Ok(names::hostmaster(&name)), |email| names::email(&email))?;
@@ -220,6 +190,10 @@ impl ZoneRequest {
                     }
                 };
                 body.as_object_mut().into_iter().for_each(|body| body.retain(|_, value| !value.is_null()));
+                if let Some(source) = like {
+                    return bulk::create_like(&source, body, consent, options);
+                }
+                ensure!(!consent.dry_run, "--dry-run needs --like");
                 options.api.run(async |client| {
                     let mut zone = client.call::<Zone>(Method::POST, "/zones", Some(body)).await?;
                     print_warnings(client, &zone).await;
@@ -275,13 +249,7 @@ impl ZoneRequest {
                 Some(folder) => files::export_all(client, &folder).await,
                 None => files::export(client, &zone.unwrap_or_default()).await,
             }),
-            Self::History { zone, since, api } => api.run(async |client| {
-                let list = format!("{}/changes", client.zone(&zone).await?.path());
-                let changes = client
-                    .list::<Change>(&list, &[("since", since.as_deref())], ("changes", "generation"))
-                    .await?;
-                client.print(&changes, || table(&HISTORY_COLUMNS, &history_rows(&changes)))
-            }),
+            Self::History(history) => history.run(),
             Self::Rollback { zone, serial, dry_run, options } => options.api.run(async |client| {
                 let body = json!({"serial": serial, "dry_run": dry_run});
                 let zone = client.zone(&zone).await?;
@@ -289,31 +257,6 @@ impl ZoneRequest {
             }),
         }
     }
-}
-
-/// One row for the serial before the first change, and one for each recordset of each change.
-fn history_rows(changes: &[Reply<Change>]) -> Vec<Value> {
-    let state = |side: Option<&Records>| match side {
-        Some(Records { records, ttl: Some(ttl) }) => format!("{} (TTL {ttl})", records.join(", ")),
-        Some(Records { records, ttl: None }) => records.join(", "),
-        None => String::new(),
-    };
-    let start = changes.first().and_then(|change| change.previous_serial);
-    let start = start.map(|serial| json!({"change": {"serial": serial}, "new": "(before these changes)"}));
-    let mut rows = Vec::from_iter(start);
-    for change in changes {
-        // Every row gets a copy of the change's fields, which must not include all of its recordsets.
-        let mut author = change.json.as_object().cloned().unwrap_or_default();
-        author.remove("recordsets");
-        if let Some(step) = &change.dnssec {
-            rows.push(json!({"change": author, "set": {"type": "DNSSEC"}, "new": step}));
-        }
-        for set in &change.recordsets {
-            let (old, new) = (state(set.old.as_ref()), state(set.new.as_ref()));
-            rows.push(json!({"change": author, "set": set, "old": old, "new": new}));
-        }
-    }
-    rows
 }
 
 /// Prints what the owner of a zone should correct.

@@ -4,6 +4,7 @@ mod alias;
 mod apply;
 mod check;
 mod everyday;
+mod many_zones;
 mod refusals;
 mod replies;
 
@@ -109,15 +110,9 @@ async fn zone_and_records_are_changed_and_rolled_back() {
     assert_eq!(www().await, None);
 
     let history = shell.run(0, "zone history example.org");
-    assert!(
-        history.lines().count() == 6 && history.contains("192.0.2.1, 192.0.2.2 (TTL 30)  192.0.2.3\n"),
-        "{history}"
-    );
-    let start = history.lines().nth(1).unwrap();
-    assert!(
-        start.starts_with(&zone["serial"].to_string()) && start.ends_with("(before these changes)"),
-        "{history}"
-    );
+    let update = "  - www.example.org. 30 A 192.0.2.1\n  - www.example.org. 30 A 192.0.2.2\n  + www.example.org. A 192.0.2.3\n";
+    assert!(history.matches("by ci\n").count() == 4 && history.contains(update), "{history}");
+    assert!(history.starts_with(&format!("serial {} (before these changes)\n", zone["serial"])), "{history}");
     assert_eq!(
         shell.json(&format!("zone history example.org --since {serial}")).as_array().unwrap().len(),
         3

@@ -22,7 +22,7 @@ const CHANGESETS: &str = "POST /v2/zones/z1/changesets";
 /// A request's method and path without the query, and the body of its response.
 type Route = (&'static str, Value);
 
-/// An API that answers its routes with 200, and all other requests with 404.
+/// An API that answers its routes with 200, or with 503 if that is their `code`, and all other requests with 404.
 struct MockApi {
     address: SocketAddr,
     requests: Arc<Mutex<Vec<String>>>,
@@ -86,6 +86,7 @@ fn serve(mut client: &TcpStream, routes: &[Route], requests: &Mutex<Vec<String>>
     let Some(first_line) = head.first() else { return Ok(()) };
     let request = first_line.split([' ', '?']).take(2).collect::<Vec<_>>().join(" ");
     let (status, body) = match routes.iter().find(|(route, _)| *route == request) {
+        Some((_, body)) if body["code"] == 503 => ("503 Service Unavailable", body.to_string()),
         Some((_, body)) => ("200 OK", body.to_string()),
         None => ("404 Not Found", String::from("{}")),
     };
@@ -226,4 +227,12 @@ fn fields_that_older_servers_lack_are_optional() {
     assert!(api.run(1, "zone update-key delete example.org --created-by u1").contains("no update key"));
     assert!(api.run(0, "zone dnssec show example.org").contains("unsigned"));
     assert!(api.run(0, "zone import file").contains("COMPLETE"));
+}
+
+#[test]
+fn busy_server_is_asked_for_a_plan_again_and_then_fails_the_zone() {
+    const EDIT: &str = "POST /v2/zones/z1/plans";
+    let api = MockApi::start([(EDIT, json!({"code": 503, "type": "overloaded"}))]);
+    assert!(api.run(1, "record replace 192.0.2.1 192.0.2.2 --yes").contains("ERROR   503"));
+    assert_eq!(api.writes(), [EDIT; 4]);
 }

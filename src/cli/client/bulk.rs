@@ -1,0 +1,173 @@
+//! The commands that search or edit whole zones: `record find`, `record replace`, `zone merge`, `zone undo` and
+//! `zone create --like`.
+
+use std::collections::BTreeMap;
+use std::io::Read as _;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, anyhow, ensure};
+use clap::Args;
+use ordain::domain::dns::zonefile::decode;
+use serde_json::{Value, json};
+
+use super::output::{Column, table, text};
+use super::reply::{Reply, Unread};
+use super::resources::Zone;
+use super::review::{Consent, Review, each};
+use super::{Changing, Client, Connection, names};
+
+const MATCH_COLUMNS: [Column; 4] =
+    [("ZONE", "zone_name"), ("NAME", "name"), ("TYPE", "type"), ("RECORD", "record")];
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct Find {
+    /// An IP address or a full host name, in any spelling.
+    value: String,
+    /// Only this zone, by name or id; * matches any characters. Repeatable.
+    #[arg(long = "zone", value_name = "ZONE")]
+    zones: Vec<String>,
+    #[command(flatten)]
+    api: Connection,
+}
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct Replace {
+    /// An IP address or a full host name, in any spelling.
+    old: String,
+    /// An address of the same family, or another host name.
+    new: String,
+    /// Only this zone, by name or id; * matches any characters. Repeatable.
+    #[arg(long = "zone", value_name = "ZONE", default_value = "*")]
+    zones: Vec<String>,
+    #[command(flatten)]
+    consent: Consent,
+    #[command(flatten)]
+    options: Changing,
+}
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct Merge {
+    /// A file with lines of a zone file, whose names are relative to each zone; - is standard input.
+    snippet: PathBuf,
+    /// Each zone's name or id; * matches any characters.
+    #[arg(required = true)]
+    zones: Vec<String>,
+    #[command(flatten)]
+    consent: Consent,
+    #[command(flatten)]
+    options: Changing,
+}
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct Undo {
+    /// The zone's name or id.
+    zone: String,
+    /// A change's number from `ordain zone history`. Defaults to the last change by a user, which may be an undo.
+    change: Option<u64>,
+    #[command(flatten)]
+    consent: Consent,
+    #[command(flatten)]
+    options: Changing,
+}
+
+impl Find {
+    pub(super) fn run(self) -> anyhow::Result<()> {
+        self.api.run(async |client| {
+            let search = async |zone: Option<String>| {
+                let filters = [("value", Some(self.value.as_str())), ("zone_id", zone.as_deref())];
+                client.list_by_marker::<Unread>("/record_matches", &filters, "matches", usize::MAX).await
+            };
+            let mut found = if self.zones.is_empty() {
+                search(None).await?
+            } else {
+                let ids =
+                    chosen(client, &self.zones).await?.iter().map(|zone| Some(zone.id.clone())).collect();
+                each("Searching", ids, search).await?.concat()
+            };
+            found.sort_by_cached_key(|one| MATCH_COLUMNS.map(|(_, field)| text(&one.json, field)));
+            client.print(&found, || table(&MATCH_COLUMNS, &found))
+        })
+    }
+}
+
+impl Replace {
+    pub(super) fn run(self) -> anyhow::Result<()> {
+        edit_all(
+            &self.zones,
+            json!({"replace": {"old": self.old, "new": self.new}}),
+            self.consent,
+            self.options,
+        )
+    }
+}
+
+impl Merge {
+    pub(in crate::cli) fn run(self) -> anyhow::Result<()> {
+        let mut input = Vec::new();
+        let bytes = match self.snippet.as_os_str() == "-" {
+            true => std::io::stdin().read_to_end(&mut input).map(|_| input),
+            false => std::fs::read(&self.snippet),
+        };
+        let file = self.snippet.display();
+        let snippet = decode(bytes.with_context(|| format!("failed to read {file}"))?)
+            .map_err(|error| anyhow!("{file}: {}", error.message))?;
+        edit_all(&self.zones, json!({"merge": {"snippet": snippet}}), self.consent, self.options)
+    }
+}
+
+impl Undo {
+    pub(in crate::cli) fn run(self) -> anyhow::Result<()> {
+        let Self { zone, change, consent, options: Changing { wait, api } } = self;
+        let edit = json!({"undo": {"generation": change}});
+        api.run(async |client| {
+            Review { client, consent, wait, edit, new_zone: None }.run(&[client.zone(&zone).await?]).await
+        })
+    }
+}
+
+/// Creates the zone that `body` describes, with the records of `source` and by default its TTL.
+pub(super) fn create_like(
+    source: &str,
+    mut body: Value,
+    consent: Consent,
+    Changing { wait, api }: Changing,
+) -> anyhow::Result<()> {
+    api.run(async |client| {
+        let source = client.zone(source).await?;
+        if let (Some(fields), Some(ttl)) = (body.as_object_mut(), source.json.get("ttl")) {
+            fields.entry("ttl").or_insert_with(|| ttl.clone());
+        }
+        let edit = json!({"copy": {"name": body.get("name")}});
+        Review { client, consent, wait, edit, new_zone: Some(body) }.run(&[source]).await
+    })
+}
+
+fn edit_all(
+    zones: &[String],
+    edit: Value,
+    consent: Consent,
+    Changing { wait, api }: Changing,
+) -> anyhow::Result<()> {
+    api.run(async |client| {
+        Review { client, consent, wait, edit, new_zone: None }.run(&chosen(client, zones).await?).await
+    })
+}
+
+/// The given zones, each once and by name. A pattern selects only zones whose records can be changed.
+async fn chosen(client: &Client, given: &[String]) -> anyhow::Result<Vec<Reply<Zone>>> {
+    let mut zones = BTreeMap::new();
+    for name in given {
+        let found = if name.contains('*') {
+            let pattern = names::zone(name)?;
+            let filters = [("name", (name != "*").then_some(pattern.as_str()))];
+            let mut found = client.list::<Zone>("/zones", &filters, ("zones", "id")).await?;
+            found.retain(|zone| zone.kind == "PRIMARY" && zone.action != "DELETE");
+            ensure!(!found.is_empty(), "no primary zone matches {name}");
+            found
+        } else {
+            vec![client.zone(name).await?]
+        };
+        zones.extend(found.into_iter().map(|zone| ((zone.name.clone(), zone.id.clone()), zone)));
+    }
+    Ok(zones.into_values().collect())
+}

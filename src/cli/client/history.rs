@@ -1,0 +1,141 @@
+//! `ordain zone history`: the changes of one zone or of all, as diffs that fit a terminal.
+
+use clap::Args;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::output::{printable, text};
+use super::reply::{Reply, nullable};
+use super::resources::Records;
+use super::{Connection, absolute, names, note, plan};
+
+const WIDTH: usize = 80;
+const CONTINUATION: &str = "      ";
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct History {
+    /// The zone's name or id.
+    #[arg(required_unless_present = "all")]
+    zone: Option<String>,
+    /// List what users have changed in all zones, newest first, with the zones' creation and deletion.
+    #[arg(long, conflicts_with = "zone")]
+    all: bool,
+    /// Only changes from this date or time (UTC) on or, for one zone, after this serial.
+    #[arg(long, value_name = "SERIAL|TIME")]
+    since: Option<String>,
+    /// Only changes of the recordsets with this name; * matches any characters. With --all, give the full name.
+    #[arg(long)]
+    name: Option<String>,
+    /// With --all, only the changes by the user with this id, or the token with this name.
+    #[arg(long, conflicts_with = "zone")]
+    user: Option<String>,
+    /// With --all, the number of changes to list.
+    #[arg(long, conflicts_with = "zone", default_value_t = 50)]
+    limit: usize,
+    #[command(flatten)]
+    api: Connection,
+}
+
+#[derive(Debug, Deserialize)]
+struct Change {
+    /// Missing if a rollback cannot reach the state before this change, and in the list of all zones.
+    previous_serial: Option<u32>,
+    /// Present only for a step of DNSSEC.
+    dnssec: Option<String>,
+    /// Only the list of all zones has it.
+    event: Option<String>,
+    recordsets: Vec<ChangedRecordset>,
+}
+
+#[derive(Debug, Deserialize)]
+struct ChangedRecordset {
+    name: String,
+    #[serde(rename = "type")]
+    kind: String,
+    #[serde(deserialize_with = "nullable")]
+    old: Option<Records>,
+    #[serde(deserialize_with = "nullable")]
+    new: Option<Records>,
+}
+
+impl History {
+    pub(super) fn run(self) -> anyhow::Result<()> {
+        let Self { zone, since, name, user, limit, api, .. } = self;
+        api.run(async |client| {
+            if let Some(zone) = zone {
+                let zone = client.zone(&zone).await?;
+                let name = name.map(|name| names::owner(&name, None, &zone.name)).transpose()?;
+                let filters = [("since", since.as_deref()), ("name", name.as_deref())];
+                let changes = client
+                    .list(&format!("{}/changes", zone.path()), &filters, ("changes", "generation"))
+                    .await?;
+                return client.print(&changes, || describe(&changes));
+            }
+            let name = name.as_deref().map(names::ascii).transpose()?.map(|name| absolute(&name));
+            let filters = [
+                ("since", since.as_deref()),
+                ("name", name.as_deref()),
+                ("user", user.as_deref()),
+                ("limit", Some("max")),
+            ];
+            let mut changes = client.list_by_marker("/changes", &filters, "changes", limit).await?;
+            let has_more = changes.len() > limit;
+            changes.truncate(limit);
+            client.print(&changes, || describe(&changes))?;
+            if has_more {
+                note(format_args!("These are the newest {limit} changes; --limit lists more."));
+            }
+            Ok(())
+        })
+    }
+}
+
+/// When, where and by whom a change was made.
+pub(super) fn headline(change: &Value) -> String {
+    let time = text(change, "created_at").trim_end_matches(".000000").replace('T', " ");
+    let fields = [("", "zone_name"), ("change ", "generation"), ("serial ", "serial"), ("by ", "user_id")];
+    let fields = fields.map(|(label, field)| (label, text(change, field)));
+    fields
+        .iter()
+        .filter(|(_, value)| !value.is_empty())
+        .fold(time, |line, (label, value)| format!("{line}  {label}{value}"))
+}
+
+fn describe(changes: &[Reply<Change>]) -> String {
+    if changes.is_empty() {
+        return "No changes.\n".into();
+    }
+    let start = changes.first().and_then(|change| change.previous_serial);
+    let mut lines = Vec::from_iter(start.map(|serial| format!("serial {serial} (before these changes)")));
+    for change in changes {
+        lines.push(headline(&change.json));
+        lines.extend(change.dnssec.iter().map(|step| format!("  DNSSEC: {step}")));
+        match change.event.as_deref() {
+            None | Some("records") => {}
+            Some("settings") => lines.push("  changed the zone's settings".into()),
+            Some(event) => lines.push(format!("  {event} the zone")),
+        }
+        for ChangedRecordset { name, kind, old, new } in &change.recordsets {
+            lines.extend(
+                plan::diff(name, kind, old.as_ref(), new.as_ref()).iter().map(|line| format!("  {line}")),
+            );
+        }
+    }
+    lines.iter().map(|line| wrapped(&printable(line))).collect()
+}
+
+/// Breaks a line after spaces, and within a word that no line can hold.
+fn wrapped(line: &str) -> String {
+    let (mut out, mut column) = (String::new(), 0);
+    for word in line.split_inclusive(' ') {
+        for piece in Vec::from_iter(word.chars()).chunks(WIDTH - CONTINUATION.len()) {
+            if column + piece.len() > WIDTH {
+                out.extend(["\n", CONTINUATION]);
+                column = CONTINUATION.len();
+            }
+            out.extend(piece);
+            column += piece.len();
+        }
+    }
+    out + "\n"
+}

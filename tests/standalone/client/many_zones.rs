@@ -1,0 +1,145 @@
+//! Finding, replacing, merging, cloning and undoing, and the changes of all zones.
+
+use hickory_proto::rr::RecordType;
+
+use super::Shell;
+use crate::support::activity;
+use crate::support::dns::answer;
+use crate::support::server::Server;
+
+impl Shell {
+    fn with_zones(names: &[&str]) -> Self {
+        let shell = Self::new();
+        for name in names {
+            let file = format!(
+                "$ORIGIN {name}.\n$TTL 60\n@ SOA ns.example. a.example.org. 1 3600 600 86400 60\n@ A 192.0.2.1\n\
+                 @ TXT site-verification=1\n@ TXT \"v=spf1 ip4:192.0.2.1 -all\"\nwww CNAME @\nnear A 192.0.2.10\n"
+            );
+            std::fs::write(shell.folder.path().join(name), file).unwrap();
+        }
+        shell.run(0, &format!("zone import {} --wait", names.join(" ")));
+        shell
+    }
+
+    async fn served(&self, name: &str, kind: RecordType) -> String {
+        answer(&self.server.dns(), name, kind, false).await.unwrap().join(", ")
+    }
+}
+
+#[tokio::test]
+async fn address_is_replaced_everywhere_after_one_review_and_undone_in_one_zone() {
+    const REPLACE: &str = "record replace 192.0.2.1 198.51.100.7";
+    let shell = Shell::with_zones(&["a.example", "b.example", "c.test"]);
+    let found =
+        |options: &str| shell.json(&format!("record find 192.0.2.1{options}")).as_array().unwrap().len();
+    shell.expect(
+        0,
+        &format!("{REPLACE} --dry-run"),
+        "- b.example. 60 A 192.0.2.1\n+ b.example. 60 A 198.51.100.7\n",
+    );
+    shell.expect(1, REPLACE, "use --yes");
+    assert!(shell.on_terminal(REPLACE, "n").contains("Apply this to 3 zones?"));
+    assert_eq!((found(""), found(" --zone *.example --zone a.example")), (6, 4));
+    assert_eq!(shell.run(1, "record replace 192.0.2.1 ::1").lines().count(), 1);
+
+    assert_eq!(shell.on_terminal(&format!("{REPLACE} --wait"), "y").matches("APPLIED").count(), 3);
+    assert_eq!(shell.served("c.test.", RecordType::A).await, "198.51.100.7");
+    assert_eq!(shell.run(0, REPLACE).matches("UNCHANGED").count(), 3);
+
+    shell.expect(
+        0,
+        "zone history --all --name c.test --user ci --since 2020-01-01",
+        "c.test.  change 2  by ci\n",
+    );
+    assert_eq!(shell.run(0, "zone history --all").matches("created the zone").count(), 3);
+    shell.expect(0, "zone history --all --limit 2", "--limit lists more");
+    shell.expect(0, "zone undo c.test --yes --wait", "change 2  by ci");
+    assert_eq!(shell.served("c.test.", RecordType::A).await, "192.0.2.1");
+    shell.expect(0, "zone undo c.test 2", "UNCHANGED");
+    shell.run(0, &format!("record add a.example @ TXT {}", "k".repeat(400)));
+    shell.expect(1, "zone undo a.example 2 --yes", "a.example. TXT has changed since");
+    assert!(shell.run(0, "zone history a.example").lines().all(|line| line.len() <= 80));
+    assert_eq!(found(""), 2);
+}
+
+#[tokio::test]
+async fn merge_goes_on_after_a_zone_that_fails() {
+    let shell = Shell::with_zones(&["a.example", "b.example"]);
+    let snippet =
+        "@ MX 1 mx.mail.example.\r\n@ TXT \"v=spf1 include:mail.example ~all\"\r\nftp CNAME nowhere";
+    std::fs::write(shell.folder.path().join("mail"), snippet).unwrap();
+    shell.run(0, "record add a.example @ TXT v=spf1~mx");
+    shell.expect(0, "zone merge mail b.example --dry-run", "warning: ftp.b.example.");
+    let output = shell.run(1, "zone merge mail * --yes --wait");
+    for expected in
+        ["a.example.  ERROR", "several SPF policies", "b.example.  APPLIED", "1 of 2 zones failed"]
+    {
+        assert!(output.contains(expected), "{output}");
+    }
+    assert_eq!(shell.served("a.example.", RecordType::MX).await, "");
+    let texts = shell.served("b.example.", RecordType::TXT).await;
+    assert_eq!(texts, "site-verification=1, v=spf1 ip4:192.0.2.1 include:mail.example -all");
+    assert_eq!(shell.json("zone merge mail b.example")[0]["status"], "UNCHANGED");
+}
+
+#[tokio::test]
+async fn zone_is_cloned_once_and_its_cname_becomes_an_address() {
+    const CLONE: &str = "zone create new.test --like a.example";
+    let shell = Shell::with_zones(&["a.example"]);
+    shell.expect(0, &format!("{CLONE} --dry-run"), "verification string");
+    shell.expect(1, "zone create new.test --dry-run", "needs --like");
+    shell.expect(0, &format!("{CLONE} --yes --wait"), "CREATED");
+    assert_eq!(shell.served("www.new.test.", RecordType::CNAME).await, "new.test.");
+    assert_eq!(shell.json("zone show new.test")["ttl"], 60);
+    shell.expect(0, CLONE, "UNCHANGED");
+    for (kind, data) in [(RecordType::A, "192.0.2.5"), (RecordType::CNAME, "b.example.")] {
+        shell.expect(0, &format!("record set new.test www {kind} {data} --replace --wait"), "deleted");
+        assert_eq!(shell.served("www.new.test.", kind).await, data);
+    }
+    shell.expect(1, &format!("{CLONE} --yes"), "has other records");
+}
+
+#[test]
+fn token_with_rules_edits_and_undoes_only_its_own_part() {
+    let shell = Shell::with_zones(&["a.example", "b.example"]);
+    let token = shell.run(0, "token create narrow --zone a.example --names near.*");
+    let narrow = |code, command: &str, expected: &str| {
+        let output = shell.run(code, &format!("{command} --token {}", token.trim()));
+        assert!(output.contains(expected) && !output.contains("b.example"), "{output}");
+    };
+    narrow(0, "zone history --all", "No changes");
+    narrow(0, "record find 192.0.2.10", "near.a.example.");
+    narrow(1, "record replace 192.0.2.1 192.0.2.2 --yes", "No rule of this token");
+    narrow(0, "record replace 192.0.2.10 192.0.2.2 --yes", "APPLIED");
+    narrow(0, "zone history --all --user narrow", "by token:narrow");
+    narrow(0, "zone undo a.example --yes", "APPLIED");
+    narrow(1, "zone create c.example --like a.example --yes", "403");
+}
+
+#[test]
+fn revocation_names_what_outlives_a_token() {
+    let shell = Shell::with_zones(&["a.example"]);
+    let ada = shell.run(0, "token create ada");
+    shell.run(0, &format!("zone update-key create a.example laptop --token {}", ada.trim()));
+    shell.run(0, "zone update-key create a.example own");
+    shell.run(0, "token create bob");
+    shell.expect(1, "token revoke --created-by ada", "`ordain token revoke ada`");
+    let output = shell.run(0, "token revoke ada");
+    assert!(
+        output.contains("key laptop of a.example. still works") && output.lines().count() == 1,
+        "{output}"
+    );
+    shell.expect(0, "zone update-key delete --created-by ada", "laptop");
+    let output = shell.run(0, "token revoke ci --config ordain.toml");
+    assert!(
+        output.contains("token bob") && output.contains("key own") && !output.contains("laptop"),
+        "{output}"
+    );
+}
+
+#[tokio::test]
+async fn pages_of_changes_are_complete_in_a_full_journal() {
+    let folder = tempfile::tempdir().unwrap();
+    let url = format!("sqlite:{}/ordain.db", folder.path().display());
+    activity::pages_are_complete_in_a_full_journal(&Server::on_database(folder.path(), &url), &url).await;
+}
