@@ -39,9 +39,10 @@ await open(server, '/zones', async (page) => {
 const median = (values) => [...values].sort((a, b) => a - b)[Math.floor(values.length / 2)];
 const requests = server.log().split('\n').filter((line) => line.includes('request answered')).map((line) => JSON.parse(line));
 const medians = zones.map(({ size, path, times }) => {
-  // Each opening lists the apex and the first page. The slower of the two shows what painting could hide.
+  // Each opening lists the apex, the first page and all of a short zone. The slowest shows what painting could hide.
   const lists = requests.filter((request) => request.path === `/v2${path}/recordsets`).map(({ micros }) => micros / 1000);
-  const slower = times.map((_, round) => Math.max(lists[2 * round], lists[2 * round + 1]));
+  const perRound = Math.round(lists.length / ROUNDS);
+  const slower = times.map((_, round) => Math.max(...lists.slice(perRound * round, perRound * (round + 1))));
   console.log(`${size} records: median ${median(times).toFixed(0)} ms, the slower list in the server ${median(slower).toFixed(1)} ms`);
   return median(times);
 });

@@ -7,6 +7,7 @@ import { bulkTests } from './flows/bulk.js';
 import { editorTests } from './flows/editor.js';
 import { fileTests } from './flows/files.js';
 import { layoutTests } from './flows/layout.js';
+import { manyZoneTests } from './flows/many-zones.js';
 import { operatorTests } from './flows/operators.js';
 import { recordTests } from './flows/records.js';
 import { searchTests } from './flows/search.js';
@@ -21,6 +22,7 @@ describe('the console', () => {
   describe('zones', zoneTests);
   describe('records', recordTests);
   describe('bulk changes', bulkTests);
+  describe('many zones', manyZoneTests);
   describe('search', searchTests);
   describe('editor', editorTests);
   describe('aliases', aliasTests);

@@ -64,6 +64,9 @@
  *   After a rename, `from` is the key of the recordset that is deleted in exchange.
  * @typedef {{generation: number, serial: number | null, created_at: string, user_id: string | null,
  *   recordsets: Difference[], dnssec?: string, previous_serial?: number}} Change
+ * @typedef {Omit<Change, 'serial'> & {zone_id: string, zone_name: string, zone_deleted: boolean, event: string}} UserChange
+ * @typedef {{zone_id: string, zone_name: string, recordset_id: string, name: string, type: string, record: string,
+ *   in_network: boolean}} RecordMatch
  * @typedef {{path: (string | number)[], message: string, validator: string}} Violation
  * @typedef {{line: number | null, message: string}} Finding
  * @typedef {{code: string, name: string, type: string, record: string | null, harm: string, correction: string}} Warning

@@ -14,21 +14,21 @@ export function bulkTests() {
   const lastChange = async (zone) => (await server.api('GET', `${zone}/changes?sort_dir=desc&limit=1`)).changes[0].recordsets;
 
   test('the TTL of all pages is set in one change, without SOA and NS', async () => {
-    const hosts = Array.from({ length: 60 }, (_, at) => [`host${10 + at}`, 'A', `192.0.2.${at}`]);
+    const hosts = Array.from({ length: 110 }, (_, at) => [`host${10 + at}`, 'A', `192.0.2.${at}`]);
     const zone = await server.zone('ttl.example.', hosts);
     await open(server, zone, async (page) => {
       await editRecord(page, 'host10 A', { Values: '192.0.2.200' });
       await tick(page, 'host11 A');
       await click(page, 'Next');
-      await tick(page, 'host69 A');
+      await tick(page, 'host119 A');
       await shows(page, '2 selected');
       await click(page, 'Select all');
-      await shows(page, '60 selected');
+      await shows(page, '110 selected');
       await assertAccessible(page);
       await click(page, 'Set TTL');
       await complete(page, { 'TTL in seconds': '120' }, 'Add to changes');
       assert.deepEqual((await server.api('GET', `${zone}/recordsets?ttl=120`)).recordsets, []);
-      await applyDraft(page, 'Apply 60 changes');
+      await applyDraft(page, 'Apply 110 changes');
       await server.resolves('host10.ttl.example', 'A', '192.0.2.200');
       assert.deepEqual((await lastChange(zone)).map((set) => set.new.ttl), hosts.map(() => 120));
     }, { viewport: PHONE });

@@ -27,7 +27,7 @@ export function recordTests() {
       await click(page, 'Review');
       assert.deepEqual(await texts(page, 'del'), ['old.example.net.', '192.0.2.1']);
       assert.deepEqual(await texts(page, 'ins'),
-        ['192.0.2.80', `; description: ${MARKUP}`, '192.0.2.3', '; TTL 60', '10 mail.edit.example.', '20 mx.example.net.']);
+        ['192.0.2.80', `Description: ${MARKUP}`, '192.0.2.3', 'TTL: 60 seconds', '10 mail.edit.example.', '20 mx.example.net.']);
       assert.deepEqual(await server.dig('edit.example', 'MX'), []);
       await complete(page, {}, 'Apply 4 changes');
       await server.resolves('www.edit.example', 'A', '192.0.2.80');
@@ -116,7 +116,7 @@ export function recordTests() {
   });
 
   test('a large zone is paged, and searched by name, value and type', async () => {
-    const hosts = Array.from({ length: 120 }, (_, at) => [`host${100 + at}`, 'A', `192.0.2.${at}`]);
+    const hosts = Array.from({ length: 220 }, (_, at) => [`host${100 + at}`, 'A', `192.0.2.${at}`]);
     await open(server, await server.zone('many.example.', [...hosts, ['mail', 'AAAA', '2001:db8::25']]), async (page) => {
       const seen = [];
       for (const number of [1, 2, 3]) {
@@ -131,7 +131,7 @@ export function recordTests() {
       await finds('mail');
       await enter(page, { 'Filter by type': '', 'Search records': 't219' });
       await finds('host219');
-      await enter(page, { 'Search by': 'data', 'Search records': '2.118' });
+      await enter(page, { 'Search records': '2.118' });
       await finds('host218');
     });
   });

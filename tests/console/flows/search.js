@@ -31,7 +31,7 @@ export function searchTests() {
 
   test('an address is found within a zone in any spelling', () => open(server, zone, async (page) => {
     await shows(page, 'near');
-    await enter(page, { 'Search by': 'data', 'Search records': '2001:db8::77' });
+    await enter(page, { 'Search records': '2001:db8::77' });
     await eventually(async () => assert.deepEqual(await texts(page, 'td:first-child code'), ['odd']));
   }));
 

@@ -45,7 +45,7 @@ export function singleSignOnTests() {
       await shows(page.getByRole('banner'), 'ada · web');
       await click(page, 'Tokens', 'link');
       await click(page, 'New token');
-      await click(page, 'Add a rule');
+      await click(page, 'Add a zone');
       await complete(page, { Name: 'certbot', Zone: 'example.org', 'May change': 'acme' }, 'Create token');
       const token = await page.getByRole('dialog').locator('pre').innerText();
       await click(page, 'Done');

@@ -35,7 +35,7 @@ export function tokenTests() {
         { Zone: 'removed.example' },
       ];
       for (const rule of rules) {
-        await click(dialog, 'Add a rule');
+        await click(dialog, 'Add a zone');
         await enter(dialog.getByRole('group', { name: 'Rule', exact: true }).last(), rule);
       }
       await refuses(page, { Name: MARKUP, 'Days until it expires': '30' }, 'Create token', 'This project has no zone removed.example');
@@ -70,12 +70,26 @@ export function tokenTests() {
     await newToken('taken');
     await as(null, '/tokens', async (page) => {
       await click(page, 'New token');
-      await click(page, 'Add a rule');
+      await click(page, 'Add a zone');
       await refuses(page, { Name: 'taken', Zone: 'refused.example', 'May change': 'some' }, 'Create token', 'Enter the names or types');
       await refuses(page, { Names: 'www.other.example.' }, 'Create token', 'is not in the zone refused.example.');
       await refuses(page, { Names: 'www' }, 'Create token', 'has a token of this name');
-      for (const role of ['member', 'reader']) await page.getByRole('checkbox', { name: role }).uncheck();
-      await refuses(page, {}, 'Create token', 'Choose at least one role');
+      assert.deepEqual(await texts(page.getByLabel('Role', { exact: true }), 'option'), ['reader: reads', 'member: reads and changes']);
+    });
+    await as(await server.token('auditor', 'web', 'member,audit'), '/tokens', async (page) => {
+      await click(page, 'New token');
+      await page.getByRole('checkbox', { name: 'audit' }).uncheck();
+      await refuses(page, { Name: 'none', Role: '' }, 'Create token', 'Choose at least one role');
+    });
+  });
+
+  test('revoking a token names the update keys that outlive it', async () => {
+    const [zone, { token }] = [await server.zone('leaving.example.'), await newToken('ada')];
+    const headers = { 'X-Auth-Token': token, 'Content-Type': 'application/json' };
+    await fetch(`${server.url}/v2${zone}/update_keys`, { method: 'POST', headers, body: '{"name": "laptop"}' });
+    await as(null, '/tokens', async (page) => {
+      await click(page, 'Revoke ada');
+      await shows(page.getByRole('dialog'), 'laptop in leaving.example.');
     });
   });
 
@@ -114,7 +128,7 @@ export function tokenTests() {
     await as((await newToken('narrow', { rules })).token, '/zones', async (page) => {
       await shows(page, /^1 zone$/);
       await offers(page);
-      assert.deepEqual(await texts(page, 'header nav a, .toolbar a'), ['Zones', 'API']);
+      assert.deepEqual(await texts(page, 'header nav a, .toolbar a'), ['Zones', 'Changes', 'API']);
       await click(page, 'narrow.example.', 'link');
       await shows(page, 'Your token may change A, AAAA records at *.dev.narrow.example.');
       await offers(page, 'Add record', 'Edit app.dev A', 'Delete app.dev A');
@@ -136,8 +150,8 @@ export function tokenTests() {
       await applyDraft(page, 'Apply 1 change');
       await server.resolves('new.dev.narrow.example', 'A', '192.0.2.3');
       await click(page, 'History', 'link');
-      await shows(page, 'by token:narrow');
-      await offers(page);
+      await shows(page, 'token:narrow added new.dev A');
+      await offers(page, 'Undo');
     });
   });
 

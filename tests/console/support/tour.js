@@ -56,6 +56,18 @@ async function tourCluster(stop) {
     await server.zone('xn--bcher-kva.example.');
     await tab(page.getByRole('banner'), 'Zones');
     await at('zones', 'shop.example.');
+    await click(page, 'Select shop.example.', 'checkbox');
+    await at('ticked-zone', 'Clone');
+    await click(page, 'Select example.org.', 'checkbox');
+    await click(page, 'Paste records');
+    await enter(page, { Records: '@ TXT "v=spf1 include:spf.mail.example ~all"\nwebmail CNAME login' });
+    await at('paste', 'Lines of a zone file');
+    await click(page, 'Review');
+    await at('plans', '2 zones planned');
+    await page.goto(`${server.console}#/changes`);
+    await at('changes', 'created the zone');
+    await tab(page.getByRole('banner'), 'Zones');
+    await shows(page, 'New zone');
     await page.getByRole('searchbox').fill('www');
     await at('search', 'Matching records');
     await page.getByRole('searchbox').fill('mail.example.org');
@@ -189,7 +201,7 @@ async function tourTeam(stop) {
     await go('/tokens');
     await click(page, 'New token');
     for (const rule of [{ 'May change': 'acme' }, { 'May change': 'some', Names: 'www', Types: 'CNAME' }]) {
-      await click(dialog, 'Add a rule');
+      await click(dialog, 'Add a zone');
       await enter(dialog.getByRole('group', { name: 'Rule', exact: true }).last(), { Zone: 'example.org', ...rule });
     }
     await enter(dialog, { Name: 'certbot', 'Days until it expires': '90' });

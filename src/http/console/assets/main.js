@@ -7,6 +7,7 @@ import { fill, h } from './lib/dom.js';
 import { refreshTimes } from './lib/format.js';
 import { leftEditsPage } from './lib/resume.js';
 import { button, dialog, empty, failure, iconButton, loading } from './lib/ui.js';
+import { changesPage } from './pages/changes.js';
 import { deletedPage } from './pages/deleted.js';
 import { importPage } from './pages/import.js';
 import { quotasPage } from './pages/quotas.js';
@@ -88,7 +89,8 @@ function drawHeader(current) {
     h('a', { class: 'brand', href: '#/zones', 'aria-label': 'Ordain' },
       h('img', { src: 'icon.svg', alt: '' }), h('span', {}, 'Ordain')),
     h('nav', { 'aria-label': 'Main' },
-      link('zones', 'Zones'), strategy !== 'none' && session?.permissions.find_tokens && link('tokens', 'Tokens'),
+      link('zones', 'Zones'), session?.permissions.find_zone_changes && link('changes', 'Changes'),
+      strategy !== 'none' && session?.permissions.find_tokens && link('tokens', 'Tokens'),
       session?.is_admin && link('status', 'Status'), link('api', 'API')),
     session && h('span', { class: 'user desktop', title: user },
       strategy === 'none' ? 'No authentication' : (sessionStorage.getItem('issued') ?? session.user_id)),
@@ -110,6 +112,7 @@ function route([name, id, tab], context) {
   const page = { ...context, session };
   if (name === 'zones' && !id) return zonesPage(page);
   if (name === 'zones' && id && /^[0-9a-f-]{36}$/.test(id)) return zonePage(page, id, tab ?? 'records');
+  if (name === 'changes') return changesPage(page);
   if (name === 'deleted') return deletedPage(page);
   if (name === 'import') return importPage(page);
   if (name === 'quotas') return quotasPage(page);

@@ -15,7 +15,7 @@ const SHOWN_AT_FIRST = 20;
 function groups(content) {
   if (!content) return [[], [], []];
   const { records, ttl, description } = content;
-  return [records, ttl === null ? [] : [`; TTL ${ttl}`], description ? [`; description: ${description}`] : []];
+  return [records, ttl === null ? [] : [`TTL: ${ttl} seconds`], description ? [`Description: ${description}`] : []];
 }
 
 /**

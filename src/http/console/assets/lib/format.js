@@ -131,3 +131,12 @@ export function patternWithin(text, zone) {
  * @param {{created_by: string | null, created_by_name: string | null}} credential
  */
 export const creator = ({ created_by: id, created_by_name: name }) => id && (name ? ` by ${name} (${id})` : ` by ${id}`);
+
+/**
+ * Rewords the chain of causes that an HTTP library and the operating system give for a server that is down.
+ * @param {string} reason
+ */
+export const plainly = (reason) => reason
+  .replace(/client error \(Connect\): tcp connect error: ([^(;]*[^(; ])/g, (_, cause) => `the server is unreachable (${cause.toLowerCase()})`)
+  .replace(/ \(os error \d+\)/g, '')
+  .replace(/\b[\w-]+ target(?= \S+:\d)/g, 'name server');

@@ -12,6 +12,9 @@ import { pattern } from './format.js';
 export const canonicalIpv6 = (text) =>
   (/^[\da-f:.]+$/i.test(text) && URL.canParse(`http://[${text}]`) ? new URL(`http://[${text}]`).hostname.slice(1, -1) : null);
 
+/** @param {string} text */
+export const isAddress = (text) => /^(\d+\.){3}\d+$/.test(text) || canonicalIpv6(text) !== null;
+
 /** @param {string} address In canonical form. */
 function groupsOf(address) {
   const [head = [], tail = []] = address.split('::').map((half) => half.split(':').filter(Boolean));
@@ -43,18 +46,19 @@ export const hasAddress = (set, address) => set.records.some((record) => canonic
 
 /**
  * The filters for a search across zones. Those under `quick` use an index, unless the text starts with `*`. Those under
- * `thorough` find more, and may read every recordset that the user can see.
+ * `thorough` find more, and may read every recordset that the user can see. An address needs none of those, since
+ * `v2/record_matches` finds it.
  * @param {string} text
  * @returns {{quick: Filter[], thorough: Filter[] | null}}
  */
 export function filtersFor(text) {
-  if (/^(\d+\.){3}\d+$/.test(text)) return { quick: [{ data: text }], thorough: null };
   const address = canonicalIpv6(text);
   if (address) {
     const groups = groupsOf(address);
     const usual = new Set([address, text.toLowerCase(), groups.join(':'), groups.map((group) => group.padStart(4, '0')).join(':')]);
-    return { quick: [...usual].map((data) => ({ data })), thorough: everySpelling(address) };
+    return { quick: [...usual].map((data) => ({ data })), thorough: [] };
   }
+  if (isAddress(text)) return { quick: [{ data: text }], thorough: [] };
   const name = pattern(text, '');
   if (text.includes('*')) return { quick: [{ name }, { data: name }], thorough: null };
   // An international host name is stored in its `xn--` form, and the same word in a TXT record as it is.

@@ -4,7 +4,7 @@
 /** @import {Child} from '../lib/dom.js' */
 import { request } from '../lib/api.js';
 import { h, svg } from '../lib/dom.js';
-import { address, count, duration, number, time } from '../lib/format.js';
+import { address, count, duration, number, plainly, time } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { live } from '../lib/live.js';
 import { badge, empty, notice, section, statusBadge, table } from '../lib/ui.js';
@@ -21,7 +21,7 @@ const hasTrouble = (server) => server.error !== null || server.lag_seconds > NOR
 
 /** @param {ServerLag} server */
 function serverState(server) {
-  if (hasTrouble(server)) return [badge(server.error === null ? 'Lagging' : 'Failing', 'bad'), h('small', {}, server.error)];
+  if (hasTrouble(server)) return [badge(server.error === null ? 'Lagging' : 'Failing', 'bad'), h('small', {}, plainly(server.error ?? ''))];
   return server.zones_behind > 0 ? badge('Updating', 'busy') : badge('Current', 'good');
 }
 
@@ -51,7 +51,7 @@ function errorTable(zones) {
     const own = zones.filter((zone) => general(zone) === reason);
     const links = own.map(({ id, name, project_id: project }) =>
       h('a', { href: `#/zones/${id}`, title: `Project ${project}`, 'data-key': id }, readable(name)));
-    return { cells: [own.length === 1 ? own[0]?.reason : reason, h('div', { class: 'row' }, links)] };
+    return { cells: [plainly((own.length === 1 && own[0]?.reason) || reason), h('div', { class: 'row' }, links)] };
   }));
 }
 
@@ -65,7 +65,7 @@ function problems({ findings, last_backup: backup }) {
     backupView(backup),
     section('Problems', table('findings', ['Check', 'Problem', 'Fix'], findings.map(({ check, level, problem, fix }) => ({
       cells: [[level === 'CRITICAL' ? badge('Critical', 'bad') : badge('Warning', 'warn'), h('small', {}, check)],
-        h('span', {}, withCommands(problem)), h('span', {}, withCommands(fix))],
+        h('span', {}, withCommands(plainly(problem))), h('span', {}, withCommands(fix))],
     })))),
   ];
 }

@@ -42,7 +42,7 @@ function rulesEditor(saved) {
   /** @type {Map<HTMLElement, () => Typed>} */
   const rows = new Map();
   const hint = h('div', { class: 'hint' });
-  const explain = () => fill(hint, rows.size === 0 ? 'Without a rule, the token opens the whole project.' : 'The token sees only these zones, and reads them whole.');
+  const explain = () => fill(hint, rows.size === 0 ? 'Without a zone, the token opens the whole project.' : 'The token sees only these zones, and reads them whole.');
   const add = (/** @type {Typed} */ typed = {}) => {
     const controls = {
       zone: input({ required: true, list: 'zones', placeholder: 'example.org' }),
@@ -73,12 +73,12 @@ function rulesEditor(saved) {
     explain();
     return controls.zone;
   };
-  const more = button([icon('plus'), 'Add a rule'], () => add().focus(), { class: 'small' });
+  const more = button([icon('plus'), 'Add a zone'], () => add().focus(), { class: 'small' });
   const zones = h('datalist', { id: 'zones' });
   // Only suggestions, so a failure does no harm.
   request('GET', 'v2/zones', { query: { limit: 'max', sort_key: 'name' } })
     .then((body) => fill(zones, body.zones.map((/** @type {Zone} */ zone) => h('option', { value: readable(zone.name) }))), () => null);
-  const element = h('div', { class: 'field' }, h('span', { class: 'label' }, 'Rules'), hint, h('div', { class: 'rows' }, more, zones));
+  const element = h('div', { class: 'field' }, h('span', { class: 'label' }, 'Limit to zones'), hint, h('div', { class: 'rows' }, more, zones));
   for (const typed of saved) add(typed);
   explain();
   return { element, read: () => [...rows.values()].map((typed) => typed()) };
@@ -94,14 +94,20 @@ export function openTokenForm(session, created, saved) {
   const days = input({ type: 'number', min: 1, max: 36_500, placeholder: 'Never' });
   const networks = input({ placeholder: 'Anywhere' });
   restore({ name, days, networks }, saved?.fields);
-  const boxes = session.roles.map((role) =>
-    h('input', { type: 'checkbox', value: role, checked: saved?.roles.includes(role) ?? role.toLowerCase() !== 'admin' }));
-  const chosen = () => boxes.filter((box) => box.checked).map((box) => box.value);
+  // Each standard role includes those before it, so they are one choice. A policy's own roles can come on top.
+  const standard = [...ROLES].slice(0, [...ROLES.keys()].findLastIndex((one) => session.roles.some((held) => held.toLowerCase() === one)) + 1);
+  const boxes = session.roles.filter((held) => !ROLES.has(held.toLowerCase())).map((held) =>
+    h('input', { type: 'checkbox', value: held, checked: saved?.roles.includes(held) ?? true }));
+  const role = select(standard.map(([one, may]) => [one, `${one}: ${may}`]), 'member');
+  if (boxes.length > 0) role.append(h('option', { value: '' }, 'Only those below'));
+  if (saved) role.value = saved.roles.find((one) => ROLES.has(one)) ?? '';
+  const chosen = () => [role, ...boxes.filter((box) => box.checked)].map(({ value }) => value).filter(Boolean);
   const rules = rulesEditor(saved?.rules ?? []);
   const opened = ask({ title: 'New token', label: 'Create token' }, [
     field('Name', name, 'The history shows it beside each change.'),
-    h('div', { class: 'field', role: 'group', 'aria-label': 'Roles' }, h('span', { class: 'label' }, 'Roles'),
-      boxes.map((box) => h('label', { class: 'check' }, box, box.value, h('span', { class: 'hint' }, ROLES.get(box.value))))),
+    field('Role', role),
+    boxes.length > 0 && h('div', { class: 'field', role: 'group', 'aria-label': 'Further roles' }, h('span', { class: 'label' }, 'Further roles'),
+      boxes.map((box) => h('label', { class: 'check' }, box, box.value))),
     h('div', { class: 'pair' },
       field('Days until it expires', days, 'The operator may set a limit.'), field('Networks', networks, 'Such as 192.0.2.0/24.')),
     rules.element,

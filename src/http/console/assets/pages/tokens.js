@@ -1,6 +1,6 @@
 // The project's API tokens: their list, a new one's secret, and revocation.
 
-/** @import {Page, Token, Zone} from '../../types.js' */
+/** @import {Page, Token, UpdateKey, Zone} from '../../types.js' */
 import { ApiError, request } from '../lib/api.js';
 import { h, icon } from '../lib/dom.js';
 import { creator, date, time } from '../lib/format.js';
@@ -56,6 +56,21 @@ function access({ roles, rules, networks, zones }) {
     h('small', {}, `As ${roles.join(', ')}`, networks && `, from ${networks.join(', ')}`)];
 }
 
+/**
+ * Names the update keys that were made with a token, which its revocation leaves in place.
+ * @param {string} name
+ */
+async function survivors(name) {
+  const found = [];
+  for (let marker, more = true; more;) {
+    /** @type {{update_keys: (UpdateKey & {zone_name: string})[], links: {next?: string}}} */
+    const { update_keys: keys, links } = await request('GET', 'v2/update_keys', { query: { limit: 'max', marker } });
+    found.push(...keys.filter((key) => key.created_by === `token:${name}`).map((key) => `${key.name} in ${readable(key.zone_name)}`));
+    [marker, more] = [keys.at(-1)?.id, !!links.next];
+  }
+  return found.length > 0 && notice('warn', ['These update keys were made with it, and work until you delete them:', ...found].join('\n'));
+}
+
 /** @param {Page} page */
 export function tokensPage({ session, signal }) {
   const { find_tokens: mayList, create_token: mayCreate, delete_token: mayRevoke } = session.permissions;
@@ -65,8 +80,10 @@ export function tokensPage({ session, signal }) {
     list.restart();
     showSecret(token);
   }, saved);
-  const revoke = (/** @type {Token} */ { id, name }) => ask({ title: `Revoke the token ${name}?`, label: 'Revoke token', danger: true },
-    h('p', {}, 'Clients that use it are refused within seconds. This cannot be undone.'), async () => {
+  const revoke = async (/** @type {Token} */ { id, name }) => ask({ title: `Revoke the token ${name}?`, label: 'Revoke token', danger: true },
+    [h('p', {}, 'Clients that use it are refused within seconds. This cannot be undone.'),
+      await survivors(name).catch(() => notice('warn', 'Update keys that were made with it go on working. They could not be listed.'))],
+    async () => {
       await request('DELETE', `v2/tokens/${id}`);
       toast(`Revoked ${name}`);
       list.reload();

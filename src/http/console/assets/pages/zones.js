@@ -1,18 +1,23 @@
-// The list of zones, the search for zones and records, and the form for a new zone.
+// The list of zones, the search for zones and records, and the forms for a new zone and a clone.
 
 /** @import {Page, Session, Zone} from '../../types.js' */
+/** @import {Child} from '../lib/dom.js' */
 import { request } from '../lib/api.js';
 import { fill, h, icon } from '../lib/dom.js';
 import { absolute, pattern, time, words } from '../lib/format.js';
 import { asciiRemark, readable } from '../lib/idn.js';
 import { paged, searchBox } from '../lib/live.js';
+import { naturally, sortedPage } from '../lib/order.js';
 import { keepOnExpiry, restore, resume, valuesOf } from '../lib/resume.js';
 import { reverseZone } from '../lib/reverse.js';
 import { ask, badge, button, empty, field, input, select, statusBadge, table } from '../lib/ui.js';
 import { dnssecBadge } from '../zone/dnssec.js';
+import { warningBadges } from '../zone/warnings.js';
 import { undelete } from './deleted.js';
 import { foundRecords } from './found.js';
 import { acceptDrops, importFiles } from './import.js';
+import { askAndReview } from './plans.js';
+import { tickedZones } from './ticked.js';
 
 /**
  * The name of the zone for a typed name or network. Throws if no zone can have it.
@@ -66,17 +71,34 @@ function createZone(saved) {
 }
 
 /**
+ * @param {Zone} source
+ * @param {import('./ticked.js').Target} target
+ */
+function cloneZone(source, target) {
+  const typed = input({ required: true, autofocus: true, placeholder: 'example.org' });
+  askAndReview(`Clone ${readable(source.name)}`, field('Name of the new zone', typed, 'It gets the same records, with their names and targets renamed.'), () => {
+    const name = zoneName(typed.value);
+    return { ...target, edit: { copy: { name } }, newZone: { name, email: hostmaster(name), ttl: source.ttl } };
+  });
+}
+
+/**
  * @param {Zone[]} zones
  * @param {Session} session
  * @param {boolean} withProject
+ * @param {{checkbox: (zone: Zone) => Child, warnings: ReturnType<typeof warningBadges>}} parts
  */
-function zoneTable(zones, session, withProject) {
-  return table('zones', ['Zone', 'Status', 'DNSSEC', ...(withProject ? ['Project'] : []), 'Changed'], zones.map((zone) => ({
+function zoneTable(zones, session, withProject, { checkbox, warnings }) {
+  // Only what needs attention gets a badge.
+  const usual = (/** @type {string} */ text) => h('span', { class: 'hint' }, text);
+  const kind = session.permissions.create_changeset ? 'zones selectable' : 'zones';
+  return table(kind, ['Zone', 'Status', 'DNSSEC', ...(withProject ? ['Project'] : []), 'Changed'], zones.map((zone) => ({
     cells: [
-      [h('a', { href: `#/zones/${zone.id}`, 'data-key': zone.id }, readable(zone.name)),
+      [checkbox(zone), h('a', { href: `#/zones/${zone.id}`, 'data-key': zone.id }, readable(zone.name)),
         zone.type === 'SECONDARY' && [' ', h('span', { class: 'type' }, 'Secondary')], asciiRemark(zone.name), h('small', {}, zone.description)],
       h('div', { class: 'row' },
-        zone.action === 'DELETE' && zone.status === 'PENDING' ? badge('Deleting', 'busy') : statusBadge(zone.status),
+        zone.action === 'DELETE' && zone.status === 'PENDING' ? badge('Deleting', 'busy') : zone.status === 'ACTIVE' ? usual('Active') : statusBadge(zone.status),
+        zone.type === 'PRIMARY' && zone.action !== 'DELETE' && warnings(zone, withProject),
         zone.action === 'DELETE' && session.permissions.undelete_zone && button('Undelete', () => undelete(zone, withProject),
           { class: 'quiet small', 'aria-label': `Undelete ${zone.name}`, 'data-key': `undelete ${zone.id}` })),
       // A secondary zone is served as its masters sign it.
@@ -90,11 +112,13 @@ function zoneTable(zones, session, withProject) {
 /** @param {Page} page */
 export function zonesPage({ session, query, signal }) {
   const { permissions } = session;
+  /** @type {() => unknown} */
   const restart = () => Promise.all([zones.restart(), records.restart()]);
   const search = searchBox('Search zones and records', query, restart);
   const all = h('input', { type: 'checkbox', checked: session.is_admin && !!sessionStorage.getItem('all-projects') });
   all.addEventListener('change', () => {
     sessionStorage.setItem('all-projects', all.checked ? 'true' : '');
+    ticked.clear();
     restart();
   });
   const nothing = (/** @type {string} */ text) => {
@@ -105,17 +129,29 @@ export function zonesPage({ session, query, signal }) {
     }
     return empty('No zone matches', `No zone’s name ${text.includes('*') ? 'matches' : 'contains'} “${text}”.`);
   };
+  const get = (/** @type {object} */ paging, own = signal) => request('GET', 'v2/zones',
+    { query: { ...paging, sort_key: 'name', name: pattern(search.text()), include: 'dnssec' }, allProjects: all.checked, signal: own });
+  const loadAll = async () => {
+    /** @type {Zone[]} */
+    const found = [];
+    for (;;) {
+      const body = await get({ limit: 'max', marker: found.at(-1)?.id });
+      found.push(...body.zones);
+      if (!body.links.next) return found;
+    }
+  };
+  /** @type {ReturnType<typeof tickedZones>} */
+  const ticked = tickedZones(session, { loadAll, allProjects: () => all.checked, redraw: () => zones.redraw(), reload: restart, clone: cloneZone });
+  const parts = { checkbox: ticked.checkbox, warnings: warningBadges(signal) };
+  /** @type {(one: Zone, other: Zone) => number} */
+  const byName = (one, other) => naturally(readable(one.name), readable(other.name));
   const zones = paged(signal, {
     noun: 'zone',
-    load: async (page, own) => {
-      const filter = { ...page, sort_key: 'name', name: pattern(search.text()), include: 'dnssec' };
-      const body = await request('GET', 'v2/zones', { query: filter, allProjects: all.checked, signal: own });
-      return { items: /** @type {Zone[]} */ (body.zones), body };
-    },
-    view: (items) => (items.length > 0 ? zoneTable(items, session, all.checked) : nothing(search.text())),
+    load: (page, own) => sortedPage((paging) => get(paging, own), 'zones', page, byName),
+    view: (items) => (items.length > 0 ? zoneTable(items, session, all.checked, parts) : nothing(search.text())),
     interval: (items) => (items.some((zone) => zone.status === 'PENDING') ? 2000 : 30_000),
   });
-  const records = foundRecords(signal, () => ({ text: search.text(), allProjects: all.checked }));
+  const records = foundRecords(session, signal, () => ({ text: search.text(), allProjects: all.checked }));
   if (permissions.create_zone_import) acceptDrops(signal, importFiles);
   if (permissions.create_zone) resume(createZone);
   return [
@@ -128,5 +164,6 @@ export function zonesPage({ session, query, signal }) {
       permissions.get_quotas && h('a', { href: '#/quotas' }, 'Quotas')),
     zones.element,
     records.element,
+    ticked.bar,
   ];
 }

@@ -22,7 +22,7 @@ function matches(pattern, name) {
 
 /**
  * The rules of the user's token for this zone, or undefined if it has no rules.
- * @param {ZonePage} page
+ * @param {{session: ZonePage['session'], zone: {id: string}}} page
  */
 export const rulesOf = ({ session, zone }) => session.rules?.filter((rule) => rule.zone_id === zone.id);
 
@@ -44,6 +44,14 @@ export const mayEdit = ({ session, zone }) => zone.type === 'PRIMARY' && session
 export function isOpen(page, { name, type, project_id: owner }) {
   const { session, zone } = page;
   if (owner && !session.is_admin && ![zone.project_id, owner].includes(session.project_id)) return false;
+  return isCoveredByRules(page, { name, type });
+}
+
+/**
+ * @param {Parameters<typeof rulesOf>[0]} page
+ * @param {{name: string, type: string}} set
+ */
+export function isCoveredByRules(page, { name, type }) {
   return rulesOf(page)?.some(({ names, types }) =>
     (types?.includes(type) ?? true) && (names?.some((pattern) => matches(pattern, name)) ?? true)) ?? true;
 }

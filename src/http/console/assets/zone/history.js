@@ -1,11 +1,13 @@
-// A zone's history as diffs, and the rollback to an earlier serial.
+// A zone's history as diffs, with the undo of one change and the rollback to an earlier serial.
 
 /** @import {Change, Content, Difference, Recordset, Warning, ZonePage} from '../../types.js' */
 import { diffs } from '../lib/diff.js';
-import { fill, h, icon } from '../lib/dom.js';
+import { fill, h } from '../lib/dom.js';
 import { time } from '../lib/format.js';
 import { paged } from '../lib/live.js';
 import { ask, badge, button, empty, toast } from '../lib/ui.js';
+import { headline, undoButton } from '../pages/changes.js';
+import { isOwnedByPool, mayEdit } from './access.js';
 import { keyOf } from './draft.js';
 import { warningView } from './warnings.js';
 
@@ -66,19 +68,24 @@ export function historyTab(page) {
   const { session, zone, call, signal } = page;
   const rollBackButton = (/** @type {number} */ serial, /** @type {string | number} */ key) =>
     zone.type === 'PRIMARY' && session.permissions.rollback_zone &&
-      button([icon('undo'), 'Roll back to this'], () => rollBack(page, serial), { class: 'small', 'data-key': key });
+      button('Roll back to this', () => rollBack(page, serial),
+        { class: 'quiet small', title: 'Keeps this change, and undoes all later ones', 'data-key': key });
   const origin = (/** @type {number | undefined} */ serial) => serial !== undefined && h('li', {}, h('div', { class: 'row' },
     h('div', {}, h('strong', {}, `Serial ${serial}`), h('span', { class: 'hint' }, 'before the oldest change in the history')),
     rollBackButton(serial, 'origin')));
-  const entry = (/** @type {Change} */ { generation, serial, created_at: at, user_id: user, recordsets, dnssec }, isNewest = false) =>
-    h('li', {},
+  const entry = (/** @type {Change} */ change, isNewest = false) => {
+    const { generation, serial, created_at: at, user_id: user, recordsets, dnssec } = change;
+    const isUndoable = mayEdit(page) && user !== null && recordsets.some((set) => !isOwnedByPool(page, set));
+    return h('li', {},
       h('div', { class: 'row' },
         h('div', {},
-          h('strong', {}, serial === null ? 'Not published yet' : `Serial ${serial}`),
-          h('span', { class: 'hint' }, time(at), ` by ${user ?? 'Ordain'}`)),
-        isNewest ? badge('Current') : serial !== null && rollBackButton(serial, generation)),
+          h('strong', {}, headline(change, zone.name)),
+          h('span', { class: 'hint' }, time(at), ' · ', serial === null ? 'Not published yet' : `Serial ${serial}`)),
+        isNewest ? badge('Current') : serial !== null && rollBackButton(serial, generation),
+        isUndoable && undoButton(page, change)),
       dnssec && h('p', {}, `DNSSEC: ${dnssec}`),
       diffs(recordsets));
+  };
   const list = paged(signal, {
     noun: 'change',
     limit: 20,

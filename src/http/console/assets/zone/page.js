@@ -4,7 +4,7 @@
 /** @import {Child} from '../lib/dom.js' */
 import { ApiError, finished, request } from '../lib/api.js';
 import { fill, h, icon } from '../lib/dom.js';
-import { address } from '../lib/format.js';
+import { address, plainly } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { live } from '../lib/live.js';
 import { button, empty, notice, statusBadge } from '../lib/ui.js';
@@ -80,7 +80,7 @@ function propagationView({ status, serial, reason, nameservers }) {
     h('div', { class: 'propagation', role: 'status', 'aria-label': 'Propagation' },
       h('span', { class: 'desktop' }, 'Serial ', h('code', {}, serial)),
       h('ul', {}, nameservers.map((server) => serverChip(server, nameservers, status)))),
-    reason && notice(status === 'ERROR' ? 'bad' : 'warn', explanation(reason, nameservers)),
+    reason && notice(status === 'ERROR' ? 'bad' : 'warn', explanation(plainly(reason), nameservers)),
   ];
 }
 

@@ -1,10 +1,12 @@
 // The table of a zone's recordsets, with the draft's edits laid over it.
 
 /** @import {Edit, Recordset, ZonePage} from '../../types.js' */
+/** @import {Paging} from '../lib/order.js' */
 import { fill, h, icon } from '../lib/dom.js';
 import { count, literal, patternWithin, shortened } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { paged, searchBox } from '../lib/live.js';
+import { naturally, pageOf, sortedPage } from '../lib/order.js';
 import { resume } from '../lib/resume.js';
 import { addressOf } from '../lib/reverse.js';
 import { canonicalIpv6, everySpelling, hasAddress } from '../lib/search.js';
@@ -81,17 +83,26 @@ function draftBar(page, draft) {
 }
 
 /**
- * The recordsets that have an IPv6 address in any spelling, as one page of the API.
+ * The recordsets that have a text in their name or their data, or an IPv6 address in any spelling.
  * @param {(filter: object) => Promise<any>} get
- * @param {string} address
+ * @param {{text: string, type: string, zone: string}} search
  */
-async function withAddress(get, address) {
+async function matching(get, { text, type, zone }) {
+  const address = ['', 'AAAA'].includes(type) && canonicalIpv6(text);
+  /** @type {import('../lib/search.js').Filter[]} */
+  const filters = address ? everySpelling(address) : [{ name: patternWithin(text, zone) }];
+  if (text !== '@') filters.push({ data: text.includes('*') ? text : `*${text}*` });
   /** @type {Map<string, Recordset>} */
   const found = new Map();
-  for (const filter of everySpelling(address)) {
-    for (const set of (await get({ ...filter, limit: 'max' })).recordsets) if (hasAddress(set, address)) found.set(set.id, set);
+  let isCut = false;
+  for (const filter of filters) {
+    const body = await get({ ...filter, limit: 'max' });
+    isCut ||= !!body.links.next;
+    for (const set of /** @type {Recordset[]} */ (body.recordsets)) {
+      if (address && filter.type ? hasAddress(set, address) : filter.name || set.type !== 'SOA') found.set(set.id, set);
+    }
   }
-  return { recordsets: [...found.values()], links: {} };
+  return { sets: [...found.values()], isCut };
 }
 
 /** @param {ZonePage} page */
@@ -116,15 +127,10 @@ export function recordsTab(page) {
     clearSelection();
   };
   const search = searchBox('Search records', query, restart);
-  const within = select([['name', 'By name'], ['data', 'By value']], null, { 'aria-label': 'Search by', onchange: restart });
   const types = [...Object.keys(TYPES), 'SOA'].map((one) => /** @type {[string, string]} */ ([one, one]));
   const type = select([['', 'All types'], ...types], null, { 'aria-label': 'Filter by type', onchange: restart });
 
-  const filter = () => {
-    const text = search.text();
-    if (within.value === 'data') return { data: text && `*${text}*` };
-    return { name: patternWithin(text, zone.name) };
-  };
+  let isCut = false;
   const isFiltered = () => search.text() !== '' || type.value !== '';
   const nothing = () => (isFiltered()
     ? empty('No record matches', 'Try another search or type.')
@@ -141,31 +147,38 @@ export function recordsTab(page) {
       tableOf(rows));
     return element;
   };
+  const isApex = (/** @type {Recordset} */ set) => set.name.toLowerCase() === zone.name.toLowerCase();
+  const ownLabels = (/** @type {Recordset} */ set) => (isApex(set) ? '' : shortened(set.name, zone.name).toLowerCase());
+  const rank = (/** @type {Recordset} */ set) => ({ SOA: '0', NS: '1' })[set.type] ?? set.type;
+  /** @type {(one: Recordset, other: Recordset) => number} */
+  const compare = (one, other) => naturally(ownLabels(one), ownLabels(other)) || naturally(rank(one), rank(other));
+  const loadMatches = async (/** @type {(more: object) => Promise<any>} */ get, /** @type {Paging} */ paging) => {
+    const found = await matching(get, { text: search.text(), type: type.value, zone: zone.name });
+    isCut = found.isCut;
+    return pageOf(found.sets.sort(compare), paging);
+  };
+  const loadPage = async (/** @type {(more: object) => Promise<any>} */ get, /** @type {Paging} */ paging) => {
+    // In a long list, the API's order would put the zone's own records on some page in the middle.
+    const [{ items, body, isWhole }, apex] = await Promise.all([
+      sortedPage(get, 'recordsets', paging, compare),
+      paging.marker ? { recordsets: [] } : get({ name: literal(zone.name), limit: 'max' }),
+    ]);
+    isCut = false;
+    return { items: isWhole ? items : [.../** @type {Recordset[]} */ (apex.recordsets).sort(compare), ...items.filter((set) => !isApex(set))], body };
+  };
   /**
-   * @param {{limit: number | string, marker?: string}} paging
+   * @param {Paging} paging
    * @param {AbortSignal} own
    */
   const load = async (paging, own) => {
     const get = (/** @type {object} */ more) =>
       call('GET', '/recordsets', { query: { sort_key: 'name', type: type.value, ...more }, signal: own });
-    // The API sorts by the full name, which would put the zone's own records somewhere in the middle.
-    const apexFirst = search.text() === '';
-    const address = within.value === 'data' && ['', 'AAAA'].includes(type.value) && canonicalIpv6(search.text());
-    const [body, apex] = await Promise.all([
-      address ? withAddress(get, address) : get({ ...paging, ...filter() }),
-      apexFirst && !paging.marker ? get({ name: literal(zone.name), limit: 'max' }) : { recordsets: [] },
-    ]);
-    const isApex = (/** @type {Recordset} */ set) => set.name.toLowerCase() === zone.name.toLowerCase();
-    const rank = (/** @type {Recordset} */ set) => ({ SOA: '0', NS: '1' })[set.type] ?? set.type;
-    /** @type {Recordset[]} */
-    const items = [...apex.recordsets, ...body.recordsets.filter((/** @type {Recordset} */ set) => !(apexFirst && isApex(set)))];
+    const { items, body } = await (search.text() ? loadMatches(get, paging) : loadPage(get, paging));
     if (items.some(mayBeAddresses)) {
       const aliases = (await get({ type: 'ALIAS', limit: 'max' })).recordsets.map((/** @type {Recordset} */ set) => set.name.toLowerCase());
       for (const set of items.filter(mayBeAddresses)) set.isAddresses = aliases.includes(set.name.toLowerCase());
     }
-    const names = items.map((set) => set.name.toLowerCase());
-    const place = (/** @type {Recordset} */ set) => names.indexOf(set.name.toLowerCase());
-    return { items: items.toSorted((a, b) => place(a) - place(b) || rank(a).localeCompare(rank(b))), body };
+    return { items, body };
   };
   /** @type {(set: Recordset) => Edit} */
   const drafted = (set) => (mayEdit(page) && draft.find(set)) || { name: set.name, type: set.type, old: set, new: set };
@@ -174,10 +187,11 @@ export function recordsTab(page) {
     const { items, body } = await load({ limit: 'max' }, signal);
     // Additions are shown whatever the search is, so they count only without one.
     const added = isFiltered() ? [] : draft.edits.filter((edit) => !edit.old);
-    return own === searches ? { rows: [...added, ...items.map(drafted)], hasMore: !!body.links.next } : null;
+    return own === searches ? { rows: [...added, ...items.map(drafted)], hasMore: isCut || !!body.links.next } : null;
   };
   const list = paged(signal, {
     noun: 'recordset',
+    limit: 100,
     load,
     view: (items, isFirst) => {
       // An ALIAS shows its addresses itself.
@@ -186,7 +200,8 @@ export function recordsTab(page) {
       const added = isFirst && mayEdit(page) ? draft.edits.filter((edit) => !edit.old && !stored.includes(edit)) : [];
       const apex = isFiltered() ? [] : stored.filter((shown) => isOwnedByPool(page, shown));
       const rows = [...added, ...stored].filter((shown) => !apex.includes(shown));
-      return [rows.length > 0 ? tableOf(rows) : nothing(), apex.length > 0 && apexView(apex, rows.length === 0)];
+      return [rows.length > 0 ? tableOf(rows) : nothing(), apex.length > 0 && apexView(apex, rows.length === 0),
+        isCut && h('p', { class: 'pager' }, 'There are more. Type on to narrow the search.')];
     },
     // A lookup that changes no address changes no serial either.
     interval: (items) => Math.min(60_000, ...items.map(({ alias }) => (!alias ? Infinity : alias.state === 'pending' ? 1000 : 5000))),
@@ -198,5 +213,5 @@ export function recordsTab(page) {
   if (mayEdit(page)) resume(({ start, ...saved }) => openEditor(page, draft, start, saved));
   const filters = button(icon('filter'), () => (filters.ariaExpanded = String(filters.ariaExpanded !== 'true')),
     { class: 'phone', 'aria-label': 'Filters', 'aria-expanded': 'false' });
-  return [h('div', { class: 'toolbar filtered' }, search.element, filters, within, type, add), scope(page), list.element, bar];
+  return [h('div', { class: 'toolbar filtered' }, search.element, filters, type, add), scope(page), list.element, bar];
 }

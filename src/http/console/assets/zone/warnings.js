@@ -1,12 +1,12 @@
 // The probable mistakes that the server finds in a zone, or in the draft.
 
-/** @import {Warning, ZonePage} from '../../types.js' */
-import { ApiError } from '../lib/api.js';
-import { h } from '../lib/dom.js';
+/** @import {Warning, Zone, ZonePage} from '../../types.js' */
+import { ApiError, request } from '../lib/api.js';
+import { fill, h } from '../lib/dom.js';
 import { count } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { live } from '../lib/live.js';
-import { notice } from '../lib/ui.js';
+import { badge, notice } from '../lib/ui.js';
 
 /** The server checks 1000 recordsets for each page. */
 const MAX_PAGES = 5;
@@ -47,4 +47,27 @@ export function zoneWarnings({ call, onChange, signal }) {
   region.element.lastElementChild?.replaceChildren();
   onChange(() => region.reload());
   return region.element;
+}
+
+/**
+ * Makes the badges that count each zone's warnings in a list. The zones are checked one after the other, since a
+ * project may run only one search at a time, and once for each serial.
+ * @param {AbortSignal} signal
+ */
+export function warningBadges(signal) {
+  /** @type {Map<string, number>} */
+  const known = new Map();
+  let queue = Promise.resolve();
+  return (/** @type {Zone} */ { id, serial }, /** @type {boolean} */ allProjects) => {
+    const [place, key] = [h('span'), `${id} ${serial}`];
+    const draw = (amount = known.get(key) ?? 0) => fill(place, amount > 0 && badge(count(amount, 'warning'), 'warn'));
+    const check = async () => {
+      if (place.isConnected && !known.has(key)) known.set(key, (await request('GET', `v2/zones/${id}/warnings`, { allProjects, signal })).warnings.length);
+      draw();
+    };
+    draw();
+    // The zone's own page reports a check that fails.
+    queue = queue.then(check).catch(() => undefined);
+    return place;
+  };
 }

@@ -1,0 +1,182 @@
+// The dialog that plans one edit for many zones, shows all plans, and applies each as one change set.
+
+/** @import {Plan, Warning} from '../../types.js' */
+import { ApiError, request, sleep } from '../lib/api.js';
+import { diffs } from '../lib/diff.js';
+import { fill, h } from '../lib/dom.js';
+import { count } from '../lib/format.js';
+import { readable } from '../lib/idn.js';
+import { badge, button, dialog, form, notice, submit } from '../lib/ui.js';
+import { warningView } from '../zone/warnings.js';
+
+/**
+ * @typedef {object} Review
+ * @property {string} title
+ * @property {{id: string, name: string}[]} zones
+ * @property {object} edit The body of each request for a plan.
+ * @property {boolean} allProjects
+ * @property {object} [newZone] The body that creates the zone of a plan that has none.
+ * @property {() => unknown} applied Called once the change sets have been sent.
+ *
+ * @typedef {object} Outcome
+ * @property {string} id
+ * @property {string} name
+ * @property {keyof typeof TONES} state
+ * @property {Warning[]} warnings
+ * @property {Plan} [plan]
+ * @property {string} [error]
+ */
+
+const TONES = { Failed: 'bad', Planned: 'busy', Applied: 'good', Unchanged: '' };
+const CONFLICTS = ['version_mismatch', 'recordset_not_found', 'duplicate_recordset'];
+const CONCURRENT_ZONES = 4;
+/** How often a plan is asked for again while the server is busy. */
+const MAX_RETRIES = 3;
+
+/** @param {Plan['errors'][number]} finding */
+const sentence = ({ line, message }) => (line ? `Line ${line}: ${message}` : message.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()));
+
+/**
+ * @param {unknown} error
+ * @param {Plan} [plan]
+ */
+function explained(error, plan) {
+  if (!(error instanceof ApiError && error.type === 'invalid_changeset')) return error instanceof Error ? error.message : String(error);
+  if (error.violations.some(({ validator }) => CONFLICTS.includes(validator))) return 'Someone else has changed these records meanwhile.';
+  return error.violations.map(({ path, message }) => {
+    const about = plan?.differences[Number(path[1])];
+    return about ? `${about.name} ${about.type}: ${message}` : message;
+  }).join('\n');
+}
+
+/**
+ * @param {Review} review
+ * @param {Outcome} outcome
+ * @param {boolean} isDryRun
+ */
+async function send({ allProjects }, outcome, isDryRun) {
+  const { plan } = outcome;
+  if (!plan?.changeset || !plan.zone_id) return;
+  const body = { ...plan.changeset, dry_run: isDryRun };
+  outcome.warnings = (await request('POST', `v2/zones/${plan.zone_id}/changesets`, { body, allProjects })).warnings ?? [];
+}
+
+/**
+ * @param {Review} review
+ * @param {Outcome} outcome
+ * @returns {Promise<void>}
+ */
+async function planZone(review, outcome, retries = 0) {
+  /** @type {Plan} */
+  let plan;
+  try {
+    plan = await request('POST', `v2/zones/${outcome.id}/plans`, { body: review.edit, allProjects: review.allProjects });
+  } catch (error) {
+    if (!(error instanceof ApiError && [429, 503].includes(error.status)) || retries === MAX_RETRIES) throw error;
+    await sleep(1000);
+    return planZone(review, outcome, retries + 1);
+  }
+  Object.assign(outcome, { plan, name: plan.zone_name, state: plan.changeset || !plan.zone_id ? 'Planned' : 'Unchanged' });
+  if (plan.errors.length > 0) throw new Error(plan.errors.map(sentence).join('\n'));
+  // Only a change set knows the user's rights, the quotas and the zone checker's warnings.
+  return send(review, outcome, true);
+}
+
+/**
+ * @param {Review} review
+ * @param {Outcome} outcome
+ */
+async function applyZone(review, outcome) {
+  const { plan } = outcome;
+  const isNew = plan?.zone_id === null;
+  if (isNew) plan.zone_id = (await request('POST', 'v2/zones', { body: review.newZone })).id;
+  await send(review, outcome, false).catch((error) => {
+    throw isNew ? new Error(`The zone was created, but its records were not copied.\n${explained(error, plan)}`) : error;
+  });
+  outcome.state = 'Applied';
+}
+
+/** @param {Outcome} outcome */
+function outcomeView({ name, state, plan, warnings, error }) {
+  const unlisted = plan ? plan.total_warnings - plan.warnings.length : 0;
+  return h('div', { class: 'stack tight', role: 'group', 'aria-label': name },
+    h('div', { class: 'row' },
+      h('h3', {}, state === 'Applied' ? h('a', { href: `#/zones/${plan?.zone_id}` }, readable(name)) : readable(name)), badge(state, TONES[state])),
+    error && notice('bad', error),
+    plan?.warnings.map((warning) => notice('warn', sentence(warning))),
+    unlisted > 0 && notice('warn', `And ${count(unlisted, 'more warning')}.`),
+    warnings.map(warningView),
+    state === 'Planned' && plan && diffs(plan.differences));
+}
+
+/** @param {Review} review */
+export function reviewPlans(review) {
+  /** @type {Outcome[]} */
+  let outcomes = [];
+  const [status, list, apply] = [h('p', { class: 'row', role: 'status' }), h('div', { class: 'stack' }), submit('Apply')];
+  const having = (/** @type {string} */ state) => outcomes.filter((one) => one.state === state);
+  /**
+   * Runs a step for each zone, a few at a time, and then shows all outcomes.
+   * @param {string} label
+   * @param {Outcome[]} some
+   * @param {(outcome: Outcome) => unknown} step
+   */
+  const each = async (label, some, step) => {
+    const [progress, queue] = [h('progress', { max: some.length, value: 0, 'aria-label': label }), some.values()];
+    apply.disabled = again.hidden = true;
+    fill(status, `${label} ${count(some.length, 'zone')}…`, progress);
+    await Promise.all(Array.from({ length: CONCURRENT_ZONES }, async () => {
+      for (const outcome of queue) {
+        try {
+          // Closing the dialog stops the run after the zones that have begun.
+          if (opened.open) await step(outcome);
+        } catch (error) {
+          Object.assign(outcome, { state: 'Failed', error: explained(error, outcome.plan) });
+        }
+        progress.value += 1;
+      }
+    }));
+    const [states, planned] = [Object.keys(TONES).filter((state) => having(state).length > 0), having('Planned').length];
+    fill(status, h('strong', {}, states.map((state) => `${count(having(state).length, 'zone')} ${state.toLowerCase()}`).join(', ')));
+    fill(list, states.flatMap(having).map(outcomeView));
+    apply.textContent = `Apply to ${count(planned, 'zone')}`;
+    apply.hidden = apply.disabled = planned === 0;
+    again.hidden = having('Failed').length === 0;
+    leave.textContent = having('Applied').length > 0 ? 'Done' : 'Cancel';
+    leave.focus({ preventScroll: true });
+  };
+  const planAll = () => {
+    outcomes = review.zones.map(({ id, name }) => ({ id, name, state: 'Unchanged', warnings: [] }));
+    return each('Planning', outcomes, (outcome) => planZone(review, outcome));
+  };
+  /** @type {HTMLButtonElement} */
+  const again = button('Plan again', planAll);
+  /** @type {HTMLButtonElement} */
+  const leave = button('Cancel', () => opened.close());
+  const hint = h('p', { class: 'hint' }, 'Each zone changes under one serial, or not at all. Its history can undo that.');
+  const opened = dialog(review.title, () => form([hint, status, list], [leave, again, apply], async () => {
+    // Ctrl+Enter also submits a form whose button is disabled.
+    if (apply.disabled) return;
+    await each('Changing', having('Planned'), (outcome) => applyZone(review, outcome));
+    review.applied();
+  }), 'wide');
+  planAll();
+}
+
+/**
+ * Makes a dialog's form lead to a review. The form stays open below it until something is applied, so that Cancel
+ * returns to what was typed.
+ * @param {string} title
+ * @param {import('../lib/dom.js').Child} fields
+ * @param {() => Omit<Review, 'title'>} read
+ */
+export function askAndReview(title, fields, read) {
+  dialog(title, (close) => form(fields, [button('Cancel', close), submit('Review')], () => {
+    const review = read();
+    const applied = () => {
+      close();
+      review.applied();
+    };
+    reviewPlans({ ...review, title: `Review: ${title}`, applied });
+  }));
+}

@@ -1,0 +1,75 @@
+// The zones that are ticked in the list, and what can be done to all of them.
+
+/** @import {Session, Zone} from '../../types.js' */
+/** @import {Review} from './plans.js' */
+import { fill, h } from '../lib/dom.js';
+import { count, number } from '../lib/format.js';
+import { readable } from '../lib/idn.js';
+import { naturally } from '../lib/order.js';
+import { button, field, iconButton, input } from '../lib/ui.js';
+import { askAndReview } from './plans.js';
+
+/** @typedef {Pick<Review, 'zones' | 'allProjects' | 'applied'>} Target */
+
+/** @param {Target} target */
+function pasteRecords(target) {
+  const placeholder = '@ MX 10 mx.mail.example.\n@ TXT "v=spf1 include:spf.mail.example ~all"';
+  const snippet = h('textarea', { required: true, autofocus: true, rows: 8, spellcheck: 'false', autocapitalize: 'off', placeholder });
+  const hint = 'Lines of a zone file; @ is each zone. SPF policies are joined, and other TXT and CAA values stay. Other records replace those of their name and type.';
+  askAndReview(`Add records to ${count(target.zones.length, 'zone')}`, field('Records', snippet, hint),
+    () => ({ ...target, edit: { merge: { snippet: snippet.value } } }));
+}
+
+/**
+ * @param {Target} target
+ * @param {string} [found] The value of the search that has chosen the zones.
+ */
+export function replaceValue(target, found) {
+  const old = input({ required: true, value: found, readonly: !!found, autofocus: !found });
+  const now = input({ required: true, autofocus: !!found });
+  askAndReview(`Replace a value in ${count(target.zones.length, 'zone')}`,
+    [field('Address or host name', old, 'Also inside SPF policies and SVCB hints.'), field('Replace it with', now)],
+    () => ({ ...target, edit: { replace: { old: old.value.trim(), new: now.value.trim() } } }));
+}
+
+/**
+ * @param {Session} session
+ * @param {object} list
+ * @param {() => Promise<Zone[]>} list.loadAll The zones of all pages.
+ * @param {() => boolean} list.allProjects
+ * @param {() => unknown} list.redraw
+ * @param {() => unknown} list.reload
+ * @param {(zone: Zone, target: Target) => unknown} list.clone
+ */
+export function tickedZones({ permissions }, { loadAll, allProjects, redraw, reload, clone }) {
+  /** @type {Map<string, Zone>} */
+  const ticked = new Map();
+  const bar = h('div', { class: 'draft', role: 'status' });
+  const isSelectable = (/** @type {Zone} */ zone) => permissions.create_changeset && zone.type === 'PRIMARY' && zone.action !== 'DELETE';
+  const set = (/** @type {Zone[]} */ zones) => {
+    ticked.clear();
+    for (const zone of zones.filter(isSelectable)) ticked.set(zone.id, zone);
+    redraw();
+    drawBar();
+  };
+  const drawBar = () => {
+    const zones = [...ticked.values()].sort((one, other) => naturally(one.name, other.name));
+    const [[first], target] = [zones, { zones, allProjects: allProjects(), applied: reload }];
+    fill(bar, first && h('div', { class: 'bulk' },
+      h('span', {}, `${number(zones.length)} selected`),
+      button('Select all', async () => set([...zones, ...(await loadAll())]), { class: 'quiet', 'data-key': 'all' }),
+      button('Paste records', () => pasteRecords(target)),
+      button('Replace a value', () => replaceValue(target)),
+      zones.length === 1 && permissions.create_zone && button('Clone', () => clone(first, target)),
+      iconButton('close', 'Clear the selection', () => set([]))));
+  };
+  const checkbox = (/** @type {Zone} */ zone) => {
+    const toggle = () => {
+      if (!ticked.delete(zone.id)) ticked.set(zone.id, zone);
+      drawBar();
+    };
+    return isSelectable(zone) && h('label', { class: 'select' }, h('input',
+      { type: 'checkbox', checked: ticked.has(zone.id), 'aria-label': `Select ${readable(zone.name)}`, 'data-key': `select ${zone.id}`, onchange: toggle }));
+  };
+  return { bar, checkbox, clear: () => set([]) };
+}
