@@ -2,7 +2,7 @@
 //!
 //! `cargo bench --profile ci --bench measure` runs everything. To select parts, name them after `--`: `changes`,
 //! `bind`, `nameservers`, `writes`, `dns`, `dnssec`, `large`, `files`, `start`, `import`, `metrics`, `migrate`, `peers`,
-//! `size`, `updates`, `lists`, `audit`, `tokens`, `neighbours` (which includes `floods`), `cluster`, `baseline`.
+//! `size`, `updates`, `lists`, `audit`, `tokens`, `everyday`, `neighbours` (which includes `floods`), `cluster`, `baseline`.
 //! `bind`, `dns`, `large` and `updates` need BIND 9, and `migrate` needs MariaDB (`scripts/lib/install.sh`).
 //! The part `sizing` needs Knot and 10 GB of disk, and `dns` also needs NSD and dnsperf.
 //! `cluster` needs PostgreSQL and RabbitMQ. `baseline` needs PostgreSQL, and runs only if it is named.
@@ -26,6 +26,7 @@ mod changes;
 mod cluster;
 mod dns;
 mod dnssec;
+mod everyday;
 mod files;
 mod floods;
 mod http;
@@ -114,6 +115,9 @@ async fn main() {
     }
     if wanted("audit") {
         audit::measure(&mut table).await;
+    }
+    if wanted("everyday") {
+        everyday::measure(&mut table).await;
     }
     if wanted("tokens") {
         tokens::measure(&mut table).await;
