@@ -8,6 +8,7 @@ import { delegationTests } from './flows/delegation.js';
 import { editorTests } from './flows/editor.js';
 import { fileTests } from './flows/files.js';
 import { layoutTests } from './flows/layout.js';
+import { manyZoneTests } from './flows/many-zones.js';
 import { operatorTests } from './flows/operators.js';
 import { recordTests } from './flows/records.js';
 import { searchTests } from './flows/search.js';
@@ -23,6 +24,7 @@ describe('the console', () => {
   describe('zones', zoneTests);
   describe('records', recordTests);
   describe('bulk changes', bulkTests);
+  describe('many zones', manyZoneTests);
   describe('search', searchTests);
   describe('editor', editorTests);
   describe('aliases', aliasTests);

@@ -130,6 +130,14 @@ api_export_size = 100000
 resolvers = {resolvers}
 # `ordain status` reports a wrong DS record or wrong glue.
 check_interval = \"1d\"
+
+[producer.journal_trim]
+# How far the history and undo reach back.
+time_threshold = \"90d\"
+
+[producer.zone_purge]
+# How long a deleted zone can be undeleted. Its history and its DNSSEC keys stay as long.
+time_threshold = \"90d\"
 "
     )
 }

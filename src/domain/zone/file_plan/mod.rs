@@ -10,6 +10,7 @@
 //! - The file's recordsets are read one at a time, and only the listed differences are kept.
 
 mod apex;
+pub(crate) mod edits;
 mod ignore;
 #[cfg(test)]
 mod tests;
@@ -81,9 +82,9 @@ pub(crate) struct Content {
     pub(crate) ttl: Option<Ttl>,
     /// A record that the zone already has keeps its text, which the API accepts even if it is unusual.
     pub(crate) records: Vec<String>,
-    /// The line of each record.
+    /// The line of each record. Empty if the records do not come from a zone file.
     pub(crate) lines: Vec<u32>,
-    /// The zone's own, or else the file's comment. It is never a difference by itself.
+    /// For a recordset that has none yet. It is never a difference by itself.
     pub(crate) description: Option<String>,
 }
 
@@ -323,6 +324,10 @@ fn content(new: &LocatedSet, old: Option<&Recordset>, default_ttl: Option<Ttl>) 
     let text = |data: &RData| held.get(data).map_or_else(|| to_text(data), |text| String::clone(text));
     let (records, lines) = new.records.iter().map(|(data, line)| (text(data), *line)).unzip();
     let keeps_inheriting = old.is_some_and(|old| old.ttl.is_none()) && new.ttl == default_ttl;
-    let description = old.and_then(|old| old.description.clone()).or_else(|| new.description.clone());
-    Content { ttl: new.ttl.filter(|_| !keeps_inheriting), records, lines, description }
+    Content {
+        ttl: new.ttl.filter(|_| !keeps_inheriting),
+        records,
+        lines,
+        description: new.description.clone(),
+    }
 }

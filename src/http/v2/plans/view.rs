@@ -27,7 +27,7 @@ const SPARE_BYTES: usize = 96;
 #[schemars(rename = "Plan")]
 pub(super) struct View<'a> {
     /// Null if the caller has no such zone.
-    zone_id: Option<ZoneId>,
+    pub(super) zone_id: Option<ZoneId>,
     /// Null if nothing names the zone.
     zone_name: Option<&'a str>,
     summary: Summary,
@@ -35,7 +35,7 @@ pub(super) struct View<'a> {
     mass_deletion: bool,
     /// Deletions, then replacements, then creations, in the order of the change set's items.
     differences: Vec<DifferenceView<'a>>,
-    /// The body for `createChangeset`. Null if nothing differs, if there are errors, or if there is no zone.
+    /// The body for `createChangeset`. Null if nothing differs, if there are errors, or if a file has no zone.
     changeset: Option<serde_json::Map<String, Value>>,
     errors: Vec<FindingView<'a>>,
     total_errors: u64,
@@ -63,7 +63,7 @@ struct DifferenceView<'a> {
     name: &'a str,
     #[serde(rename = "type")]
     kind: String,
-    /// The file's line for each new record.
+    /// The file's line for each new record. Empty in the plan of an edit.
     lines: &'a [u32],
     old: Option<Side<'a>>,
     new: Option<Side<'a>>,
@@ -185,7 +185,8 @@ fn needs_rules_of_import(Difference { name, kind, old, new }: &Difference<'_>) -
 fn item(difference: &Difference<'_>) -> Value {
     let Difference { name, kind, old, new } = difference;
     let (ttl, records) = (new.as_ref().and_then(|new| new.ttl), new.as_ref().map(|new| &new.records));
-    let description = new.as_ref().and_then(|new| new.description.as_deref());
+    let description =
+        old.and_then(|old| old.description.as_deref()).or_else(|| new.as_ref()?.description.as_deref());
     match old {
         None => {
             let mut item = json!({"op": "create", "name": name.as_str(), "type": kind.to_string(), "ttl": ttl, "records": records});
