@@ -162,6 +162,7 @@ struct Client {
 }
 
 impl Client {
+    /// A request that gets 429 has had no effect, so it is repeated until the timeout.
     async fn send(
         &self,
         method: Method,
@@ -169,14 +170,26 @@ impl Client {
         header: Option<(HeaderName, HeaderValue)>,
         body: Option<Bytes>,
     ) -> anyhow::Result<HttpResponse> {
-        let headers =
+        let headers: Vec<_> =
             self.token.iter().map(Token::header).chain(self.project_header.clone()).chain(header).collect();
         let url = format!("{}{path}", self.base);
-        let sent =
-            self.http.send(HttpRequest { method: method.clone(), url: url.clone(), headers, body }).await;
-        let response = sent.map_err(|error| address::no_answer(error, &self.base, self.is_url_given))?;
-        ProxyError::check(&method, &url, &response)?;
-        Ok(response)
+        let deadline = Instant::now() + self.timeout;
+        loop {
+            let request = HttpRequest {
+                method: method.clone(),
+                url: url.clone(),
+                headers: headers.clone(),
+                body: body.clone(),
+            };
+            let sent = self.http.send(request).await;
+            let response = sent.map_err(|error| address::no_answer(error, &self.base, self.is_url_given))?;
+            ProxyError::check(&method, &url, &response)?;
+            if response.status != StatusCode::TOO_MANY_REQUESTS || Instant::now() + MAX_POLL_DELAY >= deadline
+            {
+                return Ok(response);
+            }
+            sleep(MAX_POLL_DELAY).await;
+        }
     }
 
     async fn call<T: DeserializeOwned>(

@@ -246,8 +246,7 @@ fn sentences(ServerFindings { listed, total }: ServerFindings<'_>) -> Vec<String
 }
 
 fn is_busy(error: &anyhow::Error) -> bool {
-    let statuses = [StatusCode::SERVICE_UNAVAILABLE, StatusCode::TOO_MANY_REQUESTS];
-    error.downcast_ref::<Refusal>().is_some_and(|refusal| statuses.contains(&refusal.status))
+    error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.status == StatusCode::SERVICE_UNAVAILABLE)
 }
 
 /// True for a malformed value, which every zone would report.

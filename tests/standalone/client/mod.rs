@@ -245,3 +245,16 @@ async fn update_key_file_updates_two_zones_until_one_key_is_deleted() {
     assert_eq!(shell.json("zone update-key list example.org").as_array().unwrap().len(), 1);
     assert!(!nsupdate("www.example.org") && nsupdate("www.example.net"));
 }
+
+#[test]
+fn request_over_the_project_s_limit_is_repeated() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = Server::serve_natively(folder.path(), "api.rate_limit = 1\napi.rate_burst = 1\n");
+    let url = format!("http://{}", server.api());
+    until("a refusal without time to repeat", || {
+        run(&["zone", "list", "--url", &url, "--timeout", "1"]).is_err_and(|error| error.contains("429"))
+    });
+    for _ in 0..3 {
+        run(&["zone", "list", "--url", &url]).unwrap();
+    }
+}
