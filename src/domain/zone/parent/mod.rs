@@ -162,7 +162,11 @@ impl Verdict {
         let is_missing =
             |(key, _): &&(String, String)| !matching.iter().any(|ds| ds_names_key(zone, ds, key));
         let missing = list(child.offered.iter().filter(is_missing).map(|(_, ds)| labelled(ds)));
-        let may_add = self.state == State::Here && !missing.is_empty();
+        // Wrong glue may lead to the old servers, which lack the zone's keys.
+        let has_wrong_glue = parent.servers.iter().any(|(name, glue)| {
+            child.servers.get(name).is_some_and(|own| !own.is_empty() && !glue.is_subset(own))
+        });
+        let may_add = self.state == State::Here && !has_wrong_glue && !missing.is_empty();
         if matching.is_empty() && !others.is_empty() {
             let correction = if may_add {
                 format!("At the registrar, replace it by: {missing}")

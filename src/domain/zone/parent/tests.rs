@@ -9,6 +9,7 @@ const SHA1: &str = "59999 15 1 E87EA780C3D8C95FC3A9CC9E0C6E557543E3BC53";
 const SHA384: &str = "59999 15 4 3AF77735A79AAA5E246E721ABE4599864457FC6A22FA178F596C0A391851517ACA893B1E37754C7AE578A780D931E746";
 const MISTYPED: &str = "59999 15 1 E87EA780C3D8C95FC3A9CC9E0C6E557543E3BC54";
 const OWN: &str = "ns1.example.test. 192.0.2.1 2001:db8::1,ns.partner.test.";
+const OLD_GLUE: &str = "ns1.example.test. 192.0.2.9,ns.partner.test.";
 
 fn name(text: &str) -> Name {
     Name::parse(text).unwrap()
@@ -73,6 +74,8 @@ fn one_matching_ds_record_is_enough() {
         (OWN, &[DS], false, "Here true", "Bring the old signer's keys"),
         ("ns.old.test.", &[MISTYPED], true, "Elsewhere false", "Remove it at the registrar"),
         ("ns.old.test.", &[], true, "Elsewhere false", "] []"),
+        (OLD_GLUE, &[MISTYPED], true, "Here true", "Remove it at the registrar"),
+        (OLD_GLUE, &[], true, "Here true", "] []"),
     ] {
         let found = judge(listed, ds, is_signed);
         assert!(found.starts_with(start) && found.contains(advice), "{ds:?}: {found}");
