@@ -81,6 +81,19 @@ async fn one_key_serves_nested_zones_in_two_pools() {
     }
     assert!(dig(names[2], "DS").starts_with(names[0]), "the parent answers for the DS record");
 
+    // An equal key of the operator does not hide an update key.
+    let pool_secret = pool_key["secret"].as_str().unwrap();
+    let equal = json!({"name": "pool", "algorithm": "hmac-sha256", "secret": pool_secret});
+    admin(&server).post(&keys[0], &equal).is(201);
+    for (name, expected) in [(names[0], 0), (names[1], REFUSED)] {
+        let mut client = Updater::connect(server.dns().port, name, "pool", pool_secret).await;
+        assert_eq!(
+            client.send(&[], &[txt(&format!("equal.{name}"), IN, 60, "equal")]).await,
+            expected,
+            "{name}"
+        );
+    }
+
     // Nothing in a request could choose between two zones of one name.
     let same_name_zone = zone(&server, names[2], INNER);
     assert_eq!(admin(&server).post(&same_name_zone, &copy).is(409)["type"], "duplicate_update_key");

@@ -111,8 +111,11 @@ impl Responder {
         let Ok(Some(signature)) = Signature::find(message) else { return Ok(Err(Rejection::Malformed)) };
         let (key_name, name) = (&*signature.key, &request.question.name);
         let updates = self.updates.as_ref().filter(|_| request.opcode != Opcode::Notify);
-        let is_final =
-            |outcome: &Result<Signer, Rejection>| !outcome.as_ref().is_err_and(Rejection::concerns_key);
+        let is_final = |outcome: &Result<Signer, Rejection>| match outcome {
+            // An operator's key cannot update, but the zone may have an equal update key that is not loaded yet.
+            Ok((_, key)) => key.is_some() || !Request::is_update(message),
+            Err(rejection) => !rejection.concerns_key(),
+        };
         // The zone that an update or a transfer names may have got the same key since the cache was filled.
         let names_zone =
             Request::is_update(message) || matches!(request.question.kind, kind::AXFR | kind::IXFR);
@@ -140,7 +143,7 @@ impl Responder {
         };
         let zone_keys = loaded.as_deref().unwrap_or_default();
         let mut outcome = self.verify_with(message, request, zone_keys);
-        if !is_final(&outcome) {
+        if outcome.as_ref().is_err_and(Rejection::concerns_key) {
             self.backing.refresh_keys().await;
             outcome = self.verify_with(message, request, zone_keys);
         }
@@ -150,7 +153,8 @@ impl Responder {
         }
     }
 
-    /// Key names are unique only within a zone, so the MAC decides between keys of one name.
+    /// Key names are unique only within a zone, so the MAC decides between keys of one name. In an update, a zone's
+    /// key takes precedence over an equal key of the operator.
     fn verify_with(
         &self,
         message: &[u8],
@@ -166,6 +170,8 @@ impl Responder {
         for key in zone_keys.iter().filter(|key| !is_child(key)).chain(zone_keys.iter().filter(is_child)) {
             if outcome.as_ref().is_err_and(Rejection::concerns_key) {
                 outcome = check(&key.ring).map(|verified| (verified, Some(Arc::clone(key))));
+            } else if Request::is_update(message) && matches!(outcome, Ok((_, None))) {
+                outcome = check(&key.ring).map(|verified| (verified, Some(Arc::clone(key)))).or(outcome);
             }
         }
         outcome
