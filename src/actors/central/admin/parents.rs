@@ -192,6 +192,7 @@ async fn read_child(tx: &mut dyn Tx, zone: &Zone) -> Result<Child, StoreError> {
         let (lifecycle, published) = (&state.lifecycle, state.lifecycle.dnskeys());
         let is_entry_point = |key: &&Key| key.role.signs_keys() && published.contains(&key.dnskey());
         child.keys = lifecycle.signing_keys().filter(is_entry_point).map(Key::dnskey_text).collect();
+        child.has_extra_keys = !lifecycle.extra.is_empty();
         // While a name server's answers fail validation, a new DS record would make resolvers notice.
         if state.fault(apex).is_none() {
             child.offered = lifecycle.offered().map(|key| (key.dnskey_text(), key.ds_text(apex))).collect();

@@ -3,6 +3,7 @@
 //! Invariants:
 //! - A verdict is advice. It changes no zone.
 //! - Only a zone that is wholly delegated here is advised to add a DS record, because other servers lack its keys.
+//!   The exception is a record beside that of another signer, whose keys the zone publishes.
 
 #[cfg(test)]
 mod tests;
@@ -39,6 +40,8 @@ pub(crate) struct Child {
     pub(crate) keys: Vec<String>,
     /// The keys that the parent should name now: the data of the DNSKEY record, and of its DS record.
     pub(crate) offered: Vec<(String, String)>,
+    /// The zone also publishes keys of another signer, which may still need its DS record.
+    pub(crate) has_extra_keys: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -168,7 +171,12 @@ impl Verdict {
         });
         let may_add = self.state == State::Here && !has_wrong_glue && !missing.is_empty();
         if matching.is_empty() && !others.is_empty() {
-            let correction = if may_add {
+            let correction = if child.has_extra_keys {
+                String::from(
+                    "Keep it while the other signer serves the zone. At the registrar, add beside it the DS record \
+                     that `ordain zone dnssec show ZONE` prints",
+                )
+            } else if may_add {
                 format!("At the registrar, replace it by: {missing}")
             } else if child.keys.is_empty() {
                 String::from(

@@ -29,9 +29,13 @@ fn judge(listed: &str, ds: &[&str], is_signed: bool) -> String {
     if is_signed {
         (child.keys, child.offered) = (vec![KEY.into()], vec![(KEY.into(), DS.into())]);
     }
+    judge_child(&child, listed, ds)
+}
+
+fn judge_child(child: &Child, listed: &str, ds: &[&str]) -> String {
     let (servers, ds) = (servers(listed), ds.iter().map(ToString::to_string).collect());
     let parent = Parent { name: name("test."), servers, ds, hides_referral: false, servers_disagree: false };
-    let Verdict { state, faults, notes, alarm, .. } = compare(&name("Example.test."), &child, parent);
+    let Verdict { state, faults, notes, alarm, .. } = compare(&name("Example.test."), child, parent);
     format!("{state:?} {} {faults:?} {notes:?}", alarm.is_some())
 }
 
@@ -79,6 +83,16 @@ fn one_matching_ds_record_is_enough() {
     ] {
         let found = judge(listed, ds, is_signed);
         assert!(found.starts_with(start) && found.contains(advice), "{ds:?}: {found}");
+    }
+}
+
+#[test]
+fn ds_record_of_another_signer_is_kept() {
+    let child =
+        Child { servers: servers(OWN), keys: vec![KEY.into()], has_extra_keys: true, ..Child::default() };
+    for listed in ["ns.old.test.", OLD_GLUE, OWN] {
+        let found = judge_child(&child, listed, &[MISTYPED]);
+        assert!(found.contains("add beside it") && !found.contains("Remove"), "{listed}: {found}");
     }
 }
 
