@@ -42,6 +42,8 @@ pub(crate) struct Child {
     pub(crate) offered: Vec<(String, String)>,
     /// The zone also publishes keys of another signer, which may still need its DS record.
     pub(crate) has_extra_keys: bool,
+    /// The zone is outside the default pool, so it may be the internal view of a public name.
+    pub(crate) may_be_internal: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -143,6 +145,10 @@ pub(crate) fn compare(zone: &Name, child: &Child, parent: Parent) -> Verdict {
         _ => (State::Here, "delegates the zone to its name servers"),
     };
     let mut verdict = Verdict::new(state, format!("The parent {} {summary}.", parent.name));
+    if state == State::Elsewhere && child.may_be_internal {
+        let note = "The zone is outside the default pool. If it is an internal view, change nothing at the registrar.";
+        return Verdict { notes: vec![note.into()], parent: Some(parent), ..verdict };
+    }
     verdict.check_ds(zone, child, &parent);
     verdict.check_glue(zone, child, &parent);
     verdict.alarm =

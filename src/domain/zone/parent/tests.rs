@@ -97,6 +97,16 @@ fn ds_record_of_another_signer_is_kept() {
 }
 
 #[test]
+fn internal_view_has_no_faults() {
+    let child = Child { servers: servers(OWN), may_be_internal: true, ..Child::default() };
+    for (listed, start) in [("ns.old.test.", "Elsewhere false [] [\"The zone is outside"), (OWN, "Here true")]
+    {
+        let found = judge_child(&child, listed, &[DS]);
+        assert!(found.starts_with(start), "{listed}: {found}");
+    }
+}
+
+#[test]
 fn private_names_are_recognised() {
     for zone in
         ["lan.", "a.Internal.", "home.arpa.", "10.in-addr.arpa.", "1.31.172.in-addr.arpa.", "0.d.f.ip6.arpa."]
