@@ -68,7 +68,15 @@ impl DelegationRequest {
 async fn check(client: &Client, zones: &[Reply<Zone>]) -> anyhow::Result<()> {
     let (mut results, mut faulty, mut unknown) = (Vec::new(), 0, 0);
     for zone in zones {
-        let verdict = client.get::<Verdict>(&format!("{}/delegation", zone.path())).await?;
+        let verdict = match client.get::<Verdict>(&format!("{}/delegation", zone.path())).await {
+            Ok(verdict) => verdict,
+            Err(error) if zones.len() == 1 => return Err(error),
+            Err(error) => {
+                note(printable(&format!("{}: {}", zone.name, format_error_chain(&error))));
+                unknown += 1;
+                continue;
+            }
+        };
         ensure!(verdict.state != "off", "{}", printable(&verdict.summary));
         faulty += usize::from(!verdict.faults.is_empty());
         unknown += usize::from(verdict.state == "unknown");

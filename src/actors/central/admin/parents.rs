@@ -131,9 +131,10 @@ impl CentralService {
         let request = AskParent { resolvers: resolvers.clone(), zone: zone.clone() };
         let answer = self.worker.call(&cx.as_system().within(MAX_WAIT), request).await;
         turn.release_after(PAUSE);
-        Ok(match answer?.into_inner() {
-            Ok(found) => parent::compare(zone, child, found),
-            Err(reason) => Verdict::unknown(&reason),
+        Ok(match answer.map(Open::into_inner) {
+            Ok(Ok(found)) => parent::compare(zone, child, found),
+            Ok(Err(reason)) => Verdict::unknown(&reason),
+            Err(fault) => Verdict::unknown(&format!("the request to a worker failed ({})", fault.kind)),
         })
     }
 
