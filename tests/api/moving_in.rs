@@ -61,10 +61,14 @@ fn equal_tsig_key_is_shared_only_with_secondary_zones() {
         }
         let key = |zone: usize, name: &str, secret: &str| json!({"name": name, "algorithm": "hmac-sha256", "secret": secret, "scope": "ZONE", "resource_id": zones[zone]});
         let first = admin.post("/v2/tsigkeys", key(1, "xfr", SECRET)).await.is(201).body;
-        owner.post("/v2/tsigkeys", key(2, "xfr", SECRET)).await.is(403);
-        admin.post("/v2/tsigkeys", key(0, "xfr", SECRET)).await.is(409);
-        admin.post("/v2/tsigkeys", key(2, "xfr", "b3RoZXI=")).await.is(409);
-        assert_eq!(admin.post("/v2/tsigkeys", key(2, "XFR.", SECRET)).await.is(201).body, first);
+        for zone in 0..3 {
+            admin.post("/v2/tsigkeys", key(zone, "xfr", SECRET)).await.is(409);
+        }
+        let existing = "/v2/tsigkeys?existing=true";
+        owner.post(existing, key(2, "xfr", SECRET)).await.is(403);
+        admin.post(existing, key(0, "xfr", SECRET)).await.is(404);
+        admin.post(existing, key(2, "xfr", "b3RoZXI=")).await.is(404);
+        assert_eq!(admin.post(existing, key(2, "XFR.", SECRET)).await.is(201).body, first);
         Ok(())
     });
 }

@@ -17,15 +17,18 @@ pub(super) async fn use_key(client: &Client, zone: &Zone, key: &TsigFile) -> any
         "name": key.name, "algorithm": key.algorithm.as_str(), "secret": key.secret.reveal(), "scope": "ZONE",
         "resource_id": zone.id,
     });
-    // A key that is new to the server ranks below the zone's earlier keys. Sending it again selects it.
-    for is_repeat in [false, true] {
-        let Err(error) = client.call::<Unread>(Method::POST, "/tsigkeys", Some(body.clone())).await else {
+    // A key that is new to the server ranks below the zone's earlier keys. The second request selects it.
+    let mut is_stored = false;
+    for (path, selects) in [("/tsigkeys", false), ("/tsigkeys?existing=true", true)] {
+        let Err(error) = client.call::<Unread>(Method::POST, path, Some(body.clone())).await else {
+            is_stored = true;
             continue;
         };
         match error.downcast_ref::<Refusal>().map(|refusal| refusal.status) {
+            Some(StatusCode::CONFLICT) if !selects => {}
             // An earlier release, which has stored the key.
-            Some(StatusCode::CONFLICT) if is_repeat => {}
-            Some(StatusCode::CONFLICT) => {
+            Some(StatusCode::CONFLICT | StatusCode::NOT_FOUND) if is_stored => {}
+            Some(StatusCode::CONFLICT | StatusCode::NOT_FOUND) if selects => {
                 bail!(
                     "the server has a different TSIG key named {}; give the new key another name",
                     printable(&key.name)

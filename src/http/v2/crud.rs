@@ -13,6 +13,7 @@ use serde::Serialize;
 use uuid::Uuid;
 
 use super::collection::{BY_NAME, Collection, page_request};
+use super::plans::flag;
 use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::Central;
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
@@ -22,7 +23,7 @@ use crate::http::extract::body::Object;
 use crate::http::extract::fields::FieldSet;
 use crate::http::extract::path_id;
 use crate::http::link::{Link, Links};
-use crate::http::openapi::{Body, Count, Operation};
+use crate::http::openapi::{Body, Count, Operation, Parameter};
 use crate::http::routes::Routes;
 use crate::transport::Message;
 
@@ -51,6 +52,8 @@ pub(super) trait Resource: Sized + 'static {
     const UPDATED: StatusCode = StatusCode::OK;
     /// Whether the resource gives access that outlasts its creator's token.
     const IS_CREDENTIAL: bool = false;
+    /// Describes the parameter `existing`, if creation has it. Central gets such a request as an update of the nil id.
+    const EXISTING: Option<&'static str> = None;
 
     fn id(&self) -> Uuid;
     fn view<'a>(&'a self, links: Links<'a>) -> Self::View<'a>;
@@ -80,11 +83,15 @@ pub(super) fn routes<R: Resource>(routes: &mut Routes) {
                 .filtered(R::FILTERS)
         })
         .post(create::<R>, || {
-            operation::<R>("create", "Creates")
+            let creation = operation::<R>("create", "Creates")
                 .takes(Body::create::<R::View<'_>>(R::FIELDS.specs()))
                 .answers::<R::View<'_>>(201)
                 .located()
-                .fails(&[409])
+                .fails(&[409]);
+            match R::EXISTING {
+                Some(text) => creation.with(Parameter::Condition("existing", text)).fails(&[404]),
+                None => creation,
+            }
         });
     routes
         .at(format!("/{collection}/{{{}_id}}", R::FIELDS.resource), method_not_allowed)
@@ -129,7 +136,11 @@ async fn create<R: Resource>(ctx: Ctx, object: Object) -> HandlerResult {
     if R::IS_CREDENTIAL {
         ctx.check_delegation().await?;
     }
-    let created = ctx.central(R::create(given).ok_or_else(|| R::FIELDS.missing(&object))?).await?;
+    let created = if R::EXISTING.is_some() && flag(&ctx.query, "existing", false)? {
+        ctx.central(R::update(Uuid::nil(), given)).await?
+    } else {
+        ctx.central(R::create(given).ok_or_else(|| R::FIELDS.missing(&object))?).await?
+    };
     let link = Link::new(&ctx.base, R::PATH, created.id());
     Ok(json(link.locate(&mut HttpResponse::Created()), &view(&created, &ctx.base)))
 }

@@ -59,6 +59,8 @@ impl Resource for TsigKey {
     const FILTERS: &'static [&'static str] = &["name", "algorithm", "scope"];
     const DELETE_FAILURES: &'static [u16] = &[409];
     const IS_CREDENTIAL: bool = true;
+    const EXISTING: Option<&'static str> =
+        Some("With `true`, selects the equal stored key for a secondary zone, and creates none.");
 
     fn check(ctx: &Ctx, given: &TsigKeyChanges) -> Result<(), ApiError> {
         let is_empty = given.secret.as_ref().is_some_and(|secret| secret.reveal().is_empty());
@@ -93,13 +95,7 @@ impl Resource for TsigKey {
     }
 
     fn create(given: TsigKeyChanges) -> Option<impl Call<Self>> {
-        Some(CreateTsigKey {
-            name: given.name?,
-            algorithm: given.algorithm?,
-            secret: given.secret?,
-            scope: given.scope?,
-            resource_id: given.resource_id?,
-        })
+        CreateTsigKey::from_fields(given)
     }
 
     fn find(ctx: &Ctx, page: PageRequest<NamedSortKey>) -> impl Call<Page<Self>> {

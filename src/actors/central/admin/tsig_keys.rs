@@ -11,7 +11,7 @@ use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
-use crate::domain::dns::tsig_key::{TsigKey, TsigScope};
+use crate::domain::dns::tsig_key::{TsigKey, TsigKeyChanges, TsigScope};
 use crate::domain::ids::TsigKeyId;
 use crate::domain::page::Page;
 use crate::domain::zone::ZoneKind;
@@ -23,25 +23,12 @@ use crate::transport::{Cx, Fault, Handle};
 impl Handle<CreateTsigKey> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreateTsigKey) -> Result<TsigKey, Fault> {
         self.allow(cx, Rule::CreateTsigkey, &Target::default())?;
-        let now = self.clock.now();
-        let key = TsigKey {
-            id: TsigKeyId::random(),
-            name: m.name,
-            algorithm: m.algorithm,
-            secret: m.secret,
-            scope: m.scope,
-            resource_id: m.resource_id,
-            version: 1,
-            created_at: now,
-            updated_at: None,
-        };
+        let key = self.new_tsig_key(m);
+        let now = key.created_at;
         let id = self
             .once::<CreateTsigKey, _, _>(cx, |tx| {
                 Box::pin(async {
                     check_resource_exists(tx, &key).await?;
-                    if let Some(id) = reuse_for_secondary(tx, &key).await? {
-                        return Ok(id);
-                    }
                     tsig_keys::insert(tx, &key).await.map_err(map_duplicate)?;
                     self.emit(tx, cx, Event::of("dns.tsigkey.create", resource::tsig_key(&key)), now).await?;
                     Ok(key.id)
@@ -76,6 +63,9 @@ impl Handle<FindTsigKeys> for CentralService {
 
 impl Handle<UpdateTsigKey> for CentralService {
     async fn handle(&self, cx: &Cx, m: UpdateTsigKey) -> Result<TsigKey, Fault> {
+        if m.id.uuid().is_nil() {
+            return self.select_tsig_key(cx, m.changes).await;
+        }
         self.allow_resource(cx, Rule::UpdateTsigkey, &m.id.to_string())?;
         let now = self.clock.now();
         self.once::<UpdateTsigKey, _, _>(cx, |tx| {
@@ -124,6 +114,35 @@ impl Handle<DeleteTsigKey> for CentralService {
 }
 
 impl CentralService {
+    fn new_tsig_key(&self, m: CreateTsigKey) -> TsigKey {
+        TsigKey {
+            id: TsigKeyId::random(),
+            name: m.name,
+            algorithm: m.algorithm,
+            secret: m.secret,
+            scope: m.scope,
+            resource_id: m.resource_id,
+            version: 1,
+            created_at: self.clock.now(),
+            updated_at: None,
+        }
+    }
+
+    async fn select_tsig_key(&self, cx: &Cx, given: TsigKeyChanges) -> Result<TsigKey, Fault> {
+        self.allow(cx, Rule::CreateTsigkey, &Target::default())?;
+        let key =
+            self.new_tsig_key(CreateTsigKey::from_fields(given).ok_or_else(refusals::tsigkey_not_found)?);
+        let id = self
+            .once::<UpdateTsigKey, _, _>(cx, |tx| {
+                Box::pin(async {
+                    check_resource_exists(tx, &key).await?;
+                    Ok(reuse_for_secondary(tx, &key).await?.ok_or_else(refusals::tsigkey_not_found)?)
+                })
+            })
+            .await?;
+        self.tsig_key(id).await
+    }
+
     async fn tsig_key(&self, id: TsigKeyId) -> Result<TsigKey, Fault> {
         let get = self
             .store

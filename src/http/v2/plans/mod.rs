@@ -153,7 +153,7 @@ async fn create(ctx: Ctx, mut stream: Streamed) -> HandlerResult {
     Ok(HttpResponse::Ok().content_type("application/json").body(body))
 }
 
-fn flag(query: &Query, name: &str, default: bool) -> Result<bool, ApiError> {
+pub(super) fn flag(query: &Query, name: &str, default: bool) -> Result<bool, ApiError> {
     let value = query.get(name).map_or(Ok(default), |text| text.to_ascii_lowercase().parse());
     value.map_err(|_| ApiError::bad_request(format!("{name} must be true or false")))
 }
