@@ -10,11 +10,13 @@ use crate::dns::client::{DnsRequest, ExchangeError};
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Server {
     Refers(&'static str),
+    /// Leaves out the glue without setting TC, unless the query allows a large response.
+    Truncates,
     HostsChild,
     Lame,
     Blocked,
 }
-use Server::{Blocked, HostsChild, Lame, Refers};
+use Server::{Blocked, HostsChild, Lame, Refers, Truncates};
 
 /// A resolver, and the servers of `test.` at 192.0.2.1 and 192.0.2.2. Its IPv6 address has no route.
 #[derive(Debug)]
@@ -52,6 +54,13 @@ impl Exchange for Net {
                 answer.authorities.push(ns(host));
                 answer.additionals.push(rr::Record::from_rdata(name(host), 60, address(53)));
             }
+            (Truncates, RecordType::NS) => {
+                answer.metadata.authoritative = false;
+                answer.authorities.push(ns("ns.test."));
+                if request.message.max_payload() > 512 {
+                    answer.additionals.push(rr::Record::from_rdata(name("ns.test."), 60, address(53)));
+                }
+            }
             _ => {}
         }
         Ok(answer)
@@ -74,6 +83,7 @@ async fn any_server_of_the_parent_gives_an_answer() {
         ([Refers("ns.test."), Refers("NS.test.")], "test. ns.test.1 false false"),
         ([Blocked, Refers("ns.test.")], "test. ns.test.1 false false"),
         ([HostsChild, Refers("ns.test.")], "test. ns.test.1 false false"),
+        ([Truncates, Lame], "test. ns.test.1 false false"),
         ([HostsChild, Lame], "test. own.test.0 true false"),
         ([Refers("new.test."), Refers("old.test.")], "test. new.test.1,old.test.1 false true"),
         ([Blocked, Lame], "no server of the parent test. answered on port 53"),
