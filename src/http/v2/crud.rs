@@ -52,7 +52,7 @@ pub(super) trait Resource: Sized + 'static {
     const UPDATED: StatusCode = StatusCode::OK;
     /// Whether the resource gives access that outlasts its creator's token.
     const IS_CREDENTIAL: bool = false;
-    /// Describes the parameter `existing`, if creation has it. Central gets such a request as an update of the nil id.
+    /// Describes the parameter `existing`, if creation has it.
     const EXISTING: Option<&'static str> = None;
 
     fn id(&self) -> Uuid;
@@ -65,6 +65,10 @@ pub(super) trait Resource: Sized + 'static {
 
     /// Returns `None` if a required field is missing.
     fn create(given: Self::Changes) -> Option<impl Call<Self>>;
+    /// Like [`Self::create`], for a request with `existing`.
+    fn select(given: Self::Changes) -> Option<impl Call<Self>> {
+        Self::create(given)
+    }
     fn find(ctx: &Ctx, page: PageRequest<NamedSortKey>) -> impl Call<Page<Self>>;
     fn get(id: Uuid) -> impl Call<Self>;
     fn update(id: Uuid, changes: Self::Changes) -> impl Call<Self>;
@@ -137,7 +141,7 @@ async fn create<R: Resource>(ctx: Ctx, object: Object) -> HandlerResult {
         ctx.check_delegation().await?;
     }
     let created = if R::EXISTING.is_some() && flag(&ctx.query, "existing", false)? {
-        ctx.central(R::update(Uuid::nil(), given)).await?
+        ctx.central(R::select(given).ok_or_else(|| R::FIELDS.missing(&object))?).await?
     } else {
         ctx.central(R::create(given).ok_or_else(|| R::FIELDS.missing(&object))?).await?
     };

@@ -12,6 +12,7 @@ use super::crud::{self, Call, Resource};
 use crate::actors::central::api::tsig_keys::{
     CreateTsigKey, DeleteTsigKey, FindTsigKeys, GetTsigKey, UpdateTsigKey,
 };
+use crate::actors::central::api::update_keys::SelectTsigKey;
 use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigKeyChanges, TsigScope, TsigSecret};
 use crate::domain::ids::TsigKeyId;
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
@@ -28,6 +29,16 @@ const MAX_LENGTH: usize = 160;
 
 pub(super) fn routes(routes: &mut Routes) {
     crud::routes::<TsigKey>(routes);
+}
+
+fn creation(given: TsigKeyChanges) -> Option<CreateTsigKey> {
+    Some(CreateTsigKey {
+        name: given.name?,
+        algorithm: given.algorithm?,
+        secret: given.secret?,
+        scope: given.scope?,
+        resource_id: given.resource_id?,
+    })
 }
 
 impl Resource for TsigKey {
@@ -95,7 +106,11 @@ impl Resource for TsigKey {
     }
 
     fn create(given: TsigKeyChanges) -> Option<impl Call<Self>> {
-        CreateTsigKey::from_fields(given)
+        creation(given)
+    }
+
+    fn select(given: TsigKeyChanges) -> Option<impl Call<Self>> {
+        creation(given).map(SelectTsigKey)
     }
 
     fn find(ctx: &Ctx, page: PageRequest<NamedSortKey>) -> impl Call<Page<Self>> {

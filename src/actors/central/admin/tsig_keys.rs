@@ -6,12 +6,13 @@
 use crate::actors::central::api::tsig_keys::{
     CreateTsigKey, DeleteTsigKey, FindTsigKeys, GetTsigKey, UpdateTsigKey,
 };
+use crate::actors::central::api::update_keys::SelectTsigKey;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
-use crate::domain::dns::tsig_key::{TsigKey, TsigKeyChanges, TsigScope};
+use crate::domain::dns::tsig_key::{TsigKey, TsigScope};
 use crate::domain::ids::TsigKeyId;
 use crate::domain::page::Page;
 use crate::domain::zone::ZoneKind;
@@ -32,6 +33,22 @@ impl Handle<CreateTsigKey> for CentralService {
                     tsig_keys::insert(tx, &key).await.map_err(map_duplicate)?;
                     self.emit(tx, cx, Event::of("dns.tsigkey.create", resource::tsig_key(&key)), now).await?;
                     Ok(key.id)
+                })
+            })
+            .await?;
+        self.tsig_key(id).await
+    }
+}
+
+impl Handle<SelectTsigKey> for CentralService {
+    async fn handle(&self, cx: &Cx, m: SelectTsigKey) -> Result<TsigKey, Fault> {
+        self.allow(cx, Rule::CreateTsigkey, &Target::default())?;
+        let key = self.new_tsig_key(m.0);
+        let id = self
+            .once::<SelectTsigKey, _, _>(cx, |tx| {
+                Box::pin(async {
+                    check_resource_exists(tx, &key).await?;
+                    Ok(reuse_for_secondary(tx, &key).await?.ok_or_else(refusals::tsigkey_not_found)?)
                 })
             })
             .await?;
@@ -63,9 +80,6 @@ impl Handle<FindTsigKeys> for CentralService {
 
 impl Handle<UpdateTsigKey> for CentralService {
     async fn handle(&self, cx: &Cx, m: UpdateTsigKey) -> Result<TsigKey, Fault> {
-        if m.id.uuid().is_nil() {
-            return self.select_tsig_key(cx, m.changes).await;
-        }
         self.allow_resource(cx, Rule::UpdateTsigkey, &m.id.to_string())?;
         let now = self.clock.now();
         self.once::<UpdateTsigKey, _, _>(cx, |tx| {
@@ -126,21 +140,6 @@ impl CentralService {
             created_at: self.clock.now(),
             updated_at: None,
         }
-    }
-
-    async fn select_tsig_key(&self, cx: &Cx, given: TsigKeyChanges) -> Result<TsigKey, Fault> {
-        self.allow(cx, Rule::CreateTsigkey, &Target::default())?;
-        let key =
-            self.new_tsig_key(CreateTsigKey::from_fields(given).ok_or_else(refusals::tsigkey_not_found)?);
-        let id = self
-            .once::<UpdateTsigKey, _, _>(cx, |tx| {
-                Box::pin(async {
-                    check_resource_exists(tx, &key).await?;
-                    Ok(reuse_for_secondary(tx, &key).await?.ok_or_else(refusals::tsigkey_not_found)?)
-                })
-            })
-            .await?;
-        self.tsig_key(id).await
     }
 
     async fn tsig_key(&self, id: TsigKeyId) -> Result<TsigKey, Fault> {

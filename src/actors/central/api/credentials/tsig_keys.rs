@@ -32,19 +32,6 @@ pub struct CreateTsigKey {
     pub resource_id: Uuid,
 }
 
-impl CreateTsigKey {
-    /// Returns `None` if a field is missing.
-    pub(crate) fn from_fields(given: TsigKeyChanges) -> Option<Self> {
-        Some(Self {
-            name: given.name?,
-            algorithm: given.algorithm?,
-            secret: given.secret?,
-            scope: given.scope?,
-            resource_id: given.resource_id?,
-        })
-    }
-}
-
 /// Returns one TSIG key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GetTsigKey {
@@ -68,8 +55,7 @@ pub struct FindTsigKeys {
 /// Updates a TSIG key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateTsigKey {
-    /// TSIG key ID. The nil ID changes no key: it selects the stored key that equals `changes` for the secondary
-    /// zone that they name.
+    /// TSIG key ID.
     pub id: TsigKeyId,
     /// Fields to update.
     pub changes: TsigKeyChanges,

@@ -1,10 +1,11 @@
-//! Messages for using one update key in several zones, and for bringing one from another server.
+//! Messages for using one key in several zones, and for bringing one from another server.
 
 use serde::{Deserialize, Serialize};
 
 use super::Central;
 use super::creators::NewUpdateKey;
-use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigSecret};
+use super::tsig_keys::CreateTsigKey;
+use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigSecret};
 use crate::domain::ids::{UpdateKeyId, ZoneId};
 use crate::domain::zone::update::key::{Grant, UpdateKey};
 use crate::rpcs;
@@ -13,7 +14,12 @@ use crate::transport::Open;
 rpcs! { @visibility pub(crate), Central;
     "copy_update_key" CopyUpdateKey => UpdateKey, once, key = zone_id;
     "import_update_key" ImportUpdateKey => Open<NewUpdateKey>, once, key = zone_id;
+    "select_tsigkey" SelectTsigKey => TsigKey, once;
 }
+
+/// Lets a secondary zone sign its transfers with the stored key that equals this one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SelectTsigKey(pub(crate) CreateTsigKey);
 
 /// Creates a key with the name and secret of a key of another zone of the same owner. The reply has no secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
