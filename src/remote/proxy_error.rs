@@ -59,7 +59,7 @@ impl ProxyError {
             401 | 407 => "the proxy demands its own authentication, so exempt the API from that",
             413 => "raise the proxy's limit on request bodies",
             502..=504 => "the proxy got no answer from the API",
-            200 | 404 => "check the URL's path, and that the proxy removes any prefix",
+            200 | 404 => "check the URL's path, port and scheme, and that a proxy removes any prefix",
             _ => "check the URL and the proxy's log",
         }
     }
@@ -69,7 +69,7 @@ impl fmt::Display for ProxyError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.server {
             Some(server) => write!(f, "a proxy ({server})")?,
-            None => f.write_str("a proxy or another web server")?,
+            None => f.write_str("a proxy or another listener")?,
         }
         write!(f, " answered {} with {}", self.request, self.status)?;
         if let Some(location) = &self.location {

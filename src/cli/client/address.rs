@@ -1,4 +1,4 @@
-//! The API's address, for a command that is given none.
+//! The API's address, and advice if it is wrong.
 
 use std::path::PathBuf;
 
@@ -10,6 +10,14 @@ use crate::cli::default_files;
 use crate::cli::init::from_here;
 
 pub(super) const DEFAULT_URL: &str = "http://127.0.0.1:9001";
+
+/// The API's root, also for the URL of `/v2` or of a page of the console.
+pub(super) fn base_of(url: &str) -> &str {
+    let url = url.split_once('#').map_or(url, |(page, _fragment)| page).trim_end_matches('/');
+    let root = url.strip_suffix("/v2").or_else(|| url.strip_suffix("/console"));
+    // In `http://console`, the suffix is the host.
+    root.filter(|root| !root.ends_with(":/")).unwrap_or(url)
+}
 
 /// The URL and the certificate file of this host's server, if its configuration is readable and turns on TLS.
 ///
@@ -27,6 +35,8 @@ pub(super) fn no_answer(error: HttpError, base: &str, is_given: bool) -> anyhow:
     // This is how hyper reads the alert with which a TLS listener refuses plain HTTP.
     let advice = if base.starts_with("http:") && error.to_string().contains("invalid HTTP version") {
         "; if the API uses TLS, set ORDAIN_URL or --url to https://NAME:PORT, with a name from its certificate"
+    } else if error.to_string().contains("InvalidContentType") {
+        "; the listener speaks plain HTTP, so use http://, or restart Ordain if you have just turned on TLS"
     } else if is_given {
         ""
     } else {

@@ -129,7 +129,7 @@ impl Connection {
             Some((url, certificate)) => (url, Some(certificate)),
             None => (self.url.unwrap_or_else(|| address::DEFAULT_URL.to_owned()), self.ca_file),
         };
-        let base = url.trim_end_matches('/').trim_end_matches("/v2");
+        let base = address::base_of(&url);
         ensure!(
             base.starts_with("http://") || base.starts_with("https://"),
             "--url must start with http:// or https://"

@@ -258,3 +258,11 @@ fn request_over_the_project_s_limit_is_repeated() {
         run(&["zone", "list", "--url", &url]).unwrap();
     }
 }
+
+#[test]
+fn url_of_the_console_leads_to_the_api() {
+    let shell = Shell::new();
+    for path in ["", "/v2", "/console/", "/console/#/zones"] {
+        shell.run(0, &format!("zone list --url http://{}{path}", shell.server.api()));
+    }
+}
