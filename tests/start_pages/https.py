@@ -183,6 +183,8 @@ def own_tls(host: Host) -> None:
     hook, certbot, keys, restart = (host.text(place) for place in OWN_TLS)
     with dns_answers():
         Path(pages.span(HTTPS, "/usr/local/sbin/")).write_text(hook)
+        # A certificate that is not yet due must get the hook too.
+        host.run("certbot certonly --standalone -d dns.example.org")
         host.run(certbot)
         set_api_keys(f'tls_cert_file = "{LIVE}/fullchain.pem"\ntls_key_file = "{LIVE}/privkey.pem"\n')
         host.run(restart, f"(?s)runs as ordain.*{LIVE}.*Permission denied", status=2)
