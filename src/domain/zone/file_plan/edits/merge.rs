@@ -2,8 +2,8 @@
 //!
 //! | The snippet has | At that name |
 //! |---|---|
-//! | CNAME | everything else goes; any other type removes a CNAME |
-//! | A, AAAA or ALIAS | all three are replaced |
+//! | CNAME | everything else goes |
+//! | A, AAAA or ALIAS | all three are replaced, and a CNAME goes; no other type may remove a CNAME |
 //! | TXT or CAA | it is added; a text replaces one with the same `v=` tag, and SPF policies are joined |
 //! | another type | that type is replaced |
 //!
@@ -41,7 +41,15 @@ pub(crate) fn merge<'a>(
         if kinds.contains_key(&set.kind.number()) {
             stored.insert((&set.name, set.kind), set);
         } else if kinds.keys().any(|new| displaces(RecordType::from_number(*new), set.kind)) {
+            plan.warnings.add(
+                None,
+                format!("{} {} is deleted, because the snippet has another type there", set.name, set.kind),
+            );
             plan.put(&set.name, set.kind, Some(set), None);
+        } else if set.kind == RecordType::Cname {
+            let line = kinds.values().flatten().map(|record| record.line).min();
+            let message = format!("{} has a CNAME, which cannot share its name; delete that first", set.name);
+            return Err(Finding { line, message });
         }
     }
     for given in snippet.values().flat_map(BTreeMap::values) {
@@ -53,6 +61,9 @@ pub(crate) fn merge<'a>(
         if old.is_some_and(|old| have_same_data(kind, &old.records, &records)) {
             plan.unchanged += 1;
         } else {
+            if let Some(loss) = old.and_then(|old| loss(current, old, &records)) {
+                plan.warnings.add(None, format!("{name} {kind} {loss}"));
+            }
             plan.put(name, kind, old, Some(Content::of(old.map_or(*ttl, |old| old.ttl), records)));
         }
     }
@@ -95,16 +106,48 @@ fn refusal(ZoneRecord { name, data, .. }: &ZoneRecord, zone: &Name) -> Option<St
     if name == zone && matches!(kind, RecordType::Soa | RecordType::Ns | RecordType::Cname) {
         return Some(format!("a snippet cannot have a record of type {kind} at the zone's apex"));
     }
+    let text = text_of(data)?;
     // A malformed term would make receivers discard the zone's own terms too.
-    let text = text_of(data).filter(|text| spf::after_version(text).is_some())?;
-    let (code, harm, correction) = spf::flaw(&text)?;
-    matches!(code, Code::InvalidSpf).then(|| format!("{harm}; {correction}"))
+    if spf::after_version(&text).is_some()
+        && let Some((Code::InvalidSpf, harm, correction)) = spf::flaw(&text)
+    {
+        return Some(format!("{harm}; {correction}"));
+    }
+    // Outside quotes, the semicolon after the tag starts a comment.
+    let is_only_tag = version_tag(data).is_some() && !text.contains([';', ' ']);
+    is_only_tag
+        .then(|| format!("{name} {kind} has only its v= tag; quote the whole text, with its semicolons"))
+}
+
+/// What may stop working when `records` replace those of `old`.
+fn loss(current: &Current, old: &Recordset, records: &[String]) -> Option<&'static str> {
+    let kept: HashSet<RData> = data_of(old.kind, records).collect();
+    let mut removed = data_of(old.kind, &old.records).filter(|data| !kept.contains(data));
+    if old.kind == RecordType::Mx {
+        return (removed.next().is_some() && spf_has_bare_mx(current, &old.name))
+            .then_some("changes, so the SPF term mx no longer lets a removed mail server send");
+    }
+    removed
+        .any(|data| version_tag(&data).is_some() && spf::terms_of(&data).is_none())
+        .then_some("loses its present policy or key, because the snippet has one with the same v= tag")
+}
+
+/// Whether the SPF policy of a name refers to that name's own MX records.
+fn spf_has_bare_mx(current: &Current, name: &Name) -> bool {
+    let texts = current.sets.iter().filter(|set| set.kind == RecordType::Txt && set.name == *name);
+    let policies =
+        texts.flat_map(|set| data_of(set.kind, &set.records)).filter_map(|data| spf::terms_of(&data));
+    policies.flatten().any(|term| spf::mechanism(&term).split('/').next() == Some("mx"))
+}
+
+fn data_of(kind: RecordType, records: &[String]) -> impl Iterator<Item = RData> {
+    records.iter().filter_map(move |text| read_stored(kind, text).ok())
 }
 
 /// Whether a new recordset removes one of another type at its name.
 fn displaces(new: RecordType, old: RecordType) -> bool {
     let gives_addresses = |kind| matches!(kind, RecordType::A | RecordType::Aaaa | RecordType::ALIAS);
-    new == RecordType::Cname || old == RecordType::Cname || gives_addresses(new) && gives_addresses(old)
+    new == RecordType::Cname || gives_addresses(new) && (old == RecordType::Cname || gives_addresses(old))
 }
 
 /// The records of one name and type after the merge.
@@ -118,8 +161,7 @@ fn merged(
     let given_policies: Vec<_> = new.iter().filter_map(spf::terms_of).collect();
     if !given_policies.is_empty() {
         let is_policy = |data: &RData| spf::terms_of(data).is_some();
-        let mut policies: Vec<_> =
-            held.iter().filter_map(|text| read_stored(kind, text).ok()).filter(is_policy).collect();
+        let mut policies: Vec<_> = data_of(kind, held).filter(is_policy).collect();
         if policies.len() > 1 {
             return Err(
                 "the zone has several SPF policies there, so receivers use none; remove all but one first",

@@ -121,7 +121,7 @@ fn snippet_displaces_only_what_conflicts() {
         ("a TXT x | a A 192.0.2.1 | a AAAA ::1", "a A 192.0.2.2", "a TXT x | a A 192.0.2.2"),
         ("a ALIAS b.example.", "a AAAA ::1", "a AAAA ::1"),
         ("a TXT x | a A 192.0.2.1", "A CNAME b.example.", "A CNAME b.example."),
-        ("a CNAME b.example.", "a TXT x\na TXT x", r#"a TXT "x""#),
+        ("a CNAME b.example.", "a TXT x\na TXT x\na A 192.0.2.1", r#"a A 192.0.2.1 | a TXT "x""#),
         ("@ TXT site=1 | @ TXT x", "@ TXT site=2\n@ TXT x", r#"@ TXT site=1 | @ TXT x | @ TXT "site=2""#),
         (r#"d TXT "v=DMARC1; p=none" | d TXT v=other"#, r#"d TXT "v=dmarc1;p=reject""#, r#"d TXT v=other | d TXT "v=dmarc1;p=reject""#),
         ("@ CAA 0 issue a.example", "@ CAA 0 issue b.example", r#"@ CAA 0 issue a.example | @ CAA 0 issue "b.example""#),
@@ -129,6 +129,26 @@ fn snippet_displaces_only_what_conflicts() {
     ];
     for (before, snippet, expected) in cases {
         assert_eq!(merged(before, snippet), expected);
+    }
+}
+
+#[test]
+fn merge_warns_of_what_is_lost() {
+    #[rustfmt::skip]
+    let cases = [
+        ("a AAAA ::1", "a A 192.0.2.1", Some("AAAA is deleted")),
+        ("a TXT x", "a CNAME b", Some("TXT is deleted")),
+        ("a CNAME b.example.", "a A 192.0.2.1", Some("CNAME is deleted")),
+        (r#"d TXT "v=DMARC1; p=reject""#, r#"d TXT "v=DMARC1; p=none""#, Some("same v= tag")),
+        (r#"d TXT "v=DMARC1; p=reject""#, "d TXT x", None),
+        ("", r#"a._report._dmarc TXT "v=DMARC1;""#, None),
+        (r#"@ TXT "v=spf1 mx""#, r#"@ TXT "v=spf1 a""#, None),
+        (r#"@ MX 1 a.example. | @ TXT "v=spf1 +MX -all""#, "@ MX 1 b", Some("SPF term mx")),
+        (r#"@ MX 1 a.example. | @ TXT "v=spf1 mx:c.example""#, "@ MX 1 b", None),
+    ];
+    for (before, snippet, warning) in cases {
+        let said = warnings(&merge(&holding(before), None, snippet).unwrap()).concat();
+        assert!(warning.map_or(said.is_empty(), |text| said.contains(text)), "{snippet}: {said}");
     }
 }
 
@@ -154,7 +174,8 @@ fn spf_policy_gains_senders_and_keeps_its_end() {
 
 #[test]
 fn unusable_snippets_are_refused() {
-    let current = holding(r#"@ TXT "v=spf1 a" | @ TXT "v=spf1 mx" | managed A 192.0.2.1"#);
+    let current =
+        holding(r#"@ TXT "v=spf1 a" | @ TXT "v=spf1 mx" | managed A 192.0.2.1 | www CNAME b.example."#);
     for (snippet, line, reason) in [
         ("@ TXT \"v=spf1 a\"", Some(1), "several SPF policies"),
         ("a TXT v=spf1 mx -all", Some(1), "one pair of quotes"),
@@ -162,6 +183,8 @@ fn unusable_snippets_are_refused() {
         ("a.example.net. A 192.0.2.1", Some(1), "outside the zone"),
         ("@ NS a.example.", Some(1), "apex"),
         ("managed CNAME a", None, "the service manages it"),
+        ("www TXT x", Some(1), "has a CNAME"),
+        ("_dmarc TXT v=DMARC1; p=reject", Some(1), "quote the whole text"),
         ("; nothing", None, "no records"),
         ("$GENERATE 0-1000 a$ A 192.0.2.1", None, "more than 1000"),
     ] {
