@@ -1,5 +1,6 @@
 //! `ordain zone history`: the changes of one zone or of all, as diffs that fit a terminal.
 
+use anyhow::ensure;
 use clap::Args;
 use serde::Deserialize;
 use serde_json::Value;
@@ -7,7 +8,7 @@ use serde_json::Value;
 use super::output::{printable, text};
 use super::reply::{Reply, nullable};
 use super::resources::Records;
-use super::{Connection, absolute, names, note, plan};
+use super::{Connection, names, note, plan};
 
 const WIDTH: usize = 80;
 const CONTINUATION: &str = "      ";
@@ -23,7 +24,8 @@ pub(in crate::cli) struct History {
     /// Only changes from this date or time (UTC) on or, for one zone, after this serial.
     #[arg(long, value_name = "SERIAL|TIME")]
     since: Option<String>,
-    /// Only changes of the recordsets with this name; * matches any characters. With --all, give the full name.
+    /// Only changes of the recordsets with this name; * matches any characters. With --all, a name without
+    /// a final dot matches all names that begin with those labels.
     #[arg(long)]
     name: Option<String>,
     /// With --all, only the changes by the user with this id, or the token with this name.
@@ -71,7 +73,7 @@ impl History {
                     .await?;
                 return client.print(&changes, || describe(&changes));
             }
-            let name = name.as_deref().map(names::ascii).transpose()?.map(|name| absolute(&name));
+            let name = name.as_deref().map(in_any_zone).transpose()?;
             let filters = [
                 ("since", since.as_deref()),
                 ("name", name.as_deref()),
@@ -88,6 +90,13 @@ impl History {
             Ok(())
         })
     }
+}
+
+/// The pattern for a name that may be relative to any zone, or full without its final dot.
+fn in_any_zone(name: &str) -> anyhow::Result<String> {
+    ensure!(name != "@", "with --all, --name needs a full name in place of @");
+    let name = names::ascii(name)?;
+    Ok(if name.ends_with(['.', '*']) { name } else { format!("{name}.*") })
 }
 
 /// When, where and by whom a change was made.

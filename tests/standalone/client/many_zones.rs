@@ -112,6 +112,8 @@ fn token_with_rules_edits_and_undoes_only_its_own_part() {
     narrow(1, "record replace 192.0.2.1 192.0.2.2 --yes", "No rule of this token");
     narrow(0, "record replace 192.0.2.10 192.0.2.2 --yes", "APPLIED");
     narrow(0, "zone history --all --user narrow", "by token:narrow");
+    narrow(0, "zone history --all --name near", "near.a.example.");
+    narrow(1, "zone history --all --name @", "needs a full name");
     narrow(0, "zone undo a.example --yes", "APPLIED");
     narrow(1, "zone create c.example --like a.example --yes", "403");
 }
