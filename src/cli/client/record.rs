@@ -70,8 +70,7 @@ pub(in crate::cli) enum RecordCommand {
         /// A free-form description.
         #[arg(long)]
         description: Option<String>,
-        /// In the same change, delete what cannot share the name: a CNAME, all other types for a CNAME, A and AAAA for
-        /// an ALIAS, or the ALIAS for those.
+        /// In the same change, delete the name's A, AAAA, ALIAS or CNAME if it conflicts with a new one of these types.
         #[arg(long)]
         replace: bool,
         #[command(flatten)]
@@ -146,7 +145,7 @@ impl Recordset {
         Ok(Target { zone, name: names::owner(&self.name, Some(&kind), &zone.name)?, kind })
     }
 
-    /// Upserts the recordset with the fields of `content`. The same change set deletes what cannot share its name.
+    /// Upserts the recordset with the fields of `content`. The same change set deletes what [`is_in_the_way`].
     fn replace(
         &self,
         records: &[String],
@@ -202,13 +201,14 @@ impl Recordset {
     }
 }
 
-/// Whether a recordset must be deleted before one of type `new` can have its name.
+/// Whether a recordset and one of type `new` are conflicting ways to give a name its addresses.
 fn is_in_the_way(set: &resources::Recordset, new: &str, has_alias: bool) -> bool {
     match (set.kind.as_str(), new) {
-        (old, new) if old == new => false,
-        // The addresses of an ALIAS, and the PTR record that stands in for them, go with it.
-        ("A" | "AAAA" | "PTR", _) if has_alias => false,
-        ("CNAME", _) | (_, "CNAME") | ("A" | "AAAA", "ALIAS") | ("ALIAS", "A" | "AAAA") => true,
+        // The addresses of an ALIAS go with it.
+        ("A" | "AAAA", _) if has_alias => false,
+        ("CNAME", "A" | "AAAA" | "ALIAS")
+        | ("A" | "AAAA", "ALIAS" | "CNAME")
+        | ("ALIAS", "A" | "AAAA" | "CNAME") => true,
         _ => false,
     }
 }

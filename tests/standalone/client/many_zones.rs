@@ -96,6 +96,9 @@ async fn zone_is_cloned_once_and_its_cname_becomes_an_address() {
         shell.expect(0, &format!("record set new.test www {kind} {data} --replace --wait"), "deleted");
         assert_eq!(shell.served("www.new.test.", kind).await, data);
     }
+    shell.run(1, "record set new.test www TXT x --replace");
+    shell.run(0, "record add new.test near TXT x");
+    shell.run(1, "record set new.test near CNAME b.example. --replace");
     shell.expect(1, &format!("{CLONE} --yes"), "has other records");
 }
 
