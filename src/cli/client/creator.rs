@@ -42,8 +42,10 @@ impl<T> Credential<T> {
         behind_token.or(self.created_by.as_deref()).unwrap_or_default()
     }
 
+    /// An admin's token also makes keys in other projects. Only its name and its creator identify it there.
     pub(super) fn is_made_with<U>(&self, token: &Credential<U>) -> bool {
-        self.project_id == token.project_id && self.is_made_by(&token_user(&token.name))
+        let has_same_creator = self.token_created_by == token.created_by;
+        (self.project_id == token.project_id || has_same_creator) && self.is_made_by(&token_user(&token.name))
     }
 
     fn is_made_by(&self, id: &str) -> bool {
@@ -155,6 +157,15 @@ mod tests {
         item["name"] = json!("key");
         item.as_object_mut().unwrap().entry("project_id").or_insert_with(|| json!("p0"));
         serde_json::from_value(item).unwrap()
+    }
+
+    #[test]
+    fn keys_of_a_token_are_found_in_other_projects() {
+        let token = credential(json!({"id": "t", "created_by": "u1"}));
+        for (project, user, expected) in [("p0", "u1", true), ("p1", "u1", true), ("p1", "u2", false)] {
+            let key = json!({"id": "k", "created_by": "token:key", "token_created_by": user, "project_id": project});
+            assert_eq!(credential(key).is_made_with(&token), expected, "{project} {user}");
+        }
     }
 
     #[test]

@@ -226,11 +226,15 @@ impl Selection {
 async fn survivors(client: &Client, revoked: &[Token]) -> Vec<String> {
     let warning = |key: &Reply<Credential<()>>| {
         let token = revoked.iter().find(|token| key.is_made_with(token))?;
+        let zone = text(&key.json, "zone_name");
+        let scope = if key.project_id == token.project_id {
+            String::new()
+        } else {
+            format!(" {zone} --all-projects")
+        };
         Some(format!(
-            "the update key {} of {} still works; `ordain zone update-key delete --created-by token:{}` deletes it",
-            key.name,
-            text(&key.json, "zone_name"),
-            token.name
+            "the update key {} of {zone} still works; `ordain zone update-key delete{scope} --created-by token:{}` deletes it",
+            key.name, token.name
         ))
     };
     match client.list("/update_keys", &[], ("update_keys", "id")).await {
