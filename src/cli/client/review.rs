@@ -94,11 +94,12 @@ impl Review<'_> {
         }
         if self.wait {
             outcomes = each("Waiting", outcomes, async |outcome: Outcome| {
-                let Some(id) = outcome.zone_id.as_ref().filter(|_| outcome.status != Status::Error) else {
+                let is_changed = matches!(outcome.status, Status::Applied | Status::Created);
+                let Some(id) = outcome.zone_id.as_ref().filter(|_| is_changed) else {
                     return Ok(outcome);
                 };
                 let result = self.client.until_served(&path("/zones", id), Some(&outcome.written)).await;
-                Ok(outcome.after(result))
+                Ok(outcome.after(result.context("applied, but not served yet")))
             })
             .await?;
         }
