@@ -45,6 +45,10 @@ fn edit_keeps_settings_and_fails_on_a_concurrent_change(wire: &Wire) {
             json!([item["name"], item["ttl"], item["description"]]),
             json!(["www.example.net.", 77, "the shop"])
         );
+        rig.member().zone("example.net.").await;
+        zone.post("/plans", json!({"copy": {"name": "example.net."}}))
+            .await
+            .mentions("exists already in project");
     });
 }
 

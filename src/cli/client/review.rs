@@ -35,7 +35,7 @@ pub(in crate::cli) struct Consent {
     /// Apply the plan without asking.
     #[arg(long)]
     yes: bool,
-    /// Print the plan and have the server check it, but change nothing.
+    /// Print the plan, but change nothing. The server checks it only for a zone that exists.
     #[arg(long, conflicts_with = "wait")]
     pub(super) dry_run: bool,
 }

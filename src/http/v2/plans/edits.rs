@@ -126,7 +126,14 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
             Edit::Undo(change) => (&current.zone, edits::undo(&current, change)),
         };
         let mut report = Report::default();
-        let plan = plan.map_err(|error| report.errors.add(error.line, error.message)).ok();
+        let mut plan = plan.map_err(|error| report.errors.add(error.line, error.message)).ok();
+        if let (Edit::Copy { exists: true, .. }, Some(plan)) = (&edit, &mut plan)
+            && plan.total() > 0
+        {
+            let owner = zone.project_id.as_ref().map(|id| format!(" in project {id}")).unwrap_or_default();
+            plan.warnings
+                .add_first(format!("the zone {} exists already{owner}; the copy fills it", zone.name));
+        }
         let mut view =
             EditView { plan: View::of(None, Some(zone), plan.as_ref(), &mut report, limits), undoes: None };
         match &edit {

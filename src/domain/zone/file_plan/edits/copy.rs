@@ -2,12 +2,13 @@
 //!
 //! Invariant: a copy only creates recordsets, and only in a zone that has nothing but parts of the same copy.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use super::{Content, Current, Plan, error, have_same_data, is_users, rewritten};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::Finding;
+use crate::domain::zone::alias;
 use crate::domain::zone::mention::Mention;
 use crate::domain::zone::recordset::Recordset;
 
@@ -17,6 +18,7 @@ pub(crate) fn copy<'a>(source: &Current, target: &'a Current) -> Result<Plan<'a>
     let present = target.sets.iter().filter(|set| is_users(set, &target.zone) && !is_bound_to_zone(set));
     let mut present: HashMap<_, _> = present.map(|set| ((set.name.clone(), set.kind), set)).collect();
     let occupied = || error(format!("the zone {to} exists already, and has other records"));
+    let omitted = omitted_names(source);
     let mut plan = Plan::default();
     for set in source.sets.iter().filter(|set| is_users(set, &source.zone) && !set.records.is_empty()) {
         let kind = set.kind;
@@ -30,7 +32,16 @@ pub(crate) fn copy<'a>(source: &Current, target: &'a Current) -> Result<Plan<'a>
         let name = renamed(&set.name, from, to)
             .ok_or_else(|| error(format!("{} would be too long in {to}", set.name)))?;
         let records = rewritten(set, |seen| match seen {
-            Mention::Host(host) => renamed(host, from, to).map(Mention::Host),
+            Mention::Host(host) => {
+                let new = renamed(host, from, to)?;
+                if let Some(gap) = host.ancestors().find(|above| omitted.contains(above)) {
+                    plan.warnings.add(
+                        None,
+                        format!("{name} {kind} points to {new}, but records of {gap} are not copied"),
+                    );
+                }
+                Some(Mention::Host(new))
+            }
             _ => None,
         });
         match present.remove(&(name.clone(), kind)) {
@@ -47,6 +58,14 @@ pub(crate) fn copy<'a>(source: &Current, target: &'a Current) -> Result<Plan<'a>
         }
     }
     if present.is_empty() { Ok(plan.sorted()) } else { Err(occupied()) }
+}
+
+/// The names below the apex with a recordset that is not copied, and that a target may need.
+fn omitted_names(source: &Current) -> HashSet<Name> {
+    let omitted = source.sets.iter().filter(|set| !is_users(set, &source.zone) || is_bound_to_zone(set));
+    // A delegation works without its DS records, and a copied ALIAS gets its own addresses.
+    let needed = omitted.filter(|set| set.kind != RecordType::DS && !alias::is_derived(set));
+    needed.map(|set| set.name.clone()).filter(|name| *name != source.zone.name).collect()
 }
 
 /// The digest in a DS record covers its name, and an ACME challenge proves control of one name.

@@ -201,6 +201,8 @@ fn copy_renames_what_is_in_the_zone_and_warns_of_what_is_bound_to_it() {
         ("*.a CNAME example.org. | managed A 192.0.2.1", "*.a CNAME new.test.", None),
         (r#"@ TXT "v=spf1 include:_spf.example.org -all""#, r#"@ TXT "v=spf1 include:_spf.new.test -all""#, None),
         ("_acme-challenge.a TXT x", "", Some("is not copied")),
+        ("a CNAME managed.example.org. | managed A 192.0.2.1", "a CNAME managed.new.test.", Some("are not copied")),
+        ("a CNAME b.managed.example.org. | managed NS ns.example.", "a CNAME b.managed.new.test.", Some("are not copied")),
         ("a DS 1 13 9 00", "", Some("is not copied")),
         ("s._domainkey TXT p=x", "s._domainkey TXT p=x", Some("DKIM")),
         ("@ TXT site-verification=x", "@ TXT site-verification=x", Some("verification string")),
