@@ -6,7 +6,7 @@ import { diffs } from '../lib/diff.js';
 import { fill, h } from '../lib/dom.js';
 import { count } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
-import { badge, button, dialog, form, notice, submit } from '../lib/ui.js';
+import { badge, button, dialog, form, notice, submit, toast } from '../lib/ui.js';
 import { warningView } from '../zone/warnings.js';
 
 /**
@@ -158,6 +158,10 @@ export function reviewPlans(review) {
     // Ctrl+Enter also submits a form whose button is disabled.
     if (apply.disabled) return;
     await each('Changing', having('Planned'), (outcome) => applyZone(review, outcome));
+    if (!opened.open) {
+      const [failed, skipped] = [having('Failed').length, having('Planned').length];
+      toast(`${count(having('Applied').length, 'zone')} applied, ${failed} failed, ${skipped} skipped`, failed + skipped > 0 ? 'bad' : '');
+    }
     review.applied();
   }), 'wide');
   planAll();
