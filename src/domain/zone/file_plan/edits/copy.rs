@@ -34,7 +34,9 @@ pub(crate) fn copy<'a>(source: &Current, target: &'a Current) -> Result<Plan<'a>
         let records = rewritten(set, |seen| match seen {
             Mention::Host(host) => {
                 let new = renamed(host, from, to)?;
-                if let Some(gap) = host.ancestors().find(|above| omitted.contains(above)) {
+                if let Some(gap) = std::iter::successors(Some(host.clone()), Name::parent)
+                    .find(|above| omitted.contains(above))
+                {
                     plan.warnings.add(
                         None,
                         format!("{name} {kind} points to {new}, but records of {gap} are not copied"),
