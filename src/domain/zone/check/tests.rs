@@ -87,7 +87,8 @@ fn each_mistake_gets_its_code() {
         ("@ ALIAS www | www CNAME lb.example.net.", ""),
         ("@ HTTPS 0 lb.example.net", "missing_final_dot"),
         ("www 0 A 192.0.2.1", "low_ttl"),
-        ("www 1 A 192.0.2.1", ""),
+        ("www 1 A 192.0.2.1", "low_ttl"),
+        ("www 2 A 192.0.2.1", ""),
         ("@ 5 MX 10 mx.example.net.", "low_ttl"),
     ] {
         assert_eq!(codes("example.org.", lines), expected, "{lines}");
