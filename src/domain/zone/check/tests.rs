@@ -50,7 +50,7 @@ fn each_mistake_gets_its_code() {
         (r#"@ TXT "v=DMARC1; p=none""#, "misplaced_dmarc"),
         (r#"s._domainkey TXT "v=DKIM1; p=CUT""#, "invalid_dkim"),
         (r#"s._domainkey TXT "v=DKIM1; p=<your key>""#, "invalid_dkim"),
-        ("s._domainkey TXT v=DKIM1; p=KEY", "invalid_dkim"),
+        ("s._domainkey TXT v=DKIM1; p=KEY", "none invalid_dkim"),
         ("@ TXT \"\u{201c}v=spf1 mx -all\u{201d}\"", "odd_characters"),
         ("_dmarc TXT \"v=DMARC1;\u{a0}p=none\"", "odd_characters"),
         (r#"@ TXT "\"v=spf1 mx -all\"""#, "odd_characters"),
