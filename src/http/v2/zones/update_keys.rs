@@ -61,12 +61,10 @@ const FIELDS: FieldSet<Given> = FieldSet {
                 Value::Null => Ok(()),
                 given => put(&mut to.secret, secret(given)),
             }),
-        field("algorithm").typed::<Option<String>>("The algorithm of `secret`, such as hmac-sha512.").set(
-            |to, input| match input.value {
-                Value::Null => Ok(()),
-                given => put(&mut to.algorithm, one_of(given, TsigAlgorithm::from_text)),
-            },
-        ),
+        field("algorithm").example("hmac-sha256").set(|to, input| match input.value {
+            Value::Null => Ok(()),
+            given => put(&mut to.algorithm, one_of(given, TsigAlgorithm::from_text)),
+        }),
     ],
 };
 const FILTERS: [&str; 1] = ["name"];
@@ -118,7 +116,7 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
     let user_name = ctx.check_delegation().await?;
     let zone_id = path.zone_id;
     let NewUpdateKey { key, secret, creator } = match (secret, algorithm) {
-        (None, None) => {
+        (None, None | Some(TsigAlgorithm::HmacSha256)) => {
             let message = CreateUpdateKeyBy { zone_id, name, grant, same_as, user_name };
             match ctx.central(message.clone()).await {
                 Err(error) if error.is(UPGRADE_INCOMPLETE) => create_without_creator(&ctx, message).await?,
