@@ -37,6 +37,7 @@ async fn publish(rig: &Rig, zone: &str) {
     rig.world.service::<Central>().call(&Cx::system(Duration::from_secs(30)), message).await.unwrap();
 }
 
+/// Adds `count` entries, after the one for the creation.
 async fn zone_with_changes(owner: Caller<'_>, name: &str, count: usize) -> String {
     let zone = owner.zone(name).await;
     for number in 0..count {
@@ -54,12 +55,12 @@ async fn changes(owner: Caller<'_>, zone: &str) -> usize {
 
 fn unpublished_entries_stay_and_cost_no_other_project(wire: &Wire) {
     wire.run(async {
-        let rig = Rig::configured(wire, |config| config.central.journal_max_lines = 10).await;
+        let rig = Rig::configured(wire, |config| config.central.journal_max_lines = 11).await;
         let (one, two) = (rig.member(), rig.of("p2", "member,reader"));
         let quiet = zone_with_changes(one, "quiet.example.", 3).await;
         publish(&rig, &quiet).await;
         let busy = zone_with_changes(two, "busy.example.", 20).await;
-        assert_eq!(trim(&rig, 1).await, 0);
+        assert_eq!(trim(&rig, 1).await, 1, "only the entry of its creation is published");
         assert_eq!((changes(one, &quiet).await, changes(two, &busy).await), (3, 20));
 
         publish(&rig, &busy).await;
@@ -81,7 +82,7 @@ fn entries_count_for_the_present_owner(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, |config| config.central.journal_max_lines = 12).await;
         let (one, two) = (rig.member(), rig.of("p2", "member,reader"));
-        let kept = zone_with_changes(one, "kept.example.", 5).await;
+        let kept = zone_with_changes(one, "kept.example.", 4).await;
         let given = zone_with_changes(one, "given.example.", 20).await;
         let own = zone_with_changes(two, "own.example.", 20).await;
         let offer = one.post(&format!("/v2/zones/{given}/tasks/transfer_requests"), json!({})).await.body;
@@ -91,6 +92,6 @@ fn entries_count_for_the_present_owner(wire: &Wire) {
             publish(&rig, zone).await;
         }
         assert_eq!(trim(&rig, 1).await, 2);
-        assert_eq!((changes(one, &kept).await, changes(two, &own).await), (5, 2));
+        assert_eq!((changes(one, &kept).await, changes(two, &own).await), (4, 2));
     });
 }

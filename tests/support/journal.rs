@@ -11,7 +11,7 @@ use super::wait::until;
 
 /// The settings for [`busy_project_loses_only_its_own_history`].
 pub(crate) const SETTINGS: &str =
-    "central.journal_max_lines = 100\nproducer.journal_trim.interval = \"200ms\"\n";
+    "central.journal_max_lines = 102\nproducer.journal_trim.interval = \"200ms\"\n";
 
 struct Zone<'a> {
     server: &'a Server,

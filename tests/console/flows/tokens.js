@@ -84,11 +84,11 @@ export function tokenTests() {
   });
 
   test('revoking a token names the update keys that outlive it', async () => {
-    const [zone, { token }] = [await server.zone('leaving.example.'), await newToken('ada')];
+    const [zone, { token }] = [await server.zone('leaving.example.'), await newToken('leaver')];
     const headers = { 'X-Auth-Token': token, 'Content-Type': 'application/json' };
     await fetch(`${server.url}/v2${zone}/update_keys`, { method: 'POST', headers, body: '{"name": "laptop"}' });
     await as(null, '/tokens', async (page) => {
-      await click(page, 'Revoke ada');
+      await click(page, 'Revoke leaver');
       await shows(page.getByRole('dialog'), 'laptop in leaving.example.');
     });
   });

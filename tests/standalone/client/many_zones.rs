@@ -1,5 +1,7 @@
 //! Finding, replacing, merging, cloning and undoing, and the changes of all zones.
 
+use std::process::Command;
+
 use hickory_proto::rr::RecordType;
 
 use super::Shell;
@@ -147,4 +149,21 @@ async fn pages_of_changes_are_complete_in_a_full_journal() {
     let folder = tempfile::tempdir().unwrap();
     let url = format!("sqlite:{}/ordain.db", folder.path().display());
     activity::pages_are_complete_in_a_full_journal(&Server::on_database(folder.path(), &url), &url).await;
+}
+
+#[test]
+fn creation_and_deletion_reach_no_transfer() {
+    let shell = Shell::with_zones(&["a.example"]);
+    let port = shell.server.dns().port.to_string();
+    for address in ["192.0.2.5", "192.0.2.6"] {
+        let since = format!("IXFR={}", shell.json("zone show a.example")["serial"]);
+        shell.run(0, &format!("record set a.example near A {address} --wait"));
+        let dig =
+            Command::new("dig").args(["@127.0.0.1", "-p", &port, "+short", "a.example", &since]).output();
+        let records = String::from_utf8(dig.unwrap().stdout).unwrap();
+        // Four SOA records frame the old and the new address.
+        assert!(records.lines().count() == 6 && records.contains(address), "{records}");
+        shell.run(0, "zone delete a.example --wait");
+        shell.run(0, "zone undelete a.example --wait");
+    }
 }

@@ -53,9 +53,10 @@ fn tokens_and_keys_are_revoked_by_their_creators_name() {
     let renamed = sign_in(&site, &provider, "u-1", "lovelace");
     let later = renamed.token(&json!({"name": "later"}));
 
-    for command in ["token revoke --sign-ins", "token revoke"] {
+    for (command, warnings) in [("token revoke --sign-ins", 0), ("token revoke", 1)] {
         let revoked = run(&admin, 0, &format!("{command} --created-by ada --all-projects"));
-        assert!(revoked.lines().count() == 3 && revoked.contains(&id), "{revoked}");
+        assert!(revoked.lines().count() == 3 + warnings && revoked.contains(&id), "{revoked}");
+        assert_eq!(revoked.matches("key by-token of example.net. still works").count(), warnings);
     }
     let statuses = [&ada, &renamed, &ci, &later, &bob, &kept].map(|one| one.get("/v2/zones").status);
     assert_eq!(statuses, [401, 401, 401, 401, 200, 200]);
