@@ -246,8 +246,13 @@ impl Verdict {
             false => list(parent.servers.keys().map(host)),
         };
         let wanted = list(child.servers.iter().map(with_glue));
-        self.faults
-            .push(format!("The parent lists {listed}. At the registrar, set the name servers to {wanted}."));
+        let mut fault =
+            format!("The parent lists {listed}. At the registrar, set the name servers to {wanted}.");
+        let has_further_name = parent.servers.keys().any(|name| !child.servers.contains_key(name));
+        if has_further_name && self.state != State::Elsewhere {
+            fault += " Or keep a server, with `ordain zone ns ZONE --add HOST`; an outside one must also transfer the zone.";
+        }
+        self.faults.push(fault);
     }
 }
 

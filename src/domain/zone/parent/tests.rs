@@ -50,6 +50,8 @@ fn name_servers_and_glue_are_compared() {
         ),
         ("ns.old.test.", "Elsewhere false", "The parent lists ns.old.test. At the registrar"),
         ("ns.old.test.,NS.partner.test.", "PartlyHere false", "set the name servers"),
+        ("ns.old.test.,ns.partner.test.", "PartlyHere false", "zone ns ZONE --add"),
+        ("dns.example.test. 192.0.2.1", "Here false", "zone ns ZONE --add"),
         ("ns.partner.test.", "Here false", "set the name servers"),
         ("dns.example.test. 192.0.2.1", "Here false", "set the name servers"),
         ("ns1.example.test. 192.0.2.9,ns.partner.test.", "Here true", "wrong address 192.0.2.9"),
