@@ -1,8 +1,9 @@
 //! How `ordain record replace` grows with the number of zones, and a page of `/v2/changes` with the journal.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::json;
+use tokio::time::Instant;
 
 use crate::api::settled;
 use crate::http::Client;

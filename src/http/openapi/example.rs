@@ -14,6 +14,7 @@ pub(super) struct Example {
 }
 
 impl Example {
+    #[expect(clippy::expect_used, reason = "the file is part of the binary")]
     pub(super) fn all() -> Vec<Self> {
         serde_json::from_str(include_str!("examples.json")).expect("a test reads the embedded examples")
     }
