@@ -84,13 +84,13 @@ impl Components {
         if !is_object && !keywords.contains_key("enum") {
             return;
         }
-        // The description and the null belong to the field. Other fields share the component.
-        let description = keywords.remove("description");
+        // The description, the examples and the null belong to the field. Other fields share the component.
+        let own = ["description", "examples"].map(|keyword| keywords.remove_entry(keyword));
         remove_null(keywords);
         let named = self.define(name, schema.take());
         *schema = if is_nullable { json!({"anyOf": [named, {"type": "null"}]}) } else { named };
-        if let (Value::Object(keywords), Some(description)) = (schema, description) {
-            keywords.insert("description".to_owned(), description);
+        if let Value::Object(keywords) = schema {
+            keywords.extend(own.into_iter().flatten());
         }
     }
 
