@@ -13,7 +13,6 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::CentralService;
-use super::error::CentralError;
 use crate::domain::ids::ZoneId;
 use crate::store::StoreError;
 use crate::sync::batcher::{Batcher, Runner};
@@ -137,7 +136,7 @@ pub(super) fn split_results<'a, T>(
     match done {
         Ok(done) => done.into_iter().map(|done| done.map(Ok)).collect(),
         Err(error @ (StoreError::Unavailable { .. } | StoreError::Unsettled { .. })) => {
-            let fault = Fault::from(CentralError::Store(error));
+            let fault = Fault::from(error);
             // With an idempotency key, the individual retry finds out whether the commit succeeded.
             let can_resolve = |cx: &Cx| fault.maybe_done && cx.once.is_some();
             requests.map(|cx| (!can_resolve(cx)).then(|| Err(fault.clone()))).collect()

@@ -26,37 +26,39 @@ impl From<Fault> for CentralError {
 impl From<CentralError> for Fault {
     fn from(error: CentralError) -> Self {
         match error {
-            CentralError::Store(store) => store_fault(store),
+            CentralError::Store(store) => store.into(),
             CentralError::Refused(fault) => fault,
         }
     }
 }
 
-fn store_fault(error: StoreError) -> Fault {
-    // Other reasons can name internal addresses and files, so only the log has them.
-    let cause = if is_disk_full(&error) { ", because its disk is full or has failed" } else { "" };
-    match error {
-        late if late == StoreError::deadline_passed() => Fault::timeout(),
-        StoreError::MarkerNotFound => refusals::marker_not_found(),
-        StoreError::Retry { reason } | StoreError::Unavailable { reason } => {
-            tracing::warn!(reason, "database unavailable");
-            Fault::unavailable("database_unavailable", format!("The database is unavailable{cause}"))
+impl From<StoreError> for Fault {
+    fn from(error: StoreError) -> Self {
+        // Other reasons can name internal addresses and files, so only the log has them.
+        let cause = if is_disk_full(&error) { ", because its disk is full or has failed" } else { "" };
+        match error {
+            late if late == StoreError::deadline_passed() => Self::timeout(),
+            StoreError::MarkerNotFound => refusals::marker_not_found(),
+            StoreError::Retry { reason } | StoreError::Unavailable { reason } => {
+                tracing::warn!(reason, "database unavailable");
+                Self::unavailable("database_unavailable", format!("The database is unavailable{cause}"))
+            }
+            StoreError::Unsettled { reason } => {
+                tracing::warn!(reason, "commit outcome unknown");
+                Self::unavailable(
+                    "database_unavailable",
+                    format!("The database failed during the request{cause}; its outcome is unknown"),
+                )
+                .and_maybe_done()
+            }
+            StoreError::Fenced { resource } => {
+                Self::conflict("fenced", format!("stale fencing token for {resource}"))
+            }
+            StoreError::Argument { .. } => {
+                refusals::bad_request("The request contains a value that the database cannot store")
+            }
+            other if other.is_unique(zones::NAME_TAKEN) => refusals::duplicate_zone(),
+            other => Self::internal("unknown", other.to_string()),
         }
-        StoreError::Unsettled { reason } => {
-            tracing::warn!(reason, "commit outcome unknown");
-            Fault::unavailable(
-                "database_unavailable",
-                format!("The database failed during the request{cause}; its outcome is unknown"),
-            )
-            .and_maybe_done()
-        }
-        StoreError::Fenced { resource } => {
-            Fault::conflict("fenced", format!("stale fencing token for {resource}"))
-        }
-        StoreError::Argument { .. } => {
-            refusals::bad_request("The request contains a value that the database cannot store")
-        }
-        other if other.is_unique(zones::NAME_TAKEN) => refusals::duplicate_zone(),
-        other => Fault::internal("unknown", other.to_string()),
     }
 }

@@ -108,7 +108,7 @@ impl CentralService {
                 // An earlier attempt may have succeeded, so the outcome is unknown.
                 Err(failure) => {
                     tracing::warn!(%failure, "failed to look up idempotency key");
-                    Err(Fault::from(CentralError::Store(failure)).and_maybe_done())
+                    Err(Fault::from(failure).and_maybe_done())
                 }
             }
         })

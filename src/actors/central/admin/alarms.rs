@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use crate::actors::central::CentralService;
 use crate::actors::central::api::alarms::{FindServerProbes, GetLastBackup, ReportServer, ServerProbe};
-use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
@@ -27,7 +26,7 @@ const SAMPLE_SIZE: usize = 3;
 impl Handle<FindServerProbes> for CentralService {
     async fn handle(&self, cx: &Cx, _: FindServerProbes) -> Result<Open<Vec<ServerProbe>>, Fault> {
         expect_worker(cx)?;
-        Ok(Open(self.store.read(|tx| Box::pin(probes(tx))).await.map_err(CentralError::Store)?))
+        Ok(Open(self.store.read(|tx| Box::pin(probes(tx))).await?))
     }
 }
 
@@ -50,8 +49,7 @@ impl Handle<ReportServer> for CentralService {
         expect_worker(cx)?;
         let (subject, own) = (alarms::subject(m.server.id), self.clock.now());
         let (subject, failure) = (subject.as_str(), m.failure.as_ref());
-        let stored = self.store.transact(|tx| Box::pin(store_result(tx, subject, failure, own))).await;
-        Ok(stored.map_err(CentralError::Store)?)
+        Ok(self.store.transact(|tx| Box::pin(store_result(tx, subject, failure, own))).await?)
     }
 }
 
@@ -69,7 +67,7 @@ pub(super) async fn store_result(
 impl Handle<GetLastBackup> for CentralService {
     async fn handle(&self, cx: &Cx, _: GetLastBackup) -> Result<Open<Option<LastBackup>>, Fault> {
         self.allow(cx, Rule::FindServiceStatuses, &Target::default())?;
-        Ok(Open(self.store.read(|tx| Box::pin(backups::last(tx))).await.map_err(CentralError::Store)?))
+        Ok(Open(self.store.read(|tx| Box::pin(backups::last(tx))).await?))
     }
 }
 

@@ -42,10 +42,7 @@ impl Handle<CreateBlacklist> for CentralService {
 impl Handle<GetBlacklist> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetBlacklist) -> Result<Blacklist, Fault> {
         self.allow_resource(cx, Rule::GetBlacklist, &m.id.to_string())?;
-        let found = self
-            .store
-            .read(|tx| Box::pin(async move { Ok::<_, CentralError>(blacklists::get(tx, m.id).await?) }))
-            .await?;
+        let found = self.store.read(|tx| Box::pin(blacklists::get(tx, m.id))).await?;
         found.ok_or_else(refusals::blacklist_not_found)
     }
 }
@@ -53,11 +50,7 @@ impl Handle<GetBlacklist> for CentralService {
 impl Handle<FindBlacklists> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindBlacklists) -> Result<Page<Blacklist>, Fault> {
         self.allow(cx, Rule::FindBlacklists, &Target::default())?;
-        let find = self.store.read(|tx| {
-            Box::pin(async {
-                Ok::<_, CentralError>(blacklists::find(tx, m.pattern.as_deref(), &m.page).await?)
-            })
-        });
+        let find = self.store.read(|tx| Box::pin(blacklists::find(tx, m.pattern.as_deref(), &m.page)));
         Ok(find.await?)
     }
 }

@@ -7,7 +7,6 @@ use tokio::time::Instant;
 use super::findings::FindingsReader;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::deployment::{DescribeDatabase, GetFindings, GetTimeline};
-use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
@@ -55,7 +54,7 @@ impl Handle<DescribeDatabase> for CentralService {
 impl Handle<GetTimeline> for CentralService {
     async fn handle(&self, cx: &Cx, _: GetTimeline) -> Result<Open<Option<Timeline>>, Fault> {
         expect_worker(cx)?;
-        let found = self.store.read(|tx| Box::pin(identity::get(tx))).await.map_err(CentralError::Store)?;
+        let found = self.store.read(|tx| Box::pin(identity::get(tx))).await?;
         Ok(Open(found.timeline(self.membership.as_ref().and_then(|known| known.first_timeline.as_ref()))))
     }
 }
@@ -67,8 +66,7 @@ impl Handle<GetFindings> for CentralService {
             return Ok(Vec::new());
         };
         let now = self.clock.now();
-        let stored =
-            self.store.read(|tx| Box::pin(findings.read(tx, now))).await.map_err(CentralError::Store)?;
+        let stored = self.store.read(|tx| Box::pin(findings.read(tx, now))).await?;
         Ok(causes::combine(Some(stored), host, &health.failing_for(findings.heartbeat_interval)))
     }
 }

@@ -2,7 +2,6 @@
 
 use crate::actors::central::CentralService;
 use crate::actors::central::api::leases::FindGreatestToken;
-use crate::actors::central::error::CentralError;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::store::repo::fences;
@@ -11,7 +10,6 @@ use crate::transport::{Cx, Fault, Handle};
 impl Handle<FindGreatestToken> for CentralService {
     async fn handle(&self, cx: &Cx, _: FindGreatestToken) -> Result<u64, Fault> {
         self.allow(cx, Rule::PurgeZones, &Target::default())?;
-        let greatest = self.store.read(|tx| Box::pin(fences::greatest(tx))).await;
-        Ok(greatest.map_err(CentralError::Store)?)
+        Ok(self.store.read(|tx| Box::pin(fences::greatest(tx))).await?)
     }
 }

@@ -34,8 +34,7 @@ impl Handle<GetPropagationOverview> for CentralService {
     async fn handle(&self, cx: &Cx, _: GetPropagationOverview) -> Result<PropagationOverview, Fault> {
         self.allow_overview(cx)?;
         let now = self.clock.now();
-        let found = self.store.read(|tx| Box::pin(read_overview(tx, now))).await;
-        Ok(found.map_err(CentralError::Store)?)
+        Ok(self.store.read(|tx| Box::pin(read_overview(tx, now))).await?)
     }
 }
 

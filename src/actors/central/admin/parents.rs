@@ -107,12 +107,11 @@ impl CentralService {
         if zone.kind == ZoneKind::Secondary && zone.transferred_at.is_none() {
             return Ok(Verdict::unknown("the zone has not been transferred yet"));
         }
-        let mut child =
-            self.store.read(|tx| Box::pin(read_child(tx, zone))).await.map_err(CentralError::Store)?;
+        let mut child = self.store.read(|tx| Box::pin(read_child(tx, zone))).await?;
         child.may_be_internal = zone.pool_id != self.config.default_pool_id;
         let verdict = self.compare_with_parent(cx, &zone.name, &child).await?;
         if verdict.parent.is_some() && !child.may_be_internal {
-            self.update_parent_alarm(zone.id, verdict.alarm.clone()).await.map_err(CentralError::Store)?;
+            self.update_parent_alarm(zone.id, verdict.alarm.clone()).await?;
         }
         Ok(verdict)
     }

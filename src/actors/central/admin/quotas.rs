@@ -7,7 +7,6 @@
 use crate::actors::central::api::details::{GetQuotaUsage, GetZoneQuotas};
 use crate::actors::central::api::quotas::{GetProjectQuotas, ResetQuotas, SetQuotas};
 use crate::actors::central::api::zones::GetQuotas;
-use crate::actors::central::error::CentralError;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
@@ -22,9 +21,7 @@ impl Handle<GetProjectQuotas> for CentralService {
         check_project_access(cx, &m.project)?;
         self.allow(cx, Rule::GetQuotas, &Target::owned_by(Some(&m.project)))?;
         let (project, rules) = (&m.project, self.config.quota_rules());
-        let read = self.store.read(|tx| {
-            Box::pin(async move { Ok::<_, CentralError>(quotas::effective(tx, project, rules).await?) })
-        });
+        let read = self.store.read(|tx| Box::pin(quotas::effective(tx, project, rules)));
         Ok(read.await?)
     }
 }
@@ -35,7 +32,7 @@ impl Handle<GetQuotaUsage> for CentralService {
         // It names zones.
         self.allow(cx, Rule::FindZones, &Target::owned_by(Some(&m.project)))?;
         let usage = self.store.read(|tx| Box::pin(usage::of_project(tx, &m.project))).await;
-        Ok((quotas, usage.map_err(CentralError::Store)?))
+        Ok((quotas, usage?))
     }
 }
 

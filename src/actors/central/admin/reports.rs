@@ -39,9 +39,7 @@ impl Handle<FindTenants> for CentralService {
     async fn handle(&self, cx: &Cx, _: FindTenants) -> Result<Vec<(ProjectId, u64)>, Fault> {
         self.allow(cx, Rule::FindTenants, &Target::default())?;
         let scope = scope(cx);
-        let find = self.store.read(|tx| {
-            Box::pin(async { Ok::<_, CentralError>(reports::zones_by_project(tx, &scope).await?) })
-        });
+        let find = self.store.read(|tx| Box::pin(reports::zones_by_project(tx, &scope)));
         Ok(find.await?)
     }
 }
@@ -53,9 +51,7 @@ impl Handle<GetTenant> for CentralService {
         if matches!(scope(cx), Scope::Project(own) if own.as_ref() != Some(project)) {
             return Ok(Vec::new());
         }
-        let find = self.store.read(|tx| {
-            Box::pin(async move { Ok::<_, CentralError>(reports::zone_names(tx, project).await?) })
-        });
+        let find = self.store.read(|tx| Box::pin(reports::zone_names(tx, project)));
         Ok(find.await?)
     }
 }

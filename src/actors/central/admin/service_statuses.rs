@@ -74,17 +74,14 @@ impl Handle<MdnsReadsLists> for CentralService {
     async fn handle(&self, cx: &Cx, _: MdnsReadsLists) -> Result<bool, Fault> {
         expect_worker(cx)?;
         let instances = self.store.read(|tx| Box::pin(statuses::of_service(tx, Mdns::NAME))).await;
-        Ok(all_read_lists(&instances.map_err(CentralError::Store)?))
+        Ok(all_read_lists(&instances?))
     }
 }
 
 impl Handle<GetServiceStatus> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetServiceStatus) -> Result<ServiceStatus, Fault> {
         self.allow(cx, Rule::FindServiceStatus, &Target::default())?;
-        let found = self
-            .store
-            .read(|tx| Box::pin(async move { Ok::<_, CentralError>(statuses::get(tx, m.id).await?) }))
-            .await?;
+        let found = self.store.read(|tx| Box::pin(statuses::get(tx, m.id))).await?;
         found.ok_or_else(refusals::service_status_not_found)
     }
 }
@@ -92,12 +89,7 @@ impl Handle<GetServiceStatus> for CentralService {
 impl Handle<FindServiceStatuses> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindServiceStatuses) -> Result<Page<ServiceStatus>, Fault> {
         self.allow(cx, Rule::FindServiceStatuses, &Target::default())?;
-        let page = self
-            .store
-            .read(|tx| {
-                Box::pin(async { Ok::<_, CentralError>(statuses::find(tx, &m.filter, &m.page).await?) })
-            })
-            .await?;
+        let page = self.store.read(|tx| Box::pin(statuses::find(tx, &m.filter, &m.page))).await?;
         Ok(page)
     }
 }

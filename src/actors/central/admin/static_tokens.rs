@@ -1,7 +1,6 @@
 //! Handler for [`crate::actors::central::api::static_tokens`].
 
 use crate::actors::central::api::static_tokens::FindStaticToken;
-use crate::actors::central::error::CentralError;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::static_token::StaticToken;
 use crate::store::repo::admin::static_tokens;
@@ -13,12 +12,7 @@ impl Handle<FindStaticToken> for CentralService {
             return Err(refusals::forbidden());
         }
         let (hash, now) = (&m.hash, self.clock.now());
-        let found = self
-            .store
-            .read(|tx| {
-                Box::pin(async move { Ok::<_, CentralError>(static_tokens::by_hash(tx, hash, now).await?) })
-            })
-            .await?;
+        let found = self.store.read(|tx| Box::pin(static_tokens::by_hash(tx, hash, now))).await?;
         Ok(found)
     }
 }

@@ -40,10 +40,7 @@ impl Handle<CreateTld> for CentralService {
 impl Handle<GetTld> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetTld) -> Result<Tld, Fault> {
         self.allow_resource(cx, Rule::GetTld, &m.id.to_string())?;
-        let found = self
-            .store
-            .read(|tx| Box::pin(async move { Ok::<_, CentralError>(tlds::get(tx, m.id).await?) }))
-            .await?;
+        let found = self.store.read(|tx| Box::pin(tlds::get(tx, m.id))).await?;
         found.ok_or_else(refusals::tld_not_found)
     }
 }
@@ -51,9 +48,7 @@ impl Handle<GetTld> for CentralService {
 impl Handle<FindTlds> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindTlds) -> Result<Page<Tld>, Fault> {
         self.allow(cx, Rule::FindTlds, &Target::default())?;
-        let find = self.store.read(|tx| {
-            Box::pin(async { Ok::<_, CentralError>(tlds::find(tx, m.name.as_deref(), &m.page).await?) })
-        });
+        let find = self.store.read(|tx| Box::pin(tlds::find(tx, m.name.as_deref(), &m.page)));
         Ok(find.await?)
     }
 }

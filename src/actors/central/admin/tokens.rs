@@ -127,7 +127,7 @@ impl Handle<FindTokens> for CentralService {
         self.allow(cx, Rule::FindTokens, &Target::owned_by(cx.caller.project.as_ref()))?;
         let scope = &scope(cx);
         let found = self.store.read(|tx| Box::pin(api_tokens::find(tx, scope, &m.filter, &m.page)));
-        Ok(found.await.map_err(CentralError::Store)?)
+        Ok(found.await?)
     }
 }
 
@@ -138,7 +138,7 @@ impl Handle<FindTokenCreators> for CentralService {
         }
         let scope = &scope(cx);
         let found = self.store.read(|tx| Box::pin(api_tokens::creator_names(tx, scope, &m.ids)));
-        let names = found.await.map_err(CentralError::Store)?;
+        let names = found.await?;
         Ok(Open(names.into_iter().map(|(token_id, name)| TokenCreator { token_id, name }).collect()))
     }
 }
@@ -188,8 +188,8 @@ impl Handle<AuthenticateToken> for CentralService {
     async fn handle(&self, cx: &Cx, m: AuthenticateToken) -> Result<Option<ApiToken>, Fault> {
         expect_service(cx)?;
         let now = self.clock.now();
-        let found = self.store.read(|tx| Box::pin(api_tokens::by_hash(tx, &m.hash, now))).await;
-        let Some(token) = found.map_err(CentralError::Store)? else { return Ok(None) };
+        let found = self.store.read(|tx| Box::pin(api_tokens::by_hash(tx, &m.hash, now))).await?;
+        let Some(token) = found else { return Ok(None) };
         if token.last_used_at.is_none_or(|last| now.since(last) >= USE_RESOLUTION) {
             let id = token.id;
             let marked = self.store.transact(|tx| Box::pin(api_tokens::mark_used(tx, id, now)));
@@ -241,12 +241,12 @@ impl Handle<RevokeSignInToken> for CentralService {
         expect_service(cx)?;
         let now = self.clock.now();
         // Anyone can sign out with any text, so only a known token leads to a write.
-        let found = self.store.read(|tx| Box::pin(api_tokens::by_hash(tx, &m.hash, now))).await;
-        let Some(token) = found.map_err(CentralError::Store)?.filter(|token| token.is_sign_in) else {
+        let found = self.store.read(|tx| Box::pin(api_tokens::by_hash(tx, &m.hash, now))).await?;
+        let Some(token) = found.filter(|token| token.is_sign_in) else {
             return Ok(false);
         };
         let id = token.id;
-        self.store.transact(|tx| Box::pin(api_tokens::delete(tx, id))).await.map_err(CentralError::Store)?;
+        self.store.transact(|tx| Box::pin(api_tokens::delete(tx, id))).await?;
         Ok(true)
     }
 }

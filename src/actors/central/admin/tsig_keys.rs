@@ -71,9 +71,7 @@ impl Handle<FindTsigKeys> for CentralService {
             algorithm: m.algorithm.as_deref(),
             scope: m.scope.as_deref(),
         };
-        let find = self.store.read(|tx| {
-            Box::pin(async { Ok::<_, CentralError>(tsig_keys::find(tx, filter, &m.page).await?) })
-        });
+        let find = self.store.read(|tx| Box::pin(tsig_keys::find(tx, filter, &m.page)));
         Ok(find.await?)
     }
 }
@@ -143,9 +141,7 @@ impl CentralService {
     }
 
     async fn tsig_key(&self, id: TsigKeyId) -> Result<TsigKey, Fault> {
-        let get = self
-            .store
-            .read(|tx| Box::pin(async move { Ok::<_, CentralError>(tsig_keys::shown(tx, id).await?) }));
+        let get = self.store.read(|tx| Box::pin(tsig_keys::shown(tx, id)));
         get.await?.ok_or_else(refusals::tsigkey_not_found)
     }
 }

@@ -10,7 +10,6 @@ use std::collections::BTreeMap;
 use super::loops::is_loop;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::aliases::{DueAliases, DueTarget, FindDueAliases, ReportAliasLookups};
-use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::writer::ZoneWriter;
 use crate::domain::dns::name::Name;
@@ -40,8 +39,7 @@ impl Handle<FindDueAliases> for CentralService {
         }
         let (ranges, now) = (&m.leases.iter().map(ShardLease::range).collect::<Vec<_>>(), self.clock.now());
         let times = (now, self.alias.intervals().horizon(now));
-        let due = self.store.read(|tx| Box::pin(aliases::due(tx, ranges, times, m.limit))).await;
-        let mut due = due.map_err(CentralError::Store)?;
+        let mut due = self.store.read(|tx| Box::pin(aliases::due(tx, ranges, times, m.limit))).await?;
         // A worker of release 0.3.0 sends few queries concurrently after a timeout, so dead targets come last.
         due.sort_by_key(|one| one.failures);
         let mut targets: Vec<DueTarget> = Vec::new();
@@ -60,7 +58,7 @@ impl Handle<ReportAliasLookups> for CentralService {
         expect_worker(cx)?;
         let outcomes = self.store.read(|tx| Box::pin(self.evaluate_lookups(tx, &m.0))).await;
         let (mut unchanged, mut changed) = (Vec::new(), BTreeMap::<ZoneId, Vec<Outcome>>::new());
-        for outcome in outcomes.map_err(CentralError::Store)? {
+        for outcome in outcomes? {
             match outcome.before.addresses == outcome.after.addresses && !outcome.lacks_placeholder {
                 true => unchanged.push(outcome),
                 false => changed.entry(outcome.zone_id).or_default().push(outcome),
@@ -78,7 +76,7 @@ impl Handle<ReportAliasLookups> for CentralService {
                 Err(error) => result = Err(error),
             }
         }
-        Ok(result.map_err(CentralError::Store)?)
+        Ok(result?)
     }
 }
 

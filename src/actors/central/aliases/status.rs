@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use crate::actors::central::CentralService;
 use crate::actors::central::api::aliases::GetAliasStatuses;
-use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{RecordsetId, ZoneId};
@@ -18,8 +17,7 @@ use crate::transport::{Cx, Fault, Handle};
 impl Handle<GetAliasStatuses> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetAliasStatuses) -> Result<Vec<(RecordsetId, Status)>, Fault> {
         expect_worker(cx)?;
-        let found = self.store.read(|tx| Box::pin(self.alias_statuses(tx, &m.0))).await;
-        Ok(found.map_err(CentralError::Store)?)
+        Ok(self.store.read(|tx| Box::pin(self.alias_statuses(tx, &m.0))).await?)
     }
 }
 

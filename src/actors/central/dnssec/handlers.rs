@@ -25,7 +25,7 @@ impl Handle<GetSigning> for CentralService {
     async fn handle(&self, cx: &Cx, GetSigning(id): GetSigning) -> Result<Signing, Fault> {
         let zone = &self.visible_zone(cx, id).await?;
         self.allow_zone(cx, Rule::GetZoneDnssec, zone)?;
-        Ok(self.store.read(|tx| Box::pin(self.signing(tx, zone))).await.map_err(CentralError::Store)?)
+        Ok(self.store.read(|tx| Box::pin(self.signing(tx, zone))).await?)
     }
 }
 
@@ -35,7 +35,7 @@ impl Handle<FindDnssecEvents> for CentralService {
         self.allow_zone(cx, Rule::FindZoneChanges, &zone)?;
         let found =
             self.store.read(|tx| Box::pin(dnssec::events(tx, zone.id, m.generations.0..=m.generations.1)));
-        Ok(found.await.map_err(CentralError::Store)?)
+        Ok(found.await?)
     }
 }
 

@@ -88,9 +88,7 @@ impl Handle<ForgetNotifications> for CentralService {
 impl Handle<EmitFault> for CentralService {
     async fn handle(&self, cx: &Cx, m: EmitFault) -> Result<(), Fault> {
         let now = self.clock.now();
-        let emitted = self.store.transact(|tx| {
-            Box::pin(async { Ok::<_, CentralError>(self.emit_fault(tx, cx, &m, now).await?) })
-        });
+        let emitted = self.store.transact(|tx| Box::pin(self.emit_fault(tx, cx, &m, now)));
         Ok(emitted.await?)
     }
 }

@@ -74,7 +74,7 @@ impl Handle<FindOfferedAccess> for CentralService {
     ) -> Result<Open<Vec<(TransferRequestId, Inherited)>>, Fault> {
         let found = self.store.read(|tx| Box::pin(offers(tx, &m.ids))).await;
         let mut shown = Vec::new();
-        for (request, mut offered) in found.map_err(CentralError::Store)? {
+        for (request, mut offered) in found? {
             let allows = |rule| self.is_allowed(cx, rule, &target(&request));
             if !is_party(cx, &request) && !allows(Rule::GetZoneTransferRequestDetailed)? {
                 // A request without a target project can be read by anyone who has its id. Such a reader sees the offer
@@ -98,6 +98,6 @@ impl Handle<FindAcceptedAccess> for CentralService {
     ) -> Result<Open<Vec<(TransferAcceptId, Inherited)>>, Fault> {
         let scope = &scope(cx);
         let found = self.store.read(|tx| Box::pin(inherited::accepted(tx, scope, &m.ids)));
-        Ok(Open(found.await.map_err(CentralError::Store)?))
+        Ok(Open(found.await?))
     }
 }

@@ -25,9 +25,7 @@ use crate::transport::{Cx, Fault, Handle};
 impl Handle<AcceptTransfer> for CentralService {
     async fn handle(&self, cx: &Cx, m: AcceptTransfer) -> Result<TransferAccept, Fault> {
         let id = m.request_id;
-        let read = self
-            .store
-            .read(|tx| Box::pin(async move { Ok::<_, CentralError>(transfer_requests::get(tx, id).await?) }));
+        let read = self.store.read(|tx| Box::pin(transfer_requests::get(tx, id)));
         let request = read.await?.ok_or_else(refusals::transfer_request_not_found)?;
         self.allow(cx, Rule::GetZoneTransferRequest, &target(&request))?;
         // Owning the request must not grant the right to accept it.
@@ -60,9 +58,7 @@ impl Handle<AcceptTransfer> for CentralService {
 impl Handle<GetTransferAccept> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetTransferAccept) -> Result<TransferAccept, Fault> {
         let scope = scope(cx);
-        let get = self.store.read(|tx| {
-            Box::pin(async { Ok::<_, CentralError>(transfer_accepts::get(tx, m.id, &scope).await?) })
-        });
+        let get = self.store.read(|tx| Box::pin(transfer_accepts::get(tx, m.id, &scope)));
         let accept = get.await?.ok_or_else(refusals::transfer_accept_not_found)?;
         self.allow(cx, Rule::GetZoneTransferAccept, &Target::owned_by(Some(&accept.project_id)))?;
         Ok(accept)

@@ -137,9 +137,7 @@ impl Handle<DeleteTransferRequest> for CentralService {
 
 impl CentralService {
     async fn get_redacted_request(&self, cx: &Cx, id: TransferRequestId) -> Result<ShownRequest, Fault> {
-        let get = self
-            .store
-            .read(|tx| Box::pin(async move { Ok::<_, CentralError>(transfer_requests::get(tx, id).await?) }));
+        let get = self.store.read(|tx| Box::pin(transfer_requests::get(tx, id)));
         let request = get.await?.ok_or_else(refusals::transfer_request_not_found)?;
         self.redact(cx, request)
     }

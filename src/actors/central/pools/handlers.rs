@@ -43,8 +43,7 @@ impl Handle<CreatePool> for CentralService {
 impl Handle<GetPool> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetPool) -> Result<Pool, Fault> {
         self.allow(cx, Rule::GetPool, &Target::default())?;
-        let get =
-            self.store.read(|tx| Box::pin(async move { Ok::<_, CentralError>(pools::get(tx, m.id).await?) }));
+        let get = self.store.read(|tx| Box::pin(pools::get(tx, m.id)));
         get.await?.ok_or_else(refusals::pool_not_found)
     }
 }
@@ -52,9 +51,7 @@ impl Handle<GetPool> for CentralService {
 impl Handle<FindPools> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindPools) -> Result<Page<Pool>, Fault> {
         self.allow(cx, Rule::FindPools, &Target::default())?;
-        let find = self.store.read(|tx| {
-            Box::pin(async { Ok::<_, CentralError>(pools::find(tx, m.name.as_deref(), &m.page).await?) })
-        });
+        let find = self.store.read(|tx| Box::pin(pools::find(tx, m.name.as_deref(), &m.page)));
         Ok(find.await?)
     }
 }

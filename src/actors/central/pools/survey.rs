@@ -2,7 +2,6 @@
 
 use crate::actors::central::CentralService;
 use crate::actors::central::api::survey::SurveyPools;
-use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::pool::survey::PoolSurvey;
 use crate::store::repo::survey;
@@ -11,6 +10,6 @@ use crate::transport::{Cx, Fault, Handle};
 impl Handle<SurveyPools> for CentralService {
     async fn handle(&self, cx: &Cx, _: SurveyPools) -> Result<Vec<PoolSurvey>, Fault> {
         expect_worker(cx)?;
-        Ok(self.store.read(|tx| Box::pin(survey::all(tx))).await.map_err(CentralError::Store)?)
+        Ok(self.store.read(|tx| Box::pin(survey::all(tx))).await?)
     }
 }

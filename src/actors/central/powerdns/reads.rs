@@ -55,8 +55,7 @@ impl Handle<FindPowerdnsZones> for CentralService {
             (zone.name.key(), is_shared(cx, zone), zone.pool_id != self.config.default_pool_id)
         });
         found.dedup_by(|later, first| later.name == first.name);
-        let listed = self.store.read(|tx| Box::pin(summaries(tx, &found))).await;
-        Ok(listed.map_err(CentralError::Store)?)
+        Ok(self.store.read(|tx| Box::pin(summaries(tx, &found))).await?)
     }
 }
 

@@ -81,8 +81,8 @@ impl CentralService {
         if m.update.prerequisites.len() + m.update.operations.len() <= MAX_SMALL_ITEMS {
             return Ok(Ok(Prepared::new(access, None)));
         }
-        let keys = self.store.read(|tx| Box::pin(update_keys::get_all(tx, m.zone_id, [m.key]))).await;
-        let Some(key) = keys.map_err(CentralError::Store)?.pop() else {
+        let mut keys = self.store.read(|tx| Box::pin(update_keys::get_all(tx, m.zone_id, [m.key]))).await?;
+        let Some(key) = keys.pop() else {
             return Ok(Err(UpdateError::UnknownKey));
         };
         let prepared = Prepared::new(access, Some(self.large_write_permit(cx, Some(key.project_id)).await?));
@@ -119,7 +119,7 @@ impl CentralService {
         }
         let jobs = [job];
         let done = self.store.transact(|tx| Box::pin(self.update_in(tx, zone, &jobs))).await;
-        let mut done = self.follow_up(zone, &jobs, done).await.map_err(CentralError::Store)?;
+        let mut done = self.follow_up(zone, &jobs, done).await?;
         done.pop().flatten().ok_or_else(Fault::expired)
     }
 

@@ -4,7 +4,6 @@ use super::rules::Source;
 use crate::actors::central::api::changes::{ApplyChangeset, FindZoneChanges, RollbackZone};
 use crate::actors::central::api::details::FindPreviousSerials;
 use crate::actors::central::api::file_changes::ApplyFileChanges;
-use crate::actors::central::error::CentralError;
 use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;
@@ -95,7 +94,7 @@ impl Handle<FindZoneChanges> for CentralService {
         self.allow_zone(cx, Rule::FindZoneChanges, &zone)?;
         let found =
             self.store.read(|tx| Box::pin(history::find_if_small(tx, zone.id, &m.filter, &m.page))).await;
-        match (found.map_err(CentralError::Store)?, m.filter.since) {
+        match (found?, m.filter.since) {
             (Some(Ok(page)), _) => Ok(page),
             (Some(Err(fitting)), _) => Err(refusals::page_too_large(fitting)),
             (None, Some(Since::Serial(serial))) => Err(refusals::serial_out_of_reach(serial)),
@@ -109,7 +108,7 @@ impl Handle<FindPreviousSerials> for CentralService {
         let zone = self.visible_zone(cx, m.zone_id).await?;
         self.allow_zone(cx, Rule::FindZoneChanges, &zone)?;
         let found = self.store.read(|tx| Box::pin(versions::last_before(tx, zone.id, &m.generations)));
-        Ok(found.await.map_err(CentralError::Store)?)
+        Ok(found.await?)
     }
 }
 

@@ -19,7 +19,6 @@ use super::scan::Scan;
 use super::targets::Targets;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::changes::ApplyChangeset;
-use crate::actors::central::error::CentralError;
 use crate::domain::auth::restrictions::WriteAccess;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
@@ -138,7 +137,7 @@ impl CentralService {
         }
         if cx.caller.has_rules() && !ids.is_empty() {
             let found = self.store.read(|tx| Box::pin(recordsets::names_by_id(tx, m.zone_id, &ids))).await;
-            for (_, name, kind) in found.map_err(CentralError::Store)? {
+            for (_, name, kind) in found? {
                 prepared.match_rules(cx, &name, kind).await?;
             }
         }

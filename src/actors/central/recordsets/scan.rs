@@ -140,7 +140,7 @@ impl CentralService {
         let mut scanned = Scanned::default();
         if let Some(wanted) = &wanted {
             let _permit = self.permit_unless_large(cx, prepared, wanted.project.clone()).await?;
-            scanned = self.store.read(|tx| Box::pin(read(tx, wanted))).await.map_err(CentralError::Store)?;
+            scanned = self.store.read(|tx| Box::pin(read(tx, wanted))).await?;
         }
         prepared.scan.done.get_or_init(|| scanned);
         Ok(())

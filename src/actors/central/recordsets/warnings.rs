@@ -7,7 +7,6 @@ use std::collections::HashSet;
 
 use crate::actors::central::CentralService;
 use crate::actors::central::api::warnings::{CheckChanges, CheckZone, CheckedPage};
-use crate::actors::central::error::CentralError;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::record_type::RecordType;
@@ -70,7 +69,7 @@ impl Handle<CheckChanges> for CentralService {
             return Ok(Open(warnings.take(MAX_WARNINGS).collect()));
         }
         let found = self.store.read(|tx| Box::pin(of_changes(tx, &zone, &changes))).await;
-        Ok(Open(found.map_err(CentralError::Store)?))
+        Ok(Open(found?))
     }
 }
 

@@ -11,7 +11,6 @@ use crate::actors::central::api::audit::{
     AuditPage, FindAuditZones, FindRecentZones, FindUnknownZones, IsMigrated, RenewSerial, RepairZones,
 };
 use crate::actors::central::api::signing::RepairSignatures;
-use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::dns::name::Name;
 use crate::domain::dnssec::served::{Expected, Obstacle};
@@ -34,18 +33,17 @@ use crate::transport::{Cx, Fault, Handle, Open};
 impl Handle<FindAuditZones> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindAuditZones) -> Result<AuditPage, Fault> {
         expect_worker(cx)?;
-        let restored_at =
-            restore::notice(&self.store, self.clock.now()).await.map_err(CentralError::Store)?;
+        let restored_at = restore::notice(&self.store, self.clock.now()).await?;
         let ranges: Vec<_> = m.leases.iter().map(ShardLease::range).collect();
         let page = self.store.read(|tx| {
             Box::pin(async {
                 let read = zones::audit_page(tx, &ranges, m.after, m.limit).await?;
                 let next =
                     read.last().map(|zone| zone.id).filter(|_| read.len() as u64 >= u64::from(m.limit));
-                Ok(AuditPage { next, restored_at, ..page_of(tx, read, self.clock.now()).await? })
+                page_of(tx, read, self.clock.now()).await.map(|page| AuditPage { next, restored_at, ..page })
             })
         });
-        Ok(page.await.map_err(CentralError::Store)?)
+        Ok(page.await?)
     }
 }
 
@@ -58,7 +56,7 @@ impl Handle<FindRecentZones> for CentralService {
                 page_of(tx, read, self.clock.now()).await
             })
         });
-        Ok(Open(page.await.map_err(CentralError::Store)?))
+        Ok(Open(page.await?))
     }
 }
 
@@ -98,7 +96,7 @@ impl Handle<RepairZones> for CentralService {
     async fn handle(&self, cx: &Cx, m: RepairZones) -> Result<Vec<ZoneId>, Fault> {
         expect_worker(cx)?;
         let (m, now) = (&m, self.clock.now());
-        Ok(self.store.transact(|tx| Box::pin(repair(tx, m, now))).await.map_err(CentralError::Store)?)
+        Ok(self.store.transact(|tx| Box::pin(repair(tx, m, now))).await?)
     }
 }
 
@@ -125,7 +123,7 @@ impl Handle<RepairSignatures> for CentralService {
         expect_worker(cx)?;
         let (m, now) = (&m, self.clock.now());
         let repaired = self.store.transact(|tx| Box::pin(repair_signatures(tx, m, now)));
-        Ok(repaired.await.map_err(CentralError::Store)?)
+        Ok(repaired.await?)
     }
 }
 
@@ -154,7 +152,7 @@ impl Handle<FindUnknownZones> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindUnknownZones) -> Result<Vec<Name>, Fault> {
         expect_worker(cx)?;
         let unknown = self.store.read(|tx| Box::pin(published::unknown(tx, &m.0)));
-        Ok(unknown.await.map_err(CentralError::Store)?)
+        Ok(unknown.await?)
     }
 }
 
@@ -162,7 +160,7 @@ impl Handle<IsMigrated> for CentralService {
     async fn handle(&self, cx: &Cx, IsMigrated(zone): IsMigrated) -> Result<bool, Fault> {
         expect_worker(cx)?;
         let found = self.store.read(|tx| Box::pin(migrated::has_zone(tx, zone)));
-        Ok(found.await.map_err(CentralError::Store)?)
+        Ok(found.await?)
     }
 }
 
@@ -170,7 +168,7 @@ impl Handle<RenewSerial> for CentralService {
     async fn handle(&self, cx: &Cx, m: RenewSerial) -> Result<(), Fault> {
         expect_worker(cx)?;
         let (m, now) = (&m, self.clock.now());
-        if self.store.transact(|tx| Box::pin(renew(tx, m, now))).await.map_err(CentralError::Store)? {
+        if self.store.transact(|tx| Box::pin(renew(tx, m, now))).await? {
             tracing::info!(zone_id = %m.zone, "a name server may have other data for the zone; publishing it again");
             self.nudge(cx, m.zone).await;
         }

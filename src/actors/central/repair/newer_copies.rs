@@ -9,7 +9,6 @@ use super::serials::apply;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::audit::ReportNewerCopies;
 use crate::actors::central::delegations::closest_above;
-use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::dnssec::key::Dnskey;
 use crate::domain::dnssec::newer_copy::{Facts, KeyHold, NewerCopy, OwnKeys, Treatment};
@@ -28,7 +27,7 @@ impl Handle<ReportNewerCopies> for CentralService {
         expect_worker(cx)?;
         for (id, copies) in &zones {
             let recorded = self.store.transact(|tx| Box::pin(record(tx, *id, copies, self.clock.now())));
-            if recorded.await.map_err(CentralError::Store)? {
+            if recorded.await? {
                 self.nudge(cx, *id).await;
             }
         }

@@ -20,7 +20,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::CentralService;
 use super::api::lookups::CancelSearch;
-use super::error::CentralError;
 use crate::config::SearchConfig;
 use crate::domain::ids::RequestId;
 use crate::store::repo::{Effort, ListError};
@@ -86,7 +85,7 @@ impl Searches {
         T: Send,
         F: for<'t> Fn(&'t mut (dyn Tx + 'a), Effort) -> BoxFuture<'t, Result<T, ListError>> + Send + Sync,
     {
-        let fault = |error: ListError| Fault::from(CentralError::Store(error.into_store_error()));
+        let fault = |error: ListError| Fault::from(error.into_store_error());
         let has_connection = Notify::new();
         let read = |effort| {
             let (list, has_connection) = (&list, &has_connection);

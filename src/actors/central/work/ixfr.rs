@@ -37,15 +37,14 @@ impl Handle<FinishIxfr> for CentralService {
         expect_worker(cx)?;
         let (work, m): (&ZoneWork, _) = (&self.work, &m);
         let permit = if m.changes.len() as u64 > MAX_SMALL_RECORDS {
-            let zone = work.store.read(|tx| Box::pin(zones::get_any(tx, m.zone))).await;
-            let project = zone.map_err(CentralError::Store)?.and_then(|zone| zone.project_id);
+            let zone = work.store.read(|tx| Box::pin(zones::get_any(tx, m.zone))).await?;
+            let project = zone.and_then(|zone| zone.project_id);
             work.large_transfer_permit(project).await
         } else {
             None
         };
         // This reads the whole zone, so it runs before the lock is taken. A newer version fails the serial check.
-        let size = work.store.read(|tx| Box::pin(recordsets::text_size(tx, m.zone))).await;
-        let size = size.map_err(CentralError::Store)?;
+        let size = work.store.read(|tx| Box::pin(recordsets::text_size(tx, m.zone))).await?;
         let finish = Finish { work, id: m.zone, held: m.held, min_interval: m.min_interval };
         let started = Instant::now();
         let written = work.store.transact(|tx| {

@@ -1,6 +1,6 @@
 //! Answers a batch of a worker's small queries from one snapshot.
 
-use super::{ZoneWork, fault};
+use super::ZoneWork;
 use crate::actors::central::api::work::{Found, LookUp, Lookup};
 use crate::domain::zone::Zone;
 use crate::store::repo::admin::tsig_keys;
@@ -18,13 +18,13 @@ impl Handle<LookUp> for ZoneWork {
                     answers.push(match find(tx, lookup).await {
                         Err(error) if error.may_pass() => return Err(error),
                         // For example a key whose secret cannot be decrypted, which must not fail the others.
-                        found => found.map_err(fault),
+                        found => found.map_err(Fault::from),
                     });
                 }
                 Ok(answers)
             })
         });
-        answers.await.map_err(fault)
+        Ok(answers.await?)
     }
 }
 

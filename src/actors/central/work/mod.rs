@@ -17,7 +17,6 @@ use parking_lot::Mutex;
 use super::CentralService;
 use super::api::Central;
 use super::api::work::{self, TransferredSet};
-use super::error::CentralError;
 use super::notifications::Emitter;
 use super::policy::authorize::expect_worker;
 use super::publishing::Publishing;
@@ -25,7 +24,7 @@ use crate::clock::Clock;
 use crate::config::Settings;
 use crate::domain::ids::{InstanceId, ProjectId};
 use crate::domain::time::Timestamp;
-use crate::store::{Store, StoreError};
+use crate::store::Store;
 use crate::sync::fair_limit::{FairLimit, Limits, Permit};
 use crate::sync::uploads::Uploads;
 use crate::transport::{Cx, Direct, Fault, Handle, Message, ServiceRef};
@@ -95,12 +94,8 @@ impl ZoneWork {
 
 impl Handle<work::PublishZones> for ZoneWork {
     async fn handle(&self, _cx: &Cx, m: work::PublishZones) -> Result<work::Published, Fault> {
-        self.publishing.publish(&m).await.map_err(fault)
+        Ok(self.publishing.publish(&m).await?)
     }
-}
-
-fn fault(error: StoreError) -> Fault {
-    CentralError::Store(error).into()
 }
 
 /// Passes the messages on to [`ZoneWork`]. No policy rule can grant them to a user, because they return secrets.

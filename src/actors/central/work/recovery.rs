@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::{ZoneWork, fault};
+use super::ZoneWork;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::work::{FindLagging, LaggingZones, Reschedule};
 use crate::actors::central::policy::authorize::expect_worker;
@@ -43,11 +43,11 @@ impl Handle<FindLagging> for ZoneWork {
         let ranges = &m.leases.iter().map(ShardLease::range).collect::<Vec<_>>();
         let now = self.clock.now();
         // Recovery asks every second, so a fail-over is noticed also while no zone changes.
-        let restored_at = restore::notice(&self.store, now).await.map_err(fault)?;
+        let restored_at = restore::notice(&self.store, now).await?;
         *self.restored_at.lock() = restored_at;
         let (due_by, latest) = (now.minus(m.overdue_by), now.plus(m.max_ahead));
         let found = self.store.read(|tx| Box::pin(zones::lagging(tx, ranges, due_by, latest, m.limit)));
-        let found = found.await.map_err(fault)?.into_iter();
+        let found = found.await?.into_iter();
         let zones = found.map(|lagging| (lagging.zone.id, lagging.zone.progress, lagging.attempts)).collect();
         Ok(LaggingZones { due_by, zones })
     }
@@ -67,14 +67,14 @@ impl Handle<Reschedule> for ZoneWork {
             })
         });
         // A transaction that waits for one zone holds no other, whose writers would wait too.
-        for (zone, attempts, due) in free.await.map_err(fault)? {
+        for (zone, attempts, due) in free.await? {
             let locked = self.store.transact(|tx| {
                 Box::pin(async move {
                     fences::claim_shards(tx, &m.leases, std::iter::once(Shard::of(zone)).collect()).await?;
                     zones::schedule(tx, zone, attempts, due).await
                 })
             });
-            locked.await.map_err(fault)?;
+            locked.await?;
         }
         Ok(())
     }

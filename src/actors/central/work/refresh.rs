@@ -6,9 +6,9 @@
 
 use std::time::Duration;
 
+use super::ZoneWork;
 use super::content::Content;
 use super::refresh_write::{Finish, lock_secondary};
-use super::{ZoneWork, fault};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::refresh::{FailRefresh, NO_USABLE_ANSWER};
@@ -22,6 +22,7 @@ use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::{Problem, Source};
+use crate::store::StoreError;
 use crate::store::repo::{fences, idempotency, refreshes};
 use crate::sync::uploads::UploadError;
 use crate::transport::{Cx, Fault, Handle, Service as _};
@@ -36,7 +37,7 @@ impl Handle<ClaimRefreshes> for ZoneWork {
         let ranges = &m.leases.iter().map(ShardLease::range).collect::<Vec<_>>();
         let (m, now) = (&m, self.clock.now());
         let due = self.store.read(|tx| Box::pin(refreshes::due(tx, ranges, now, m.limit)));
-        let due = &due.await.map_err(fault)?;
+        let due = &due.await?;
         if due.is_empty() {
             return Ok(Vec::new());
         }
@@ -48,10 +49,10 @@ impl Handle<ClaimRefreshes> for ZoneWork {
                     return Ok(Vec::new());
                 }
                 refreshes::hold(tx, due, now.plus(QUEUE_LEASE)).await?;
-                Ok(due.clone())
+                Ok::<_, StoreError>(due.clone())
             })
         });
-        claimed.await.map_err(fault)
+        Ok(claimed.await?)
     }
 }
 
@@ -63,7 +64,7 @@ impl Handle<BeginRefresh> for ZoneWork {
                 let Some((zone, refresh)) = lock_secondary(tx, id).await? else { return Ok(None) };
                 refreshes::hold(tx, &[id], held).await?;
                 let serial = zone.transferred_at.map(|_| zone.serial);
-                Ok(Some(RefreshJob {
+                Ok::<_, StoreError>(Some(RefreshJob {
                     name: zone.name,
                     masters: zone.masters,
                     serial,
@@ -72,7 +73,7 @@ impl Handle<BeginRefresh> for ZoneWork {
                 }))
             })
         });
-        job.await.map_err(fault)
+        Ok(job.await?)
     }
 }
 
@@ -80,7 +81,7 @@ impl Handle<ExtendRefresh> for ZoneWork {
     async fn handle(&self, _cx: &Cx, m: ExtendRefresh) -> Result<Option<Timestamp>, Fault> {
         let until = self.clock.now().plus(REFRESH_LEASE);
         let extended = self.store.transact(|tx| Box::pin(refreshes::extend_lease(tx, m.zone, m.held, until)));
-        Ok(extended.await.map_err(fault)?.then_some(until))
+        Ok(extended.await?.then_some(until))
     }
 }
 
@@ -114,7 +115,7 @@ impl Handle<FinishRefresh> for ZoneWork {
                 finish.failure(&problem(NO_USABLE_ANSWER.into(), Some(errors)), false).await
             }
         };
-        outcome.map_err(fault)
+        Ok(outcome?)
     }
 }
 
@@ -128,7 +129,7 @@ impl Handle<FailRefresh> for CentralService {
         } else {
             finish.failure(&problem, m.has_lower_serial).await
         };
-        outcome.map_err(fault)
+        Ok(outcome?)
     }
 }
 

@@ -128,8 +128,7 @@ impl CentralService {
             if parts == 0 { zonefile.into_bytes() } else { self.uploaded(held.task.id, parts).await? };
         let allowed = Arc::clone(&self.zones);
         let quotas =
-            self.store.read(|tx| Box::pin(quotas::effective(tx, &project, self.limits().quotas))).await;
-        let quotas = quotas.map_err(CentralError::Store)?;
+            self.store.read(|tx| Box::pin(quotas::effective(tx, &project, self.limits().quotas))).await?;
         let named = run_blocking(move |_| {
             let text = decode_within(bytes, &quotas)?;
             Apex::find_allowing(&text, name.as_ref(), |name| allowed.lists(name)).map(|apex| (text, apex))

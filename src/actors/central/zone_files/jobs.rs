@@ -86,11 +86,7 @@ impl Handle<FindTasks> for CentralService {
         };
         self.allow(cx, rule, &Target::owned_by(cx.caller.project.as_ref()))?;
         let scope = scope(cx);
-        let find = self.store.read(|tx| {
-            Box::pin(async {
-                Ok::<_, CentralError>(tasks::find(tx, m.kind, &scope, &m.filter, &m.page).await?)
-            })
-        });
+        let find = self.store.read(|tx| Box::pin(tasks::find(tx, m.kind, &scope, &m.filter, &m.page)));
         Ok(find.await?)
     }
 }
@@ -159,7 +155,7 @@ impl CentralService {
         let signing = match &choices {
             Some(choices) => {
                 let sealed = self.store.transact(|tx| Box::pin(signing::seal(tx, id, choices)));
-                Some(sealed.await.map_err(CentralError::Store)?)
+                Some(sealed.await?)
             }
             None => None,
         };
@@ -194,9 +190,7 @@ impl CentralService {
     /// Returns the job if it is visible to the caller, otherwise "not found".
     pub(crate) async fn task(&self, cx: &Cx, kind: TaskKind, id: TaskId) -> Result<Task, Fault> {
         let scope = scope(cx);
-        let get = self
-            .store
-            .read(|tx| Box::pin(async { Ok::<_, CentralError>(tasks::get(tx, kind, id, &scope).await?) }));
+        let get = self.store.read(|tx| Box::pin(tasks::get(tx, kind, id, &scope)));
         get.await?.ok_or_else(|| refusals::task_not_found(kind))
     }
 
@@ -246,14 +240,7 @@ impl CentralService {
     /// Claims and runs a job. Returns false if it could not be claimed.
     async fn run(&self, id: TaskId) -> Result<bool, Fault> {
         let now = self.clock.now();
-        let held = self
-            .store
-            .transact(|tx| {
-                Box::pin(async move {
-                    Ok::<_, CentralError>(tasks::hold(tx, id, now, now.plus(CLAIM_TTL)).await?)
-                })
-            })
-            .await?;
+        let held = self.store.transact(|tx| Box::pin(tasks::hold(tx, id, now, now.plus(CLAIM_TTL)))).await?;
         let Some(mut held) = held else { return Ok(false) };
         operation::add_project(held.task.project_id.as_ref());
         let body = std::mem::take(&mut held.body);

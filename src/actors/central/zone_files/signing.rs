@@ -4,7 +4,6 @@
 
 use crate::actors::central::api::signing::StartSignedImport;
 use crate::actors::central::api::tasks::CreateImport;
-use crate::actors::central::error::CentralError;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
@@ -48,7 +47,7 @@ impl CentralService {
     pub(super) async fn open_signing(&self, job: TaskId, sealed: &str) -> Result<Choices, Fault> {
         let context = Kind::ImportJob.context(job);
         let opened = self.store.read(|tx| Box::pin(async move { tx.vault().open(&context, sealed) }));
-        let text = opened.await.map_err(CentralError::Store)?;
+        let text = opened.await?;
         serde_json::from_str(&text).map_err(|_| Fault::internal("unknown", "the job's keys are damaged"))
     }
 }

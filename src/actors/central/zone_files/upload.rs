@@ -28,11 +28,7 @@ impl Handle<AddImportPart> for CentralService {
         self.allow(cx, Rule::CreateZoneImport, &Target::owned_by(cx.caller.project.as_ref()))?;
         cx.caller.project.as_ref().ok_or_else(refusals::missing_project)?;
         let now = self.clock.now();
-        let add = self.store.transact(|tx| {
-            Box::pin(async {
-                Ok::<_, CentralError>(imports::add_part(tx, m.id, m.part, &m.bytes, now).await?)
-            })
-        });
+        let add = self.store.transact(|tx| Box::pin(imports::add_part(tx, m.id, m.part, &m.bytes, now)));
         Ok(add.await?)
     }
 }
@@ -40,9 +36,7 @@ impl Handle<AddImportPart> for CentralService {
 impl Handle<DiscardUpload> for CentralService {
     async fn handle(&self, cx: &Cx, m: DiscardUpload) -> Result<(), Fault> {
         self.allow(cx, Rule::CreateZoneImport, &Target::owned_by(cx.caller.project.as_ref()))?;
-        let discard = self
-            .store
-            .transact(|tx| Box::pin(async { Ok::<_, CentralError>(imports::discard(tx, m.id).await?) }));
+        let discard = self.store.transact(|tx| Box::pin(imports::discard(tx, m.id)));
         Ok(discard.await?)
     }
 }
@@ -93,9 +87,7 @@ impl CentralService {
             // A job that was pending may have finished since; its report must not precede its status.
             let finished = tasks.iter().filter(|task| task.message.is_some());
             let ids: Vec<TaskId> = finished.map(|task| task.id).collect();
-            let read = self
-                .store
-                .read(|tx| Box::pin(async { Ok::<_, CentralError>(imports::reports(tx, &ids).await?) }));
+            let read = self.store.read(|tx| Box::pin(imports::reports(tx, &ids)));
             let mut reports = read.await?;
             for task in tasks {
                 let mut report: Report = reports.remove(&task.id).unwrap_or_default();

@@ -64,7 +64,7 @@ impl Handle<GetNameserverNames> for CentralService {
         let zone = self.visible_zone(cx, m.zone_id).await?;
         self.allow_zone(cx, Rule::GetZone, &zone)?;
         let names = self.store.read(|tx| Box::pin(server_names(tx, zone.pool_id)));
-        Ok(names.await.map_err(CentralError::Store)?)
+        Ok(names.await?)
     }
 }
 

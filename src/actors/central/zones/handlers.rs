@@ -10,7 +10,6 @@ use super::{admission, writes};
 use crate::actors::central::api::zones::{
     CreateZone, DeleteZone, FindZones, GetQuotas, GetZone, GetZoneNameservers, PurgeZones, UpdateZone,
 };
-use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::writer::{author, record_author};
@@ -121,10 +120,7 @@ impl Handle<GetZoneNameservers> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetZoneNameservers) -> Result<Vec<NsRecord>, Fault> {
         let zone = self.visible_zone(cx, m.id).await?;
         self.allow_zone(cx, Rule::GetZoneNsRecords, &zone)?;
-        let pool = self
-            .store
-            .read(|tx| Box::pin(async { Ok::<_, CentralError>(pools::get(tx, zone.pool_id).await?) }))
-            .await?;
+        let pool = self.store.read(|tx| Box::pin(pools::get(tx, zone.pool_id))).await?;
         Ok(pool.map_or_else(Vec::new, |pool| pool.ns_in_order().into_iter().cloned().collect()))
     }
 }
@@ -152,12 +148,7 @@ impl Handle<GetQuotas> for CentralService {
         let Some(project) = m.project.or_else(|| cx.caller.project.clone()) else {
             return Ok(rules.defaults);
         };
-        let quotas = self
-            .store
-            .read(|tx| {
-                Box::pin(async { Ok::<_, CentralError>(quotas::effective(tx, &project, rules).await?) })
-            })
-            .await?;
+        let quotas = self.store.read(|tx| Box::pin(quotas::effective(tx, &project, rules))).await?;
         Ok(quotas)
     }
 }

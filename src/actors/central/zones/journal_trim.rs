@@ -11,7 +11,6 @@ use tokio::time::Instant;
 
 use crate::actors::central::CentralService;
 use crate::actors::central::api::zones::TrimJournals;
-use crate::actors::central::error::CentralError;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::time::Timestamp;
@@ -29,7 +28,7 @@ const MAX_PHASE_TIME: Duration = Duration::from_secs(5);
 impl Handle<TrimJournals> for CentralService {
     async fn handle(&self, cx: &Cx, m: TrimJournals) -> Result<u64, Fault> {
         self.allow(cx, Rule::PurgeZones, &Target::default())?;
-        Ok(self.trim_journals(&m).await.map_err(CentralError::Store)?)
+        Ok(self.trim_journals(&m).await?)
     }
 }
 

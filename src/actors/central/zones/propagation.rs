@@ -33,7 +33,7 @@ impl Handle<ReportProblems> for CentralService {
         expect_worker(cx)?;
         let (m, now) = (&m, self.clock.now());
         let stored = self.store.transact(|tx| Box::pin(store_problems(tx, m, now)));
-        if stored.await.map_err(CentralError::Store)? {
+        if stored.await? {
             self.nudge(cx, m.zone_id).await;
         }
         Ok(())
@@ -68,7 +68,7 @@ impl Handle<GetZoneStatus> for CentralService {
         let propagation = self.propagation_status(cx, &zone).await?;
         let warnings = self.handle(cx, GetZoneWarnings { zone_id: zone.id, dname: None }).await?;
         let names = self.store.read(|tx| Box::pin(server_names(tx, zone.pool_id))).await;
-        Ok(Open(ZoneStatus { propagation, warnings, server_names: names.map_err(CentralError::Store)? }))
+        Ok(Open(ZoneStatus { propagation, warnings, server_names: names? }))
     }
 }
 

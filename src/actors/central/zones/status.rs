@@ -15,7 +15,6 @@ use crate::actors::central::api::lists::ReportZones;
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::central::batching::{BatchGuard, Queues, ZoneQueue};
 use crate::actors::central::delegations;
-use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::repair::serials;
 use crate::domain::auth::policy::Target;
@@ -132,7 +131,7 @@ impl CentralService {
                 })
                 .await;
             let wakes = stored.map(|to_wake| !to_wake.is_empty());
-            drop(reply.send(wakes.map_err(|error| CentralError::Store(error).into())));
+            drop(reply.send(wakes.map_err(Fault::from)));
         }
         drop(guard);
     }

@@ -40,7 +40,7 @@ impl Handle<FindDeletedZones> for CentralService {
         self.allow(cx, Rule::FindZones, &Target::owned_by(cx.caller.project.as_ref()))?;
         let scope = &scope(cx);
         let found = self.store.read(|tx| Box::pin(deleted::find(tx, scope, m.name.as_deref(), &m.page)));
-        Ok(found.await.map_err(CentralError::Store)?)
+        Ok(found.await?)
     }
 }
 

@@ -101,7 +101,7 @@ impl CentralService {
         let id = created.await?;
         // A retried request must get the secret of its first attempt.
         let stored = self.store.read(|tx| Box::pin(update_keys::with_secret(tx, id))).await;
-        stored.map_err(CentralError::Store)?.ok_or_else(refusals::update_key_not_found)
+        stored?.ok_or_else(refusals::update_key_not_found)
     }
 
     async fn copy_update_key(
@@ -195,7 +195,7 @@ impl Handle<GetUpdateKey> for CentralService {
         let zone = self.visible_zone(cx, m.zone_id).await?;
         self.allow_zone(cx, Rule::GetUpdateKey, &zone)?;
         let found = self.store.read(|tx| Box::pin(update_keys::get_all(tx, zone.id, [m.id]))).await;
-        found.map_err(CentralError::Store)?.pop().ok_or_else(refusals::update_key_not_found)
+        found?.pop().ok_or_else(refusals::update_key_not_found)
     }
 }
 
@@ -205,7 +205,7 @@ impl Handle<FindUpdateKeys> for CentralService {
         self.allow_zone(cx, Rule::FindUpdateKeys, &zone)?;
         let found =
             self.store.read(|tx| Box::pin(update_keys::find(tx, zone.id, m.name.as_deref(), &m.page)));
-        Ok(found.await.map_err(CentralError::Store)?)
+        Ok(found.await?)
     }
 }
 
@@ -220,7 +220,7 @@ impl Handle<FindUpdateKeyCreators> for CentralService {
             self.allow_zone(cx, Rule::GetUpdateKey, &zone)?;
         }
         let found = self.store.read(|tx| Box::pin(update_keys::creators(tx, zone.id, &m.ids)));
-        Ok(Open(found.await.map_err(CentralError::Store)?))
+        Ok(Open(found.await?))
     }
 }
 
@@ -228,9 +228,9 @@ impl Handle<FindAllUpdateKeys> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindAllUpdateKeys) -> Result<Open<Page<ListedUpdateKey>>, Fault> {
         self.allow(cx, Rule::FindUpdateKeys, &Target::owned_by(cx.caller.project.as_ref()))?;
         let scope = &scope(cx);
-        let found = self.store.read(|tx| Box::pin(update_keys::find_all(tx, scope, &m.page))).await;
+        let found = self.store.read(|tx| Box::pin(update_keys::find_all(tx, scope, &m.page))).await?;
         let listed = |(key, zone_name, creator)| ListedUpdateKey { key, zone_name, creator };
-        let items = found.map_err(CentralError::Store)?.into_iter().map(listed).collect();
+        let items = found.into_iter().map(listed).collect();
         Ok(Open(Page { items, total: None }))
     }
 }
