@@ -2,14 +2,12 @@
 //!
 //! Invariant: an alias stays due until central has stored its lookup, so the next pass repeats what a worker lost.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::ownership::Ownership;
-use crate::actors::reconcile::Reconcile;
+use crate::actors::reconcile::Next;
 use crate::actors::worker::api::Worker;
 use crate::actors::worker::api::aliases::ResolveAliases;
 use crate::transport::{Cx, Fault, ServiceRef};
@@ -24,39 +22,27 @@ const SWITCHED_OFF_PAUSE: Duration = Duration::from_secs(30);
 pub(super) struct Aliases {
     ownership: Ownership,
     worker: ServiceRef<Worker>,
-    /// The last pass found a full batch.
-    has_more: AtomicBool,
     /// When the last pass found aliases switched off.
-    switched_off_at: Mutex<Option<Instant>>,
+    switched_off_at: Option<Instant>,
 }
 
 impl Aliases {
-    pub(super) fn new(ownership: Ownership, worker: ServiceRef<Worker>) -> Self {
-        Self { ownership, worker, has_more: AtomicBool::default(), switched_off_at: Mutex::default() }
+    pub(super) const fn new(ownership: Ownership, worker: ServiceRef<Worker>) -> Self {
+        Self { ownership, worker, switched_off_at: None }
     }
-}
 
-impl Reconcile for Aliases {
-    const NAME: &'static str = "aliases";
-
-    async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        self.has_more.store(false, Ordering::Relaxed);
-        if self.switched_off_at.lock().is_some_and(|at| at.elapsed() < SWITCHED_OFF_PAUSE) {
-            return Ok(());
+    pub(super) async fn pass(&mut self, cx: &Cx) -> Result<Next, Fault> {
+        if self.switched_off_at.is_some_and(|at| at.elapsed() < SWITCHED_OFF_PAUSE) {
+            return Ok(Next::AtTick);
         }
         // The shards can be handed over during the call, because central drops the later of two lookups.
         let leases = self.ownership.begin().await.leases().to_vec();
         if leases.is_empty() {
-            return Ok(());
+            return Ok(Next::AtTick);
         }
         let message = ResolveAliases { leases, limit: ALIASES_PER_CALL };
         let count = self.worker.call(&cx.within(CALL_TIMEOUT), message).await?;
-        *self.switched_off_at.lock() = count.is_none().then(Instant::now);
-        self.has_more.store(count == Some(ALIASES_PER_CALL), Ordering::Relaxed);
-        Ok(())
-    }
-
-    fn has_more(&self) -> bool {
-        self.has_more.load(Ordering::Relaxed)
+        self.switched_off_at = count.is_none().then(Instant::now);
+        Ok(Next::at_once_if(count == Some(ALIASES_PER_CALL)))
     }
 }

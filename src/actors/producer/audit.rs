@@ -4,11 +4,10 @@
 
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 
 use super::ownership::Ownership;
-use crate::actors::reconcile::Reconcile;
+use crate::actors::reconcile::Next;
 use crate::actors::worker::api::Worker;
 use crate::actors::worker::api::audit::AuditZones;
 use crate::clock::Clock;
@@ -30,18 +29,11 @@ pub(super) struct Audit {
     worker: ServiceRef<Worker>,
     clock: Clock,
     config: AuditConfig,
-    state: Mutex<State>,
-}
-
-#[derive(Debug, Clone)]
-struct State {
     cursor: AuditCursor,
     /// The restore for which this producer has started a round.
     restored_at: Option<Timestamp>,
     /// The shards that this round covers. It starts again for further ones, whose last owner may not have finished them.
     hurried: Vec<ShardLease>,
-    /// The last pass succeeded and left due shards.
-    has_more: bool,
 }
 
 impl Audit {
@@ -52,8 +44,7 @@ impl Audit {
         config: AuditConfig,
     ) -> Self {
         let cursor = AuditCursor::new(config.interval, clock.now());
-        let state = Mutex::new(State { cursor, restored_at: None, hurried: Vec::new(), has_more: false });
-        Self { ownership, worker, clock, config, state }
+        Self { ownership, worker, clock, config, cursor, restored_at: None, hurried: Vec::new() }
     }
 
     /// The time between passes when no shard is due.
@@ -63,46 +54,31 @@ impl Audit {
             interval => (interval / TICKS_PER_INTERVAL).clamp(TICK_RANGE.0, TICK_RANGE.1),
         }
     }
-}
 
-impl Reconcile for Audit {
-    const NAME: &'static str = "audit";
-
-    async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
+    pub(super) async fn pass(&mut self, cx: &Cx) -> Result<Next, Fault> {
         let (started, now) = (Instant::now(), self.clock.now());
-        let mut state = {
-            let mut state = self.state.lock();
-            state.cursor.tick(now);
-            state.has_more = false;
-            state.clone()
-        };
+        self.cursor.tick(now);
         let work = self.ownership.begin().await;
         if work.leases().is_empty() {
-            return Ok(());
+            return Ok(Next::AtTick);
         }
-        let (leases, after) = state.cursor.page(work.leases());
+        let (leases, after) = self.cursor.page(work.leases());
         let limit = self.config.max_rate.clamp(1, MAX_PAGE_SIZE);
         let message = AuditZones { leases, after, limit, list_interval: self.config.interval };
         let audited = self.worker.call(cx, message).await?;
         let held = work.leases().to_vec();
         drop(work);
-        state.cursor.advance(audited.next);
-        if audited.restored_at != state.restored_at {
-            state.restored_at = audited.restored_at;
-            state.hurried.clear();
+        self.cursor.advance(audited.next);
+        if audited.restored_at != self.restored_at {
+            self.restored_at = audited.restored_at;
+            self.hurried.clear();
         }
         let is_recent = audited.restored_at.is_some_and(|at| now.since(at) < RECENT_RESTORE);
-        if is_recent && has_other_shards(&held, &state.hurried) {
-            state.cursor.hurry();
+        if is_recent && has_other_shards(&held, &self.hurried) {
+            self.cursor.hurry();
         }
-        state.hurried = held;
-        state.has_more = state.cursor.is_behind();
-        *self.state.lock() = state;
+        self.hurried = held;
         sleep_until(started + Duration::from_secs(1) * audited.zones / self.config.max_rate.max(1)).await;
-        Ok(())
-    }
-
-    fn has_more(&self) -> bool {
-        self.state.lock().has_more
+        Ok(Next::at_once_if(self.cursor.is_behind()))
     }
 }

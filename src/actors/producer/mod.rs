@@ -13,12 +13,11 @@ mod tasks;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{Coordinator, Group, GroupName, Member};
-use parking_lot::Mutex;
 use tokio::runtime::Handle as Runtime;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -29,7 +28,7 @@ pub(crate) use self::ownership::GROUP as PRODUCERS;
 use self::ownership::Ownership;
 use self::tasks::Task;
 use crate::actors::central::api::Central;
-use crate::actors::reconcile::{Cadence, Nudge, Pass, Periodic, Reconcile, Reconciler};
+use crate::actors::reconcile::{Cadence, Nudge, Pass, Periodic, Reconciler};
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
 #[doc(hidden)]
@@ -159,9 +158,10 @@ fn enabled_tasks(
                 let (ownership, central) = (ownership.clone(), peers.central.clone());
                 let (clock, config) = (peers.clock, config.periodic_exists);
                 let task =
-                    tasks::PeriodicExists { ownership, central, clock, config, emitted: Mutex::default() };
+                    tasks::PeriodicExists { ownership, central, clock, config, emitted: HashMap::new() };
                 // Periods follow the wall clock, and one pass may not cover all zones, so poll more often.
-                periodic(task, config.interval.min(EXISTS_POLL_INTERVAL))
+                let cadence = Cadence::every(config.interval.min(EXISTS_POLL_INTERVAL));
+                Periodic::new(name, cadence, task, |task, cx| Box::pin(task.pass(cx)))
             }
         })
     };
@@ -169,21 +169,27 @@ fn enabled_tasks(
     if config.enabled_tasks.contains(&TaskName::ServiceStatus) {
         let (ownership, central) = (ownership.clone(), peers.central.clone());
         let coordinator = Arc::clone(coordinator);
-        let task = tasks::Liveness { ownership, central, coordinator, seen: Mutex::default() };
-        tasks.push(periodic(task, LIVENESS_INTERVAL));
+        let task = tasks::Liveness { ownership, central, coordinator, seen: None };
+        let cadence = Cadence::every(LIVENESS_INTERVAL);
+        tasks.push(Periodic::new(tasks::Liveness::NAME, cadence, task, |task, cx| Box::pin(task.pass(cx))));
     }
     // These have no names in `enabled_tasks`: a list written before they existed would switch them off.
     if config.enabled_tasks.contains(&TaskName::Recovery) {
         let interval = config.recovery.interval;
         let audit = audit::Audit::new(ownership.clone(), peers.worker.clone(), peers.clock, settings.audit);
-        let tick = audit.tick().max(interval);
-        tasks.push(periodic(audit, tick));
+        let cadence = Cadence::every(audit.tick().max(interval));
+        tasks.push(Periodic::new("audit", cadence, audit, |task, cx| Box::pin(task.pass(cx))));
         tasks.push(every("dnssec", interval, |task, cx| Box::pin(jobs::check_dnssec(task, cx))));
-        tasks.push(periodic(aliases::Aliases::new(ownership.clone(), peers.worker.clone()), interval));
+        let task = aliases::Aliases::new(ownership.clone(), peers.worker.clone());
+        tasks.push(Periodic::new("aliases", Cadence::every(interval), task, |task, cx| {
+            Box::pin(task.pass(cx))
+        }));
     }
     if let Some(emission) = peers.emission.clone() {
-        let (ownership, central, interval) = (ownership.clone(), peers.central.clone(), emission.interval);
-        tasks.push(periodic(notifier::Outbox { ownership, central, emission }, interval));
+        let cadence = Cadence::every(emission.interval);
+        let task =
+            notifier::Outbox { ownership: ownership.clone(), central: peers.central.clone(), emission };
+        tasks.push(Periodic::new("outbox", cadence, task, |task, cx| Box::pin(task.pass(cx))));
     }
     tasks
 }
@@ -196,10 +202,6 @@ fn task_config(settings: &Settings) -> ProducerConfig {
         (check.time_threshold, check.interval) = (minimum, check.interval.max(heartbeat / 2));
     }
     config
-}
-
-fn periodic(task: impl Reconcile, interval: Duration) -> Periodic {
-    Periodic::of(Arc::new(task), Cadence::every(interval))
 }
 
 impl Handle<RunTask> for ProducerService {

@@ -18,7 +18,7 @@ use super::ownership::Ownership;
 use super::tasks::singleton_token;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::outbox::{ForgetNotifications, Notification, Priority, TakeNotifications};
-use crate::actors::reconcile::Reconcile;
+use crate::actors::reconcile::Next;
 use crate::domain::ids::ZoneId;
 use crate::transport::amqp::{Notifier, Outgoing};
 use crate::transport::{Cx, Fault, ServiceRef};
@@ -100,17 +100,15 @@ pub(super) struct Outbox {
     pub(super) emission: OutboxSettings,
 }
 
-impl Reconcile for Outbox {
-    const NAME: &'static str = "outbox";
-
-    async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
+impl Outbox {
+    pub(super) async fn pass(&self, cx: &Cx) -> Result<Next, Fault> {
         let work = self.ownership.begin().await;
-        let Some(token) = singleton_token(&work) else { return Ok(()) };
+        let Some(token) = singleton_token(&work) else { return Ok(Next::AtTick) };
         loop {
             let take = TakeNotifications { token, limit: self.emission.batch_size };
             let waiting = self.central.call(cx, take).await?;
             if waiting.is_empty() {
-                return Ok(());
+                return Ok(Next::AtTick);
             }
             let (ids, failure) = self.emission.outlet.send(waiting).await;
             tracing::debug!(sent = ids.len(), "notifications sent");
@@ -124,7 +122,7 @@ impl Reconcile for Outbox {
                     let message = format!("failed to publish notifications: {reason}");
                     return Err(Fault::unavailable("notifications_wait", message));
                 }
-                None if cx.is_expired() => return Ok(()),
+                None if cx.is_expired() => return Ok(Next::AtTick),
                 _ => {}
             }
         }

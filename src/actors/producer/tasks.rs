@@ -1,4 +1,4 @@
-//! The producer's periodic tasks. Each is a function of a [`Task`], or a [`Reconcile`] if it has state of its own.
+//! The producer's periodic tasks. Each is a function of a [`Task`], or of a type with its own state.
 //!
 //! Invariants: a task works only on owned shards and passes their fencing tokens to the service that writes. Tasks are
 //! idempotent, so a brief overlap of two producers only wastes work.
@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{Coordinator, Epoch, GroupMember};
-use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::SERVICES;
@@ -18,7 +17,7 @@ use crate::actors::central::api::inbox::ForgetOutcomes;
 use crate::actors::central::api::outbox::{EmitExists, OUTBOX_BUSY};
 use crate::actors::central::api::services::SweepServiceStatuses;
 use crate::actors::central::api::zones::{PurgeZones, TrimJournals};
-use crate::actors::reconcile::{Next, Reconcile};
+use crate::actors::reconcile::Next;
 use crate::actors::worker::api::{RecoverShards, Worker};
 use crate::clock::Clock;
 use crate::config::{ExistsConfig, ProducerConfig};
@@ -131,33 +130,33 @@ pub(super) struct Liveness {
     pub(super) central: ServiceRef<Central>,
     pub(super) coordinator: Arc<dyn Coordinator>,
     /// Epoch of the last processed membership view, and when it was processed.
-    pub(super) seen: Mutex<Option<(Epoch, Instant)>>,
+    pub(super) seen: Option<(Epoch, Instant)>,
 }
 
-impl Reconcile for Liveness {
-    const NAME: &'static str = "liveness";
+impl Liveness {
+    pub(super) const NAME: &'static str = "liveness";
 
-    async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
+    pub(super) async fn pass(&mut self, cx: &Cx) -> Result<Next, Fault> {
         let work = self.ownership.begin().await;
-        let Some(token) = singleton_token(&work) else { return Ok(()) };
+        let Some(token) = singleton_token(&work) else { return Ok(Next::AtTick) };
         let known = self.coordinator.cached(&SERVICES).view.epoch;
         let fresh =
             |(epoch, at): (Epoch, Instant)| epoch == known && at.elapsed() < LIVENESS_RECHECK_INTERVAL;
-        if self.seen.lock().is_some_and(fresh) {
-            return Ok(());
+        if self.seen.is_some_and(fresh) {
+            return Ok(Next::AtTick);
         }
         let read = self.coordinator.read(&SERVICES).await;
         let view = read.map_err(|error| Fault::unavailable("no_coordinator", error.to_string()))?.view;
         if view.members.is_empty() {
-            return Ok(());
+            return Ok(Next::AtTick);
         }
         let instance = |entry: &GroupMember| entry.member.id.as_str().rsplit_once(':')?.1.parse().ok();
         let leased = Some(view.members.iter().filter_map(instance).collect());
         let tick = work.tick(Self::NAME);
         let message = SweepServiceStatuses { down_after: None, remove_after: None, leased, token, tick };
         self.central.call(cx, message).await?;
-        *self.seen.lock() = Some((view.epoch, Instant::now()));
-        Ok(())
+        self.seen = Some((view.epoch, Instant::now()));
+        Ok(Next::AtTick)
     }
 }
 
@@ -169,13 +168,11 @@ pub(super) struct PeriodicExists {
     pub(super) clock: Clock,
     pub(super) config: ExistsConfig,
     /// End of the last emitted period per shard. Caches the database's record to avoid repeated calls.
-    pub(super) emitted: Mutex<HashMap<Shard, i64>>,
+    pub(super) emitted: HashMap<Shard, i64>,
 }
 
-impl Reconcile for PeriodicExists {
-    const NAME: &'static str = "periodic_exists";
-
-    async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
+impl PeriodicExists {
+    pub(super) async fn pass(&mut self, cx: &Cx) -> Result<Next, Fault> {
         let work = self.ownership.begin().await;
         let length = i64::try_from(self.config.interval.as_secs()).unwrap_or(i64::MAX).max(1);
         let end = self.clock.now().seconds().div_euclid(length).saturating_mul(length);
@@ -187,7 +184,7 @@ impl Reconcile for PeriodicExists {
             after = match self.central.call(cx, message).await {
                 Ok(next) => next,
                 // The next pass resumes here.
-                Err(fault) if fault.kind == OUTBOX_BUSY => return Ok(()),
+                Err(fault) if fault.kind == OUTBOX_BUSY => return Ok(Next::AtTick),
                 Err(fault) => return Err(fault),
             };
             self.mark_emitted(&leases, after, end);
@@ -195,26 +192,22 @@ impl Reconcile for PeriodicExists {
                 break;
             }
         }
-        Ok(())
+        Ok(Next::AtTick)
     }
-}
 
-impl PeriodicExists {
     /// Marks the shards up to that of `upto` as emitted, or all of them for `None`.
-    fn mark_emitted(&self, leases: &[ShardLease], upto: Option<ZoneId>, end: i64) {
+    fn mark_emitted(&mut self, leases: &[ShardLease], upto: Option<ZoneId>, end: i64) {
         let upto = upto.map_or(Shard::LAST, Shard::of);
-        let mut emitted = self.emitted.lock();
-        emitted.retain(|_, last| *last == end);
-        emitted
-            .extend(leases.iter().flat_map(shards).filter(|shard| *shard <= upto).map(|shard| (shard, end)));
+        self.emitted.retain(|_, last| *last == end);
+        let done = leases.iter().flat_map(shards).filter(|shard| *shard <= upto);
+        self.emitted.extend(done.map(|shard| (shard, end)));
     }
 
     /// The owned shards not yet emitted for the period that ends at `end`.
     fn pending_shards(&self, work: &WorkGuard, end: i64) -> Vec<ShardLease> {
-        let emitted = self.emitted.lock();
         let mut leases: Vec<ShardLease> = Vec::new();
         for held in work.leases() {
-            for shard in shards(held).filter(|shard| emitted.get(shard) != Some(&end)) {
+            for shard in shards(held).filter(|shard| self.emitted.get(shard) != Some(&end)) {
                 match leases.last_mut() {
                     Some(last) if last.token == held.token && last.last.number() + 1 == shard.number() => {
                         last.last = shard;
