@@ -4,10 +4,10 @@
 //! - Only external failures are retried. A problem with this process's files, addresses or version fails immediately.
 //! - The backoff is capped, and jittered so that processes do not retry in lockstep.
 
-use std::error::Error as _;
 use std::time::Duration;
 
 use super::StartError;
+use crate::domain::error_chain::format_chain;
 use crate::health::Condition;
 use crate::sync::backoff::{Backoff, jitter};
 
@@ -31,19 +31,6 @@ pub(super) async fn retry_with_backoff<T, F: Future<Output = Result<T, StartErro
         condition.set_unhealthy(format_chain(&error));
         tokio::time::sleep(jitter(backoff.next_delay())).await;
     }
-}
-
-/// Formats the error chain without repeating a cause.
-pub(super) fn format_chain(error: &StartError) -> String {
-    let (mut message, mut cause) = (error.to_string(), error.source());
-    while let Some(error) = cause {
-        let text = error.to_string();
-        if !message.contains(&text) {
-            message = format!("{message}: {text}");
-        }
-        cause = error.source();
-    }
-    message
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 pub mod auth;
 pub mod dns;
 pub mod dnssec;
+pub(crate) mod error_chain;
 pub mod ids;
 pub mod page;
 pub mod pool;

@@ -24,6 +24,7 @@ pub use super::proxy_error::ProxyError;
 use super::tls::ClientTls;
 #[doc(hidden)]
 pub use crate::compat::names::http::{Answer, Ask};
+use crate::domain::error_chain::format_chain;
 
 const MAX_RESPONSE_BYTES: usize = 4 * 1024 * 1024;
 const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -199,13 +200,7 @@ pub fn encoded(text: &str) -> String {
 
 /// Includes the source chain, because hyper's top-level errors omit the cause.
 pub(super) fn failed(error: &dyn std::error::Error) -> HttpError {
-    let mut reason = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        reason = format!("{reason}: {error}");
-        cause = error.source();
-    }
-    HttpError::Failed { reason }
+    HttpError::Failed { reason: format_chain(error) }
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use deadpool_postgres::{PoolError, TimeoutType};
 use tokio_postgres::Error;
 use tokio_postgres::error::{DbError, SqlState};
 
+use crate::domain::error_chain::format_chain;
 use crate::store::driver::Mode;
 use crate::store::error::StoreError;
 
@@ -16,8 +17,8 @@ pub(super) fn read(error: &Error, mode: Mode) -> StoreError {
     match error.as_db_error() {
         Some(error) => from_db_error(error, mode),
         // A type mismatch is detected client-side. Any other error is a connection failure.
-        None if is_type_mismatch(error) => StoreError::Statement { reason: chain(error) },
-        None => StoreError::Unavailable { reason: chain(error) },
+        None if is_type_mismatch(error) => StoreError::Statement { reason: format_chain(error) },
+        None => StoreError::Unavailable { reason: format_chain(error) },
     }
 }
 
@@ -85,19 +86,4 @@ fn is_type_mismatch(error: &Error) -> bool {
     ["error serializing parameter", "error deserializing column", "expected "]
         .iter()
         .any(|s| text.starts_with(s))
-}
-
-/// Formats the error with its chain of causes.
-fn chain(error: &Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = std::error::Error::source(error);
-    while let Some(error) = cause {
-        let more = error.to_string();
-        if !text.contains(&more) {
-            text.push_str(": ");
-            text.push_str(&more);
-        }
-        cause = error.source();
-    }
-    text
 }
