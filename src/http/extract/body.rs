@@ -19,6 +19,7 @@ use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 use tokio::time::Instant;
 
+use super::bounded_json::BoundedJson;
 use crate::domain::auth::policy::rules::Rule;
 use crate::http::Api;
 use crate::http::context::Ctx;
@@ -38,14 +39,14 @@ pub(crate) struct Object {
 impl Object {
     /// Parses a body that must be a single JSON object.
     pub(crate) fn parse(body: &[u8]) -> Result<Self, ApiError> {
-        if body.iter().all(u8::is_ascii_whitespace) {
-            return Err(Fault::new(FaultCode::Invalid, "empty_request_body").into());
-        }
-        match serde_json::from_slice::<Parsed>(body) {
-            Ok(Parsed::Object(object)) => Ok(object),
-            Ok(Parsed::Null) => Err(Fault::new(FaultCode::Invalid, "empty_request_body").into()),
-            Ok(Parsed::Other) => Err(ApiError::invalid_object("Provided object is not a JSON object")),
-            Err(error) => Err(Fault::invalid("invalid_json", error.to_string()).into()),
+        let invalid = |error: serde_json::Error| Fault::invalid("invalid_json", error.to_string());
+        match body.trim_ascii() {
+            b"" | b"null" => Err(Fault::new(FaultCode::Invalid, "empty_request_body").into()),
+            [b'{', ..] => Ok(serde_json::from_slice(body).map_err(invalid)?),
+            _ => {
+                BoundedJson(0).parse(body).map_err(invalid)?;
+                Err(ApiError::invalid_object("Provided object is not a JSON object"))
+            }
         }
     }
 
@@ -64,62 +65,27 @@ impl Object {
     }
 }
 
-enum Parsed {
-    Object(Object),
-    Null,
-    Other,
-}
-
-impl<'de> Deserialize<'de> for Parsed {
+impl<'de> Deserialize<'de> for Object {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(ParsedVisitor)
+        deserializer.deserialize_map(ObjectVisitor)
     }
 }
 
-struct ParsedVisitor;
+struct ObjectVisitor;
 
-impl<'de> Visitor<'de> for ParsedVisitor {
-    type Value = Parsed;
+impl<'de> Visitor<'de> for ObjectVisitor {
+    type Value = Object;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a JSON value")
+        f.write_str("a JSON object")
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Parsed, A::Error> {
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Object, A::Error> {
         let mut members: Vec<(String, Value)> = Vec::with_capacity(8);
         while let Some(member) = map.next_entry()? {
             members.push(member);
         }
-        Ok(Parsed::Object(Object { members }))
-    }
-
-    fn visit_seq<A: serde::de::SeqAccess<'de>>(self, mut list: A) -> Result<Parsed, A::Error> {
-        while list.next_element::<serde::de::IgnoredAny>()?.is_some() {}
-        Ok(Parsed::Other)
-    }
-
-    fn visit_unit<E>(self) -> Result<Parsed, E> {
-        Ok(Parsed::Null)
-    }
-
-    fn visit_bool<E>(self, _: bool) -> Result<Parsed, E> {
-        Ok(Parsed::Other)
-    }
-
-    fn visit_i64<E>(self, _: i64) -> Result<Parsed, E> {
-        Ok(Parsed::Other)
-    }
-
-    fn visit_u64<E>(self, _: u64) -> Result<Parsed, E> {
-        Ok(Parsed::Other)
-    }
-
-    fn visit_f64<E>(self, _: f64) -> Result<Parsed, E> {
-        Ok(Parsed::Other)
-    }
-
-    fn visit_str<E>(self, _: &str) -> Result<Parsed, E> {
-        Ok(Parsed::Other)
+        Ok(Object { members })
     }
 }
 
