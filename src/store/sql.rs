@@ -9,6 +9,7 @@ use super::driver::Dialect;
 use super::value::Value;
 use crate::domain::dns::name_pattern::split_at_wildcards;
 use crate::domain::dns::record_type::RecordType;
+use crate::domain::page::Scope;
 
 /// Maximum arguments per statement, set by SQLite, whose limit is the lower one.
 const MAX_ARGS: usize = 32_000;
@@ -143,6 +144,15 @@ impl Query {
             [name] => self.and_equal(column, name.as_str()),
             [start, ..] => self.and_starts(column, start),
             [] => self,
+        }
+    }
+
+    /// Appends the condition that `column` is the scope's project.
+    pub(crate) fn and_owned(&mut self, column: &str, scope: &Scope) -> &mut Self {
+        match scope {
+            Scope::AllProjects => self,
+            Scope::Project(None) => self.push(&format!(" AND {column} IS NULL")),
+            Scope::Project(Some(project)) => self.push(&format!(" AND {column} = ")).bind(project),
         }
     }
 

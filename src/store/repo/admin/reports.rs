@@ -56,15 +56,6 @@ async fn count(tx: &mut dyn Tx, select: &str, scope: &Scope, more: &str) -> Resu
 
 fn visible(select: &str, scope: &Scope) -> Query {
     let mut query = Query::new(select);
-    query.push(" WHERE z.deleted = '0'");
-    match scope {
-        Scope::AllProjects => {}
-        Scope::Project(None) => {
-            query.push(" AND z.project_id IS NULL");
-        }
-        Scope::Project(Some(project)) => {
-            query.push(" AND z.project_id = ").bind(project);
-        }
-    }
+    query.push(" WHERE z.deleted = '0'").and_owned("z.project_id", scope);
     query
 }

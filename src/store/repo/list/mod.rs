@@ -41,11 +41,7 @@ pub(super) fn everything() -> Query {
 /// A WHERE clause that selects the rows whose `column` is the scope's project.
 pub(super) fn owned(column: &str, scope: &Scope) -> Query {
     let mut query = everything();
-    match scope {
-        Scope::AllProjects => &mut query,
-        Scope::Project(None) => query.push(&format!(" AND {column} IS NULL")),
-        Scope::Project(Some(project)) => query.push(&format!(" AND {column} = ")).bind(project),
-    };
+    query.and_owned(column, scope);
     query
 }
 

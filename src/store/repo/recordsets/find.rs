@@ -303,9 +303,7 @@ fn visible(within: Within<'_>) -> Query {
     let mut query = Query::default();
     match within {
         Within::Zone(zone) => query.push(" AND r.zone_id = ").bind(zone.id),
-        Within::Owned(Scope::AllProjects) => &mut query,
-        Within::Owned(Scope::Project(None)) => query.push(" AND r.project_id IS NULL"),
-        Within::Owned(Scope::Project(Some(project))) => query.push(" AND r.project_id = ").bind(project),
+        Within::Owned(scope) => query.and_owned("r.project_id", scope),
     };
     query
 }

@@ -156,17 +156,15 @@ impl Indexes<'_> {
     /// The conditions that a zone is owned by or shared with the scope's project.
     fn visible(&self) -> Query {
         let mut query = Query::new(" AND z.deleted = '0'");
-        match (self.shared_with, self.scope) {
-            (Some(project), _) => {
+        match self.shared_with {
+            Some(project) => {
                 let project = query.argument(project);
                 query.push(&format!(
                     " AND (z.project_id = {project} OR (SELECT count(*) FROM shares s \
                      WHERE s.zone_id = z.id AND s.target_project_id = {project}) > 0)"
                 ))
             }
-            (None, Scope::AllProjects) => &mut query,
-            (None, Scope::Project(None)) => query.push(" AND z.project_id IS NULL"),
-            (None, Scope::Project(Some(project))) => query.push(" AND z.project_id = ").bind(project),
+            None => query.and_owned("z.project_id", self.scope),
         };
         query
     }
