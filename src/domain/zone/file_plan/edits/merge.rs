@@ -11,21 +11,16 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use super::{Content, Current, Plan, comparable, error, have_same_data, protection};
+use super::{Content, Current, Plan, comparable, error, have_same_data, protection, snippet};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::{Finding, Reader, ZoneFileError, ZoneRecord, read_stored, to_text};
+use crate::domain::dns::zonefile::{Finding, ZoneRecord, read_stored, to_text};
 use crate::domain::ids::ProjectId;
 use crate::domain::zone::alias;
-use crate::domain::zone::check::{Code, spf, text_of};
+use crate::domain::zone::check::{spf, text_of};
 use crate::domain::zone::mention::distinct;
 use crate::domain::zone::recordset::Recordset;
-
-const MAX_RECORDS: usize = 1000;
-
-/// The records of each name, by the number of their type.
-type Snippet = BTreeMap<Name, BTreeMap<u16, Vec<ZoneRecord>>>;
 
 /// `text` has lines of a zone file, with names relative to the zone.
 pub(crate) fn merge<'a>(
@@ -33,7 +28,7 @@ pub(crate) fn merge<'a>(
     project: Option<&ProjectId>,
     text: &str,
 ) -> Result<Plan<'a>, Finding> {
-    let snippet = read(text, &current.zone.name)?;
+    let snippet = snippet::read(text, &current.zone.name)?;
     let (mut plan, mut stored) = (Plan::default(), HashMap::new());
     // The addresses of an ALIAS go with it.
     for set in current.sets.iter().filter(|set| !alias::is_derived(set)) {
@@ -61,7 +56,7 @@ pub(crate) fn merge<'a>(
         if old.is_some_and(|old| have_same_data(kind, &old.records, &records)) {
             plan.unchanged += 1;
         } else {
-            if let Some(loss) = old.and_then(|old| loss(current, old, &records)) {
+            if let Some(loss) = loss(current, kind, old, &records) {
                 plan.warnings.add(None, format!("{name} {kind} {loss}"));
             }
             plan.put(name, kind, old, Some(Content::of(old.map_or(*ttl, |old| old.ttl), records)));
@@ -75,52 +70,17 @@ pub(crate) fn merge<'a>(
     Ok(plan.sorted())
 }
 
-fn read(text: &str, zone: &Name) -> Result<Snippet, Finding> {
-    let (mut reader, mut snippet) = (Reader::new(Some(zone)), Snippet::new());
-    let located =
-        |error: ZoneFileError| Finding { line: Some(error.line), message: error.problem.to_string() };
-    for _ in 0..=MAX_RECORDS {
-        let Some(record) = reader.next(text).map_err(located)? else {
-            return if snippet.is_empty() {
-                Err(error("the snippet has no records".into()))
-            } else {
-                Ok(snippet)
-            };
-        };
-        if let Some(message) = refusal(&record, zone) {
-            return Err(Finding { line: Some(record.line), message });
-        }
-        let kinds = snippet.entry(record.name.clone()).or_default();
-        kinds.entry(record.data.record_type().number()).or_default().push(record);
-    }
-    Err(error(format!("the snippet has more than {MAX_RECORDS} records")))
-}
-
-fn refusal(ZoneRecord { name, data, .. }: &ZoneRecord, zone: &Name) -> Option<String> {
-    let kind = data.record_type();
-    if !name.is_within(zone) {
-        return Some(format!(
-            "{name} is outside the zone {zone}; write names relative to the zone, and @ for itself"
-        ));
-    }
-    if name == zone && matches!(kind, RecordType::Soa | RecordType::Ns | RecordType::Cname) {
-        return Some(format!("a snippet cannot have a record of type {kind} at the zone's apex"));
-    }
-    let text = text_of(data)?;
-    // A malformed term would make receivers discard the zone's own terms too.
-    if spf::after_version(&text).is_some()
-        && let Some((Code::InvalidSpf, harm, correction)) = spf::flaw(&text)
-    {
-        return Some(format!("{harm}; {correction}"));
-    }
-    // Outside quotes, the semicolon after the tag starts a comment.
-    let is_only_tag = version_tag(data).is_some() && !text.contains([';', ' ']);
-    is_only_tag
-        .then(|| format!("{name} {kind} has only its v= tag; quote the whole text, with its semicolons"))
-}
-
-/// What may stop working when `records` replace those of `old`.
-fn loss(current: &Current, old: &Recordset, records: &[String]) -> Option<&'static str> {
+/// What may stop working when a recordset gets these records.
+fn loss(
+    current: &Current,
+    kind: RecordType,
+    old: Option<&Recordset>,
+    records: &[String],
+) -> Option<&'static str> {
+    let Some(old) = old else {
+        return (kind == RecordType::Caa)
+            .then_some("is new, so only the authorities that it names may issue certificates");
+    };
     let kept: HashSet<RData> = data_of(old.kind, records).collect();
     let mut removed = data_of(old.kind, &old.records).filter(|data| !kept.contains(data));
     if old.kind == RecordType::Mx {

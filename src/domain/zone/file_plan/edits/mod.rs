@@ -7,6 +7,7 @@
 
 mod copy;
 mod merge;
+mod snippet;
 #[cfg(test)]
 mod tests;
 mod undo;

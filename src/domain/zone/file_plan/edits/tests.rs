@@ -125,6 +125,9 @@ fn snippet_displaces_only_what_conflicts() {
         ("@ TXT site=1 | @ TXT x", "@ TXT site=2\n@ TXT x", r#"@ TXT site=1 | @ TXT x | @ TXT "site=2""#),
         (r#"d TXT "v=DMARC1; p=none" | d TXT v=other"#, r#"d TXT "v=dmarc1;p=reject""#, r#"d TXT v=other | d TXT "v=dmarc1;p=reject""#),
         ("@ CAA 0 issue a.example", "@ CAA 0 issue b.example", r#"@ CAA 0 issue a.example | @ CAA 0 issue "b.example""#),
+        ("", "@ MX 0 {zone-with-hyphens}.mail.example.", "@ MX 0 example-org.mail.example."),
+        ("", "a.b CNAME a.{zone}.mail.example.", "a.b CNAME a.example.org.mail.example."),
+        ("", "a.b A 192.0.2.1\n@ MX 1 a.b.{zone}.", "@ MX 1 a.b.example.org. | a.b A 192.0.2.1"),
         ("@ TXT x", r#"@ TXT "v=spf1 mx ~all""#, r#"@ TXT x | @ TXT "v=spf1 mx ~all""#),
     ];
     for (before, snippet, expected) in cases {
@@ -138,6 +141,8 @@ fn merge_warns_of_what_is_lost() {
     let cases = [
         ("a AAAA ::1", "a A 192.0.2.1", Some("AAAA is deleted")),
         ("a TXT x", "a CNAME b", Some("TXT is deleted")),
+        ("", "@ CAA 0 issue a.example", Some("only the authorities that it names")),
+        ("@ CAA 0 issue b.example", "@ CAA 0 issue a.example", None),
         ("a CNAME b.example.", "a A 192.0.2.1", Some("CNAME is deleted")),
         (r#"d TXT "v=DMARC1; p=reject""#, r#"d TXT "v=DMARC1; p=none""#, Some("same v= tag")),
         (r#"d TXT "v=DMARC1; p=reject""#, "d TXT x", None),
@@ -185,6 +190,13 @@ fn unusable_snippets_are_refused() {
         ("managed CNAME a", None, "the service manages it"),
         ("www TXT x", Some(1), "has a CNAME"),
         ("_dmarc TXT v=DMARC1; p=reject", Some(1), "quote the whole text"),
+        ("_dmarc TXT v=DMARC1;", Some(1), "quote the whole text"),
+        ("a TXT \"x\" ; a comment\nk._domainkey TXT k=rsa; p=MIGf", Some(2), "quote the whole text"),
+        ("@ MX 1 Smtp.mail.example", Some(1), "write Smtp.mail.example. or"),
+        ("a CNAME a.{zone}", Some(1), "lacks its final dot"),
+        ("@ MX 0 <token>.mail.example.", Some(1), "has a placeholder"),
+        ("a CNAME a.@.mail.example.", Some(1), "has a placeholder"),
+        ("MX 1 mail.example.", Some(1), "write NAME [TTL] TYPE VALUE"),
         ("; nothing", None, "no records"),
         ("$GENERATE 0-1000 a$ A 192.0.2.1", None, "more than 1000"),
     ] {
