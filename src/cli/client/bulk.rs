@@ -60,9 +60,12 @@ pub(in crate::cli) struct Merge {
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Undo {
-    /// The zone's name or id.
-    zone: String,
-    /// A change's number from `ordain zone history`. Defaults to the last change by a user, which may be an undo.
+    /// Each zone's name or id; * matches any characters.
+    #[arg(required = true)]
+    zones: Vec<String>,
+    /// For one zone, a change's number from `ordain zone history`. Defaults to each zone's last change by a user, which
+    /// may be an undo.
+    #[arg(long, value_name = "NUMBER")]
     change: Option<u64>,
     #[command(flatten)]
     consent: Consent,
@@ -117,11 +120,12 @@ impl Merge {
 
 impl Undo {
     pub(in crate::cli) fn run(self) -> anyhow::Result<()> {
-        let Self { zone, change, consent, options: Changing { wait, api } } = self;
-        let edit = json!({"undo": {"generation": change}});
-        api.run(async |client| {
-            Review { client, consent, wait, edit, new_zone: None }.run(&[client.zone(&zone).await?]).await
-        })
+        let is_one_zone = matches!(self.zones.as_slice(), [zone] if !zone.contains('*'));
+        ensure!(
+            self.change.is_none() || is_one_zone,
+            "--change takes one zone, because each zone numbers its changes"
+        );
+        edit_all(&self.zones, json!({"undo": {"generation": self.change}}), self.consent, self.options)
     }
 }
 
