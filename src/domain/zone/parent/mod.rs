@@ -190,7 +190,9 @@ impl Verdict {
                      record at the registrar and wait for its TTL",
                 )
             } else {
-                String::from("Remove it at the registrar, and wait for its TTL")
+                String::from(
+                    "If it is mistyped, correct it. Otherwise remove it at the registrar, and wait for its TTL",
+                )
             };
             self.faults.push(format!(
                 "The DS record with key tag {tags} names no key of the zone, so validating resolvers reject the \
@@ -245,6 +247,16 @@ impl Verdict {
             true => String::from("no name servers"),
             false => list(parent.servers.keys().map(host)),
         };
+        let glue: BTreeSet<IpAddr> = parent.servers.values().flatten().copied().collect();
+        let is_reached = |(name, own): (&Name, &BTreeSet<IpAddr>)| {
+            parent.servers.contains_key(name) || !own.is_disjoint(&glue)
+        };
+        if self.state == State::Here && child.servers.iter().all(is_reached) {
+            self.notes.push(format!(
+                "The parent lists {listed}, which are the same servers. Keep the addresses of those names."
+            ));
+            return;
+        }
         let wanted = list(child.servers.iter().map(with_glue));
         let mut fault =
             format!("The parent lists {listed}. At the registrar, set the name servers to {wanted}.");

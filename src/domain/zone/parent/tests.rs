@@ -53,6 +53,7 @@ fn name_servers_and_glue_are_compared() {
         ("ns.old.test.,ns.partner.test.", "PartlyHere false", "zone ns ZONE --add"),
         ("dns.example.test. 192.0.2.1", "Here false", "zone ns ZONE --add"),
         ("ns.partner.test.", "Here false", "set the name servers"),
+        ("dns.example.test. 192.0.2.1,ns.partner.test.", "Here false []", "the same servers"),
         ("dns.example.test. 192.0.2.1", "Here false", "set the name servers"),
         ("ns1.example.test. 192.0.2.9,ns.partner.test.", "Here true", "wrong address 192.0.2.9"),
         ("ns1.example.test.,ns.partner.test.", "Here true", "is missing"),
@@ -78,9 +79,9 @@ fn one_matching_ds_record_is_enough() {
         ),
         (OWN, &[MISTYPED], true, "Here true", "replace it by: key tag 59999"),
         (OWN, &[DS], false, "Here true", "Bring the old signer's keys"),
-        ("ns.old.test.", &[MISTYPED], true, "Elsewhere false", "Remove it at the registrar"),
+        ("ns.old.test.", &[MISTYPED], true, "Elsewhere false", "Otherwise remove it"),
         ("ns.old.test.", &[], true, "Elsewhere false", "] []"),
-        (OLD_GLUE, &[MISTYPED], true, "Here true", "Remove it at the registrar"),
+        (OLD_GLUE, &[MISTYPED], true, "Here true", "Otherwise remove it"),
         (OLD_GLUE, &[], true, "Here true", "] []"),
     ] {
         let found = judge(listed, ds, is_signed);
@@ -94,7 +95,10 @@ fn ds_record_of_another_signer_is_kept() {
         Child { servers: servers(OWN), keys: vec![KEY.into()], has_extra_keys: true, ..Child::default() };
     for listed in ["ns.old.test.", OLD_GLUE, OWN] {
         let found = judge_child(&child, listed, &[MISTYPED]);
-        assert!(found.contains("add beside it") && !found.contains("Remove"), "{listed}: {found}");
+        assert!(
+            found.contains("add beside it") && !found.to_lowercase().contains("remove"),
+            "{listed}: {found}"
+        );
     }
 }
 
