@@ -39,6 +39,8 @@ pub(super) fn no_answer(error: HttpError, base: &str, is_given: bool) -> anyhow:
         "; the listener speaks plain HTTP, so use http://, or restart Ordain if you have just turned on TLS"
     } else if is_given {
         ""
+    } else if error.to_string().contains("invalid peer certificate") {
+        "; if the certificate has been renewed, run `systemctl reload ordain`"
     } else {
         "; if the API has another address, set ORDAIN_URL or --url"
     };

@@ -15,7 +15,8 @@ const STATE_DIRECTORY: &str = "/var/lib/ordain";
 #[derive(Debug, thiserror::Error)]
 #[error(
     "the service runs as {user}, who cannot read all of its files:\n  {}\n\
-     Give each file that user's group and mode 640, in a directory that the user may enter.",
+     Give each file that user's group and mode 640, in a directory that the user may enter.\n\
+     Copy certbot's files with a deploy hook, as docs/https.md shows.",
     problems.join("\n  ")
 )]
 #[non_exhaustive]
