@@ -66,6 +66,9 @@ impl Builder {
         let tag = names::tag(path);
         let Operation { id, summary, mut parameters, body, answers, failures, .. } = operation;
         let mut listed: Vec<Value> = in_path(path).collect();
+        // Generators rename both parameters if a filter has the name of one in the path.
+        parameters
+            .retain(|one| !matches!(one, Parameter::Filter(name) if path.contains(&format!("{{{name}}}"))));
         let mut failed: BTreeSet<u16> = failures.into_iter().collect();
         if in_pipeline {
             failed.extend(PIPELINE_ERRORS);

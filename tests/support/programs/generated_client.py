@@ -37,7 +37,7 @@ for name in names:
     assert create_recordset.sync(zone.id, client=client, body=new).name == name
 
 query = {"client": client, "limit": 2, "type_": "A", "sort_key": models.ZoneRecordsetsSortKey.NAME}
-pages = [list_zone_recordsets.sync(zone.id, **query)]
+pages = [list_zone_recordsets.sync(zone_id=zone.id, **query)]
 while pages[-1].links.next_:
     pages.append(list_zone_recordsets.sync(zone.id, marker=pages[-1].recordsets[-1].id, **query))
 assert [[one.name for one in page.recordsets] for page in pages] == [names[:2], names[2:4], names[4:]]
