@@ -39,7 +39,14 @@ def api_guide(host: Host) -> None:
     with_old_serial = host.text(CHANGE).partition("\n")[2]
     host.run(with_old_serial, "serial_mismatch", status=22)
     host.run(host.text(RETRY), '"created"')
+    # The retry must outlast a restart.
+    host.run("systemctl stop ordain; (sleep 1 && systemctl start ordain &)")
     host.run(host.text(RETRY), '"unchanged"')
+    # A second paste shows the API's errors, and still finds the zone.
+    host.run(host.text(CREATE), "duplicate_zone", status=22)
+    host.run(host.text(WAIT), r"\AACTIVE$")
+    host.run("zone=$zone/missing")
+    host.run(host.text(PAGE), "the list is incomplete", status=1)
 
 
 @runs(AUTHENTICATE, GENERATE, USE)

@@ -14,6 +14,7 @@ from ordain_client.api.recordsets import (
     list_zone_recordsets,
     update_recordset,
 )
+from ordain_client.api.status import get_health
 from ordain_client.api.zones import delete_zone, get_zone
 
 
@@ -31,6 +32,7 @@ def served(name):
     return subprocess.check_output(["dig", "@192.0.2.53", "+short", name], text=True).split()
 
 
+assert get_health.sync(client=client)
 names = [f"host{number}.example.com." for number in range(5)]
 for name in names:
     new = models.NewRecordset(name=name, type_=models.RecordType.A, records=["192.0.2.1"])
