@@ -105,7 +105,7 @@ pub(super) async fn expect_matching_ds(
     // The import reports a file that names no zone.
     let Some(zone) = local.zone() else { return Ok(()) };
     let unchecked = |reason: &str| {
-        note(printable(&format!("{zone}: look for a DS record at the registrar yourself. {reason}")))
+        note(printable(&format!("{zone}: look for a DS record at the registrar yourself. {reason}")));
     };
     // Designate and earlier releases lack the route.
     let found = client.get_if_found::<Lookup>(&format!("/delegation?name={}", encoded(zone.as_str()))).await;

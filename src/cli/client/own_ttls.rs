@@ -23,7 +23,7 @@ pub(super) async fn report(client: &Client, zone: &Zone) {
             "Recordsets that keep their own TTL: {count}. Add --all-records to change those too."
         )),
         Err(error) => {
-            crate::cli::warn(format_args!("failed to count the recordsets that keep their own TTL: {error}"))
+            crate::cli::warn(format_args!("failed to count the recordsets that keep their own TTL: {error}"));
         }
     }
 }
