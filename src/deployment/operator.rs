@@ -23,7 +23,8 @@ use crate::config::{Config, CoordinatorKind};
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Long, because a membership change may have to wait for a new node to catch up.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(90);
-const ELECTION_WAIT: Duration = Duration::from_secs(10);
+/// How long an operation is repeated while there is no leader, or a new node is silent.
+const RETRY_SPAN: Duration = Duration::from_secs(10);
 /// How every release refuses an operation that it has not begun, for lack of a leader.
 const NO_LEADER: &str = "no leader is known";
 
@@ -121,17 +122,20 @@ impl Operator {
     /// # Errors
     /// If the cluster rejects it, no node is reachable or the outcome is unknown.
     pub async fn operate(&self, operation: &Operation) -> Result<OperationOutcome, OperatorError> {
-        let deadline = Instant::now() + ELECTION_WAIT;
+        let deadline = Instant::now() + RETRY_SPAN;
         loop {
-            match self.operate_once(operation).await {
+            let outcome = self.operate_once(operation).await;
+            let may_pass = match &outcome {
                 // The operation before this one may have caused an election.
-                Err(OperatorError::Refused(OperateError::Failed { reason }))
-                    if reason == NO_LEADER && Instant::now() < deadline =>
-                {
-                    sleep(ELECTION_WAIT / 50).await;
-                }
-                outcome => return outcome,
+                Err(OperatorError::Refused(OperateError::Failed { reason })) => reason == NO_LEADER,
+                // The leader reconnects to a node that has just started only after its back-off.
+                Err(OperatorError::Refused(OperateError::Silent { .. })) => true,
+                _ => false,
+            };
+            if !may_pass || Instant::now() >= deadline {
+                return outcome;
             }
+            sleep(RETRY_SPAN / 50).await;
         }
     }
 
@@ -327,6 +331,25 @@ mod tests {
             }
         };
         timeout(LIMIT, attempts).await.unwrap()
+    }
+
+    #[tokio::test]
+    async fn operation_waits_for_a_node_that_is_starting() {
+        let (first, _served) = start("first", "127.0.0.1:0").await;
+        operate_with_retry(&first, Operation::Init { peers: Vec::new() }).await;
+        let (gone, server) = start("other", "127.0.0.1:0").await;
+        let peer = gone.identity().peer;
+        drop(server);
+        gone.stop().await;
+        let operator = Operator { network: client_network().await, peers: vec![first.identity().peer] };
+        let (add, late_start) = (Operation::Add { peer: peer.clone() }, async {
+            sleep(Duration::from_millis(300)).await;
+            start("other", &peer.address).await
+        });
+        let (added, (late, _served)) = tokio::join!(operator.operate(&add), late_start);
+        assert_eq!(added.unwrap(), OperationOutcome::Added(late.id()));
+        first.stop().await;
+        late.stop().await;
     }
 
     #[tokio::test]
