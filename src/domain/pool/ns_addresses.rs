@@ -218,13 +218,13 @@ impl Host {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::domain::ids::{NameserverId, NsRecordId, PoolId, TargetId};
     use crate::domain::pool::{Nameserver, NsRecord, Target};
 
     /// A pool with the names ns1 and ns2, at 192.0.2.1 and 192.0.2.2.
-    fn pool(driver: &str, polled: &[&str]) -> Pool {
+    pub(crate) fn pool(driver: &str, polled: &[&str]) -> Pool {
         let name = |number: u16| Name::parse(&format!("ns{number}.example.org.")).unwrap();
         let server = |host: &&str| Nameserver {
             id: NameserverId::random(),

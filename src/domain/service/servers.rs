@@ -102,7 +102,10 @@ pub(crate) fn findings<'a>(
     if found.is_empty() {
         for server in &pool.nameservers {
             if let Some(failing) = problem_of(Source::Nameserver(server.id)) {
-                let fix = "make sure that it runs and can transfer zones (see its log, and `ordain doctor`)";
+                let fix = match failing.problem.summary.as_str() {
+                    BAD_KEY => &format!("{KEY_FIX} and {RELOAD}"),
+                    _ => "make sure that it runs and can transfer zones (see its log, and `ordain doctor`)",
+                };
                 found.push(propagation_finding(
                     describe(pool, server),
                     failing,
@@ -166,4 +169,29 @@ pub(crate) fn advice_if_joined(pool: &Pool, at: &HostPort) -> &'static str {
 
 fn after_colon(text: Option<&str>) -> String {
     text.map(|text| format!(": {text}")).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::domain::pool::ns_addresses::tests::pool;
+
+    #[test]
+    fn fix_for_missing_changes_fits_their_cause() {
+        let pool = pool("bind9", &["192.0.2.1"]);
+        let source = Source::Nameserver(pool.nameservers[0].id);
+        for (summary, fix) in
+            [("does not answer", "make sure that it runs"), (BAD_KEY, "correct `tsigkey_id`")]
+        {
+            let failing = Failing {
+                problem: Problem { source, summary: summary.into(), detail: None },
+                zone: "example.org.".into(),
+                since: Timestamp::default(),
+                zones: 1,
+                is_zone_in_error: true,
+            };
+            let (found, _) = findings(&pool, |_| None, &[failing]);
+            assert!(matches!(&found[..], [one] if one.fix.contains(fix)), "{found:?}");
+        }
+    }
 }
