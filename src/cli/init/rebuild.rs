@@ -73,7 +73,8 @@ pub(super) fn run(init: &Init, backup: &Path) -> anyhow::Result<String> {
     Ok(format!(
         "Created:\n{written}\n{} has a new admin token. The backup's tokens and keys work too, also those that\n\
          were revoked after it. Changes since the backup are lost.\n\n{}\
-         This server does not start while the old one runs. Stop the old one, and then start or restart this one.\n\n",
+         This server does not start while the old one runs. Stop the old one, and then start or restart this one.\n\
+         If the start does not return, press Ctrl-C and run `ordain status`.\n\n",
         token_file.display(),
         name_servers(&config).unwrap_or_default()
     ))
