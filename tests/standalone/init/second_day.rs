@@ -163,7 +163,7 @@ async fn first_server_is_rebuilt_from_an_archive_and_its_key() {
     host.refuses("--outside-files", || rebuild(1, "archive.db", &key));
     let printed = rebuild(0, "archive.db --outside-files", &key);
     assert!(
-        printed.contains("name servers: ns1.example.org.\n") && printed.contains("waits for it"),
+        printed.contains("name servers: ns1.example.org.\n") && printed.contains("while the old one runs"),
         "{printed}"
     );
     assert_eq!(names(&host, "etc"), ["admin.token", "ordain.toml", "pools.yaml"]);
