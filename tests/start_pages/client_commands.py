@@ -33,8 +33,8 @@ COMMANDS = [
     ("zone merge - $zone --yes <<<'@ TXT merged'", "merged"),
     ("zone undo $zone --yes", "merged"),
     ("zone history --all", "merged"),
-    # No resolver answers in this namespace.
-    ("zone delegation $zone --json || true", '"state": *"unknown"'),
+    # This site has no resolvers. The sentence comes from the server.
+    ("zone delegation $zone || true", "The parent zone was not asked"),
     ("zone update-key create $zone acme", "secret"),
     ("zone update-key list $zone", "acme"),
     ("zone update-key delete $zone acme", ""),
