@@ -51,7 +51,7 @@ export function fileTests() {
       await enter(dialog, { 'Leave alone': '_acme-challenge.*:TXT' });
       await page.keyboard.press('Tab');
       await shows(dialog, '1 deleted, 1 changed, 1 added, 1 left alone');
-      assert.deepEqual((await texts(dialog, 'del')).filter((line) => !line.startsWith(';')), ['192.0.2.2', '192.0.2.1']);
+      assert.deepEqual((await texts(dialog, 'del')).filter((line) => !line.startsWith('TTL: ')), ['192.0.2.2', '192.0.2.1']);
       await shows(dialog.locator('ins'), MARKUP);
 
       await server.upsert(zone, 'apply.example.', [['www', 'A', '192.0.2.99']]);

@@ -112,7 +112,7 @@ export function tokenTests() {
       }
       await click(page, 'Settings', 'link');
       await shows(page, 'Negative TTL');
-      await offers(page, 'Copy');
+      await offers(page, 'Copy', 'Check again');
       assert.equal(await page.locator('input:enabled').count(), 0);
       await click(page, 'Tokens', 'link');
       await shows(page, 'listed');
