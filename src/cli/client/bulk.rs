@@ -60,7 +60,7 @@ pub(in crate::cli) struct Merge {
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Undo {
-    /// Each zone's name or id; * matches any characters.
+    /// Each zone's name or id.
     #[arg(required = true)]
     zones: Vec<String>,
     /// For one zone, a change's number from `ordain zone history`. Defaults to each zone's last change by a user, which
@@ -120,9 +120,12 @@ impl Merge {
 
 impl Undo {
     pub(in crate::cli) fn run(self) -> anyhow::Result<()> {
-        let is_one_zone = matches!(self.zones.as_slice(), [zone] if !zone.contains('*'));
         ensure!(
-            self.change.is_none() || is_one_zone,
+            !self.zones.concat().contains('*'),
+            "name each zone, because a pattern would also undo unrelated changes"
+        );
+        ensure!(
+            self.change.is_none() || self.zones.len() == 1,
             "--change takes one zone, because each zone numbers its changes"
         );
         edit_all(&self.zones, json!({"undo": {"generation": self.change}}), self.consent, self.options)

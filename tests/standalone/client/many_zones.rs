@@ -62,7 +62,8 @@ async fn address_is_replaced_everywhere_after_one_review_and_undone_in_one_zone(
     shell.expect(1, "zone undo a.example --change 2 --yes", "a.example. TXT has changed since");
     assert!(shell.run(0, "zone history a.example").lines().all(|line| line.len() <= 80));
     assert_eq!(found(""), 2);
-    shell.expect(1, "zone undo *.example --change 2", "takes one zone");
+    shell.expect(1, "zone undo a.example b.example --change 2", "takes one zone");
+    shell.expect(1, "zone undo *.example --yes", "name each zone");
     assert_eq!(shell.run(0, "zone undo b.example c.test --yes --wait").matches("APPLIED").count(), 2);
     assert_eq!(shell.served("b.example.", RecordType::A).await, "192.0.2.1");
     assert_eq!(shell.served("c.test.", RecordType::A).await, "198.51.100.7");
