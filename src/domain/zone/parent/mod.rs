@@ -46,6 +46,12 @@ pub(crate) struct Child {
     pub(crate) may_be_internal: bool,
 }
 
+impl Child {
+    fn addresses(&self) -> BTreeSet<IpAddr> {
+        self.servers.values().flatten().copied().collect()
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum State {
     Here,
@@ -131,7 +137,7 @@ pub(crate) fn compare(zone: &Name, child: &Child, parent: Parent) -> Verdict {
     if parent.servers.is_empty() && parent.name.is_root() {
         return Verdict::private();
     }
-    let own_addresses: BTreeSet<IpAddr> = child.servers.values().flatten().copied().collect();
+    let own_addresses = child.addresses();
     // After a move on the same hosts, the parent may still know the servers under their old names.
     let leads_here = |(name, glue): &(&Name, &BTreeSet<IpAddr>)| {
         child.servers.contains_key(*name) || !glue.is_disjoint(&own_addresses)
@@ -251,7 +257,13 @@ impl Verdict {
         let is_reached = |(name, own): (&Name, &BTreeSet<IpAddr>)| {
             parent.servers.contains_key(name) || !own.is_disjoint(&glue)
         };
-        if self.state == State::Here && child.servers.iter().all(is_reached) {
+        let is_own = |(name, glue): (&Name, &BTreeSet<IpAddr>)| {
+            child.servers.contains_key(name) || glue.is_subset(&child.addresses())
+        };
+        if self.state == State::Here
+            && parent.servers.iter().all(is_own)
+            && child.servers.iter().all(is_reached)
+        {
             self.notes.push(format!(
                 "The parent lists {listed}, which are the same servers. Keep the addresses of those names."
             ));

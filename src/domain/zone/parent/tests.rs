@@ -54,6 +54,7 @@ fn name_servers_and_glue_are_compared() {
         ("dns.example.test. 192.0.2.1", "Here false", "zone ns ZONE --add"),
         ("ns.partner.test.", "Here false", "set the name servers"),
         ("dns.example.test. 192.0.2.1,ns.partner.test.", "Here false []", "the same servers"),
+        ("dns.example.test. 192.0.2.1 192.0.2.9,ns.partner.test.", "Here false", "set the name servers"),
         ("dns.example.test. 192.0.2.1", "Here false", "set the name servers"),
         ("ns1.example.test. 192.0.2.9,ns.partner.test.", "Here true", "wrong address 192.0.2.9"),
         ("ns1.example.test.,ns.partner.test.", "Here true", "is missing"),
