@@ -63,14 +63,17 @@ fn wrong_owner(ZoneRecord { name, data, .. }: &ZoneRecord, zone: &Name) -> Optio
 }
 
 fn wrong_text(value: &str, before_comment: Option<&str>) -> Option<String> {
-    if before_comment.is_some_and(|before| !before.trim_end().ends_with(['"', ')'])) {
-        return Some("a semicolon outside quotes starts a comment; quote the whole text".into());
-    }
     // A malformed term would make receivers discard the zone's own terms too.
-    match spf::after_version(value).and_then(|_| spf::flaw(value)) {
-        Some((Code::InvalidSpf, harm, correction)) => Some(format!("{harm}; {correction}")),
-        _ => None,
+    if let Some((Code::InvalidSpf, harm, correction)) =
+        spf::after_version(value).and_then(|_| spf::flaw(value))
+    {
+        return Some(format!("{harm}; {correction}"));
     }
+    // A lone tag would replace a working policy or key.
+    let is_only_tag = value.starts_with("v=") && !value.contains([';', ' ']);
+    let is_cut = before_comment.is_some_and(|before| !before.trim_end().ends_with(['"', ')']));
+    (is_only_tag || is_cut)
+        .then(|| "a semicolon outside quotes starts a comment; quote the whole text".into())
 }
 
 /// `words` are those of the snippet, which show whether a target was written with its final dot.
