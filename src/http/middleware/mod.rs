@@ -6,5 +6,6 @@ pub(crate) mod forwarded;
 mod observe;
 pub(crate) mod pipeline;
 pub(crate) mod rate_limit;
+mod sending;
 pub(crate) mod slashes;
 pub(crate) mod traffic;

@@ -3,7 +3,8 @@
 //!
 //! Invariants:
 //! - Every response has `X-Openstack-Request-Id`, matching the id in error bodies and logs.
-//! - No body is read, and no message sent, before the request has its project's permit.
+//! - No body is read, and no message sent, before the request has its project's permit. A large response keeps it
+//!   until it is sent.
 //! - Handlers receive a complete context and need only resource-specific checks.
 
 use std::net::IpAddr;
@@ -18,6 +19,7 @@ use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
 use tokio::time::{Instant, timeout_at};
 
 use super::observe::Observation;
+use super::sending::hold_until_sent;
 use super::slashes::set_path;
 use crate::actors::central::api::outbox::EmitFault;
 use crate::domain::ids::RequestId;
@@ -68,7 +70,7 @@ pub(crate) async fn run(
     let trace = observation.as_ref().and_then(Observation::trace);
     let mut response = match prepare(&mut request, id, trace, &mut logged_caller).await {
         Ok(Step::Answer(response)) => request.into_response(response),
-        Ok(Step::Serve(prepared, _permits)) => {
+        Ok(Step::Serve(prepared, permits)) => {
             let fault_context = api.as_ref().filter(|api| api.settings.tell_faults).map(|api| {
                 let url = format!("{}{}", api.link_base(request.request()), request.uri());
                 (api.clone(), prepared.cx.clone(), url)
@@ -79,7 +81,7 @@ pub(crate) async fn run(
                 let (status, exception) = (response.status().as_u16(), error.to_string());
                 notify_fault(&api, &cx, EmitFault { url, status, exception }).await;
             }
-            render(response, id, protocol)
+            render(response, id, protocol).map_body(|_, body| hold_until_sent(body, permits))
         }
         Err(error) => request.into_response((protocol.respond)(&error, Some(id))),
     };
