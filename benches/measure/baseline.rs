@@ -20,7 +20,7 @@ const ROUNDS: usize = 9;
 const SPAN: Duration = Duration::from_millis(300);
 
 pub(crate) async fn measure(table: &mut Table) {
-    let baseline = std::env::var("ORDAIN_MEASURE_BASELINE").expect("ORDAIN_MEASURE_BASELINE must be set");
+    let baseline = crate::ratios::baseline().expect("ORDAIN_MEASURE_BASELINE must be set");
     table.compare(&["A second, median", "Baseline", "This binary", "Ratio (quartiles)"]);
     let postgres = seasoned().await;
     for (engine, postgres) in [("SQLite", None), ("PostgreSQL", Some(&postgres))] {

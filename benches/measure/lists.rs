@@ -20,6 +20,7 @@ use crate::support::filled::{self, HOSTS};
 use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
+use crate::support::server::run;
 use crate::table::{Table, millis};
 
 const DEFAULT_ZONES: u32 = 10_000;
@@ -47,8 +48,11 @@ impl Deployment {
             Some(postgres) => postgres.database().await,
             None => format!("sqlite:{}/ordain.db", folder.path().display()),
         };
+        // The binary makes the schema, because an earlier release refuses a later one.
+        let config = folder.path().join("migrate.toml");
+        std::fs::write(&config, format!("database.url = \"{url}\"\n")).unwrap();
+        run(&["db", "migrate", "--config", &config.to_string_lossy()]).unwrap();
         let store = Store::open(&url).await.unwrap();
-        store.migrate().await.unwrap();
         filled::zones(&store, "busy", 0..zones, HOSTS).await;
         filled::zones(&store, "other", zones..zones + 1, 1).await;
         filled::zones(&store, "other", zones + 1..zones + 2, zones - 2).await;

@@ -1,8 +1,7 @@
 //! Benchmarks a whole deployment and prints the results as a Markdown table.
 //!
-//! `cargo bench --profile ci --bench measure` runs everything. To select parts, name them after `--`: `changes`,
-//! `bind`, `nameservers`, `writes`, `dns`, `dnssec`, `large`, `files`, `start`, `import`, `metrics`, `migrate`, `peers`,
-//! `size`, `updates`, `lists`, `audit`, `tokens`, `everyday`, `neighbours` (which includes `floods`), `cluster`, `baseline`.
+//! `cargo bench --profile ci --bench measure` runs all [`PARTS`]. To select some, name them after `--`. With
+//! `ORDAIN_MEASURE_BASELINE`, each part also runs on that binary, and prints [`ratios`].
 //! `bind`, `dns`, `large` and `updates` need BIND 9, and `migrate` needs MariaDB (`scripts/lib/install.sh`).
 //! The part `sizing` needs Knot and 10 GB of disk, and `dns` also needs NSD and dnsperf.
 //! `cluster` needs PostgreSQL and RabbitMQ. `baseline` needs PostgreSQL, and runs only if it is named.
@@ -38,6 +37,7 @@ mod migrate;
 mod neighbours;
 mod peers;
 mod powerdns;
+mod ratios;
 mod requests;
 mod seasoned;
 mod seed;
@@ -54,82 +54,76 @@ mod writes;
 
 use table::Table;
 
+/// What runs if no part is named.
+const PARTS: [&str; 23] = [
+    "changes",
+    "bind",
+    "nameservers",
+    "writes",
+    "dns",
+    "dnssec",
+    "floods",
+    "large",
+    "files",
+    "start",
+    "sizing",
+    "import",
+    "metrics",
+    "lists",
+    "migrate",
+    "peers",
+    "size",
+    "updates",
+    "audit",
+    "everyday",
+    "tokens",
+    "neighbours",
+    "cluster",
+];
+
 #[tokio::main]
 async fn main() {
-    let parts: Vec<String> = std::env::args().skip(1).filter(|part| !part.starts_with("--")).collect();
-    let wanted = |part: &str| parts.is_empty() || parts.iter().any(|named| named == part);
-    let mut table = Table::default();
-    if wanted("changes") {
-        changes::built_in(&mut table).await;
-    }
-    if wanted("bind") {
-        changes::two_binds(&mut table).await;
-    }
-    if wanted("nameservers") {
-        changes::each_name_server(&mut table).await;
-    }
-    if wanted("writes") {
-        writes::measure(&mut table).await;
-    }
-    if wanted("dns") {
-        dns::measure(&mut table).await;
-    }
-    if wanted("dnssec") {
-        dnssec::measure(&mut table).await;
-    }
-    if wanted("floods") || wanted("neighbours") && std::env::var_os(neighbours::SELECTION).is_none() {
-        floods::measure(&mut table).await;
-    }
-    if wanted("large") {
-        large::one_change(&mut table).await;
-    }
-    if wanted("files") {
-        large::whole_file(&mut table).await;
-    }
-    if wanted("start") {
-        start::measure(&mut table);
-    }
-    if wanted("sizing") {
-        sizing::measure(&mut table).await;
-    }
-    if wanted("import") {
-        import::measure(&mut table).await;
-    }
-    if wanted("metrics") {
-        metrics::measure(&mut table).await;
-    }
-    if wanted("lists") {
-        lists::measure(&mut table).await;
-    }
-    if wanted("migrate") {
-        migrate::measure(&mut table).await;
-    }
-    if wanted("peers") {
-        peers::measure(&mut table).await;
-    }
-    if wanted("size") {
-        size::measure(&mut table).await;
-    }
-    if wanted("updates") {
-        updates::measure(&mut table).await;
-    }
-    if wanted("audit") {
-        audit::measure(&mut table).await;
-    }
-    if wanted("everyday") {
-        everyday::measure(&mut table).await;
-    }
-    if wanted("tokens") {
-        tokens::measure(&mut table).await;
-    }
-    if wanted("neighbours") {
-        neighbours::measure(&mut table);
-    }
-    if wanted("cluster") {
-        cluster::measure(&mut table).await;
-    }
-    if parts.iter().any(|part| part == "baseline") {
-        baseline::measure(&mut table).await;
+    let named: Vec<String> = std::env::args().skip(1).filter(|part| !part.starts_with("--")).collect();
+    let parts = if named.is_empty() { PARTS.to_vec() } else { named.iter().map(String::as_str).collect() };
+    let (mut table, baseline) = (Table::default(), ratios::baseline());
+    for part in parts {
+        match &baseline {
+            // These two keep both binaries running, and take shorter turns by themselves.
+            Some(baseline) if !["cluster", "baseline"].contains(&part) => {
+                ratios::measure(part, baseline, &mut table);
+            }
+            _ => measure(part, &mut table).await,
+        }
     }
     table.print();
+}
+
+async fn measure(part: &str, table: &mut Table) {
+    match part {
+        "audit" => audit::measure(table).await,
+        "baseline" => baseline::measure(table).await,
+        "bind" => changes::two_binds(table).await,
+        "changes" => changes::built_in(table).await,
+        "cluster" => cluster::measure(table).await,
+        "dns" => dns::measure(table).await,
+        "dnssec" => dnssec::measure(table).await,
+        "everyday" => everyday::measure(table).await,
+        "files" => large::whole_file(table).await,
+        "floods" => floods::measure(table).await,
+        "import" => import::measure(table).await,
+        "large" => large::one_change(table).await,
+        "lists" => lists::measure(table).await,
+        "metrics" => metrics::measure(table).await,
+        "migrate" => migrate::measure(table).await,
+        "nameservers" => changes::each_name_server(table).await,
+        "neighbours" => neighbours::measure(table),
+        "peers" => peers::measure(table).await,
+        "size" => size::measure(table).await,
+        "sizing" => sizing::measure(table).await,
+        "start" => start::measure(table),
+        "tokens" => tokens::measure(table).await,
+        "updates" => updates::measure(table).await,
+        "writes" => writes::measure(table).await,
+        _ => panic!("there is no part `{part}`; the parts are {}, and baseline", PARTS.join(", ")),
+    }
 }

@@ -9,7 +9,6 @@ mod deployment;
 mod report;
 
 use std::fmt;
-use std::path::Path;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -19,6 +18,7 @@ use self::counters::Servers;
 use self::deployment::Deployment;
 use self::report::Totals;
 use crate::http::{Load, repeat};
+use crate::ratios;
 use crate::support::part::program;
 use crate::table::Table;
 
@@ -46,14 +46,10 @@ pub(crate) async fn measure(table: &mut Table) {
     let workloads = setting("ORDAIN_MEASURE_LOADS", WORKLOADS.to_owned());
     let workloads: Vec<Workload> = workloads.split(',').map(Workload::parse).collect();
     let span = Duration::from_secs(setting("ORDAIN_MEASURE_SECONDS", 10));
-    let rounds: usize = setting("ORDAIN_MEASURE_ROUNDS", 3);
+    let rounds = ratios::rounds();
     let details: usize = setting("ORDAIN_MEASURE_DETAILS", 0);
-    assert!(rounds > 0 && !span.is_zero(), "ORDAIN_MEASURE_ROUNDS and ORDAIN_MEASURE_SECONDS must not be 0");
-    let mut programs = vec![program()];
-    if let Ok(baseline) = std::env::var("ORDAIN_MEASURE_BASELINE") {
-        assert!(Path::new(&baseline).is_file(), "ORDAIN_MEASURE_BASELINE={baseline} is not a file");
-        programs.push(baseline);
-    }
+    assert!(!span.is_zero(), "ORDAIN_MEASURE_SECONDS must not be 0");
+    let programs = Vec::from_iter([program()].into_iter().chain(ratios::baseline()));
 
     let servers = Servers::start().await;
     let zones = workloads.iter().map(|workload| workload.zones).max().unwrap();

@@ -24,7 +24,7 @@ use self::inputs::Input;
 use self::scene::{Scene, Zones};
 use crate::table::{Table, millis};
 
-pub(crate) const SELECTION: &str = "ORDAIN_MEASURE_INPUTS";
+const SELECTION: &str = "ORDAIN_MEASURE_INPUTS";
 const SLOWEST_REQUEST: Duration = Duration::from_secs(1);
 const MAX_GROWTH_MIB: u64 = 200;
 /// Memory that the allocator keeps would hide the next input's growth, so the server restarts after more than this.
