@@ -118,10 +118,25 @@ fn is_same(known: &str, source: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::actors::worker::backends::target;
+    use crate::actors::worker::backends::{Backend, Effect, target};
 
-    #[test]
-    fn call_decides_whose_zones_may_be_changed() {
+    /// A built-in driver behind a wrapper that forwards only the two required methods.
+    #[derive(Debug)]
+    struct Wrapped(Guard, [String; 1]);
+
+    #[async_trait::async_trait]
+    impl Backend for Wrapped {
+        async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+            self.0.check_sources(zone, Call::default(), &self.1).map(|()| Effect::Changed)
+        }
+
+        async fn ensure_absent(&self, zone: &ZoneSpec, _: bool) -> Result<Effect, BackendError> {
+            self.ensure_zone(zone).await
+        }
+    }
+
+    #[tokio::test]
+    async fn call_decides_whose_zones_may_be_changed() {
         let name = crate::domain::dns::name::Name::parse("example.org.").unwrap();
         let zone = ZoneSpec { id: crate::domain::ids::ZoneId::random(), name };
         for (listed, source, expected) in [
@@ -133,11 +148,18 @@ mod tests {
         ] {
             let options =
                 [(GUARD_OPTION, "true"), (ownership::FORMER_OPTION, "former"), (ADOPT_OPTION, listed)];
-            let guard = Guard::new(&target("nsd4", &options));
-            let allowed = [Adoption::OwnOnly, Adoption::Listed, Adoption::Any].map(|adoption| {
-                guard.check_sources(&zone, Call { adoption, ..Call::default() }, &[source.to_owned()]).is_ok()
-            });
-            assert_eq!(allowed, expected, "{source} with {listed}");
+            let wrapped = Wrapped(Guard::new(&target("nsd4", &options)), [source.to_owned()]);
+            for (adoption, expected) in
+                [Adoption::OwnOnly, Adoption::Listed, Adoption::Any].into_iter().zip(expected)
+            {
+                let call = Call { adoption, ..Call::default() };
+                let allowed = [
+                    wrapped.0.check_sources(&zone, call, &wrapped.1).is_ok(),
+                    wrapped.add_with(&zone, call).await.is_ok(),
+                    wrapped.remove_with(&zone, call).await.is_ok(),
+                ];
+                assert_eq!(allowed, [expected; 3], "{source} with {listed}, {adoption:?}");
+            }
         }
     }
 

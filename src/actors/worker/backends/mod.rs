@@ -61,13 +61,25 @@ impl ZoneSpec {
     }
 }
 
-/// The details of one call to a driver. A driver that wraps another passes them on.
-#[derive(Debug, Clone, Copy, Default)]
+/// The details of one call to a driver.
+#[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub struct Call<'a> {
     pub(crate) adoption: Adoption,
     pub(crate) owner: Option<&'a ProjectId>,
     pub(crate) hard_delete: bool,
+}
+
+tokio::task_local! {
+    /// Carries [`Call::adoption`] through a driver that wraps a built-in one and forwards only the methods without a
+    /// [`Call`]. Otherwise the inner driver could remove an old primary's zone.
+    static ADOPTION: Adoption;
+}
+
+impl Default for Call<'_> {
+    fn default() -> Self {
+        Self { adoption: ADOPTION.try_get().unwrap_or_default(), owner: None, hard_delete: false }
+    }
 }
 
 /// Whether a driver call changed the server.
@@ -171,13 +183,17 @@ pub trait Backend: Send + Sync + fmt::Debug {
 
     /// What the worker calls to add a zone. Only a driver that checks whose zone it is needs to implement this.
     async fn add_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
-        if self.needs_owner() { self.ensure_owned_zone(zone, call.owner) } else { self.ensure_zone(zone) }
-            .await
+        let add = if self.needs_owner() {
+            self.ensure_owned_zone(zone, call.owner)
+        } else {
+            self.ensure_zone(zone)
+        };
+        ADOPTION.scope(call.adoption, add).await
     }
 
     /// Like [`Self::add_with`], for [`Self::ensure_absent`].
     async fn remove_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {
-        self.ensure_absent(zone, call.hard_delete).await
+        ADOPTION.scope(call.adoption, self.ensure_absent(zone, call.hard_delete)).await
     }
 
     /// Makes a server that lags stop waiting for the given unresponsive masters of the zone, and query another first.
