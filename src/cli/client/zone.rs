@@ -78,7 +78,7 @@ pub(in crate::cli) enum ZoneRequest {
     Delete {
         /// The zone's name or id.
         zone: String,
-        /// On a terminal, do not ask before deleting a zone that has records or whose DS record was offered.
+        /// On a terminal, do not ask before deleting a zone that has records or may have a DS record at its parent.
         #[arg(long)]
         yes: bool,
         #[command(flatten)]

@@ -50,7 +50,7 @@ section! {
         pub local: bool = get(false);
         /// Timeout for a call between services that inherits no deadline. Must not be zero.
         pub call_timeout: Duration = get(Duration::from_secs(60));
-        /// Maximum messages that one service instance handles concurrently.
+        /// Maximum messages that one service instance handles concurrently. Also sets a project's share of the API.
         pub permits: usize = within(64, 1..=100_000);
         /// Maximum messages waiting for a permit. Further messages are rejected as overloaded.
         pub queue_capacity: usize = within(1024, 1..=1_000_000);

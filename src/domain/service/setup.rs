@@ -75,7 +75,7 @@ pub(crate) fn clock_finding(host: &str, offset: i64) -> Finding {
 
 pub(crate) fn pool_finding(host: &str, pool: &str) -> Finding {
     Finding::new(
-Check::PoolFile,
+        Check::PoolFile,
         format!("the [pools] file on {host} has an outdated definition of the pool {pool}"),
         "copy the current file there (`ordain pool generate` prints it), or apply that file with `ordain pool \
          update`; then reload central there",
