@@ -130,8 +130,8 @@ pub(super) async fn name_server(process: &Process<'_>, survey: &PoolSurvey, serv
         (PollAnswer::NoZone(code) | PollAnswer::Broken(code), Some(zone)) => Report::problem(
             NAME_SERVER,
             format!("{place} is not authoritative for {} ({code})", zone.name),
-            "check that it is a target of the pool, the target's `masters`, and [mdns] allow_transfer; then run \
-             `ordain pool recheck`",
+            "make it a target of the pool, or add the zone to its own configuration; check its masters and [mdns] \
+             allow_transfer; then run `ordain pool recheck`",
         ),
     }
 }
