@@ -5,6 +5,7 @@ use hickory_proto::rr::RecordType;
 
 use super::{Host, ask};
 use crate::support::dns;
+use crate::support::ports::free_port;
 use crate::support::server::Server;
 use crate::support::wait::until_async;
 
@@ -70,4 +71,18 @@ async fn child_zones_are_created_deepest_first_before_the_pool_has_the_server() 
     let mut query = database.prepare("SELECT name FROM zones ORDER BY created_at").unwrap();
     let names: Vec<String> = query.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).collect();
     assert_eq!(names, ["a.b.dev.example.org.", "dev.example.org."]);
+}
+
+#[tokio::test]
+async fn join_command_with_an_earlier_port_still_works() {
+    let (first, second) = (Host::new(), Host::new());
+    first.init(0, "--ns ns1.example.org=127.0.0.1");
+    second.init(0, &format!("--ns ns2.example.org=127.0.0.1 --secondary-of {}", free_port()));
+    let mut ns1 = first.start();
+    let ns2 = second.start();
+    first.run(0, "pool add-server", &second.read("etc/join-code"));
+    ns1.kill();
+    ns1.start_again();
+    first.as_admin("zone create example.org --wait");
+    assert!(!ask(&ns2, "example.org.", RecordType::SOA).await.is_empty());
 }

@@ -46,10 +46,10 @@ impl AddServer {
         let config = edit::parse_config(&config_text)?.config;
         let pool_file = config.pools_file.clone().context("the configuration has no [pools] file")?;
         let pool_text = read(&pool_file)?;
-        let code = JoinCode::decode(&prompt("Join code of the second server: ")?)?;
+        let mut code = JoinCode::decode(&prompt("Join code of the second server: ")?)?;
         let server: NameServer =
             code.server.parse().map_err(|problem| anyhow!("invalid join code: {problem}"))?;
-        expect_own_address(code.primary, &pool_text)?;
+        code.primary = own_address(code.primary, &config.mdns.listen, &pool_text)?;
 
         let certificate = config_file.with_file_name(format!("{}.pem", server.host()));
         let cannot_edit = |file: &Path| format!("cannot add {} to {}", server.host(), file.display());
@@ -131,15 +131,20 @@ impl AddServer {
     }
 }
 
-/// The new server transfers only from the address that it was given.
-fn expect_own_address(primary: SocketAddr, pool_text: &str) -> anyhow::Result<()> {
-    let address = primary.ip().to_string();
+/// Returns the address that the new server transfers from. That server accepts only the IP address that it was `given`.
+fn own_address(given: SocketAddr, listeners: &[SocketAddr], pool_text: &str) -> anyhow::Result<SocketAddr> {
+    let address = given.ip().to_string();
+    let is_local = LocalAddresses::read()?.has(given.ip());
     ensure!(
-        LocalAddresses::read()?.has(primary.ip())
-            || pool_text.split([' ', '"', '\n']).any(|word| word == address),
+        is_local || pool_text.split([' ', '"', '\n']).any(|word| word == address),
         "the second server was set up with --secondary-of {address}, which is not an address of this server"
     );
-    Ok(())
+    // The join command that `init` prints has the port of that time, which a move from BIND changes. Port 53 and the
+    // port of a NAT stay as given, because they may be forwarded to the listener.
+    let listeners = listeners.iter().filter(|at| at.ip() == given.ip() || at.ip().is_unspecified());
+    let ports = Vec::from_iter(listeners.map(SocketAddr::port));
+    let is_outdated = is_local && given.port() != HostPort::DNS && !ports.contains(&given.port());
+    Ok(ports.first().filter(|_| is_outdated).map_or(given, |port| SocketAddr::new(given.ip(), *port)))
 }
 
 fn host_port(at: SocketAddr) -> HostPort {
