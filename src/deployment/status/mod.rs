@@ -101,7 +101,8 @@ async fn open(settings: &Settings) -> anyhow::Result<Store> {
         DatabaseUrl::SqliteMemory => anyhow::bail!("the database is in the memory of its process"),
         DatabaseUrl::Postgres(_) => Ok(open_database(settings, false).await?),
         DatabaseUrl::SqliteFile(path) => {
-            let advice = "run this as root or as the service's user, with the server's configuration";
+            let advice = "run this as root or as the service's user, with the server's configuration; a new server \
+                needs `ordain init` first";
             let failed = || format!("cannot read {} ({advice})", path.display());
             // The file is opened directly first, because SQLite's error would not name the cause, such as a missing
             // permission.
