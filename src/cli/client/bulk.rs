@@ -63,8 +63,8 @@ pub(in crate::cli) struct Undo {
     /// Each zone's name or id.
     #[arg(required = true)]
     zones: Vec<String>,
-    /// For one zone, a change's number from `ordain zone history`. Defaults to each zone's last change by a user, which
-    /// may be an undo.
+    /// For one zone, a change's number from `ordain zone history`. Defaults to each zone's last change by a user or an
+    /// update key, which may be an undo.
     #[arg(long, value_name = "NUMBER")]
     change: Option<u64>,
     #[command(flatten)]
