@@ -36,6 +36,7 @@ export RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS="$RABBITMQ_CTL_ERL_ARGS"
 exec "$prefix/lib/rabbitmq/sbin/${0##*/}" "$@"
 """
 RABBITMQ_CONFIG = """listeners.ssl.1 = 5671
+net_ticktime = 10
 ssl_options.certfile = /etc/rabbitmq/host.pem
 ssl_options.keyfile = /etc/rabbitmq/host.key
 ssl_options.verify = verify_none
