@@ -71,11 +71,14 @@ pub(crate) fn service_findings(services: &[HostService], has_broker: bool) -> Ve
     }
     // Central stores the heartbeats, so without it nothing is known of the others.
     if missing.contains(&"central") {
-        let problem = match has_broker && has("central", Health::Down) {
-            true => "no central is UP, or its heartbeats cannot pass the broker",
-            false => "no central is UP",
+        let (problem, first) = match has_broker && has("central", Health::Down) {
+            true => (
+                "no central is UP, or its heartbeats cannot pass the broker",
+                "if an outage has just ended, wait for the next heartbeats; otherwise ",
+            ),
+            false => ("no central is UP", ""),
         };
-        return vec![Finding::new(Check::Service, problem, start("central"))];
+        return vec![Finding::new(Check::Service, problem, format!("{first}{}", start("central")))];
     }
     let mut found: Vec<_> = missing
         .iter()
@@ -86,8 +89,11 @@ pub(crate) fn service_findings(services: &[HostService], has_broker: bool) -> Ve
         let has_failed = one.is(Health::Down) || one.is(Health::Warning) || was_last_sink;
         if has_failed && !missing.contains(&service.as_str()) {
             let place = format!("{service} on {host}");
-            let fix =
-                format!("on {host}, {}; if it is gone for good, run `ordain service clean`", start(service));
+            let voter = if service == "producer" { ", and `ordain cluster replace` for a voter" } else { "" };
+            let fix = format!(
+                "on {host}, {}; if it is gone for good, run `ordain service clean`{voter}",
+                start(service)
+            );
             found.push(Finding::new(Check::Instance, format!("{place} is {status}"), fix).about(place));
         }
     }
@@ -143,6 +149,21 @@ mod tests {
             let mut statuses = REQUIRED.map(|name| instance(name, "a", Health::Up, 9)).to_vec();
             statuses.push(instance("worker", host, health, at));
             assert_eq!(worst(&statuses), expected, "{host} {health:?} {at}");
+        }
+    }
+
+    #[test]
+    fn fix_fits_the_silent_service() {
+        for (silent, has_other, fix) in [
+            ("central", false, "wait for the next heartbeats"),
+            ("central", true, "on b, run `systemctl restart ordain@central`"),
+            ("producer", true, "`ordain cluster replace`"),
+        ] {
+            let mut statuses = REQUIRED.map(|name| instance(name, "a", Health::Up, 9)).to_vec();
+            statuses.retain(|one| has_other || one.service_name != silent);
+            statuses.push(instance(silent, "b", Health::Up, 1));
+            let found = findings(&statuses, 11);
+            assert!(matches!(&found[..], [only] if only.fix.contains(fix)), "{found:?}");
         }
     }
 
