@@ -57,7 +57,10 @@ pub(super) async fn within_time_limit<T>(
 ) -> Result<T, Finding> {
     let problem = match timeout(TIME_LIMIT, read).await {
         Ok(Ok(found)) => return Ok(found),
-        Ok(Err(error)) => format!("{error:#}"),
+        Ok(Err(error)) => match error.downcast_ref() {
+            Some(&StoreError::Behind { found, wanted }) => return Err(causes::old_schema(found, wanted)),
+            _ => format!("{error:#}"),
+        },
         Err(_elapsed) => format!("the database gave no answer within {} s", TIME_LIMIT.as_secs()),
     };
     Err(causes::unreadable_database(problem))
@@ -119,4 +122,23 @@ async fn read_all(tx: &mut dyn Tx, reader: FindingsReader) -> Result<(Vec<Findin
     let services = verdict::services(&statuses::all(tx).await?, now, reader.heartbeat_interval);
     let details = Details::new(services, read_overview(tx, now).await?, backups::last(tx).await?);
     Ok((reader.read(tx, now).await?, details))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn fix_for_an_unreadable_database_fits_the_error() {
+        let unavailable = |reason: &str| StoreError::Unavailable { reason: reason.into() };
+        for (error, fix) in [
+            (StoreError::Behind { found: 31, wanted: 32 }, "restart Ordain (central first)"),
+            (unavailable("connection refused"), "start or repair the database"),
+            (unavailable("password authentication failed"), "correct the password"),
+        ] {
+            let found =
+                within_time_limit::<()>(async { Err(error).context("cannot read") }).await.unwrap_err();
+            assert!(found.fix.contains(fix), "{found:?}");
+        }
+    }
 }

@@ -8,7 +8,7 @@ use super::finding::Finding;
 use super::setup::DEPLOYMENT;
 
 const DATABASE_FIX: &str = "start or repair the database, or free space on its disk, and Ordain resumes by itself; \
-    `ordain doctor` tests [database] url";
+    if it refuses the login, correct the password in [database] url, which `ordain doctor` tests";
 const BROKER_FIX: &str = "start RabbitMQ, or end the alarm that `rabbitmq-diagnostics alarms` shows, and Ordain resumes \
     by itself; `ordain doctor` tests [transport.amqp] urls";
 
@@ -35,6 +35,16 @@ pub(crate) fn condition_finding(process: &str, host: &str, condition: &str, reas
 /// The finding for a database from which the problems could not be read.
 pub(crate) fn unreadable_database(problem: String) -> Finding {
     Finding::new(Check::Database, problem, DATABASE_FIX)
+}
+
+/// The finding for a database whose schema is older than this binary's, as it is early in an upgrade.
+pub(crate) fn old_schema(found: u32, wanted: u32) -> Finding {
+    Finding::new(
+        Check::Database,
+        format!("cannot read the database: its schema version is {found}, but this release needs {wanted}"),
+        "back up the database, and then restart Ordain (central first) with this release, which migrates it; with \
+         [database] migrate = false, run `ordain db migrate`",
+    )
 }
 
 /// The finding for a request for the problems that has failed with this type of error.
