@@ -318,7 +318,11 @@ impl TokenAuth {
             // Whatever has failed in central, the request has not begun, and the client may send it again.
             Err(cache::SourceUnavailable(Some(fault))) => Err(match fault.code.status() {
                 503 => Fault { maybe_done: false, ..fault }.into(),
-                504 => Fault::unreachable("central").into(),
+                504 => Fault::unavailable(
+                    "unreachable",
+                    "central did not answer in time; it or its database may be failing",
+                )
+                .into(),
                 _ => identity_unavailable(),
             }),
         }
