@@ -315,16 +315,7 @@ impl TokenAuth {
             Ok(Some(verified)) => Ok(verified),
             Ok(None) => Err(self.unauthorized()),
             Err(cache::SourceUnavailable(None)) => Err(identity_unavailable()),
-            // Whatever has failed in central, the request has not begun, and the client may send it again.
-            Err(cache::SourceUnavailable(Some(fault))) => Err(match fault.code.status() {
-                503 => Fault { maybe_done: false, ..fault }.into(),
-                504 => Fault::unavailable(
-                    "unreachable",
-                    "central did not answer in time; it or its database may be failing",
-                )
-                .into(),
-                _ => identity_unavailable(),
-            }),
+            Err(cache::SourceUnavailable(Some(fault))) => Err(lookup_failure(fault)),
         }
     }
 
@@ -335,6 +326,18 @@ impl TokenAuth {
 
     fn unauthorized(&self) -> ApiError {
         ApiError::Unauthorized(self.challenge.clone())
+    }
+}
+
+/// The reply to a request whose token central has failed to look up. The request has not begun, so the client may send
+/// it again.
+fn lookup_failure(fault: Fault) -> ApiError {
+    match fault.code.status() {
+        503 => Fault { maybe_done: false, ..fault }.into(),
+        504 => Fault::unreachable("central")
+            .with_message("central did not answer in time; it or its database may be failing")
+            .into(),
+        _ => identity_unavailable(),
     }
 }
 

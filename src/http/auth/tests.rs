@@ -404,3 +404,14 @@ async fn service_role_can_be_required() {
     assert_eq!(fixture.get_with(&with("service")).await, 200);
     assert_eq!(fixture.get_with(&with("stranger")).await, 401);
 }
+
+#[test]
+fn failed_lookup_can_be_retried_and_says_what_is_known() {
+    for (fault, text) in [(Fault::unreachable("central"), "no instance"), (Fault::timeout(), "its database")]
+    {
+        let ApiError::Fault(found) = lookup_failure(fault) else { panic!("no fault for {text}") };
+        // `Api::with_cause` replaces only faults with this code.
+        assert_eq!((found.code, found.maybe_done), (crate::transport::FaultCode::Unreachable, false));
+        assert!(found.to_string().contains(text), "{found}");
+    }
+}
