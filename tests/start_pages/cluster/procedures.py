@@ -115,6 +115,10 @@ def services(operator: Operator) -> None:
             operator.change_pool(re.escape(master), "")
             await_master("grep -v")
         if service == "api":
+            # HAProxy needs two health checks to notice a crash. Until then, it must try another API.
+            hosts.run(host, "systemctl kill --signal=KILL ordain@api")
+            hosts.run(CENTRAL, "for _ in 1 2 3 4 5 6; do curl --fail https://dns-api.example/; done")
+            hosts.run(host, "systemctl start ordain@api")
             change_balancer(server, "")
         operator.follow(host, SERVICES, "Remove an instance", SERVICE=service)
         operator.follow(CENTRAL, SERVICES, "Remove an instance", 2)
