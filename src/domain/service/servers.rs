@@ -104,11 +104,10 @@ pub(crate) fn findings<'a>(
             if let Some(failing) = problem_of(Source::Nameserver(server.id)) {
                 let fix = match failing.problem.summary.as_str() {
                     BAD_KEY => &format!("{KEY_FIX} and {RELOAD}"),
-                    _ if pool.also_notifies.iter().any(|outside| outside.at == server.at) => {
-                        "add the zone to that server's own configuration, because Ordain only notifies it, and make \
-                         sure that it can transfer zones (see its log)"
+                    _ => {
+                        "make sure that it runs and can transfer zones (see its log, and `ordain doctor`); if it is no \
+                         target of the pool, add each zone to its own configuration"
                     }
-                    _ => "make sure that it runs and can transfer zones (see its log, and `ordain doctor`)",
                 };
                 found.push(propagation_finding(
                     describe(pool, server),
@@ -178,21 +177,17 @@ fn after_colon(text: Option<&str>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::ids::AlsoNotifyId;
-    use crate::domain::pool::AlsoNotify;
     use crate::domain::pool::ns_addresses::tests::pool;
 
     #[test]
     fn fix_for_missing_changes_fits_their_cause() {
-        let mut pool = pool("bind9", &["192.0.2.1", "192.0.2.2"]);
-        pool.also_notifies
-            .push(AlsoNotify { id: AlsoNotifyId::random(), at: pool.nameservers[1].at.clone() });
-        for (server, summary, fix) in [
-            (0, "does not answer", "make sure that it runs"),
-            (0, BAD_KEY, "correct `tsigkey_id`"),
-            (1, "does not have the zone (REFUSED)", "that server's own configuration"),
+        let pool = pool("bind9", &["192.0.2.1"]);
+        let source = Source::Nameserver(pool.nameservers[0].id);
+        for (summary, fix) in [
+            ("does not answer", "make sure that it runs"),
+            ("does not have the zone (REFUSED)", "its own configuration"),
+            (BAD_KEY, "correct `tsigkey_id`"),
         ] {
-            let source = Source::Nameserver(pool.nameservers[server].id);
             let failing = Failing {
                 problem: Problem { source, summary: summary.into(), detail: None },
                 zone: "example.org.".into(),
