@@ -58,7 +58,10 @@ pub(super) async fn within_time_limit<T>(
     let problem = match timeout(TIME_LIMIT, read).await {
         Ok(Ok(found)) => return Ok(found),
         Ok(Err(error)) => match error.downcast_ref() {
-            Some(&StoreError::Behind { found, wanted }) => return Err(causes::old_schema(found, wanted)),
+            // An empty database more likely means a wrong URL.
+            Some(&StoreError::Behind { found: found @ 1.., wanted }) => {
+                return Err(causes::old_schema(found, wanted));
+            }
             _ => format!("{error:#}"),
         },
         Err(_elapsed) => format!("the database gave no answer within {} s", TIME_LIMIT.as_secs()),
@@ -133,6 +136,7 @@ mod tests {
         let unavailable = |reason: &str| StoreError::Unavailable { reason: reason.into() };
         for (error, fix) in [
             (StoreError::Behind { found: 31, wanted: 32 }, "restart Ordain (central first)"),
+            (StoreError::Behind { found: 0, wanted: 32 }, "[database] url"),
             (unavailable("connection refused"), "start or repair the database"),
             (unavailable("password authentication failed"), "correct the password"),
         ] {
