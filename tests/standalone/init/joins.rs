@@ -80,7 +80,7 @@ async fn join_command_with_an_earlier_port_still_works() {
     second.init(0, &format!("--ns ns2.example.org=127.0.0.1 --secondary-of {}", free_port()));
     let mut ns1 = first.start();
     let ns2 = second.start();
-    first.run(0, "pool add-server", &second.read("etc/join-code"));
+    assert!(first.run(0, "pool add-server", &second.read("etc/join-code")).contains("does not listen on"));
     ns1.kill();
     ns1.start_again();
     first.as_admin("zone create example.org --wait");

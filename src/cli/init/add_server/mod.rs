@@ -139,12 +139,16 @@ fn own_address(given: SocketAddr, listeners: &[SocketAddr], pool_text: &str) -> 
         is_local || pool_text.split([' ', '"', '\n']).any(|word| word == address),
         "the second server was set up with --secondary-of {address}, which is not an address of this server"
     );
-    // The join command that `init` prints has the port of that time, which a move from BIND changes. Port 53 and the
-    // port of a NAT stay as given, because they may be forwarded to the listener.
+    // The join command that `init` prints has the port of that time, which a move from BIND changes. Port 53 and any
+    // port on another host's address stay as given, because they may be forwarded to the listener.
     let listeners = listeners.iter().filter(|at| at.ip() == given.ip() || at.ip().is_unspecified());
     let ports = Vec::from_iter(listeners.map(SocketAddr::port));
     let is_outdated = is_local && given.port() != HostPort::DNS && !ports.contains(&given.port());
-    Ok(ports.first().filter(|_| is_outdated).map_or(given, |port| SocketAddr::new(given.ip(), *port)))
+    let Some(&port) = ports.first().filter(|_| is_outdated) else { return Ok(given) };
+    print_stdout(format_args!(
+        "This server does not listen on {given}, so the new one transfers from port {port} (`masters` in the pool file).\n"
+    ))?;
+    Ok(SocketAddr::new(given.ip(), port))
 }
 
 fn host_port(at: SocketAddr) -> HostPort {
