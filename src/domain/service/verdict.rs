@@ -89,7 +89,7 @@ pub(crate) fn service_findings(services: &[HostService], has_broker: bool) -> Ve
         let has_failed = one.is(Health::Down) || one.is(Health::Warning) || was_last_sink;
         if has_failed && !missing.contains(&service.as_str()) {
             let place = format!("{service} on {host}");
-            let voter = if service == "producer" { ", and `ordain cluster replace` for a voter" } else { "" };
+            let voter = if service == "producer" { ", and replace its Raft voter" } else { "" };
             let fix = format!(
                 "on {host}, {}; if it is gone for good, run `ordain service clean`{voter}",
                 start(service)
@@ -157,7 +157,7 @@ mod tests {
         for (silent, has_other, fix) in [
             ("central", false, "wait for the next heartbeats"),
             ("central", true, "on b, run `systemctl restart ordain@central`"),
-            ("producer", true, "`ordain cluster replace`"),
+            ("producer", true, "replace its Raft voter"),
         ] {
             let mut statuses = REQUIRED.map(|name| instance(name, "a", Health::Up, 9)).to_vec();
             statuses.retain(|one| has_other || one.service_name != silent);
