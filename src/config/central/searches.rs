@@ -12,7 +12,7 @@ section! {
     pub struct SearchConfig {
         /// Maximum searches that run concurrently. Each uses one database connection and one core.
         pub max_running: usize = within(4, 1..=10_000);
-        /// Maximum searches of one project that run concurrently. A project gets at most half of `max_running`.
+        /// Maximum searches of one project that run concurrently, up to half of `max_running`, rounded up.
         pub max_running_per_project: usize = within(1, 1..=10_000);
         /// Maximum searches that run or wait; further ones get 503. Keep it well below [transport] permits,
         /// because each holds a permit.

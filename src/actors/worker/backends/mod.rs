@@ -61,7 +61,7 @@ impl ZoneSpec {
     }
 }
 
-/// The details of one call to a driver.
+/// The details of one call to a driver. A driver that calls another from a spawned task must pass them on.
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub struct Call<'a> {
