@@ -256,29 +256,6 @@ async fn silent_first_host_is_passed_over_and_not_tried_again() {
 }
 
 #[tokio::test]
-async fn random_order_uses_every_host_but_avoids_a_silent_one() {
-    let (one, other) = (Postgres::shared(), Postgres::start(&[]));
-    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let hosts = format!("{},{},{}", silent.local_addr().unwrap(), address(one), address(&other));
-    let query = "sslmode=disable&connect_timeout=1&load_balance_hosts=random";
-    let store = Store::open(&format!("postgresql://ordain@{hosts}/postgres?{query}")).await.unwrap();
-    let mut ports = std::collections::BTreeSet::new();
-    for _ in 0..30 {
-        let sql = "SELECT current_setting('port') AS port, pg_backend_pid()::text AS pid";
-        let mut row = store.read(|tx| tx.query(sql.into(), Vec::new())).await.unwrap().remove(0);
-        let port: u16 = row.text("port").unwrap().parse().unwrap();
-        ports.insert(port);
-        // Ends the session, so that the next query needs a new one.
-        let admin = if port == one.port() { one } else { &other }.client("postgres").await;
-        let end = format!("SELECT pg_terminate_backend({}, 5000)", row.text("pid").unwrap());
-        admin.batch_execute(&end).await.unwrap();
-    }
-    assert_eq!(ports, [one.port(), other.port()].into());
-    silent.set_nonblocking(true).unwrap();
-    assert!(silent.incoming().map_while(Result::ok).count() <= 1);
-}
-
-#[tokio::test]
 async fn password_file_and_client_certificate_are_used() {
     let postgres = Postgres::start(&["ssl_ca_file=../ca.pem"]);
     let folder = tempfile::tempdir().unwrap();
@@ -401,4 +378,32 @@ async fn doctor_says_what_a_fail_over_loses_to_a_plain_role_behind_pgbouncer() {
     doctor().finds("fail-over", "writes wait", "start a standby");
     primary.set("synchronous_commit", "local").await;
     doctor().finds("fail-over", "synchronous_commit is local", "set it to on");
+}
+
+/// A healthy host that takes over a second to accept a connection is avoided too, so this test must run alone.
+mod latency {
+    use super::*;
+
+    #[tokio::test]
+    async fn random_order_uses_every_host_but_avoids_a_silent_one() {
+        let (one, other) = (Postgres::shared(), Postgres::start(&[]));
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let hosts = format!("{},{},{}", silent.local_addr().unwrap(), address(one), address(&other));
+        let query = "sslmode=disable&connect_timeout=1&load_balance_hosts=random";
+        let store = Store::open(&format!("postgresql://ordain@{hosts}/postgres?{query}")).await.unwrap();
+        let mut ports = std::collections::BTreeSet::new();
+        for _ in 0..30 {
+            let sql = "SELECT current_setting('port') AS port, pg_backend_pid()::text AS pid";
+            let mut row = store.read(|tx| tx.query(sql.into(), Vec::new())).await.unwrap().remove(0);
+            let port: u16 = row.text("port").unwrap().parse().unwrap();
+            ports.insert(port);
+            // Ends the session, so that the next query needs a new one.
+            let admin = if port == one.port() { one } else { &other }.client("postgres").await;
+            let end = format!("SELECT pg_terminate_backend({}, 5000)", row.text("pid").unwrap());
+            admin.batch_execute(&end).await.unwrap();
+        }
+        assert_eq!(ports, [one.port(), other.port()].into());
+        silent.set_nonblocking(true).unwrap();
+        assert!(silent.incoming().map_while(Result::ok).count() <= 1);
+    }
 }
