@@ -389,7 +389,9 @@ mod latency {
         let (one, other) = (Postgres::shared(), Postgres::start(&[]));
         let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let hosts = format!("{},{},{}", silent.local_addr().unwrap(), address(one), address(&other));
-        let query = "sslmode=disable&connect_timeout=1&load_balance_hosts=random";
+        // After a second of silence the next host is tried. A timeout at that same moment would start the third
+        // host too, and the slower of the two healthy hosts would then be avoided for a minute.
+        let query = "sslmode=disable&connect_timeout=60&load_balance_hosts=random";
         let store = Store::open(&format!("postgresql://ordain@{hosts}/postgres?{query}")).await.unwrap();
         let mut ports = std::collections::BTreeSet::new();
         for _ in 0..30 {
