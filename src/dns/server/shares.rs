@@ -27,9 +27,10 @@ use crate::sync::fair_limit::Permit;
 const READS_PER_CLIENT: usize = 2;
 const READS_PER_LANE: usize = 3;
 const READ_TURN_TIMEOUT: Duration = Duration::from_secs(2);
-/// Zones that are being loaded for one kind of work: of one client, and of a lane. Small ones share a read.
-const LOADS_PER_CLIENT: usize = 16;
-const LOADS_PER_LANE: usize = 64;
+/// Zones that are being loaded for one kind of work: of one client, and of a lane. Small ones share a read,
+/// so a lower limit makes each query of a busy resolver cost more.
+const LOADS_PER_CLIENT: usize = 64;
+const LOADS_PER_LANE: usize = 256;
 
 /// How well a request's sender is known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

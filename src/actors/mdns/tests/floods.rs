@@ -178,16 +178,16 @@ async fn others_get_the_current_serial_during_a_flood() {
 #[tokio::test(start_paused = true)]
 async fn a_client_queues_behind_its_own_loads() {
     let fx = Fixture::new().await;
-    for n in 0..60 {
+    for n in 0..100 {
         fx.create(&format!("z{n}.example."), 1).await;
     }
     fx.create("example.org.", 1).await;
     let mdns = fx.listed_mdns(json!({})).await;
     let ask = |qname: &str, from| send(&mdns, query(qname, HickoryType::SOA), from, TransportProtocol::Udp);
-    let flood: Vec<_> = (0..60).map(|n| ask(&format!("z{n}.example."), STRANGER)).collect();
+    let flood: Vec<_> = (0..100).map(|n| ask(&format!("z{n}.example."), STRANGER)).collect();
     assert_eq!(answered_serial(ask("example.org.", [198, 51, 100, 2])).await, Some(1));
-    assert_eq!(mdns.loader.zone_table().len(), 16 + 1);
-    assert_eq!(join_all(flood.into_iter().map(answered_serial)).await, [Some(1); 60]);
+    assert_eq!(mdns.loader.zone_table().len(), 64 + 1);
+    assert_eq!(join_all(flood.into_iter().map(answered_serial)).await, [Some(1); 100]);
 }
 
 #[tokio::test(start_paused = true)]
