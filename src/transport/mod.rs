@@ -10,7 +10,8 @@
 //! 3. A cast returns once it is accepted and may be lost in a crash. It is only a wake-up; the database is
 //!    authoritative.
 //! 4. A fanout reaches every live instance at most once.
-//! 5. Each instance handles messages with equal keys one at a time, in arrival order.
+//! 5. Each instance handles messages with equal keys one at a time, in arrival order, unless their type sets
+//!    [`Message::TOGETHER`].
 //! 6. An overloaded instance returns `Overloaded` immediately instead of queueing past the deadline.
 //! 7. Faults report `maybe_done`. A call is retried only if it is repeatable, has an idempotency key or certainly had
 //!    no effect.
