@@ -53,5 +53,8 @@ pub(crate) async fn measure(table: &mut Table) {
 
 pub(crate) fn quartiles(mut values: Vec<f64>) -> [f64; 3] {
     values.sort_by(f64::total_cmp);
-    [1, 2, 3].map(|quarter| values[values.len() * quarter / 4])
+    [1, 2, 3].map(|quarter| {
+        let at = values.len() * quarter;
+        values[(at - 1) / 4].midpoint(values[at / 4])
+    })
 }

@@ -107,7 +107,8 @@ fn median(texts: &[&str]) -> (String, Vec<f64>) {
         let values = turns.iter().filter_map(|turn| turn.get(medians.len()).copied());
         let [_, median, _] = quartiles(values.collect());
         medians.push(median);
-        median.to_string()
+        // The mean of two middle values can have a rounding error in its last digit.
+        ((median * 1e4).round() / 1e4).to_string()
     });
     (text.into_owned(), medians)
 }
