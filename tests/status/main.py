@@ -27,6 +27,8 @@ def run_isolated(rows: list[Row], binary: Path, work: Path, heartbeat: float) ->
     """Appends each row's result to a file. Stops after a row that leaves the site broken."""
     # Other load on the machine must not delay the heartbeats.
     subprocess.run(["renice", "--priority", "-5", "--pid", str(os.getpid())], stdout=subprocess.DEVNULL, check=False)
+    # faketime names a semaphore after its process id, and both sites have the same ids.
+    subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/dev/shm"], check=True)
     site = rows[0].site(binary, work, heartbeat)
     begin(site)
     for row in rows:
