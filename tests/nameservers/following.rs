@@ -86,6 +86,12 @@ fn transfer(port: u16, options: &[&str]) -> Vec<String> {
     lines
 }
 
+/// Starts a server without the producer's timer for refreshes. A tick between a request and the start of its refresh
+/// repeats the transfer, so the transfers could not be counted.
+fn serve_without_timer(folder: &Path, settings: &str) -> Server {
+    Server::serve_natively(folder, &format!("producer.enabled_tasks = [\"recovery\"]\n{settings}"))
+}
+
 /// Creates the secondary zone with BIND's key, so that BIND's log tells the server's transfers from dig's.
 fn create_signed(server: &Server, primary: &Primary, master: &str) -> String {
     let zone = create(server, &[format!("127.0.0.1:{}", free_port().port())]);
@@ -106,7 +112,7 @@ fn changes_arrive_by_ixfr_and_otherwise_by_axfr() {
     let folder = tempfile::tempdir().unwrap();
     let settings =
         "worker.xfr.max_records = 2000\n[central.quotas]\nzone_recordsets = -1\nzone_records = -1\n";
-    let server = Server::serve_natively(folder.path(), settings);
+    let server = serve_without_timer(folder.path(), settings);
     let zone = create_signed(&server, &primary, &primary.address());
 
     // Two versions in one response, which spans several messages.
@@ -147,7 +153,7 @@ fn changes_arrive_by_ixfr_and_otherwise_by_axfr() {
 fn differences_from_another_history_lead_to_axfr() {
     let primary = Primary::start("www A 192.0.2.1");
     let folder = tempfile::tempdir().unwrap();
-    let server = Server::serve_natively(folder.path(), "");
+    let server = serve_without_timer(folder.path(), "");
     let zone = create_signed(&server, &primary, &primary.address());
     primary.0.control(&["delzone", "example.org"]).unwrap();
     primary.add_zone("www A 192.0.2.2");
@@ -160,7 +166,7 @@ fn differences_from_another_history_lead_to_axfr() {
 fn xfr_task_takes_a_lower_serial_in_full() {
     let primary = Primary::start("www A 192.0.2.1");
     let folder = tempfile::tempdir().unwrap();
-    let server = Server::serve_natively(folder.path(), "");
+    let server = serve_without_timer(folder.path(), "");
     let zone = create_signed(&server, &primary, &primary.address());
     primary.publish(9, "www A 192.0.2.9");
     primary.expect_followed(&server, &zone, 9);
@@ -187,7 +193,7 @@ fn master_is_followed_over_tls_only_with_a_trusted_certificate() {
 
     // The certificate is checked against the name, not the address that `allow_masters` lets through.
     let settings = format!("{}allow_masters = [\"127.0.0.1\"]\n", trusting(&trusted, port));
-    let server = Server::serve_natively(folders[0].path(), &settings);
+    let server = serve_without_timer(folders[0].path(), &settings);
     let zone = create_signed(&server, &primary, &format!("localhost:{}", port.port()));
     primary.publish(2, "www A 192.0.2.2");
     primary.expect_followed(&server, &zone, 2);
