@@ -115,12 +115,16 @@ class Broken:
     absent: dict[str, str] = field(default_factory=dict)
     # The process for which `doctor` runs, if not the watched one.
     doctor_on: str = ""
+    # A pattern for a true effect of the failure, which only a probe of `doctor` can see.
+    probed_effect: str = ""
 
     def is_right(self, reader: str, one: Entry) -> bool:
         if one.problem and not re.search(self.part, one.problem):
             return False
         if one.check == self.check:
             return one.level in ("", self.level)
+        if reader == "doctor" and self.probed_effect and re.search(self.probed_effect, one.problem):
+            return True
         return one.check in (*self.also, self.instead.get(reader))
 
     def is_named(self, reader: str, found: list[Entry]) -> bool:

@@ -67,7 +67,9 @@ TABLE: list[Row] = [
     # This row also checks that the healthy server shows no lag.
     Broken("bind-dead", Cluster, cluster.bind_dead, "name server", CRITICAL, BIND2, also=("propagation",),
            instead=CONTROL, doctor_on="worker1"),
-    Broken("rndc-key", Cluster, cluster.rndc_key, "propagation", WARNING, BIND2, "key", instead=CONTROL, doctor_on="worker1"),
+    # Both zones end in ERROR. `doctor` then asks for the one with the lower id, which may be the one that BIND never got.
+    Broken("rndc-key", Cluster, cluster.rndc_key, "propagation", WARNING, BIND2, "key", instead=CONTROL, doctor_on="worker1",
+           probed_effect=r"not authoritative for rndc\.example"),
     Broken("tsig-key", Cluster, cluster.tsig_key, "TSIG key", CRITICAL, BIND2, "BADSIG", doctor_on="worker1"),
     Broken("pool-file-outdated", Cluster, cluster.pool_file_outdated, "pool file", WARNING, "central2"),
     Broken("version-bind", Cluster, cluster.version_bind, "zones", WARNING, r"version\.bind", doctor_on="worker1"),
