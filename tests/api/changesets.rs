@@ -11,6 +11,7 @@ on_every_wire!(
     changeset_is_atomic,
     rules_apply_to_resulting_zone,
     all_errors_are_reported_in_one_response,
+    items_after_1000_errors_list_only_their_first,
     failed_precondition_rejects_changeset,
     dry_run_changes_nothing,
     managed_recordsets_are_protected,
@@ -171,6 +172,29 @@ fn all_errors_are_reported_in_one_response(wire: &Wire) {
         let got = apply(&member, &zone, known).await;
         assert_eq!(errors(&got), [(json!(["changes", 0, "records", 1]), "format".to_owned())]);
         assert_eq!(sets(&member, &zone).await.len(), 1);
+    });
+}
+
+fn items_after_1000_errors_list_only_their_first(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let member = rig.member();
+        let zone = member.zone("example.org.").await;
+        let records: Vec<_> = (0..18).map(|n| format!("wrong{n}")).collect();
+        // The API checks the records of an item by name, and central those of an item by id.
+        let (mut by_name, mut by_id) = (Vec::new(), Vec::new());
+        for n in 0..58 {
+            let name = format!("host{n}.example.org.");
+            let id = member.recordset(&zone, &name, "A", &["192.0.2.1"]).await;
+            by_name.push(json!({"op": "replace", "name": name, "type": "A", "records": records}));
+            by_id.push(json!({"op": "replace", "id": id, "records": records}));
+        }
+        for changes in [by_name, by_id] {
+            let got = apply(&member, &zone, json!({"changes": changes})).await;
+            let found = errors(&got.refused(400, "invalid_changeset"));
+            let count = |item: u32| found.iter().filter(|(path, _)| path[1] == item).count();
+            assert_eq!([0, 54, 55, 56, 57].map(count), [18, 18, 10, 1, 1]);
+        }
     });
 }
 

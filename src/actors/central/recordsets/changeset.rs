@@ -19,7 +19,7 @@ use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::RecordsetId;
 use crate::domain::time::Timestamp;
-use crate::domain::violation::{PathElement, ValidatorValue, Violation};
+use crate::domain::violation::{PathElement, ValidatorValue, Violation, ViolationBudget};
 use crate::domain::zone::Zone;
 use crate::domain::zone::alias::{self, AliasError};
 use crate::domain::zone::changeset::{Applied, Effect, Item, ItemOutcome, Step, Subject};
@@ -245,6 +245,10 @@ fn combine_errors(breaches: Vec<Breach>, items: &[Item], source: Source) -> Opti
     }
     let is_one_kind = errors.iter().all(|(_, fault)| fault.code == code);
     let code = if is_one_kind { code } else { FaultCode::Invalid };
+    let mut budget = ViolationBudget::default();
+    for (_, fault) in &mut errors {
+        budget.trim(&mut fault.details);
+    }
     let details = errors.into_iter().flat_map(|(item, fault)| to_violations(item, fault, source)).collect();
     Some(Fault { details, ..Fault::new(code, "invalid_changeset") })
 }

@@ -10,7 +10,7 @@ use crate::actors::central::api::changes::{ApplyChangeset, RollbackZone};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::violation::{PathElement, ValidatorValue, Violation};
+use crate::domain::violation::{PathElement, ValidatorValue, Violation, ViolationBudget};
 use crate::domain::zone::changeset::{Applied, Item, Step, Subject};
 use crate::http::error::ApiError;
 use crate::http::extract::body::Object;
@@ -138,16 +138,22 @@ pub(crate) fn changeset(
     let mut items = Vec::with_capacity(given.len());
     let mut violations = Vec::new();
     let mut replacements = Replacements::default();
+    // The errors of replacements are rarely reported, so they must not use up the budget of the others.
+    let (mut budget, mut budget_of_replacements) = (ViolationBudget::default(), ViolationBudget::default());
     for (at, value) in (0_u32..).zip(given) {
         let read = |upsert| item(at, value, zone_id, supported, upsert, is_from_file).map_err(plain);
         match read(Step::Upsert) {
             Ok(item) => items.push(item),
-            Err(ApiError::Fault(fault)) => match read(Step::Replace) {
+            Err(ApiError::Fault(mut fault)) => match read(Step::Replace) {
                 Ok(item) => {
                     items.push(item);
+                    budget_of_replacements.trim(&mut fault.details);
                     replacements.0.insert(at, fault);
                 }
-                Err(_) => violations.extend(at_item(at, fault)),
+                Err(_) => {
+                    budget.trim(&mut fault.details);
+                    violations.extend(at_item(at, fault));
+                }
             },
             Err(other) => return Err(other),
         }
