@@ -1,6 +1,6 @@
 //! Large zones: propagation of one change to BIND 9, and export of the whole zone.
 
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 
 use hickory_proto::rr::RecordType;
@@ -69,29 +69,27 @@ pub(crate) async fn whole_file(table: &mut Table) {
     let export = client.expect(202, "POST", &format!("/v2/zones/{zone}/tasks/export"), "").await;
     let (export, _) = complete(&mut client, "exports", &export).await;
     let (before, begun, api) = (watch_memory(pid), Instant::now(), server.api());
-    let count =
-        tokio::task::spawn_blocking(move || addresses(api, &format!("{export}/export"))).await.unwrap();
+    let text = tokio::task::spawn_blocking(move || download(api, &format!("{export}/export"))).await.unwrap();
     let took = begun.elapsed();
-    assert_eq!(count, records);
+    assert_eq!(text.matches(" IN A ").count(), records);
     table.row(format!("the file of a zone of {records} records"), millis(took));
     table.row("… most memory that the process takes more meanwhile", more_memory(pid, before));
 }
 
-/// Counts the A records in an export without buffering it.
-fn addresses(api: SocketAddr, path: &str) -> usize {
+/// Reads a chunked response, and fails if it ends before its last chunk.
+fn download(api: SocketAddr, path: &str) -> String {
     let mut connection = TcpStream::connect(api).unwrap();
     connection.set_read_timeout(Some(LIMIT)).unwrap();
     write!(connection, "GET {path} HTTP/1.1\r\nHost: measured\r\nConnection: close\r\n\r\n").unwrap();
-    let (mut lines, mut count, mut last) = (BufReader::new(connection), 0, Vec::new());
+    let (mut response, mut body) = (BufReader::new(connection), Vec::new());
     loop {
-        let mut line = Vec::new();
-        if lines.read_until(b'\n', &mut line).unwrap() == 0 {
-            assert_eq!(last, b"\r\n", "the export is truncated");
-            return count;
+        // A chunk's size follows an empty line: the end of the headers, or that of the previous chunk.
+        let mut lines = response.by_ref().lines().map(Result::unwrap).skip_while(|line| !line.is_empty());
+        let size = u64::from_str_radix(&lines.nth(1).expect("the export is truncated"), 16).unwrap();
+        if size == 0 {
+            return String::from_utf8(body).unwrap();
         }
-        // A chunk boundary splits a line in two, but at most one part matches.
-        count += usize::from(line.windows(6).any(|part| part == b" IN A "));
-        last = line;
+        response.by_ref().take(size).read_to_end(&mut body).unwrap();
     }
 }
 
