@@ -9,7 +9,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::fixture::{self, Release, V0_1, V0_2, V0_3, V0_4, differences, dig, ordain, output};
+use crate::fixture::{self, Release, V0_1, V0_2, V0_3, V0_4, V0_5, differences, dig, ordain, output};
 use crate::raft_folder;
 use crate::support::client::Client as _;
 use crate::support::events::instance_deleted;
@@ -23,6 +23,13 @@ use crate::support::wait::eventually;
 
 const GREATEST_FENCE: &str = "SELECT MAX(token) FROM fences";
 const FORMER_SOURCE: &str = "SELECT COUNT(*) FROM former_sources WHERE source = $1";
+/// Queries for what releases store since 0.5.0 and no route shows, each with the only name that it must return.
+const HIDDEN_ROWS: [(&str, &str); 2] =
+    [(ABANDONED_ZONES, "abandoned.example.net."), (ZONES_WITH_SELECTED_KEY, "keyed.example.net.")];
+const ABANDONED_ZONES: &str =
+    "SELECT name FROM zones WHERE deleted <> '0' AND propagated_generation < generation";
+const ZONES_WITH_SELECTED_KEY: &str = "SELECT z.name FROM zone_master_keys m JOIN zones z ON z.id = m.zone_id \
+                                       JOIN tsig_keys k ON k.id = m.tsigkey_id WHERE k.name = 'master-key'";
 /// As in the pool files since 0.2.0.
 const CATALOG_KEY: &str = "hmac-sha256:catalog.example.net:Y2F0YWxvZy1zZWNyZXQtb2YtdGhlLWZpeHR1cmU=";
 /// Differences that come from the time since a fixture was recorded.
@@ -195,6 +202,10 @@ impl Upgraded {
             self.until_address_is("www.held.example.net.", Ipv4Addr::new(192, 0, 2, 30)).await;
             self.assert_offer_covers_only_its_shares();
         }
+        if self.release.is_since_0_5() {
+            self.assert_stored_change_is_undone().await;
+            self.assert_imported_key_authorizes_update().await;
+        }
         if self.release != V0_1 {
             self.assert_signing_and_updates_continue().await;
             self.assert_catalog_gets_new_member().await;
@@ -240,6 +251,30 @@ impl Upgraded {
         self.write("blue", accepts, accept);
     }
 
+    /// The recordset keeps the description that came from a comment in its zone file.
+    async fn assert_stored_change_is_undone(&self) {
+        let zone = self.facts["moved_zone"].as_str().unwrap();
+        let plan = self.request("red", "POST", &format!("{zone}/plans"), r#"{"undo": {}}"#).is(200).body;
+        self.write("red", &format!("{zone}/changesets"), &plan["changeset"]);
+        self.until_address_is("www.moved.example.net.", Ipv4Addr::new(192, 0, 2, 40)).await;
+        let recordsets = self.list(&format!("{zone}/recordsets?type=A"), "recordsets");
+        assert_eq!(recordsets[0]["description"], "The shop");
+    }
+
+    async fn assert_imported_key_authorizes_update(&self) {
+        let update = "zone moved.example.net.\nupdate add host.moved.example.net. 60 A 192.0.2.42";
+        self.send_update("imported_key", update);
+        self.until_address_is("host.moved.example.net.", Ipv4Addr::new(192, 0, 2, 42)).await;
+    }
+
+    /// Sends a dynamic update, signed with the key in the fact `key`.
+    fn send_update(&self, key: &str, update: &str) {
+        let file = self.folder.join("update");
+        let script = format!("server {} {}\n{update}\nsend\n", self.dns.ip(), self.dns.port());
+        std::fs::write(&file, script).unwrap();
+        output(Command::new("nsupdate").args(["-v", "-y", self.facts[key].as_str().unwrap()]).arg(file));
+    }
+
     async fn until_address_is(&self, name: &str, address: Ipv4Addr) {
         let data = format!(" {:08X}", u32::from(address));
         eventually(async || match &dig(self.dns, &[name, "A"])[..] {
@@ -251,11 +286,8 @@ impl Upgraded {
 
     /// The stored update key authorizes a change, which the stored zone key signs.
     async fn assert_signing_and_updates_continue(&self) {
-        let fact = |name: &str| self.facts[name].as_str().unwrap();
-        let update = "zone signed.example.net.\nupdate add _acme-new.signed.example.net. 60 TXT new\nsend";
-        let file = self.folder.join("update");
-        std::fs::write(&file, format!("server {} {}\n{update}\n", self.dns.ip(), self.dns.port())).unwrap();
-        output(Command::new("nsupdate").args(["-v", "-y", fact("update_key")]).arg(file));
+        let update = "zone signed.example.net.\nupdate add _acme-new.signed.example.net. 60 TXT new";
+        self.send_update("update_key", update);
 
         let query = json!(["www.signed.example.net.", "A", "+dnssec"]);
         let recorded = self.answers.iter().find(|answer| answer["dig"] == query).unwrap();
@@ -353,6 +385,11 @@ async fn sqlite_folder_opens_with_all_its_content_from_0_4_0() {
     assert_sqlite_folder_opens(V0_4).await;
 }
 
+#[tokio::test]
+async fn sqlite_folder_opens_with_all_its_content_from_0_5_0() {
+    assert_sqlite_folder_opens(V0_5).await;
+}
+
 async fn assert_sqlite_folder_opens(release: Release) {
     let folder = release.unpack("sqlite.tar.gz");
     let file = folder.path().join("ordain.db");
@@ -369,6 +406,14 @@ async fn assert_sqlite_folder_opens(release: Release) {
     assert!(fence > reserved.as_i64());
     for source in upgraded.former_sources() {
         assert_eq!(database.query_row(FORMER_SOURCE, [source], |row| row.get(0)), Ok(1), "{source}");
+    }
+    if release.is_since_0_5() {
+        for (sql, name) in HIDDEN_ROWS {
+            let mut statement = database.prepare(sql).unwrap();
+            let rows = statement.query_map([], |row| row.get::<_, String>(0)).unwrap();
+            let names: Vec<String> = rows.map(Result::unwrap).collect();
+            assert_eq!(names, [name]);
+        }
     }
 }
 
@@ -390,6 +435,11 @@ async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_3_0() 
 #[tokio::test]
 async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_4_0() {
     assert_postgres_dump_opens(V0_4).await;
+}
+
+#[tokio::test]
+async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_5_0() {
+    assert_postgres_dump_opens(V0_5).await;
 }
 
 async fn assert_postgres_dump_opens(release: Release) {
@@ -421,6 +471,13 @@ async fn assert_postgres_dump_opens(release: Release) {
     for source in upgraded.former_sources() {
         let count: i64 = database.query_one(FORMER_SOURCE, &[&source]).await.unwrap().get(0);
         assert_eq!(count, 1, "{source}");
+    }
+    if release.is_since_0_5() {
+        for (sql, name) in HIDDEN_ROWS {
+            let rows = database.query(sql, &[]).await.unwrap();
+            let names: Vec<String> = rows.iter().map(|row| row.get(0)).collect();
+            assert_eq!(names, [name]);
+        }
     }
     // A cluster that had lost its log would also get above the database's tokens, but by a new incarnation.
     let (node, status) = raft_folder::open(release, folder.path()).await;

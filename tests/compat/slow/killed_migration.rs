@@ -51,3 +51,8 @@ fn database_of_schema_28_starts_after_every_kill() {
 fn database_of_schema_31_starts_after_every_kill() {
     assert_starts_after_kills(31);
 }
+
+#[test]
+fn database_of_schema_32_starts_after_every_kill() {
+    assert_starts_after_kills(32);
+}
