@@ -77,6 +77,9 @@ pub(super) struct Wanted {
     /// Lifetime in days. By default the token never expires.
     #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u16).range(1..))]
     days: Option<u16>,
+    /// Print a clouds.yaml with the token, for OpenStack's clients. The token is created over the API.
+    #[arg(long, conflicts_with = "json")]
+    clouds_yaml: bool,
     #[command(flatten)]
     restrictions: Restrictions,
     #[command(flatten)]
@@ -165,12 +168,13 @@ impl TokenCommand {
     }
 }
 
-fn create(Wanted { name, project, roles, user, days, restrictions, mut at }: Wanted) -> anyhow::Result<()> {
+fn create(wanted: Wanted) -> anyhow::Result<()> {
+    let Wanted { name, project, roles, user, days, clouds_yaml, restrictions, mut at } = wanted;
     let now = Clock::system().now();
     let expires_at = days.map(|days| now.plus(Duration::from_secs(u64::from(days) * SECONDS_PER_DAY)));
     // ORDAIN_TOKEN is often set in the shell in which an operator makes a static token.
     at.named.api = at.named.api.filter(|source| *source == ValueSource::CommandLine);
-    if at.is_api(project.is_none() || restrictions != Restrictions::default())? {
+    if at.is_api(clouds_yaml || project.is_none() || restrictions != Restrictions::default())? {
         ensure!(user.is_none(), "only a static token takes --user");
         let fields = [
             ("name", json!(name)),
@@ -178,7 +182,7 @@ fn create(Wanted { name, project, roles, user, days, restrictions, mut at }: Wan
             ("expires_at", json!(expires_at.map(format_time))),
         ];
         let body = fields.into_iter().map(|(field, value)| (field.to_owned(), value)).collect();
-        return at.api.create_token(project, body, restrictions);
+        return at.api.create_token(project, body, restrictions, clouds_yaml);
     }
     let roles = roles::with_implied(&roles.unwrap_or_else(|| vec![String::from("member")]));
     let printable = |text: &str| !text.is_empty() && !text.contains(|c: char| c.is_control() || c == ',');

@@ -11,8 +11,8 @@ use actix_web::{FromRequest, HttpMessage, HttpRequest, web};
 use tokio::time::Instant;
 
 use super::Api;
-use super::error::{ApiError, BodyFormat, UPGRADE_INCOMPLETE};
-use super::extract::accept::{DNS, HTML, JSON, JSON_PATCH, Media, TEXT, accepts};
+use super::error::{ApiError, UPGRADE_INCOMPLETE};
+use super::extract::accept::{DNS, JSON, JSON_PATCH, Media, TEXT, accepts};
 use super::extract::query::Query;
 use super::middleware::connections::Connection;
 use crate::actors::central::api::Central;
@@ -165,12 +165,8 @@ impl Ctx {
             return Err(Fault::internal("unknown", "request bypassed the pipeline").into());
         };
         if !accepts(request.headers(), offers) {
-            let reads = |media| accepts(request.headers(), &[media]);
-            return Err(ApiError::NotAcceptable(match () {
-                () if reads(JSON) => BodyFormat::Json,
-                () if reads(HTML) => BodyFormat::Html,
-                () => BodyFormat::Text,
-            }));
+            let offers = Vec::from_iter(offers.iter().map(|(kind, subtype)| format!("{kind}/{subtype}")));
+            return Err(ApiError::NotAcceptable(offers.join(" or ")));
         }
         Ok(Self {
             base: api.link_base(request),

@@ -2,22 +2,26 @@
 //!
 //! Invariants:
 //! - [`ApiError::respond`] renders every error.
+//! - Every error is JSON with `code`, `type`, `message` and `request_id`. Designate's other members are beside them.
 //! - An unexpected internal error reveals only the request id.
-//! - A structured validation error has `errors` and no `message`.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use actix_web::http::StatusCode;
-use actix_web::http::header::{CONTENT_TYPE, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
+use actix_web::http::header::{CONTENT_TYPE, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use actix_web::{HttpResponse, ResponseError};
 use serde::ser::SerializeSeq;
 use serde::{Serialize, Serializer};
+use serde_json::{Value, json};
 
+use super::error_text;
 use crate::domain::ids::RequestId;
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::remote::policy::NoAnswer;
 use crate::transport::{Fault, FaultCode};
 
+pub(super) const REQUEST_ID: HeaderName = HeaderName::from_static("x-openstack-request-id");
 /// `Retry-After`, in seconds, when a dependency is unavailable or overloaded.
 const RETRY_SOON: HeaderValue = HeaderValue::from_static("1");
 /// `Retry-After`, in seconds, in maintenance mode.
@@ -37,25 +41,15 @@ const KNOWN_INTERNAL: [&str; 6] = [
 #[derive(Debug)]
 pub(crate) enum ApiError {
     Fault(Fault),
-    /// 406, rendered in the given format.
-    NotAcceptable(BodyFormat),
+    /// The `Accept` header excludes these media types, which are all that the route has.
+    NotAcceptable(String),
     BodyTooLarge,
     /// The token is missing or invalid. Holds the `WWW-Authenticate` challenge.
     Unauthorized(HeaderValue),
-    /// Policy denied a request flag, such as sudo, to a token-authenticated caller.
-    FlagDenied,
     /// The project exceeded its rate limit. Holds `Retry-After` in seconds.
     RateLimited(u64),
     /// Maintenance mode is on and the caller lacks the maintenance role.
     Maintenance,
-}
-
-/// Format of a 406 response body.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum BodyFormat {
-    Json,
-    Html,
-    Text,
 }
 
 impl ApiError {
@@ -85,44 +79,92 @@ impl ApiError {
         matches!(self, Self::Fault(fault) if fault.kind == kind)
     }
 
+    /// Renders the error. A request outside the pipeline has no id yet, and gets one here.
     pub(super) fn respond(&self, request: Option<RequestId>) -> HttpResponse {
+        self.respond_with(request, self.status_code(), self.designate_members().as_ref())
+    }
+
+    /// Like [`Self::respond`], with this status and with the members of the object `extra`.
+    pub(super) fn respond_with(
+        &self,
+        request: Option<RequestId>,
+        status: StatusCode,
+        extra: Option<&Value>,
+    ) -> HttpResponse {
+        let request = request.unwrap_or_else(RequestId::random);
+        if let Self::Fault(fault) = self
+            && self.status_code().is_server_error()
+        {
+            tracing::error!(%request, code = ?fault.code, kind = %fault.kind, reason = fault.message, "request failed");
+        }
+        let fault = self.shown();
+        let body = ErrorBody {
+            code: status.as_u16(),
+            kind: &fault.kind,
+            message: error_text::of(&fault),
+            errors: (!fault.details.is_empty()).then_some(Errors { errors: Violations(&fault.details) }),
+            request_id: Printed(request),
+            extra,
+        };
+        let mut response = HttpResponse::build(status);
+        response.insert_header((REQUEST_ID, request.to_string()));
+        if let Some(header) = self.header(status) {
+            response.insert_header(header);
+        }
+        json(&mut response, &body)
+    }
+
+    /// The `message` of the response.
+    pub(super) fn message(&self) -> String {
+        error_text::of(&self.shown())
+    }
+
+    /// What the client may know of the error.
+    fn shown(&self) -> Cow<'_, Fault> {
+        let status = self.status_code();
+        let bare = |kind: &'static str| Fault::new(FaultCode::Other(status.as_u16()), kind);
+        let is_internal = status == StatusCode::INTERNAL_SERVER_ERROR;
+        Cow::Owned(match self {
+            Self::Fault(fault) if is_internal && !KNOWN_INTERNAL.contains(&fault.kind.as_ref()) => {
+                bare("unknown")
+            }
+            Self::Fault(fault) => return Cow::Borrowed(fault),
+            Self::NotAcceptable(offers) => {
+                bare("not_acceptable").with_message(format!("The Accept header must allow {offers}"))
+            }
+            Self::BodyTooLarge => bare("request_too_large"),
+            Self::Unauthorized(_) => bare("unauthorized"),
+            Self::RateLimited(_) => bare("too_many_requests"),
+            Self::Maintenance => bare("maintenance"),
+        })
+    }
+
+    /// The members of the errors that Designate's middleware renders in other forms.
+    fn designate_members(&self) -> Option<Value> {
         match self {
-            Self::Fault(fault) => respond_fault(fault, request),
-            Self::NotAcceptable(BodyFormat::Json) => {
-                let body = Unacceptable { code: 406, title: "Not Acceptable", description: None };
-                json(&mut HttpResponse::NotAcceptable(), &body)
-            }
-            Self::NotAcceptable(BodyFormat::Html) => HttpResponse::NotAcceptable()
-                .content_type("text/html; charset=UTF-8")
-                .body("<!DOCTYPE html><title>Not Acceptable</title><h1>406 Not Acceptable</h1>"),
-            Self::NotAcceptable(BodyFormat::Text) => HttpResponse::NotAcceptable()
-                .content_type("text/plain; charset=UTF-8")
-                .body("406 Not Acceptable"),
-            Self::BodyTooLarge => HttpResponse::PayloadTooLarge()
-                .content_type("text/plain; charset=UTF-8")
-                .body("Request body is too large."),
-            Self::Unauthorized(challenge) => {
-                let error = Stranger {
-                    code: 401,
-                    title: "Unauthorized",
-                    message: "The request you have made requires authentication.",
-                };
-                let mut response = HttpResponse::Unauthorized();
-                response.insert_header((WWW_AUTHENTICATE, challenge.clone()));
-                json(&mut response, &StrangerBody { error })
-            }
-            Self::RateLimited(seconds) => {
-                let fault = Fault::new(FaultCode::Other(429), "too_many_requests");
-                let mut response = respond_fault(&fault, request);
-                response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(*seconds));
-                response
-            }
-            Self::FlagDenied => HttpResponse::Forbidden().content_type("text/html; charset=UTF-8").finish(),
-            Self::Maintenance => {
-                HttpResponse::ServiceUnavailable().insert_header((RETRY_AFTER, RETRY_LATER)).finish()
-            }
+            Self::NotAcceptable(_) => Some(json!({"title": "Not Acceptable", "description": null})),
+            Self::Unauthorized(_) => Some(keystone_members(
+                StatusCode::UNAUTHORIZED,
+                "The request you have made requires authentication.",
+            )),
+            _ => None,
         }
     }
+
+    fn header(&self, status: StatusCode) -> Option<(HeaderName, HeaderValue)> {
+        let is_transient = matches!(status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS);
+        match self {
+            Self::Unauthorized(challenge) => Some((WWW_AUTHENTICATE, challenge.clone())),
+            Self::RateLimited(seconds) => Some((RETRY_AFTER, HeaderValue::from(*seconds))),
+            Self::Maintenance => Some((RETRY_AFTER, RETRY_LATER)),
+            _ => is_transient.then_some((RETRY_AFTER, RETRY_SOON)),
+        }
+    }
+}
+
+/// An error in the form that Keystone's clients read.
+pub(super) fn keystone_members(status: StatusCode, message: &str) -> Value {
+    json!({"error": {"code": status.as_u16(), "title": status.canonical_reason(), "message": message}})
 }
 
 impl From<Fault> for ApiError {
@@ -151,7 +193,6 @@ impl fmt::Display for ApiError {
             Self::BodyTooLarge => f.write_str("body too large"),
             Self::Unauthorized(_) => f.write_str("unauthorized"),
             Self::RateLimited(_) => f.write_str("too many requests"),
-            Self::FlagDenied => f.write_str("request flag denied by policy"),
             Self::Maintenance => f.write_str("maintenance"),
         }
     }
@@ -166,7 +207,6 @@ impl ResponseError for ApiError {
             Self::NotAcceptable(_) => StatusCode::NOT_ACCEPTABLE,
             Self::BodyTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
             Self::Unauthorized(_) => StatusCode::UNAUTHORIZED,
-            Self::FlagDenied => StatusCode::FORBIDDEN,
             Self::RateLimited(_) => StatusCode::TOO_MANY_REQUESTS,
             Self::Maintenance => StatusCode::SERVICE_UNAVAILABLE,
         }
@@ -180,28 +220,6 @@ impl ResponseError for ApiError {
 
 fn status(code: FaultCode) -> StatusCode {
     StatusCode::from_u16(code.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
-}
-
-fn respond_fault(fault: &Fault, request: Option<RequestId>) -> HttpResponse {
-    let status = status(fault.code);
-    let unexpected =
-        status == StatusCode::INTERNAL_SERVER_ERROR && !KNOWN_INTERNAL.contains(&fault.kind.as_ref());
-    if status.is_server_error() {
-        let request = request.map(tracing::field::display);
-        tracing::error!(request, code = ?fault.code, kind = %fault.kind, reason = fault.message, "request failed");
-    }
-    let body = ErrorBody {
-        code: status.as_u16(),
-        kind: if unexpected { "unknown" } else { &fault.kind },
-        message: fault.message.as_deref().filter(|_| !unexpected && fault.details.is_empty()),
-        errors: (!fault.details.is_empty()).then_some(Errors { errors: Violations(&fault.details) }),
-        request_id: request.map(Printed),
-    };
-    let mut response = HttpResponse::build(status);
-    if matches!(status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS) {
-        response.insert_header((RETRY_AFTER, RETRY_SOON));
-    }
-    json(&mut response, &body)
 }
 
 /// Finishes a response with a JSON body.
@@ -220,37 +238,17 @@ pub(super) fn json<T: Serialize + ?Sized>(
     }
 }
 
-/// The 401 body, in the Keystone format that clients expect.
-#[derive(Serialize)]
-struct StrangerBody {
-    error: Stranger,
-}
-
-#[derive(Serialize)]
-struct Stranger {
-    code: u16,
-    title: &'static str,
-    message: &'static str,
-}
-
-#[derive(Serialize)]
-struct Unacceptable {
-    code: u16,
-    title: &'static str,
-    description: Option<&'static str>,
-}
-
 #[derive(Serialize)]
 struct ErrorBody<'a> {
     code: u16,
     #[serde(rename = "type")]
     kind: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    message: Option<&'a str>,
+    message: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     errors: Option<Errors<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    request_id: Option<Printed<RequestId>>,
+    request_id: Printed<RequestId>,
+    #[serde(flatten)]
+    extra: Option<&'a Value>,
 }
 
 /// Clients expect the list wrapped in an object.
@@ -321,7 +319,6 @@ impl<T: fmt::Display> Serialize for Printed<T> {
 #[cfg(test)]
 mod tests {
     use actix_web::body::to_bytes;
-    use serde_json::{Value, json};
 
     use super::*;
 
@@ -330,7 +327,9 @@ mod tests {
         let status = response.status().as_u16();
         let retry = response.headers().get(RETRY_AFTER).map(|value| value.to_str().unwrap().to_owned());
         let bytes = to_bytes(response.into_body()).await.unwrap();
-        (status, retry, serde_json::from_slice(&bytes).unwrap_or(Value::Null))
+        let mut body: Value = serde_json::from_slice(&bytes).unwrap();
+        assert!(body.as_object_mut().unwrap().remove("request_id").is_some());
+        (status, retry, body)
     }
 
     #[actix_web::test]
@@ -339,18 +338,22 @@ mod tests {
         assert_eq!((status, retry), (404, None));
         assert_eq!(body, json!({"code": 404, "type": "zone_not_found", "message": "Could not find Zone"}));
         let (_, _, body) = rendered(ApiError::forbidden()).await;
-        assert_eq!(body, json!({"code": 403, "type": "forbidden"}));
+        assert!(body["message"].as_str().unwrap().contains("policy"), "{body}");
         let request = RequestId::random();
-        let response = ApiError::method_not_allowed().respond(Some(request));
+        let response = ApiError::bad_request("why").respond(Some(request));
         let bytes = to_bytes(response.into_body()).await.unwrap();
-        let text = format!(r#"{{"code":405,"type":"method_not_allowed","request_id":"{request}"}}"#);
+        let text = format!(r#"{{"code":400,"type":"bad_request","message":"why","request_id":"{request}"}}"#);
         assert_eq!(bytes, text);
     }
 
     #[actix_web::test]
     async fn internal_error_hides_details() {
         for fault in [Fault::internal("store", "table zones is gone"), Fault::unknown_schema("get_zone", 9)] {
-            assert_eq!(rendered(fault).await, (500, None, json!({"code": 500, "type": "unknown"})));
+            let message = "Internal error; the server's log has its cause under the request id";
+            assert_eq!(
+                rendered(fault).await,
+                (500, None, json!({"code": 500, "type": "unknown", "message": message}))
+            );
         }
         let (status, _, body) = rendered(Fault::internal("no_servers_configured", "none")).await;
         assert_eq!((status, &body["type"]), (500, &json!("no_servers_configured")));
@@ -390,9 +393,10 @@ mod tests {
         ]))
         .await;
         assert_eq!(status, 400);
+        let message = "'x' is not a 'A' Record; 'x' is not a 'A' Record";
         assert_eq!(
             body,
-            json!({"code": 400, "type": "invalid_object", "errors": {"errors": [
+            json!({"code": 400, "type": "invalid_object", "message": message, "errors": {"errors": [
                 {"path": ["records", 2], "message": "'x' is not a 'A' Record", "validator": "format",
                  "validator_value": ["A", null]},
                 {"path": ["records", 3], "message": "'x' is not a 'A' Record", "validator": "format",

@@ -36,7 +36,7 @@ fn has_port(host: &str) -> bool {
     host.rsplit(']').next().is_some_and(|rest| rest.contains(':'))
 }
 
-fn request_scheme(request: &HttpRequest) -> &'static str {
+pub(super) fn request_scheme(request: &HttpRequest) -> &'static str {
     if request.app_config().secure() || request.app_data::<ServedOverTls>().is_some() {
         "https"
     } else {

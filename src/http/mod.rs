@@ -1,5 +1,5 @@
-//! The REST API: version discovery at `/`, probes at `/healthcheck`, Designate's API v2 at `/v2`, and part of
-//! PowerDNS's at `/api`.
+//! The REST API: version discovery at `/`, probes at `/healthcheck`, Designate's API v2 at `/v2`, part of
+//! PowerDNS's at `/api`, and Keystone's sign-in at `/identity`.
 //!
 //! Invariants:
 //! - This layer validates syntax, and central validates semantics.
@@ -11,9 +11,11 @@ mod auth;
 mod console;
 mod context;
 mod error;
+mod error_text;
 mod extract;
 mod health;
 mod health_server;
+mod identity;
 mod link;
 mod links;
 #[cfg(feature = "testing")]
@@ -82,6 +84,7 @@ pub struct Api {
     served_metrics: Metrics,
     console: Console,
     serves_powerdns: bool,
+    public_url: identity::PublicUrl,
     /// The header that the trusted proxies write, if the operator has named it.
     proxy_header: Option<ProxyHeader>,
     /// Reports the state of the coordinator.
@@ -135,6 +138,7 @@ impl Api {
             served_metrics,
             console: Console::new(settings, oidc),
             serves_powerdns: settings.powerdns.enabled,
+            public_url: identity::PublicUrl::default(),
             proxy_header: settings.proxies.trusted_proxy_header,
             producer,
             mdns,
@@ -189,21 +193,24 @@ impl Api {
 /// Mounts the API in an actix-web application.
 pub fn configure(api: Arc<Api>) -> impl FnOnce(&mut web::ServiceConfig) {
     move |config| {
-        // Must be registered before the `/admin` 404 fallback in `root`.
         if !api.settings.admin_extensions.is_empty() {
             config.service(admin::scope(&api.settings.admin_extensions));
         }
         if api.serves_powerdns {
             config.service(powerdns::scope());
         }
+        if api.auth.keystone_client().is_none() {
+            config.service(identity::scope());
+        }
         let served_metrics = api.served_metrics.clone();
         config
             .app_data(web::Data::new(api.health.clone()))
             .app_data(web::Data::from(api))
+            .configure(|config| root::v2_discovery().register(config))
             // Registered early because it gets most of the traffic.
             .service(v2::scope())
             .configure(root::configure)
             .configure(|config| metrics::configure(&served_metrics, config))
-            .default_service(web::to(root::not_found_page));
+            .default_service(web::to(root::no_such_api));
     }
 }

@@ -28,6 +28,9 @@ pub(super) type Describe = fn() -> Operation;
 /// The path pattern of the route that a request matched, as its application data.
 pub(super) struct RoutePattern(pub(super) Arc<str>);
 
+/// The `Allow` header of the route that a request matched, as its application data. The pipeline serves `OPTIONS`.
+pub(super) struct AllowedMethods(pub(super) String);
+
 /// The routes under one path prefix.
 pub(super) struct Routes {
     prefix: &'static str,
@@ -81,7 +84,6 @@ pub(super) struct RouteEntry {
     otherwise: Option<Route>,
     operations: Vec<(Method, Describe)>,
     /// The methods of the operations that have no description.
-    #[cfg(test)]
     undocumented: Vec<Method>,
 }
 
@@ -103,7 +105,6 @@ impl Routes {
             routes: Vec::new(),
             otherwise,
             operations: Vec::new(),
-            #[cfg(test)]
             undocumented: Vec::new(),
         };
         self.entries.push(entry);
@@ -149,9 +150,11 @@ impl Routes {
 
     /// Registers the routes in table order.
     pub(super) fn register(self, config: &mut web::ServiceConfig) {
-        for RouteEntry { path, routes, otherwise, .. } in self.entries {
+        for RouteEntry { path, routes, otherwise, operations, undocumented } in self.entries {
+            let methods = operations.iter().map(|(method, _)| method).chain(&undocumented);
+            let allowed = Vec::from_iter(methods.map(Method::as_str).chain(["OPTIONS"])).join(", ");
             let pattern = RoutePattern(format!("{}{}", self.prefix, path.replace(":.*}", "}")).into());
-            let mut resource = web::resource(path).app_data(pattern);
+            let mut resource = web::resource(path).app_data(pattern).app_data(AllowedMethods(allowed));
             for route in routes {
                 resource = resource.route(route);
             }
@@ -256,7 +259,6 @@ impl RouteEntry {
         A: FromRequest + 'static,
         F::Output: Responder + 'static,
     {
-        #[cfg(test)]
         self.undocumented.push(method.clone());
         self.routes.push(route(web::method(method), handler, is_within_rules));
         self
@@ -346,12 +348,16 @@ mod tests {
     #[actix_web::test]
     async fn neighbours_benchmark_has_inputs_for_exactly_the_operations() {
         use crate::config::AdminExtension::{Quotas, Reports, Zones};
-        use crate::http::{ApiSettings, metrics, powerdns, root};
+        use crate::http::{ApiSettings, identity, metrics, powerdns, root};
 
         let settings =
             ApiSettings { admin_extensions: vec![Quotas, Reports, Zones], ..ApiSettings::default() };
         let mut operations = BTreeSet::new();
-        for table in root::tables(&settings).into_iter().chain([metrics::routes(), powerdns::routes()]) {
+        for table in root::tables(&settings).into_iter().chain([
+            identity::routes(),
+            metrics::routes(),
+            powerdns::routes(),
+        ]) {
             for entry in &table.entries {
                 let methods = entry.operations.iter().map(|(method, _)| method).chain(&entry.undocumented);
                 operations

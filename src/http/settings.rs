@@ -9,6 +9,8 @@ use crate::domain::dns::record_type::RecordType;
 
 /// Body size allowance per changeset item.
 const BYTES_PER_ITEM: usize = 1024;
+/// The body of a sign-in is read before its sender is known.
+const MAX_SIGN_IN_BYTES: usize = 16 << 10;
 
 /// Settings of the HTTP layer.
 #[derive(Debug, Clone)]
@@ -122,6 +124,8 @@ impl ApiSettings {
             || path.starts_with("/api/v1/servers/localhost/zones")
         {
             self.max_changeset_body
+        } else if path.starts_with("/identity/") {
+            MAX_SIGN_IN_BYTES
         } else {
             self.max_body
         }

@@ -23,8 +23,8 @@ pub(super) fn check(document: &Value, method: &str, target: &str, reply: &Reply)
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     let status = reply.status.as_u16();
     let Some(operations) = find(document, path) else {
-        // The PowerDNS API and the console are not in the document.
-        let is_outside = matches!(path.split('/').nth(1), Some("api" | "console"));
+        // The PowerDNS API, the console and Keystone's sign-in are not in the document.
+        let is_outside = matches!(path.split('/').nth(1), Some("api" | "console" | "identity"));
         return if status >= 400 || method == "OPTIONS" || is_outside {
             Ok(())
         } else {
@@ -52,7 +52,7 @@ pub(super) fn check(document: &Value, method: &str, target: &str, reply: &Reply)
     }
     let content = declared.get("content").and_then(Value::as_object);
     if reply.body.is_empty() {
-        let may_be_empty = content.is_none() || status >= 400;
+        let may_be_empty = content.is_none();
         return may_be_empty.then_some(()).ok_or_else(|| format!("{method} {path}: {status} without a body"));
     }
     let media = reply.headers.get("content-type").and_then(|value| value.to_str().ok()).unwrap_or_default();

@@ -28,7 +28,7 @@ on_every_wire!(
     path_ids_are_validated_first,
     unacceptable_media_type_returns_406,
     bodies_are_json_objects,
-    oversized_body_returns_plain_text_413,
+    oversized_body_returns_413,
     privileged_headers_require_permission,
     faults_of_central_keep_code_and_type,
     limits_require_no_role,
@@ -110,11 +110,12 @@ fn version_list_is_public(wire: &Wire) {
         let refused = front.post_empty("/").await;
         assert_eq!((refused.status, refused.header("allow")), (405, Some("OPTIONS, GET, HEAD")));
         for path in ["/v1", "/foo", "/v2zones", "/v1/zones"] {
-            let reply = front.get(path).await.is(404);
-            assert!(reply.header("content-type").unwrap().starts_with("text/html"), "{path}");
+            front.get(path).await.refused(404, "not_found").says("below /v2");
         }
-        let admin = front.get("/admin/quotas/p1").await;
-        assert_eq!((admin.status, admin.text.len()), (404, 0));
+        front.get("/admin/quotas/p1").await.refused(404, "not_found").says("enable_api_admin");
+        for path in ["/v2", "/v2/"] {
+            assert_eq!(front.read(path).await, front.read("/").await);
+        }
     });
 }
 
@@ -134,8 +135,6 @@ fn unknown_paths_are_404_and_unknown_methods_405(wire: &Wire) {
         let front = FakedApi::on(wire).await;
         let zone = format!("/v2/zones/{ZONE}");
         for (method, path) in [
-            ("GET", "/v2"),
-            ("GET", "/v2/"),
             ("GET", "/v2/foo"),
             ("GET", "/v2/zones.json"),
             ("GET", "/v2/zones/nameservers"),
@@ -183,8 +182,13 @@ fn unknown_paths_are_404_and_unknown_methods_405(wire: &Wire) {
             ("POST", "/v2/zones?_method=DELETE"),
         ] {
             let reply = front.request(method, path, None).await.refused(405, "method_not_allowed");
-            assert!(reply.body.get("message").is_none() && reply.header("allow").is_none(), "{path}");
+            let lacks_method = reply.header("allow").is_some_and(|allowed| !allowed.contains(method));
+            assert!(lacks_method || path.contains("_method"), "{method} {path}");
         }
+        let refused = front.delete("/v2/zones").await;
+        let mut allowed = Vec::from_iter(refused.header("allow").unwrap().split(", "));
+        allowed.sort_unstable();
+        assert_eq!(allowed, ["GET", "OPTIONS", "POST"]);
         front.request("HEAD", "/v2/zones", None).await.is(405);
         let options = front.request("OPTIONS", "/v2/zones", None).await;
         assert_eq!((options.status, options.text.len()), (200, 0));
@@ -246,8 +250,7 @@ fn unacceptable_media_type_returns_406(wire: &Wire) {
         let json_patch = "application/json-patch+json";
         for accept in ["text/html", "text/plain", "image/png", json_patch] {
             let reply = front.request_raw("GET", "/v2/zones", &[("Accept", accept)], "").await.is(406);
-            let expected = if accept == "text/html" { "text/html" } else { "text/plain" };
-            assert!(reply.header("content-type").unwrap().starts_with(expected));
+            reply.refused(406, "not_acceptable").says("must allow application/json");
         }
         assert_eq!(front.central.count::<FindZones>(), 0);
         for accept in ["", "*/*", "application/*", "application/json", "text/html, */*;q=0.1", "nonsense"] {
@@ -288,12 +291,12 @@ fn bodies_are_json_objects(wire: &Wire) {
     });
 }
 
-fn oversized_body_returns_plain_text_413(wire: &Wire) {
+fn oversized_body_returns_413(wire: &Wire) {
     wire.run(async {
         let front = FakedApi::on(wire).await;
         let large = format!("{{\"name\": \"{}\"}}", "x".repeat(114_688));
         let reply = front.request_raw("POST", "/v2/zones", &[JSON], large).await.is(413);
-        assert!(reply.header("content-type").unwrap().starts_with("text/plain"));
+        reply.refused_saying(413, "request_too_large", "Request body is too large.");
         let fits = format!("{{\"name\": \"{}\"}}", "x".repeat(114_688 - 12));
         front.request_raw("POST", "/v2/zones", &[JSON], fits).await.refused(400, "invalid_object");
     });
@@ -310,7 +313,7 @@ fn privileged_headers_require_permission(wire: &Wire) {
             ("X-Designate-Hard-Delete", "1"),
         ] {
             let reply = front.request_raw("GET", "/v2/zones", &[member, header], "").await;
-            assert!(reply.refused(403, "forbidden").body.get("message").is_none(), "{header:?}");
+            reply.refused(403, "forbidden").says("do not have permission to");
         }
         let refused = front.request_raw("GET", "/v2/nowhere?all_projects=true", &[member], "").await;
         assert_eq!(refused.status, 403, "before routing");
@@ -364,7 +367,7 @@ fn maintenance_mode_admits_only_maintenance_role(wire: &Wire) {
         for path in ["/", "/v2/zones"] {
             let reply = front.get(path).await;
             assert_eq!((reply.status, reply.header("retry-after")), (503, Some("60")), "{path}");
-            assert!(reply.text.is_empty());
+            reply.refused(503, "maintenance");
         }
         front.request_raw("GET", "/v2/zones", &[("X-Roles", "operator")], "").await.is(200);
     });

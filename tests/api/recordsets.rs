@@ -128,7 +128,9 @@ fn update_changes_only_given_fields(wire: &Wire) {
         let paths: Vec<&Value> =
             got.body["errors"]["errors"].as_array().unwrap().iter().map(|error| &error["path"]).collect();
         assert_eq!(paths, [&json!(["records", 0]), &json!(["records", 2])]);
-        assert!(got.body.get("message").is_none());
+        let details = &got["errors"]["errors"];
+        let [first, second] = [0, 1].map(|at| details[at]["message"].as_str().unwrap());
+        assert_eq!(got["message"], format!("{first}; {second}"));
     });
 }
 
@@ -197,8 +199,7 @@ fn access_depends_on_role(wire: &Wire) {
                 caller.put(&path, json!({"ttl": 1})).await,
                 caller.delete(&path).await,
             ] {
-                let got = got.refused(403, "forbidden");
-                assert!(got.body.get("message").is_none());
+                got.refused(403, "forbidden").says("The policy denies it");
             }
         }
         let body = json!({"name": "s.org.", "type": "SECONDARY", "masters": ["192.0.2.1"]});

@@ -227,7 +227,7 @@ fn refusal_in_a_shared_zone_says_what_a_share_allows() {
         guest.in_zone(&zone).post("/changesets", &changes).await.is(403).mentions(cause);
         guest.in_zone(&zone).patch("/soa", json!({})).await.is(403).mentions("rule update_zone_soa");
         let reader = world.api().clone().caller("p1", "reader");
-        assert_eq!(reader.delete(&set).await.is(403).body.get("message"), None);
+        reader.delete(&set).await.is(403).says("The policy denies it");
         Ok(())
     });
 }

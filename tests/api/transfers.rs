@@ -283,7 +283,7 @@ fn invalid_transfer_requests_are_rejected(wire: &Wire) {
         rig.of("p1", "reader").post(&path, json!({})).await.refused(403, "forbidden");
         offer(&one, &zone, json!({})).await;
         let again = one.post(&path, json!({})).await.refused(409, "duplicate_zone_transfer_request");
-        assert!(again.body.get("message").is_none());
+        again.says("already has a transfer request");
         let deleting = one.zone("b.example.").await;
         one.delete(&format!("/v2/zones/{deleting}")).await;
         let path = format!("/v2/zones/{deleting}/tasks/transfer_requests");
@@ -367,7 +367,7 @@ fn invalid_transfer_routes_are_rejected(wire: &Wire) {
             admin.get(&format!("/v2/zones/{UNKNOWN}/tasks/{task}")).await.refused(404, "not_found");
         }
         let missing = admin.post(REQUESTS, json!({})).await.refused(404, "not_found");
-        assert!(missing.body.get("message").is_none());
+        missing.says("lacks an id");
         admin.put(&format!("{REQUESTS}/{UNKNOWN}"), json!({})).await.refused(405, "method_not_allowed");
         for method in ["PUT", "PATCH", "DELETE"] {
             let got = admin.request(method, &format!("{ACCEPTS}/{UNKNOWN}"), Some(&json!({}))).await;

@@ -273,8 +273,8 @@ fn export_returns_zone_file(wire: &Wire) {
         assert!(file.text.ends_with('\n'));
         assert_eq!(member.get(&format!("{path}/export")).await.status, 200, "no Accept header");
         let json = member.with("Accept", "application/json").get(&format!("{path}/export")).await;
-        let refusal = json!({"code": 406, "title": "Not Acceptable", "description": null});
-        assert_eq!((json.status, &json.body), (406, &refusal));
+        assert_eq!(json.body.get("description"), Some(&Value::Null));
+        json.refused(406, "not_acceptable").has("title", "Not Acceptable").says("text/dns");
         let list = member.get(&format!("{EXPORTS}?status=COMPLETE&zone_id={zone}")).await;
         assert_eq!(list.column("exports", "id"), [id.as_str()]);
         assert_eq!(list.body["metadata"], json!({"total_count": 1}));
@@ -454,8 +454,7 @@ fn invalid_task_routes_are_rejected(wire: &Wire) {
         }
         for task in ["export", "xfr", "abandon"] {
             let got = admin.post(&format!("/v2/zones/tasks/{task}"), json!({})).await;
-            let got = got.refused(404, "not_found");
-            assert!(got.body.get("message").is_none());
+            got.refused(404, "not_found").says("lacks an id");
         }
         admin.post(EXPORTS, json!({})).await.refused(405, "method_not_allowed");
         for list in [IMPORTS, EXPORTS] {

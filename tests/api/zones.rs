@@ -195,8 +195,7 @@ fn access_depends_on_role(wire: &Wire) {
                 caller.get(path).await.is(expected);
             }
             for got in [caller.post("/v2/zones", zone_body("other.org.")).await, caller.delete(&path).await] {
-                let got = got.refused(403, "forbidden");
-                assert!(got.body.get("message").is_none());
+                got.refused(403, "forbidden").says("The policy denies it");
             }
             caller.patch(&path, json!({"ttl": 5})).await.refused(403, "forbidden");
         }

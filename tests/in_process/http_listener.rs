@@ -162,7 +162,7 @@ fn body_limit_applies_to_declared_and_actual_size() {
         let head = "POST /v2/zones HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n";
         let announced = exchange(server.at, format!("{head}Content-Length: 114689\r\n\r\n").as_bytes()).await;
         assert_eq!(status(&announced), "413");
-        assert!(announced.to_lowercase().contains("content-type: text/plain"), "{announced}");
+        assert!(announced.contains(r#""type":"request_too_large""#), "{announced}");
         let chunk = format!("8000\r\n{}\r\n", "x".repeat(0x8000)).repeat(4);
         let streamed =
             format!("{head}Connection: close\r\nTransfer-Encoding: chunked\r\n\r\n{chunk}0\r\n\r\n");
@@ -218,5 +218,14 @@ fn shutdown_finishes_in_flight_requests() {
         timeout(STEP_TIMEOUT, stopping).await.unwrap().unwrap();
         timeout(STEP_TIMEOUT, server.served).await.unwrap().unwrap().unwrap();
         assert!(TcpStream::connect(server.at).await.is_err());
+    });
+}
+
+#[test]
+fn stalled_sign_in_times_out() {
+    run_threaded(async {
+        let server = listen(short_timeouts()).await;
+        let request = b"POST /identity/v3/auth/tokens HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n{";
+        assert_eq!(status(&exchange(server.at, request).await), "408");
     });
 }

@@ -101,6 +101,12 @@ pub(super) fn all() -> Vec<Input> {
     vec![
         plain("GET /?{long_query}", 200),
         plain("HEAD /?{long_query}", 200),
+        plain("GET /v2?{long_query}", 200),
+        plain("HEAD /v2?{long_query}", 200),
+        plain("GET /identity?{long_query}", 300),
+        plain("GET /identity/v3?{long_query}", 200),
+        plain("GET /identity/v3/auth/tokens?{long_query}", 200),
+        plain("POST /identity/v3/auth/tokens?{long_query}", 400),
         plain("GET /healthcheck?{long_query}", 200),
         plain("HEAD /healthcheck?{long_query}", 204),
         plain("GET /healthcheck/traffic?{long_query}", 200),

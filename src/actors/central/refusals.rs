@@ -191,7 +191,7 @@ pub(super) fn marker_not_found() -> Fault {
     Fault::invalid("marker_not_found", "Marker could not be found")
 }
 
-/// A policy denial. The API returns it without a message.
+/// A policy denial. The API adds the message.
 pub(super) fn forbidden() -> Fault {
     Fault::new(FaultCode::Forbidden, "forbidden")
 }

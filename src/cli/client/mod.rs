@@ -10,6 +10,7 @@ mod apex;
 pub(super) mod apply;
 pub(super) mod bulk;
 pub(super) mod check;
+mod clouds;
 mod creator;
 mod delegation;
 mod deletion;

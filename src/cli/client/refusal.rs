@@ -46,7 +46,12 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Users do not see that a command sends a change set, so this error type would only confuse them.
         let kind = Some(text(&self.body, "type")).filter(|kind| kind != "invalid_changeset");
-        let mut parts = vec![self.status.to_string(), kind.unwrap_or_default(), message(&self.body)];
+        let mut parts = vec![self.status.to_string()];
+        // The message of this type names a header, which users of the command do not set.
+        if kind.as_deref() != Some("unauthorized") {
+            parts.extend(kind);
+            parts.extend(self.details().is_empty().then(|| message(&self.body)));
+        }
         parts.extend(self.details().iter().map(message));
         if self.status == StatusCode::UNAUTHORIZED {
             parts.push(String::from("pass a valid --token or set ORDAIN_TOKEN"));

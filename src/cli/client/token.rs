@@ -13,6 +13,7 @@ use ordain::domain::zone::update::key::Grant;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::clouds::Cloud;
 use super::creator::Credential;
 use super::output::{Column, fields, printable, table, text};
 use super::reply::{Reply, nullable};
@@ -103,12 +104,13 @@ impl Connection {
         self.json
     }
 
-    /// Creates a token from the API's fields in `body`, and prints its secret.
+    /// Creates a token from the API's fields in `body`, and prints its secret or a `clouds.yaml` with it.
     pub(in crate::cli) fn create_token(
         mut self,
         project: Option<String>,
         mut body: serde_json::Map<String, Value>,
         restrictions: Restrictions,
+        clouds_yaml: bool,
     ) -> anyhow::Result<()> {
         let Restrictions { zones, names, types, read_only, networks } = restrictions;
         let types = if read_only { Some(Vec::new()) } else { types };
@@ -116,7 +118,10 @@ impl Connection {
         let project =
             project.map(HeaderValue::try_from).transpose().context("--project has invalid characters")?;
         self.project_header = project.map(|id| (HeaderName::from_static("x-auth-sudo-project-id"), id));
+        let ca_file = self.ca_file.clone();
         self.run(async |client| {
+            let cloud =
+                if clouds_yaml { Some(Cloud::discover(client, ca_file.as_deref()).await?) } else { None };
             let (mut rules, mut apexes) = (Vec::new(), Vec::new());
             for zone in &zones {
                 let zone = client.zone(zone).await?;
@@ -137,7 +142,10 @@ impl Connection {
             for warning in &token.warnings {
                 crate::cli::warn(printable(warning));
             }
-            client.print(&token, || format!("{}\n", printable(&token.secret)))
+            client.print(&token, || match &cloud {
+                Some(cloud) => cloud.yaml(&token.secret),
+                None => format!("{}\n", printable(&token.secret)),
+            })
         })
     }
 

@@ -4,6 +4,7 @@
 
 use crate::http::openapi::{Body, Operation};
 use crate::http::routes::Routes;
+use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -17,6 +18,7 @@ use crate::domain::auth::policy::{Decision, Target};
 use crate::domain::tenancy::quota::{Quotas, Resource};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
+use crate::http::error_text;
 use crate::http::extract::body::Object;
 use crate::http::v2::{HandlerResult, QuotasView, method_not_allowed, project_in_path};
 
@@ -50,9 +52,14 @@ async fn set(ctx: Ctx, request: HttpRequest, object: Object) -> HandlerResult {
             Ok(respond(&with_all_projects(ctx).await?.central(SetQuotas { project, limits }).await?))
         }
         Err(errors) => {
-            let id = ctx.cx.request.to_string();
-            let body = value!({"code": 400, "type": "invalid_object", "errors": errors, "request_id": id});
-            Ok(json(&mut HttpResponse::BadRequest(), &body))
+            let message =
+                error_text::joined(errors.iter().filter_map(|error| error.get("message")?.as_str()));
+            let list = value!({"errors": errors});
+            Ok(ApiError::invalid_object(message).respond_with(
+                Some(ctx.cx.request),
+                StatusCode::BAD_REQUEST,
+                Some(&list),
+            ))
         }
     }
 }

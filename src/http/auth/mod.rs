@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - With token authentication, identity headers sent by the client are ignored.
-//! - Authentication fails closed, and tokens never appear in logs or responses.
+//! - Authentication fails closed, and tokens never appear in logs. Only `/identity` returns a caller's token, in a header.
 
 mod api_tokens;
 mod cache;
@@ -257,13 +257,29 @@ impl Api {
                 token: None,
             }),
             Kind::Tokens(gate) => {
-                let caller = gate.caller(request, header).await.map_err(|error| match error {
-                    ApiError::Fault(fault) => self.with_cause(fault).into(),
-                    other => other,
-                })?;
+                let caller = gate.caller(request, header).await.map_err(|error| self.explain(error))?;
                 api_tokens::check_networks(self, &caller.identity, request)?;
                 Ok(caller)
             }
+        }
+    }
+
+    /// Like [`Self::authenticate`], for the secret of a sign-in. Returns `None` if there is no authentication.
+    pub(super) async fn verify_secret(
+        &self,
+        request: &RequestHead,
+        secret: &str,
+    ) -> Result<Option<Arc<Verified>>, ApiError> {
+        let Kind::Tokens(gate) = &self.auth.0 else { return Ok(None) };
+        let verified = gate.verify(secret, false).await.map_err(|error| self.explain(error))?;
+        api_tokens::check_networks(self, &verified.identity, request)?;
+        Ok(Some(verified))
+    }
+
+    fn explain(&self, error: ApiError) -> ApiError {
+        match error {
+            ApiError::Fault(fault) => self.with_cause(fault).into(),
+            other => other,
         }
     }
 }
@@ -305,11 +321,14 @@ impl TokenAuth {
     ) -> Result<Arc<Verified>, ApiError> {
         let mut tokens = headers.get_all(name);
         let (Some(token), None) = (tokens.next(), tokens.next()) else { return Err(self.unauthorized()) };
-        let readable = token.to_str().ok().map(str::trim);
-        let plausible = readable.filter(|token| {
-            (1..=MAX_TOKEN_BYTES).contains(&token.len()) && token.bytes().all(|byte| byte.is_ascii_graphic())
-        });
-        let Some(token) = plausible else { return Err(self.unauthorized()) };
+        self.verify(token.to_str().unwrap_or_default().trim(), allow_expired).await
+    }
+
+    async fn verify(&self, token: &str, allow_expired: bool) -> Result<Arc<Verified>, ApiError> {
+        if !(1..=MAX_TOKEN_BYTES).contains(&token.len()) || !token.bytes().all(|byte| byte.is_ascii_graphic())
+        {
+            return Err(self.unauthorized());
+        }
         let Some(cache) = self.cache_for(token) else { return Err(self.unauthorized()) };
         match cache.look_up(token, allow_expired && !SecretToken::is_for_api(token)).await {
             Ok(Some(verified)) => Ok(verified),

@@ -24,6 +24,7 @@ use crate::http::error::{ApiError, json};
 use crate::http::extract::body::{Streamed, unsupported};
 use crate::http::middleware::rate_limit::RateLimiter;
 use crate::http::openapi::{Body, Operation};
+use crate::http::root::not_allowed;
 use crate::http::routes::Routes;
 use crate::remote::http::Token;
 use crate::remote::keystone::{Keystone, KeystoneError, UserLogin};
@@ -79,7 +80,7 @@ struct IssuedToken {
 
 pub(super) fn routes(routes: &mut Routes) {
     routes
-        .at("/console/login", async || ApiError::method_not_allowed().respond(None))
+        .at("/console/login", async || not_allowed("GET, POST, DELETE"))
         .get(method, || {
             Operation::new("getLoginMethod", "Shows how users of the web console sign in")
                 .answers::<LoginMethod>(200)

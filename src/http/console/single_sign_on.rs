@@ -22,13 +22,13 @@ use crate::domain::auth::oidc::groups;
 use crate::domain::auth::roles;
 use crate::domain::auth::static_token::{SecretToken, TokenHash};
 use crate::domain::ids::ProjectId;
-use crate::http::Api;
 use crate::http::auth::AUTH_TOKEN;
 use crate::http::auth::noauth::header;
 use crate::http::error::{ApiError, UPGRADE_INCOMPLETE, json};
 use crate::http::extract::body::Streamed;
 use crate::http::openapi::{Body, Operation};
 use crate::http::routes::Routes;
+use crate::http::{Api, root};
 use crate::remote::oidc::{OidcError, Provider};
 use crate::transport::{Cx, Fault, FaultCode};
 
@@ -73,7 +73,7 @@ struct ProjectChoice<'a> {
 }
 
 pub(super) fn routes(routes: &mut Routes) {
-    let not_allowed = async || ApiError::method_not_allowed().respond(None);
+    let not_allowed = async || root::not_allowed("POST");
     routes.at("/console/login/oidc/start", not_allowed).post(start, || {
         Operation::new("startSingleSignOn", "Starts a sign-in at the OpenID Connect provider")
             .answers::<AuthorizationRequest<'_>>(200)

@@ -13,7 +13,6 @@ pub(crate) const JSON: Media = ("application", "json");
 pub(crate) const JSON_PATCH: Media = ("application", "json-patch+json");
 pub(crate) const TEXT: Media = ("text", "plain");
 pub(crate) const DNS: Media = ("text", "dns");
-pub(crate) const HTML: Media = ("text", "html");
 
 /// Whether the client accepts at least one of `offers`.
 pub(crate) fn accepts(headers: &HeaderMap, offers: &[Media]) -> bool {

@@ -15,6 +15,7 @@ use crate::domain::auth::policy::{Decision, Target};
 use crate::domain::ids::ProjectId;
 use crate::http::error::ApiError;
 use crate::remote::policy::PolicyEnforcer;
+use crate::transport::Fault;
 
 /// Applies the flags to `identity`. Returns whether counts should be hidden.
 pub(crate) async fn apply(
@@ -28,7 +29,7 @@ pub(crate) async fn apply(
         .into_iter()
         .find_map(|name| header(name).filter(|project| !project.is_empty()));
     if let Some(project) = sudo {
-        authorize(Rule::UseSudo, identity, policy).await?;
+        authorize(Rule::UseSudo, "act for another project", identity, policy).await?;
         identity.original_project = identity.project.replace(ProjectId::new(project));
     }
     let on = |name, item: Option<String>| match item {
@@ -36,25 +37,32 @@ pub(crate) async fn apply(
         None => header(name).is_some_and(|value| is_truthy(&value)),
     };
     if on("x-auth-all-projects", query.take(&["all_projects", "all_tenants"])) {
-        authorize(Rule::AllTenants, identity, policy).await?;
+        authorize(Rule::AllTenants, "act on all projects", identity, policy).await?;
         identity.flags.all_projects = true;
     }
     if on("x-designate-edit-managed-records", query.take(&["edit_managed_records"])) {
-        authorize(Rule::EditManagedRecords, identity, policy).await?;
+        authorize(Rule::EditManagedRecords, "edit managed records", identity, policy).await?;
         identity.flags.edit_managed_records = true;
     }
     if on("x-designate-hard-delete", None) {
-        authorize(Rule::HardDelete, identity, policy).await?;
+        authorize(Rule::HardDelete, "hard-delete zones", identity, policy).await?;
         identity.flags.hard_delete = true;
     }
     identity.flags.delete_shares = on("x-designate-delete-shares", None);
     Ok(on("openstack-dns-hide-counts", None))
 }
 
-async fn authorize(rule: Rule, identity: &Identity, policy: &PolicyEnforcer) -> Result<(), ApiError> {
+async fn authorize(
+    rule: Rule,
+    action: &str,
+    identity: &Identity,
+    policy: &PolicyEnforcer,
+) -> Result<(), ApiError> {
     match policy.decide_rule(rule, identity, &Target::owned_by(identity.project.as_ref())).await? {
         Decision::Allowed => Ok(()),
-        Decision::Forbidden | Decision::WrongScope => Err(ApiError::forbidden()),
+        Decision::Forbidden | Decision::WrongScope => {
+            Err(Fault::forbidden("forbidden", format!("You do not have permission to {action}")).into())
+        }
     }
 }
 

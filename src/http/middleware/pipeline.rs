@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
-use actix_web::http::Method;
-use actix_web::http::header::{CONTENT_LENGTH, HeaderName, HeaderValue};
+use actix_web::http::header::{ALLOW, CONTENT_LENGTH, HeaderValue};
+use actix_web::http::{Method, StatusCode};
 use actix_web::middleware::Next;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
 use tokio::time::{Instant, timeout_at};
@@ -28,9 +28,10 @@ use crate::http::Api;
 use crate::http::auth::{AUTH_TOKEN, Caller};
 use crate::http::console;
 use crate::http::context::Prepared;
-use crate::http::error::ApiError;
+use crate::http::error::{ApiError, REQUEST_ID};
 use crate::http::extract::query::Query;
 use crate::http::extract::{flags, paging};
+use crate::http::routes::AllowedMethods;
 use crate::sync::fair_limit::{FairLimit, Permit};
 use crate::transport::{Cx, Fault, FaultCode, TraceParent};
 
@@ -41,7 +42,6 @@ const NOTIFY_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pages of more than [`FEW_ITEMS`] that one project gets at a time. Each can take megabytes, and is serialised on a
 /// thread that other projects' requests share.
 const MAX_LARGE_PAGES: usize = 4;
-const REQUEST_ID: HeaderName = HeaderName::from_static("x-openstack-request-id");
 
 /// What differs between the APIs behind the pipeline. A scope other than Designate's has its own as application data.
 #[derive(Clone, Copy)]
@@ -158,11 +158,7 @@ async fn prepare(
     if let Some(Err(wait)) = api.limiter.as_ref().map(|limiter| limiter.take(&caller)) {
         return Err(ApiError::RateLimited(wait.as_secs() + 1));
     }
-    let applied = flags::apply(&mut caller, request.headers(), &mut query, &api.policy).await;
-    let hide_counts = applied.map_err(|refused| match api.auth.is_by_token() && refused.is("forbidden") {
-        true => ApiError::FlagDenied,
-        false => refused,
-    })?;
+    let hide_counts = flags::apply(&mut caller, request.headers(), &mut query, &api.policy).await?;
     if api.settings.maintenance && !caller.has_role(&api.settings.maintenance_role) {
         return Err(ApiError::Maintenance);
     }
@@ -228,13 +224,19 @@ fn render(
     Protocol { respond, .. }: Protocol,
 ) -> ServiceResponse<BoxBody> {
     let Some(error) = response.response().error() else { return response };
-    let rendered = match error.as_error::<ApiError>() {
+    let mut rendered = match error.as_error::<ApiError>() {
         Some(error) => respond(error, Some(id)),
         None if response.status().is_client_error() => {
             respond(&ApiError::bad_request(error.to_string()), Some(id))
         }
         None => respond(&Fault::internal("unknown", error.to_string()).into(), Some(id)),
     };
+    if rendered.status() == StatusCode::METHOD_NOT_ALLOWED
+        && let Some(AllowedMethods(methods)) = response.request().app_data()
+        && let Ok(methods) = HeaderValue::from_str(methods)
+    {
+        rendered.headers_mut().insert(ALLOW, methods);
+    }
     response.into_response(rendered)
 }
 

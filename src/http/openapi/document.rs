@@ -62,7 +62,7 @@ pub(super) fn document(tables: &[Routes], doc_options: DocOptions) -> Value {
 
 impl Builder {
     fn operation(&mut self, path: &str, operation: Operation) -> Value {
-        let in_pipeline = path.starts_with("/v2") || path.starts_with("/admin");
+        let in_pipeline = path.starts_with("/v2/") || path.starts_with("/admin");
         let tag = names::tag(path);
         let Operation { id, summary, mut parameters, body, answers, failures, .. } = operation;
         let mut listed: Vec<Value> = in_path(path).collect();
@@ -312,21 +312,16 @@ fn list(collection: &str, item: &Value, count: Count) -> Value {
 /// Builds the shared error responses, keyed by status.
 fn failures() -> Map<String, Value> {
     let json = |name: &str| ("application/json".to_owned(), json!({"schema": reference(name)}));
-    let text = |media: &str| (media.to_owned(), json!({"schema": {"type": "string"}}));
     [
         (400, "The request is malformed, or invalid in the current state.", vec![json("Error")]),
         (401, "Authentication failed, or the caller has no project.", Vec::new()),
-        (403, "Denied by policy.", vec![json("Error"), text("text/html")]),
+        (403, "Denied by policy.", vec![json("Error")]),
         (404, "The resource does not exist or is not visible to the caller.", vec![json("Error")]),
-        (
-            406,
-            "No available media type matches the Accept header.",
-            vec![json("NotAcceptable"), text("text/plain"), text("text/html")],
-        ),
+        (406, "No available media type matches the Accept header.", vec![json("NotAcceptable")]),
         (408, "Timed out reading the request body.", vec![json("Error")]),
         (409, "The request conflicts with an existing resource.", vec![json("Error")]),
         (412, "A precondition failed because the resource has changed.", vec![json("Error")]),
-        (413, "The body is too large, or a quota is exceeded.", vec![json("Error"), text("text/plain")]),
+        (413, "The body is too large, or a quota is exceeded.", vec![json("Error")]),
         (415, "The request's media type is not supported.", vec![json("Error")]),
         (429, "The project exceeded its rate limit or its limit on searches.", vec![json("Error")]),
         (500, "Internal server error.", vec![json("Error")]),

@@ -147,9 +147,9 @@ pub(super) fn errors() -> [(&'static str, Value); 3] {
         "properties": {
             "code": {"type": "integer", "description": "The HTTP status code."},
             "type": {"type": "string", "description": "The error type, such as zone_not_found."},
-            "message": {"type": "string"},
+            "message": {"type": "string", "description": "The cause, for people to read."},
             "errors": {
-                "description": "Validation errors. Present instead of message.",
+                "description": "Validation errors. The message repeats the first ten.",
                 "anyOf": [
                     {"title": "Violations", "type": "object", "properties": {"errors": violations}, "required": ["errors"]},
                     violations,
@@ -157,7 +157,7 @@ pub(super) fn errors() -> [(&'static str, Value); 3] {
             },
             "request_id": {"type": "string", "pattern": "^req-"},
         },
-        "required": ["code", "type"],
+        "required": ["code", "type", "message", "request_id"],
         "examples": [{
             "code": 404,
             "type": "zone_not_found",
@@ -169,6 +169,10 @@ pub(super) fn errors() -> [(&'static str, Value); 3] {
         "description": "The response to an unauthenticated request.",
         "type": "object",
         "properties": {
+            "code": {"const": 401},
+            "type": {"type": "string"},
+            "message": {"type": "string"},
+            "request_id": {"type": "string"},
             "error": {
                 "type": "object",
                 "properties": {
@@ -179,12 +183,19 @@ pub(super) fn errors() -> [(&'static str, Value); 3] {
                 "required": ["code", "title", "message"],
             },
         },
-        "required": ["error"],
+        "required": ["code", "type", "message", "request_id", "error"],
     });
     let not_acceptable = json!({
         "type": "object",
-        "required": ["code", "title", "description"],
-        "properties": {"code": {"const": 406}, "title": {"type": "string"}, "description": {"type": "null"}},
+        "required": ["code", "type", "message", "request_id", "title", "description"],
+        "properties": {
+            "code": {"const": 406},
+            "type": {"type": "string"},
+            "message": {"type": "string"},
+            "request_id": {"type": "string"},
+            "title": {"type": "string"},
+            "description": {"type": "null"},
+        },
     });
     [("Error", error), ("Unauthorized", unauthorized), ("NotAcceptable", not_acceptable)]
 }

@@ -11,13 +11,12 @@ use serde_json::json;
 
 use crate::domain::ids::RequestId;
 use crate::http::error::{ApiError, json};
+use crate::http::error_text;
 use crate::http::extract::body::Streamed;
 use crate::transport::Fault;
 
 /// The only kind of error that PowerDNS answers with 400.
 const MALFORMED: &str = "invalid_json";
-/// Maximum number of errors that one text lists.
-const MAX_LISTED: usize = 10;
 
 pub(super) fn respond(error: &ApiError, request: Option<RequestId>) -> HttpResponse {
     // This also logs a server error.
@@ -30,7 +29,7 @@ pub(super) fn respond(error: &ApiError, request: Option<RequestId>) -> HttpRespo
         (_, Some(request)) if status == StatusCode::INTERNAL_SERVER_ERROR => {
             format!("Internal error; the logs have its cause under {request}")
         }
-        (ApiError::Fault(fault), _) => describe(fault),
+        (ApiError::Fault(fault), _) => error_text::of(fault),
         (ApiError::Unauthorized(_), _) => "Unauthorized: X-API-Key must hold a valid token".to_owned(),
         (other, _) => other.to_string(),
     };
@@ -41,18 +40,6 @@ pub(super) fn respond(error: &ApiError, request: Option<RequestId>) -> HttpRespo
         }
     }
     json(&mut response, &json!({"error": text}))
-}
-
-fn describe(fault: &Fault) -> String {
-    let mut texts: Vec<String> =
-        fault.details.iter().take(MAX_LISTED).map(|one| one.message.clone()).collect();
-    if fault.details.len() > MAX_LISTED {
-        texts.push(format!("and {} more", fault.details.len() - MAX_LISTED));
-    }
-    match texts.is_empty() {
-        true => fault.message.clone().unwrap_or_else(|| fault.kind.replace('_', " ")),
-        false => texts.join("; "),
-    }
 }
 
 /// Reads a JSON body whatever its declared media type, as PowerDNS does.

@@ -115,7 +115,7 @@ async fn get_not_found(request: HttpRequest) -> HandlerResult {
     })
 }
 
-/// 404 without a message, for a path that lacks its id.
+/// 404 for a path that lacks its id.
 async fn id_is_missing() -> HandlerResult {
     Err(Fault::new(FaultCode::NotFound, "not_found").into())
 }

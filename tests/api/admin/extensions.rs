@@ -30,7 +30,12 @@ fn disabled_extensions_return_404(wire: &Wire) {
             })
             .await;
             let got = rig.admin().get("/admin/reports/counts").await;
-            assert_eq!((got.status, got.text.is_empty()), (404, extensions.is_empty()), "{}", got.text);
+            assert_eq!(
+                (got.status, got.text.contains("admin API is off")),
+                (404, extensions.is_empty()),
+                "{}",
+                got.text
+            );
         }
     });
 }

@@ -62,7 +62,7 @@ fn creation_is_atomic_and_fields_are_echoed(wire: &Wire) {
 #[test]
 fn is_off_by_default_and_names_what_it_lacks() {
     Wire::Codec.run(async {
-        Rig::on(&Wire::Codec).await.member().get(ZONES).await.is(404);
+        Rig::on(&Wire::Codec).await.member().get(ZONES).await.refused(404, "not_found").says("API is off");
         let rig = rig(&Wire::Codec).await;
         let member = rig.member().with("X-API-Key", "anything");
         member.post(ZONES, new(ORIGIN)).await.is(201);

@@ -1,9 +1,11 @@
 //! Tokens that are made through the API: their life cycle, roles and limits.
 
 mod central;
+mod error_shape;
 mod examples;
 mod routes;
 mod rules;
+mod sign_in;
 mod sizes;
 
 use std::time::Duration;

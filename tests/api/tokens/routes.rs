@@ -39,26 +39,26 @@ const WITHIN_RULES: [(&str, [u16; 3]); 21] = [
     ("createChangeset", [202, 403, 404]),
 ];
 
-struct Operation {
-    id: String,
-    method: String,
-    path: String,
+pub(super) struct Operation {
+    pub(super) id: String,
+    pub(super) method: String,
+    pub(super) path: String,
     example: Value,
 }
 
 /// A zone, and a TXT recordset at `_acme-challenge` in it.
 #[derive(Clone)]
-struct Place {
+pub(super) struct Place {
     name: String,
-    zone: String,
+    pub(super) zone: String,
     recordset: String,
 }
 
 /// The operations that need a token. Deletions come last, so that the others find their recordset.
-fn operations(document: &Value) -> Vec<Operation> {
+pub(super) fn operations(document: &Value) -> Vec<Operation> {
     let mut all = Vec::new();
     for (path, methods) in document["paths"].as_object().unwrap() {
-        if path == "/" || PUBLIC.iter().any(|start| path.starts_with(start)) {
+        if path == "/" || path == "/v2" || PUBLIC.iter().any(|start| path.starts_with(start)) {
             continue;
         }
         all.extend(methods.as_object().unwrap().iter().map(|(method, operation)| Operation {
@@ -73,12 +73,12 @@ fn operations(document: &Value) -> Vec<Operation> {
 }
 
 impl Place {
-    async fn new(owner: &ApiClient, zone: &str) -> Self {
+    pub(super) async fn new(owner: &ApiClient, zone: &str) -> Self {
         let (name, zone) = (format!("_acme-challenge.{zone}"), owner.create_zone(zone).await.unwrap().id);
         Self { recordset: txt(owner, &zone, &name).await, name, zone }
     }
 
-    async fn call(&self, caller: &ApiClient, operation: &Operation) -> Reply {
+    pub(super) async fn call(&self, caller: &ApiClient, operation: &Operation) -> Reply {
         let segment = |segment: &str| match segment {
             "{zone_id}" => self.zone.clone(),
             "{recordset_id}" => self.recordset.clone(),

@@ -149,7 +149,8 @@ fn each_invalid_record_is_reported(wire: &Wire) {
                 error["message"] = json!(format!("{start} Record"));
             }
             assert_eq!(errors, json!({"errors": findings}), "{kind}");
-            assert!(got.body.get("message").is_none(), "{kind}");
+            let first = got["errors"]["errors"][0]["message"].as_str().unwrap();
+            assert!(got["message"].as_str().unwrap().starts_with(first), "{got:?}");
         }
         let got = rig.member().post(&path, body("CAA", "a", &json!(["0 issue"]))).await;
         got.refused(400, "invalid_object").says("an IndexError error");

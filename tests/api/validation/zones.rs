@@ -192,7 +192,8 @@ fn zone_type_determines_allowed_fields(wire: &Wire) {
             (secondary(&json!({"ttl": 5})), finding(json!(["type"]), "not_allowed", json!("ttl"))),
         ] {
             let got = rig.member().post("/v2/zones", body.clone()).await.refused(400, "invalid_object");
-            assert!(got.body.get("message").is_none(), "{}", got.text);
+            let first = got["errors"]["errors"][0]["message"].as_str().unwrap();
+            assert!(got["message"].as_str().unwrap().starts_with(first), "{got:?}");
             let errors = got.body["errors"]["errors"].as_array().unwrap();
             assert_eq!(errors.len(), 1, "{}", got.text);
             let found = (errors[0]["path"].clone(), errors[0]["validator"].as_str().unwrap().to_owned());

@@ -83,6 +83,7 @@ impl PolicyWorld {
             methods.as_object().unwrap().keys().map(move |method| (method.to_ascii_uppercase(), path))
         });
         documented
+            .filter(|(_, path)| *path != "/v2")
             .filter(|(_, path)| {
                 !PUBLIC_PATHS
                     .iter()

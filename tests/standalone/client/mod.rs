@@ -266,3 +266,12 @@ fn url_of_the_console_leads_to_the_api() {
         shell.run(0, &format!("zone list --url http://{}{path}", shell.server.api()));
     }
 }
+
+#[test]
+fn new_token_is_printed_as_clouds_yaml() {
+    let shell = Shell::new();
+    let file: Value = serde_yaml_ng::from_str(&shell.run(0, "token create tools --clouds-yaml")).unwrap();
+    let auth = &file["clouds"]["ordain"]["auth"];
+    assert_eq!(auth["auth_url"], format!("http://{}/identity/v3", shell.server.api()));
+    shell.run(0, &format!("zone list --token {}", auth["application_credential_secret"].as_str().unwrap()));
+}

@@ -57,6 +57,8 @@ fn keystone_authenticates_callers() {
     }
     zones(&server, "gAAAAABnonsense", &[]).is(401);
     server.get("/").is(200);
+    server.get("/v2").is(200);
+    server.get("/identity/v3").is(404).says("uses Keystone");
 
     // A member's zone belongs to the token's project, regardless of other headers.
     let ada = keystone.project_token("ada", "one");
@@ -72,9 +74,7 @@ fn keystone_authenticates_callers() {
     server.api().with_token(&ben).get(&format!("/v2/zones/{id}")).refused(404, "zone_not_found");
     assert_eq!(server.api().with_token(&ben).post("/v2/zones", &new)["type"], "forbidden");
     for switch in [("X-Auth-All-Projects", "true"), ("X-Auth-Sudo-Project-ID", one.as_str())] {
-        let refused = zones(&server, &ben, &[switch]);
-        assert_eq!((refused.status, refused.text.as_str()), (403, ""));
-        assert!(refused.header("Content-Type").unwrap().starts_with("text/html"));
+        zones(&server, &ben, &[switch]).refused(403, "forbidden").says("permission to act");
     }
 
     // An administrator can use both headers.

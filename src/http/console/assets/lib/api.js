@@ -49,7 +49,9 @@ export class ApiError extends Error {
    */
   constructor(status, body) {
     const violations = (body.errors?.errors ?? []).map((one) => ({ ...one, message: plain(one.message) }));
-    const own = plain(body.message ?? '') || violations.map((one) => one.message).join('\n');
+    // The message of this type names a header, which users of the console do not set.
+    const message = body.type === 'unauthorized' ? '' : plain(body.message ?? '');
+    const own = violations.map((one) => one.message).join('\n') || message;
     super(own || STATUS_TEXT[status] || `The request failed with status ${status}.`);
     this.status = status;
     this.type = body.type;

@@ -1,0 +1,127 @@
+//! `/identity`: Keystone's sign-in with an API token as the secret, for clients that cannot work without one. It is
+//! mounted unless Ordain itself uses Keystone. Keystone documents these routes, so they are not in `/openapi.json`.
+//!
+//! Invariants:
+//! - Nothing is stored. The client gets its own token back, which therefore keeps its rules, networks and expiry.
+//! - No log line or response body contains any part of the request's body.
+//! - There is no DELETE, because a client that signs out would destroy a permanent token.
+
+mod public_url;
+mod request;
+mod view;
+
+use actix_web::dev::HttpServiceFactory;
+use actix_web::http::header::{ALLOW, CACHE_CONTROL, HeaderMap, HeaderValue};
+use actix_web::http::{Method, StatusCode};
+use actix_web::middleware::{DefaultHeaders, NormalizePath};
+use actix_web::{HttpRequest, HttpResponse, ResponseError as _, web};
+use serde_json::json;
+
+pub(super) use self::public_url::PublicUrl;
+use self::request::SignIn;
+use super::Api;
+use super::auth::{AUTH_TOKEN, noauth};
+use super::error::{ApiError, json, keystone_members};
+use super::extract::body::Streamed;
+use super::routes::Routes;
+use super::v2::HandlerResult;
+use crate::transport::{Fault, FaultCode};
+
+const SUBJECT_TOKEN: &str = "x-subject-token";
+const WITHIN_RULES: bool = true;
+
+pub(super) fn routes() -> Routes {
+    let mut routes = Routes::with_prefix("/identity");
+    routes.at("", async || wrong_method("GET")).undocumented(Method::GET, versions, WITHIN_RULES);
+    routes.at("/v3", async || wrong_method("GET")).undocumented(Method::GET, version, WITHIN_RULES);
+    routes
+        .at("/v3/auth/tokens", async || wrong_method("GET, POST"))
+        .undocumented(Method::GET, show_token, WITHIN_RULES)
+        .undocumented(Method::POST, sign_in, WITHIN_RULES);
+    routes
+}
+
+pub(super) fn scope() -> impl HttpServiceFactory + use<> {
+    web::scope("/identity")
+        .wrap(NormalizePath::trim())
+        .wrap(DefaultHeaders::new().add((CACHE_CONTROL, "no-store")))
+        .configure(|config| routes().register(config))
+        .default_service(web::to(not_implemented))
+}
+
+async fn versions(api: web::Data<Api>, request: HttpRequest) -> HttpResponse {
+    respond(api.public_url(&request).map(|base| {
+        json(&mut HttpResponse::MultipleChoices(), &json!({"versions": {"values": [view::version(&base)]}}))
+    }))
+}
+
+async fn version(api: web::Data<Api>, request: HttpRequest) -> HttpResponse {
+    let base = api.public_url(&request);
+    respond(base.map(|base| json(&mut HttpResponse::Ok(), &json!({"version": view::version(&base)}))))
+}
+
+async fn sign_in(
+    api: web::Data<Api>,
+    request: HttpRequest,
+    body: Result<Streamed, ApiError>,
+) -> HttpResponse {
+    let attempt = async {
+        let given = SignIn::parse(&body?.all().await?)?;
+        answer(&api, &request, &given, StatusCode::CREATED).await
+    };
+    respond(attempt.await)
+}
+
+/// gophercloud sends this instead of a POST if it has a token and no scope.
+async fn show_token(api: web::Data<Api>, request: HttpRequest) -> HttpResponse {
+    let token = noauth::header(request.headers(), AUTH_TOKEN).unwrap_or_default();
+    let subject = noauth::header(request.headers(), SUBJECT_TOKEN);
+    if api.auth.is_by_token() && subject.is_some_and(|subject| subject != token) {
+        return respond(Err(Fault::forbidden("forbidden", "X-Subject-Token must equal X-Auth-Token").into()));
+    }
+    respond(answer(&api, &request, &SignIn::unscoped(&token), StatusCode::OK).await)
+}
+
+async fn answer(api: &Api, request: &HttpRequest, given: &SignIn, status: StatusCode) -> HandlerResult {
+    let base = api.public_url(request)?;
+    let body = match api.verify_secret(request.head(), &given.secret).await {
+        Ok(Some(verified)) => {
+            given.check_scope(verified.identity.project.as_ref()).map_err(unauthorized)?;
+            view::token(&verified.identity, verified.expires_at, &base)
+        }
+        Ok(None) => view::token(&noauth::claimed(&HeaderMap::new()), None, &base),
+        Err(ApiError::Unauthorized(_)) => {
+            return Err(unauthorized(
+                "The secret must be a token from `ordain token create` that is still valid",
+            ));
+        }
+        Err(error) => return Err(error),
+    };
+    // Without authentication, the secret can be any text.
+    let token = HeaderValue::from_str(&given.secret).ok().filter(|token| !token.is_empty());
+    let token = token.unwrap_or(HeaderValue::from_static("noauth"));
+    Ok(json(HttpResponse::build(status).insert_header((SUBJECT_TOKEN, token)), &body))
+}
+
+fn unauthorized(message: impl Into<String>) -> ApiError {
+    Fault::new(FaultCode::Other(401), "unauthorized").with_message(message).into()
+}
+
+fn wrong_method(allowed: &'static str) -> HttpResponse {
+    let mut response = respond(Err(ApiError::method_not_allowed()));
+    response.headers_mut().insert(ALLOW, HeaderValue::from_static(allowed));
+    response
+}
+
+async fn not_implemented() -> HttpResponse {
+    let message = "Ordain serves only Keystone's sign-in; the auth URL must end in /identity/v3";
+    respond(Err(Fault::not_found("not_found", message).into()))
+}
+
+/// Adds Keystone's members to an error, because keystoneauth shows only those.
+fn respond(result: HandlerResult) -> HttpResponse {
+    result.unwrap_or_else(|error| {
+        let status = error.status_code();
+        error.respond_with(None, status, Some(&keystone_members(status, &error.message())))
+    })
+}
