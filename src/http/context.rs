@@ -82,9 +82,20 @@ impl Api {
 }
 
 impl Ctx {
-    /// Sends an RPC to central on behalf of the caller.
+    /// Sends an RPC to central on behalf of the caller. It waits while central has no room for it.
     pub(super) async fn central<M: Message<To = Central>>(&self, message: M) -> Result<M::Reply, ApiError> {
-        Ok(self.api.central.call(&self.cx, message).await.map_err(|fault| self.explain(fault))?)
+        self.call(&self.cx, message).await
+    }
+
+    async fn call<M: Message<To = Central>>(&self, cx: &Cx, message: M) -> Result<M::Reply, ApiError> {
+        let mut call = self.api.backlog.begin(cx, M::NAME).await?;
+        loop {
+            let fault = match self.api.central.call(cx, message.clone()).await {
+                Ok(reply) => return Ok(reply),
+                Err(fault) => self.explain(fault),
+            };
+            call.retry_after(fault).await?;
+        }
     }
 
     /// Like [`Self::central`], for an addition to a response. It is empty if central is too old to know the message.
@@ -101,7 +112,7 @@ impl Ctx {
         message: M,
     ) -> Result<M::Reply, ApiError> {
         let cx = self.cx.detached(self.api.settings.call_timeout);
-        Ok(self.api.central.call(&cx, message).await.map_err(|fault| self.explain(fault))?)
+        self.call(&cx, message).await
     }
 
     /// Rejects non-admin callers. Call this before any lookup.

@@ -8,6 +8,7 @@
 
 mod admin;
 mod auth;
+mod backlog;
 mod console;
 mod context;
 mod error;
@@ -46,9 +47,11 @@ pub use local::{LocalApi, Reply};
 pub use server::{ApiServer, ServerHandle};
 pub use settings::ApiSettings;
 
+use self::backlog::Backlog;
 use self::console::Console;
 use self::middleware::forwarded::Origin;
 use self::middleware::rate_limit::RateLimiter;
+use self::middleware::shares::Shares;
 use self::middleware::traffic::Counters;
 use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
@@ -62,8 +65,6 @@ use crate::telemetry::Telemetry;
 use crate::telemetry::metrics::Metrics;
 use crate::transport::ServiceRef;
 
-/// The reads of one project that run or wait, and likewise its writes. Further ones get 429.
-const MAX_PROJECT_REQUESTS: usize = 1024;
 /// A project gets at most two of these.
 const MAX_LARGE_BODIES: usize = 4;
 
@@ -92,7 +93,8 @@ pub struct Api {
     /// Reports the counts of DNS responses.
     mdns: Option<ServiceRef<Mdns>>,
     /// Every request that reaches a handler holds one of these permits.
-    requests: FairLimit,
+    shares: Shares,
+    backlog: Backlog,
     /// Permits to hold a large body, or a zone file and its zone, in memory.
     large_bodies: FairLimit,
 }
@@ -142,12 +144,8 @@ impl Api {
             proxy_header: settings.proxies.trusted_proxy_header,
             producer,
             mdns,
-            requests: FairLimit::new(Limits {
-                admitted_per_key: MAX_PROJECT_REQUESTS,
-                // One project's backlog waits here, and not ahead of other projects in central's queue.
-                running_per_key: settings.transport.permits.div_ceil(2),
-                ..Limits::NONE
-            }),
+            shares: Shares::new(settings.transport.permits),
+            backlog: Backlog::default(),
             large_bodies: FairLimit::new(Limits { running: MAX_LARGE_BODIES, ..Limits::NONE }),
         }
     }

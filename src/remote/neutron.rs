@@ -170,7 +170,9 @@ impl Neutron {
         caller: Asker,
         only: Option<FloatingIpId>,
     ) -> Result<Vec<FloatingIp>, NeutronError> {
-        let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned() else {
+        // The projects' shares of the API bound the calls that wait.
+        let permit = Arc::clone(&self.permits).acquire_owned();
+        let Ok(Ok(permit)) = tokio::time::timeout(self.config.timeout, permit).await else {
             return Err(NeutronError::Busy);
         };
         let (client, name) = (self.clone(), region.name.clone());

@@ -126,6 +126,12 @@ impl FairLimit {
         self.admit(key)?.run_before(deadline).await
     }
 
+    /// Whether a ticket of `key` runs or waits.
+    pub(crate) fn has_tickets(&self, key: &impl Hash) -> bool {
+        let key = self.hasher.hash_one(key);
+        self.state.lock().keys.contains_key(&key)
+    }
+
     /// The permits that all keys hold.
     #[cfg(test)]
     pub(crate) fn running(&self) -> usize {

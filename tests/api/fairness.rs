@@ -46,3 +46,20 @@ fn policy_is_checked_before_a_large_zone_file_is_buffered() {
         }
     });
 }
+
+#[test]
+fn designateclient_gets_only_refusals_that_it_recognises() {
+    Wire::Typed.run(async {
+        let rig = Rig::configured(&Wire::Typed, |config| {
+            config.api.rate_limit = 1;
+            config.api.rate_burst = 1;
+        })
+        .await;
+        let python = rig.member().with("User-Agent", "python-designateclient-7.0.0");
+        python.delete("/v2/zones").await.refused(400, "method_not_allowed");
+        for (caller, status) in [(rig.member(), 429), (python, 503)] {
+            let reply = caller.get("/v2/zones").await.refused(status, "too_many_requests").says("rate limit");
+            assert!(reply.header("retry-after").is_some());
+        }
+    });
+}

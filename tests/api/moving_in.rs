@@ -41,10 +41,11 @@ fn lookups_of_a_project_are_limited() {
         assert_eq!(world.resolver().queries(), 0);
         let replies =
             join_all((0..40).map(|_| async { owner.get("/v2/delegation?name=example.net").await })).await;
-        let (answered, refused): (Vec<_>, Vec<_>) = replies.iter().partition(|reply| reply.status == 200);
-        assert!(answered.len() >= 16 && answered.iter().all(|reply| reply.body["error"].is_string()));
-        assert!(!refused.is_empty() && refused.iter().all(|reply| reply.status == 429));
-        assert!(start.elapsed() >= Duration::from_millis(1750));
+        assert!(
+            replies.iter().all(|reply| reply.status == 200 && reply.body["error"].is_string()),
+            "{replies:?}"
+        );
+        assert!(start.elapsed() >= Duration::from_millis(4750));
         Ok(())
     });
 }

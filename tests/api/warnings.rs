@@ -137,13 +137,15 @@ fn costly_recordsets_end_a_page_early_and_lose_no_warning(wire: &Wire) {
 
 fn check_of_a_zone_counts_as_a_search(wire: &Wire) {
     wire.run(async {
-        let spec =
-            Spec::held().over(wire).with_settings(|settings| settings.searches.max_accepted_per_project = 0);
+        let spec = Spec::held().over(wire).with_settings(|settings| {
+            settings.searches.max_accepted_per_project = 0;
+            settings.transport.call_timeout = std::time::Duration::from_secs(10);
+        });
         let world = World::start(spec).await.unwrap();
         let rig = Rig { store: world.store().clone(), world };
         let api = rig.member().in_zone(&rig.member().zone(APEX).await);
         api.get("/recordsets").await.is(200);
-        api.get("/warnings").await.is(429).says("too many searches");
+        api.get("/warnings").await.refused(503, "overloaded").says("too many searches");
     });
 }
 

@@ -151,11 +151,14 @@ async fn searches_are_limited_per_project_and_end_with_their_client() {
     let mut client = TcpStream::connect(api).unwrap();
     write!(client, "GET {search} HTTP/1.1\r\nHost: test\r\nX-Auth-Project-ID: busy\r\n\r\n").unwrap();
     until_running(1).await;
-    let refused = get(search);
-    assert_eq!((refused.status, refused.header("retry-after")), (429, Some("1")), "{refused:?}");
+    let mut queued = TcpStream::connect(api).unwrap();
+    write!(queued, "GET {search} HTTP/1.1\r\nHost: test\r\nX-Auth-Project-ID: busy\r\n\r\n").unwrap();
+    queued.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
+    assert!(queued.peek(&mut [0]).is_err(), "the second search must wait");
+    until_running(1).await;
     assert_eq!(get("/v2/zones?name=z77.example.")["metadata"]["total_count"], 1);
 
-    drop(client);
+    drop((queued, client));
     until_running(0).await;
     locker.batch_execute("ROLLBACK").await.unwrap();
     assert_eq!(get(search)["metadata"]["total_count"], 14, "12 addresses and 2 serials");

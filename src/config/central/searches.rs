@@ -14,12 +14,12 @@ section! {
         pub max_running: usize = within(4, 1..=10_000);
         /// Maximum searches of one project that run concurrently, up to half of `max_running`, rounded up.
         pub max_running_per_project: usize = within(1, 1..=10_000);
-        /// Maximum searches that run or wait; further ones get 503. Keep it well below [transport] permits,
-        /// because each holds a permit.
+        /// Maximum searches that run or wait in central; further ones wait in the API. Keep it well below
+        /// [transport] permits, because each holds a permit.
         pub max_accepted: usize = within(32, 1..=10_000);
-        /// Maximum searches of one project that run or wait; further ones get 429.
+        /// Maximum searches of one project that run or wait in central; further ones wait in the API.
         pub max_accepted_per_project: usize = within(6, 1..=10_000);
-        /// How long a search may wait before it gets 429 or 503.
+        /// How long a search may wait in central before it goes back to the API's queue.
         pub queue_timeout: Duration = get(Duration::from_secs(10));
     }
     impl Default;

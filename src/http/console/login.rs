@@ -12,7 +12,7 @@ use actix_web::{HttpRequest, HttpResponse, web};
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::Instant;
 
 use super::single_sign_on;
 use crate::domain::auth::identity::Identity;
@@ -28,23 +28,26 @@ use crate::http::root::not_allowed;
 use crate::http::routes::Routes;
 use crate::remote::http::Token;
 use crate::remote::keystone::{Keystone, KeystoneError, UserLogin};
+use crate::sync::fair_limit::{self, FairLimit, Permit};
 use crate::transport::{Fault, FaultCode};
 
 const ATTEMPTS_PER_SECOND: u32 = 1;
 const ATTEMPT_BURST: u32 = 10;
-const MAX_CONCURRENT_ATTEMPTS: usize = 16;
+/// The attempts of all clients together.
+const ATTEMPTS: fair_limit::Limits =
+    fair_limit::Limits { admitted_per_key: 64, running_per_key: 16, ..fair_limit::Limits::NONE };
 
 #[derive(Debug)]
 pub(super) struct Limits {
     per_client: Option<RateLimiter>,
-    in_flight: Semaphore,
+    in_flight: FairLimit,
 }
 
 impl Default for Limits {
     fn default() -> Self {
         Self {
             per_client: RateLimiter::new(ATTEMPTS_PER_SECOND, ATTEMPT_BURST),
-            in_flight: Semaphore::new(MAX_CONCURRENT_ATTEMPTS),
+            in_flight: FairLimit::new(ATTEMPTS),
         }
     }
 }
@@ -131,14 +134,16 @@ fn keystone(api: &Api) -> Result<&Keystone, ApiError> {
 }
 
 /// Counts one request to Keystone or the OpenID Connect provider against the limits.
-pub(super) fn admit<'a>(api: &'a Api, request: &HttpRequest) -> Result<SemaphorePermit<'a>, ApiError> {
+pub(super) async fn admit(api: &Api, request: &HttpRequest) -> Result<Permit, ApiError> {
     let client = api.origin(request.head()).client;
     let bucket = Identity { user: client.map(|address| address.to_string()), ..Identity::default() };
     let Limits { per_client, in_flight } = &api.console.logins;
     if let Some(Err(wait)) = per_client.as_ref().map(|limiter| limiter.take(&bucket)) {
         return Err(ApiError::RateLimited(wait.as_secs() + 1));
     }
-    in_flight.try_acquire().map_err(|_| ApiError::RateLimited(1))
+    let ticket = in_flight.admit(&()).map_err(|_| ApiError::RateLimited(1))?;
+    let permit = ticket.run_before(Instant::now() + api.settings.call_timeout).await;
+    permit.map_err(|_| Fault::unavailable("overloaded", "Too many sign-ins are in progress").into())
 }
 
 fn unavailable(error: &KeystoneError) -> ApiError {
@@ -164,7 +169,7 @@ async fn log_in(api: web::Data<Api>, request: HttpRequest, body: Result<Streamed
         let keystone = keystone(&api)?;
         let fields = "username, password, project, user_domain and project_domain";
         let given: Credentials = read_secrets(body?, fields).await?;
-        let _permit = admit(&api, &request)?;
+        let _permit = admit(&api, &request).await?;
         let login = UserLogin {
             user: &given.username,
             user_domain: &given.user_domain,
@@ -194,7 +199,7 @@ async fn log_out(api: web::Data<Api>, request: HttpRequest) -> HttpResponse {
             && !SecretToken::is_for_api(text.trim())
             && let Some(token) = Token::new(&text)
         {
-            let _permit = admit(&api, &request)?;
+            let _permit = admit(&api, &request).await?;
             keystone.revoke(&token).await.map_err(|error| unavailable(&error))?;
             api.auth.reject(&text);
         }

@@ -101,7 +101,7 @@ fn uncached(status: StatusCode, body: &impl Serialize) -> HttpResponse {
 async fn start(api: web::Data<Api>, request: HttpRequest) -> HttpResponse {
     let attempt = async {
         let provider = provider(&api)?;
-        let _permit = admit(&api, &request)?;
+        let _permit = admit(&api, &request).await?;
         let random = || URL_SAFE_NO_PAD.encode(rand::random::<[u8; 32]>());
         let (state, verifier, redirect_uri) = (random(), random(), provider.redirect_uri.as_str());
         let url = provider.authorization_url(&state, &verifier).await.map_err(|error| failure(&error))?;
@@ -114,7 +114,7 @@ async fn finish(api: web::Data<Api>, request: HttpRequest, body: Result<Streamed
     let attempt = async {
         let provider = provider(&api)?;
         let given: AuthorizationCode = read_secrets(body?, "code and verifier").await?;
-        let _permit = admit(&api, &request)?;
+        let _permit = admit(&api, &request).await?;
         let user = provider.user(&given.code, &given.verifier).await.map_err(|error| failure(&error))?;
         sign_in(&api, provider, &user, given.project_id.as_deref()).await
     };

@@ -7,5 +7,6 @@ mod observe;
 pub(crate) mod pipeline;
 pub(crate) mod rate_limit;
 mod sending;
+pub(super) mod shares;
 pub(crate) mod slashes;
 pub(crate) mod traffic;

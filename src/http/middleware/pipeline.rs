@@ -12,18 +12,18 @@ use std::time::Duration;
 
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
-use actix_web::http::header::{ALLOW, CONTENT_LENGTH, HeaderValue};
+use actix_web::http::header::{ALLOW, CONTENT_LENGTH, HeaderValue, USER_AGENT};
 use actix_web::http::{Method, StatusCode};
 use actix_web::middleware::Next;
-use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
-use tokio::time::{Instant, timeout_at};
+use actix_web::{HttpMessage, HttpRequest, HttpResponse, ResponseError as _, web};
+use tokio::time::Instant;
 
 use super::observe::Observation;
 use super::sending::hold_until_sent;
+use super::shares::Permits;
 use super::slashes::set_path;
 use crate::actors::central::api::outbox::EmitFault;
 use crate::domain::ids::RequestId;
-use crate::domain::page::FEW_ITEMS;
 use crate::http::Api;
 use crate::http::auth::{AUTH_TOKEN, Caller};
 use crate::http::console;
@@ -32,16 +32,12 @@ use crate::http::error::{ApiError, REQUEST_ID};
 use crate::http::extract::query::Query;
 use crate::http::extract::{flags, paging};
 use crate::http::routes::AllowedMethods;
-use crate::sync::fair_limit::{FairLimit, Permit};
-use crate::transport::{Cx, Fault, FaultCode, TraceParent};
+use crate::transport::{Cx, Fault, TraceParent};
 
 /// Tracing target of the access log.
 const ACCESS_LOG: &str = "ordain::access";
 /// Timeout for handing a fault notification to central.
 const NOTIFY_TIMEOUT: Duration = Duration::from_secs(1);
-/// The pages of more than [`FEW_ITEMS`] that one project gets at a time. Each can take megabytes, and is serialised on a
-/// thread that other projects' requests share.
-const MAX_LARGE_PAGES: usize = 4;
 
 /// What differs between the APIs behind the pipeline. A scope other than Designate's has its own as application data.
 #[derive(Clone, Copy)]
@@ -52,7 +48,10 @@ pub(in crate::http) struct Protocol {
 
 impl Protocol {
     fn of(request: &ServiceRequest) -> Self {
-        let designate = Self { token_header: AUTH_TOKEN, respond: ApiError::respond };
+        let agent = request.headers().get(USER_AGENT).and_then(|agent| agent.to_str().ok());
+        let is_designateclient = agent.is_some_and(|agent| agent.contains("python-designateclient"));
+        let respond = if is_designateclient { respond_to_designateclient } else { ApiError::respond };
+        let designate = Self { token_header: AUTH_TOKEN, respond };
         request.app_data::<Self>().copied().unwrap_or(designate)
     }
 }
@@ -117,9 +116,6 @@ async fn notify_fault(api: &Api, cx: &Cx, fault: EmitFault) {
     }
 }
 
-/// The permit of a request, and that of a large page.
-type Permits = (Permit, Option<Permit>);
-
 enum Step {
     Answer(HttpResponse),
     Serve(Prepared, Permits),
@@ -172,33 +168,19 @@ async fn prepare(
     if let Some(trace) = trace {
         cx = cx.with_trace(trace);
     }
-    let is_large_page = query
-        .get("limit")
-        .is_some_and(|text| paging::limit(Some(text), &api.settings).is_ok_and(|items| items > FEW_ITEMS));
-    let permits = project_permits(&api.requests, &cx, request.method() == Method::GET, is_large_page).await?;
+    let items = query.get("limit").and_then(|text| paging::limit(Some(text), &api.settings).ok());
+    let permits = api.shares.acquire(&cx, request.method() == Method::GET, items.unwrap_or(0)).await?;
     Ok(Step::Serve(Prepared { cx, query, hide_counts, catalogue, token }, permits))
 }
 
-/// Waits until the caller's project may run one more request. Its reads, its large pages and its writes count apart, so
-/// that writes to a locked zone, or slow uploads, do not stop its reads.
-async fn project_permits(
-    limit: &FairLimit,
-    cx: &Cx,
-    is_read: bool,
-    is_large_page: bool,
-) -> Result<Permits, Fault> {
-    let too_many = || {
-        Fault::new(FaultCode::Other(429), "too_many_requests")
-            .with_message("The project has too many requests in progress; retry later")
+/// python-designateclient takes every 4xx status that it does not know for success, so it gets one that it knows.
+fn respond_to_designateclient(error: &ApiError, request: Option<RequestId>) -> HttpResponse {
+    let status = match error.status_code().as_u16() {
+        400 | 401 | 403 | 404 | 409 | 413 | 500.. => return error.respond(request),
+        408 | 429 => StatusCode::SERVICE_UNAVAILABLE,
+        _ => StatusCode::BAD_REQUEST,
     };
-    let (project, is_large_page) = (&cx.caller.project, is_read && is_large_page);
-    let request =
-        limit.acquire(&(project, is_read, is_large_page), cx.deadline).await.map_err(|_| too_many())?;
-    if !is_large_page {
-        return Ok((request, None));
-    }
-    let page = timeout_at(cx.deadline, limit.take(project, MAX_LARGE_PAGES)).await.map_err(|_| too_many())?;
-    Ok((request, Some(page)))
+    error.respond_with(request, status, None)
 }
 
 /// Returns the client's address, taking trusted proxies into account.
@@ -238,25 +220,4 @@ fn render(
         rendered.headers_mut().insert(ALLOW, methods);
     }
     response.into_response(rendered)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::sync::fair_limit::Limits;
-
-    #[tokio::test(start_paused = true)]
-    async fn large_pages_wait_only_for_each_other() {
-        let limit = FairLimit::new(Limits::NONE);
-        let read = async |is_large| {
-            project_permits(&limit, &Cx::system(Duration::from_secs(1)), true, is_large).await
-        };
-        let mut held = Vec::new();
-        for _ in 0..MAX_LARGE_PAGES {
-            held.push(read(true).await.unwrap());
-        }
-        assert!(read(true).await.is_err() && read(false).await.is_ok());
-        held.pop();
-        assert!(read(true).await.is_ok());
-    }
 }

@@ -323,7 +323,7 @@ fn failures() -> Map<String, Value> {
         (412, "A precondition failed because the resource has changed.", vec![json("Error")]),
         (413, "The body is too large, or a quota is exceeded.", vec![json("Error")]),
         (415, "The request's media type is not supported.", vec![json("Error")]),
-        (429, "The project exceeded its rate limit or its limit on searches.", vec![json("Error")]),
+        (429, "The project exceeded its rate limit, or its queue of requests is full.", vec![json("Error")]),
         (500, "Internal server error.", vec![json("Error")]),
         (503, "A dependency is unavailable or overloaded.", vec![json("Error")]),
         (504, "A dependency timed out.", vec![json("Error")]),

@@ -3,6 +3,7 @@
 mod central;
 mod error_shape;
 mod examples;
+mod parallel;
 mod routes;
 mod rules;
 mod sign_in;

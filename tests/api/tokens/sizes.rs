@@ -106,7 +106,7 @@ fn waiting_large_writes_leave_central_to_other_projects() {
         let (answers, (), ()) = tokio::join!(join_all(large), small, release);
         let count = |wanted| answers.iter().filter(|reply| reply.status == wanted).count();
         // A repeated change set changes nothing, and gets 200.
-        assert_eq!((count(202) + count(200), count(429)), (16, requests.len() - 16));
+        assert_eq!(count(202) + count(200), requests.len());
         Ok(())
     });
 }

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use super::CentralService;
-use super::api::lookups::CancelSearch;
+use super::api::lookups::{CancelSearch, SEARCHES_BUSY};
 use crate::config::SearchConfig;
 use crate::domain::ids::RequestId;
 use crate::store::repo::{Effort, ListError};
@@ -175,7 +175,7 @@ fn too_many_searches() -> Fault {
 }
 
 fn overloaded() -> Fault {
-    Fault::new(FaultCode::Overloaded, "overloaded").with_message("Too many searches are in progress")
+    Fault::new(FaultCode::Overloaded, "overloaded").with_message(SEARCHES_BUSY)
 }
 
 fn cancelled() -> Fault {

@@ -8,6 +8,9 @@ use crate::domain::page::Page;
 use crate::domain::zone::recordset::Recordset;
 use crate::rpcs;
 
+/// The message of a search that is refused because of all projects' searches. The API repeats such a call.
+pub(crate) const SEARCHES_BUSY: &str = "Too many searches are in progress";
+
 rpcs! { Central;
     "find_recordsets_exact_first" FindExactFirst => Page<Recordset>, repeatable;
     "cancel_search" CancelSearch => (), repeatable;
