@@ -8,7 +8,7 @@ use ordain::domain::zone::floating_ip::FloatingIp;
 use ordain::store::Mode;
 use ordain::store::repo::recordsets::{self, managed};
 use ordain::store::repo::zones;
-use ordain::testing::run;
+use ordain::testing::{Spec, run};
 use serde_json::json;
 
 use super::{APEX, GUEST, OWNER, Set, SharedZone, body, changeset, data};
@@ -163,14 +163,24 @@ fn large_update_is_checked_against_its_key_and_the_dnames_above_its_names() {
 
 #[test]
 fn warnings_of_a_large_zone_are_a_search() {
-    run(async {
-        let zone = SharedZone::start(&[("old.", "DNAME"), ("www.old.", "A")]).await?;
-        let path = zone.path(("old.", "DNAME")).await;
-        let sql = "UPDATE zones SET recordset_count = 5001";
-        zone.world.store().transact(|tx| tx.execute(sql.into(), Vec::new())).await?;
-        let all = futures::future::join_all((0..30).map(|_| zone.api(OWNER).get(&path))).await;
-        assert!(all.iter().any(|reply| reply.status == 429));
-        assert_eq!(zone.api(OWNER).read(&path).await["warnings"].as_array().unwrap().len(), 1);
-        Ok(())
-    });
+    for searches in [0, 6] {
+        run(async {
+            let spec = Spec::all_in_one().with_settings(|settings| {
+                settings.searches.max_accepted_per_project = searches;
+                settings.transport.call_timeout = Duration::from_secs(10);
+            });
+            let zone = SharedZone::of_spec(spec, &[("old.", "DNAME"), ("www.old.", "A")], 0).await?;
+            let path = zone.path(("old.", "DNAME")).await;
+            let sql = "UPDATE zones SET recordset_count = 5001";
+            zone.world.store().transact(|tx| tx.execute(sql.into(), Vec::new())).await?;
+            for reply in futures::future::join_all((0..30).map(|_| zone.api(OWNER).get(&path))).await {
+                if searches == 0 {
+                    reply.refused(503, "overloaded");
+                } else {
+                    assert_eq!(reply.is(200)["warnings"].as_array().unwrap().len(), 1);
+                }
+            }
+            Ok(())
+        });
+    }
 }

@@ -55,7 +55,11 @@ impl SharedZone {
 
     /// Like [`Self::start`], with this many further recordsets. With any, there are no quotas.
     async fn with_hosts(sets: &[Set], hosts: usize) -> Result<Self, Failure> {
-        let spec = Spec::all_in_one().with_settings(|settings| {
+        Self::of_spec(Spec::all_in_one(), sets, hosts).await
+    }
+
+    async fn of_spec(spec: Spec, sets: &[Set], hosts: usize) -> Result<Self, Failure> {
+        let spec = spec.with_settings(|settings| {
             settings.powerdns.enabled = true;
             if hosts > 0 {
                 (settings.central.quotas.zone_recordsets, settings.central.quotas.zone_records) = (-1, -1);
