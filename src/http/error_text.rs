@@ -9,7 +9,9 @@ const MAX_LISTED: usize = 10;
 /// error has one.
 pub(super) fn of(fault: &Fault) -> String {
     if !fault.details.is_empty() {
-        return joined(fault.details.iter().map(|violation| violation.message.as_str()));
+        // A change set's item whose error has no message has the error's type in its place.
+        let messages = fault.details.iter().map(|violation| violation.message.as_str());
+        return joined(messages.map(|message| of_type(message).unwrap_or(message)));
     }
     let message = fault.message.as_deref().or_else(|| of_type(&fault.kind));
     message.map_or_else(|| fault.kind.replace('_', " "), str::to_owned)

@@ -167,3 +167,18 @@ fn check_refs_and_examples(document: &Value, part: &Value, examples: &mut usize)
         _ => {}
     }
 }
+
+#[test]
+fn generators_learn_what_is_required_typed_and_in_utc() {
+    Wire::Typed.run(async {
+        let document = document(&Rig::on(&Wire::Typed).await).await;
+        for (path, name) in [("/v2/delegation", "name"), ("/v2/record_matches", "value")] {
+            let parameters = document["paths"][path]["get"]["parameters"].as_array().unwrap();
+            assert!(parameters.iter().any(|one| one["name"] == name && one["required"] == true), "{path}");
+        }
+        let schemas = document["components"]["schemas"].as_object().unwrap();
+        let changeset = schemas.values().find_map(|schema| schema["properties"].get("changeset")).unwrap();
+        assert_eq!(changeset["anyOf"][0]["$ref"], "#/components/schemas/NewChangeset");
+        assert!(schemas["Zone"]["properties"]["created_at"]["description"].to_string().contains("UTC"));
+    });
+}

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use ordain::actors::api::api::FrontEnd as _;
 use ordain::actors::central::api::Central;
+use ordain::actors::central::api::tasks::{ExportPart, ReadExport};
 use ordain::actors::central::api::zones::FindZones;
 use ordain::config::Config;
 use ordain::domain::auth::policy::{Policy, PolicyInForce};
@@ -32,6 +33,7 @@ struct Listening {
 async fn listen(settings: ApiSettings) -> Listening {
     let transport = InProcess::through_codec();
     let central = Fake::<Central>::on(|_: FindZones| Ok(Page { items: Vec::new(), total: Some(0) }))
+        .and(|_: ReadExport| Ok(ExportPart { text: "; file".into(), next: None }))
         .mount(&transport)
         .await
         .unwrap();
@@ -227,5 +229,21 @@ fn stalled_sign_in_times_out() {
         let server = listen(short_timeouts()).await;
         let request = b"POST /identity/v3/auth/tokens HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n{";
         assert_eq!(status(&exchange(server.at, request).await), "408");
+    });
+}
+
+#[test]
+fn export_is_chunked_only_for_http_1_1() {
+    run_threaded(async {
+        let server = listen(ApiSettings::default()).await;
+        let path = format!("/v2/zones/tasks/exports/{}/export", uuid::Uuid::nil());
+        for (version, connection, body) in
+            [("1.0", "keep-alive", "; file"), ("1.1", "close", "6\r\n; file\r\n0\r\n\r\n")]
+        {
+            let request = format!("GET {path} HTTP/{version}\r\nHost: a\r\nConnection: {connection}\r\n\r\n");
+            let answer = exchange(server.at, request.as_bytes()).await;
+            assert_eq!(answer.split_once("\r\n\r\n").unwrap().1, body, "{answer}");
+            assert_eq!(answer.contains("chunked"), version == "1.1", "{answer}");
+        }
     });
 }

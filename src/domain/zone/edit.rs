@@ -49,6 +49,14 @@ pub(crate) fn is_pool_ns(zone: &Zone, set: &Recordset) -> bool {
     zone.kind == ZoneKind::Primary && set.kind == RecordType::Ns && set.name == zone.name
 }
 
+/// Whether creating `new` replaces `old`, because the zone's owner declares a delegation that the service has added.
+/// The result is then the same whether the child zone or its NS recordset was created first.
+pub(crate) fn takes_over_delegation(zone: &Zone, old: &Recordset, new: &Recordset) -> bool {
+    let is_added =
+        zone.kind == ZoneKind::Primary && old.managed && old.kind == RecordType::Ns && old.name != zone.name;
+    is_added && !new.managed && !new.records.is_empty() && new.project_id == zone.project_id
+}
+
 /// The counters of a zone that quotas limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Counts {

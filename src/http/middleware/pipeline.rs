@@ -10,10 +10,10 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use actix_web::body::{BoxBody, MessageBody};
+use actix_web::body::{BodySize, BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::http::header::{ALLOW, CONTENT_LENGTH, HeaderValue, USER_AGENT};
-use actix_web::http::{Method, StatusCode};
+use actix_web::http::{ConnectionType, Method, StatusCode, Version};
 use actix_web::middleware::Next;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, ResponseError as _, web};
 use tokio::time::Instant;
@@ -87,6 +87,7 @@ pub(crate) async fn run(
     if let Ok(value) = HeaderValue::try_from(id.to_string()) {
         response.headers_mut().insert(REQUEST_ID, value);
     }
+    avoid_chunks_for_http_1_0(&mut response);
     let (served, status) = (response.request(), response.status().as_u16());
     if api.as_ref().is_some_and(|api| api.settings.access_log)
         && tracing::enabled!(target: ACCESS_LOG, tracing::Level::INFO)
@@ -107,6 +108,17 @@ pub(crate) async fn run(
         request.answered();
     }
     Ok(response)
+}
+
+/// HTTP/1.0 has no chunks, so a body of unknown length ends with the connection (RFC 9112, section 6.1).
+fn avoid_chunks_for_http_1_0(response: &mut ServiceResponse<BoxBody>) {
+    if response.request().version() == Version::HTTP_10
+        && response.response().body().size() == BodySize::Stream
+    {
+        let head = response.response_mut().head_mut();
+        head.no_chunking(true);
+        head.set_connection_type(ConnectionType::Close);
+    }
 }
 
 /// Emits a fault notification for a failed request, best effort.

@@ -25,9 +25,9 @@ pub(super) use document::DocOptions;
 pub(super) use operation::{Body, Count, Operation};
 pub(super) use parameters::Parameter;
 pub(super) use schemas::{
-    ActionSchema, AnyId, EffectSchema, HealthSchema, Hosts, RecordTypeSchema, StatusSchema, StepSchema,
-    TaskStatusSchema, TransferStatusSchema, TsigAlgorithmSchema, TsigScopeSchema, ZoneKindSchema,
-    link_properties,
+    ActionSchema, AnyId, EffectSchema, HealthSchema, Hosts, NewChangesetSchema, RecordTypeSchema,
+    StatusSchema, StepSchema, TaskStatusSchema, TransferStatusSchema, TsigAlgorithmSchema, TsigScopeSchema,
+    ZoneKindSchema, link_properties,
 };
 
 use super::Api;

@@ -7,14 +7,16 @@
 use serde_json::{Map, Value, json};
 
 /// Released names, and the names that replace them.
-const ALIASES: [(&str, &str); 10] = [
+const ALIASES: [(&str, &str); 12] = [
     ("Acceptance", "NewTransferAccept"),
     ("Change", "ChangesetItem"),
     ("Changed", "ChangesetResult"),
     ("Counts", "AdminCounts"),
+    ("EditPlanChangeset", "NewChangeset"),
     ("Finding", "HealthCheck"),
     ("Finding2", "StatusFinding"),
     ("Moved", "RecordsetRedirect"),
+    ("PlanChangeset", "NewChangeset"),
     ("Records", "RecordsetContent"),
     ("Report", "TenantReport"),
     ("Warning", "ZoneWarning"),

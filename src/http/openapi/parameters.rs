@@ -11,6 +11,8 @@ pub(crate) enum Parameter {
     Number,
     /// A filter with its own name and description.
     Condition(&'static str, &'static str),
+    /// A query parameter that must be given, with its name and description.
+    Required(&'static str, &'static str),
     /// The optional members that a response can have.
     Include(&'static [&'static str]),
     SortKey(Vec<&'static str>),
@@ -47,6 +49,7 @@ impl Parameter {
             | Self::Filter(_)
             | Self::Number
             | Self::Condition(..)
+            | Self::Required(..)
             | Self::Detail => {
                 return None;
             }
@@ -73,6 +76,9 @@ impl Parameter {
                 json!({"type": "integer", "minimum": 0}),
             ),
             Self::Condition(name, description) => query(name, description, json!({"type": "string"})),
+            Self::Required(name, description) => json!({
+                "name": name, "in": "query", "description": description, "required": true, "schema": {"type": "string"},
+            }),
             Self::Include(members) => {
                 query("include", "Adds this member to each item.", json!({"type": "string", "enum": members}))
             }

@@ -65,6 +65,7 @@ inline! {
     [] ProjectId => json_schema!({"type": "string", "examples": ["4335d1f0f2a44d5c8dd6bcb3e1e0d3bb"]});
     // Not `format: date-time`, because the UTC designator is omitted.
     [] ApiTime => json_schema!({
+        "description": "A time in UTC. Append Z before parsing it.",
         "type": "string",
         "pattern": r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.000000$",
         "examples": ["2026-11-23T00:43:10.000000"],
@@ -92,11 +93,14 @@ pub(crate) struct TsigScopeSchema;
 pub(crate) struct HealthSchema;
 pub(crate) struct StepSchema;
 pub(crate) struct EffectSchema;
+/// The request body of `createChangeset`, which registers the component.
+pub(crate) struct NewChangesetSchema;
 /// A list of hosts, each with an optional port.
 pub(crate) struct Hosts;
 
 inline! {
     [] OpenApiDocument => json_schema!({"title": "OpenApiDocument", "type": "object"});
+    [] NewChangesetSchema => json_schema!({"$ref": "#/components/schemas/NewChangeset"});
     [] AnyId => id();
     [] StatusSchema => string_enum("PropagationStatus", [Status::Pending, Status::Active, Status::Error, Status::Deleted].map(Status::as_str));
     [] ActionSchema => string_enum("PendingAction", [Action::Create, Action::Update, Action::Delete, Action::None].map(Action::as_str));

@@ -77,7 +77,7 @@ fn pool_records_are_accepted_only_unchanged() {
         let ns = replace(ORIGIN, "NS", &["NS2.example.net.", "ns1.example.net."]);
         patch(admin, &[with_field(2, "1"), delete(ORIGIN, "NS"), ns.clone()]).await.is(204);
 
-        patch(admin, &[with_field(6, "1")]).await.is(422).says(soa);
+        patch(admin, &[with_field(0, "other.example.net.")]).await.is(422).says(soa);
         patch(admin, &[delete(ORIGIN, "SOA")]).await.is(422).says(soa);
         let mut short = ns;
         short["ttl"] = json!(60);
@@ -144,7 +144,7 @@ fn policy_quotas_and_limits_apply() {
             .await
             .is(413)
             .says("recordset_records");
-        patch(rig.of("p1", "reader"), &[delete(WWW, "A")]).await.is(403).says("forbidden");
+        patch(rig.of("p1", "reader"), &[delete(WWW, "A")]).await.is(403).says("The policy denies it");
 
         patch(owner, &[address]).await.is(204);
         patch(guest, &[delete(WWW, "A")]).await.is(404).says("Zone");
@@ -178,5 +178,33 @@ fn changes_are_served_and_can_be_rolled_back() {
         assert_eq!(rig.world.resolve(WWW, rr::RecordType::CNAME).await.unwrap(), ["host.example.net."]);
         member.post(&format!("{native}/tasks/rollback"), json!({"serial": serial})).await.is(202);
         assert_eq!(records(member).await, [format!("{WWW} TXT {long}")]);
+    });
+}
+
+#[test]
+fn declared_soa_sets_the_mailbox_and_timers() {
+    Wire::Codec.run(async {
+        let rig = super::start(ordain::testing::Spec::all_in_one(), |_| ()).await;
+        let member = rig.member();
+        let zone = member.zone(ORIGIN).await;
+        super::until_active(&rig, &zone).await;
+        let soa = |rest: &str| replace(ORIGIN, "SOA", &[&format!("ns1.example.net. {rest}")]);
+        let www = replace(WWW, "A", &["192.0.2.1"]);
+        for (rest, cause) in [
+            ("dns.example.org. 0 7200 1 604800 1440", "retry must be"),
+            ("root. 0 7200 900 604800 1440", "mailbox"),
+        ] {
+            patch(member, &[www.clone(), soa(rest)]).await.is(422).says(cause);
+        }
+        assert!(records(member).await.is_empty());
+
+        let declared = [www, soa("dns.example.org. 0 7200 900 604800 1440")];
+        patch(member, &declared).await.is(204);
+        super::until_active(&rig, &zone).await;
+        member.get(ZONE).await.mentions(" dns.example.org. ").mentions(" 7200 900 604800 1440").mentions(WWW);
+        let path = format!("/v2/zones/{zone}");
+        let before = member.get(&path).await.has("email", "dns@example.org");
+        patch(member, &declared).await.is(204);
+        assert_eq!(member.read(&path).await, before.body);
     });
 }

@@ -346,3 +346,38 @@ fn delegation_waits_until_a_dname_is_gone() {
         Ok(())
     });
 }
+
+#[test]
+fn owner_declares_a_delegation_that_was_added() {
+    for is_changeset in [false, true] {
+        run(async {
+            let family = Family::start(&[CHILD]).await?;
+            let top = family.zone(TOP).await;
+            let delegation = async || {
+                let sets = family.recordsets(&top).await.unwrap();
+                sets.into_iter().find(|set| set.kind.to_string() == "NS").unwrap()
+            };
+            let [owner, guest] =
+                [PROJECTS[0], PROJECTS[1]].map(|id| family.world().api().clone().member_of(id));
+            let zone = format!("/v2/zones/{}", top.id);
+            let mut body = json!({"name": CHILD, "type": "NS", "records": delegation().await.records});
+            let mut path = format!("{zone}/recordsets");
+            if is_changeset {
+                body["op"] = json!("create");
+                body = json!({"changes": [body]});
+                path = format!("{zone}/changesets");
+            }
+            owner.post(&format!("{zone}/shares"), json!({"target_project_id": PROJECTS[1]})).await.succeeds();
+            guest.post(&path, &body).await.is(409);
+            owner.post(&path, &body).await.succeeds();
+            owner.post(&path, &body).await.is(409);
+            assert_eq!(family.settled(CHILD).await?, Secure);
+            assert!(!delegation().await.managed);
+
+            owner.delete(&format!("{zone}/recordsets/{}", delegation().await.id)).await.is(202);
+            assert_eq!(family.settled(CHILD).await?, Secure);
+            assert!(delegation().await.managed);
+            Ok(())
+        });
+    }
+}

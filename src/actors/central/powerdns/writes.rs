@@ -5,11 +5,13 @@
 //! Invariants: each request is one transaction. Recordsets are written as a client's change set, with all its checks.
 
 use super::same_name_zones;
+use crate::actors::central::api::apex::UpdateZoneSoa;
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::api::powerdns::{
     CreatePowerdnsZone, DELETION_PENDING, PatchRrsets, SetEchoedFields,
 };
 use crate::actors::central::api::signing::Request;
+use crate::actors::central::api::zones::UpdateZone;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::token_rules::check_write;
 use crate::actors::central::recordsets::prepared::Prepared;
@@ -22,8 +24,8 @@ use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dnssec::move_in::Choices;
 use crate::domain::ids::ZoneId;
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
-use crate::domain::zone::Zone;
-use crate::domain::zone::powerdns::patch::{self, Parsed, PatchError, RrsetChange};
+use crate::domain::zone::powerdns::patch::{self, Parsed, PatchError, Plan, RrsetChange, SoaChanges};
+use crate::domain::zone::{Zone, ZoneChanges};
 use crate::store::Tx;
 use crate::store::repo::recordsets::{self, RecordsetKey};
 use crate::store::repo::zones;
@@ -121,14 +123,23 @@ impl CentralService {
         let (existing, has_dname) =
             recordsets::load_context_and_dname(tx, &zone, names.into_iter(), &[], self.config.quota_rules())
                 .await?;
-        let items =
+        let Plan { items, soa } =
             patch::plan(&zone, changes, |name, kind| existing.rows.get(&RecordsetKey::of(name, kind)))
                 .map_err(refused)?;
         let changeset = ApplyChangeset { zone_id, if_serial: None, dry_run: false, items };
         let mut writer = ZoneWriter::new(zone).with_dname(has_dname);
         let effects = self.write_submitted(tx, cx, prepared, &changeset, Some(existing), &mut writer).await?;
-        lag.note(writer.save(tx, self.clock.now()).await?.progress);
-        Ok(!effects.is_empty())
+        let saved = writer.save(tx, self.clock.now()).await?;
+        let Some(SoaChanges { email, timers }) = soa else {
+            lag.note(saved.progress);
+            return Ok(!effects.is_empty());
+        };
+        self.set_timers(tx, cx, &UpdateZoneSoa { zone_id, changes: timers }).await?;
+        if email.is_some() {
+            let changes = ZoneChanges { email, ..ZoneChanges::default() };
+            self.update_zone_in(tx, cx, &UpdateZone { id: zone_id, changes }).await?;
+        }
+        Ok(true)
     }
 
     async fn create_filled(

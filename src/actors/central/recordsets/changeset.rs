@@ -20,11 +20,11 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::RecordsetId;
 use crate::domain::time::Timestamp;
 use crate::domain::violation::{PathElement, ValidatorValue, Violation, ViolationBudget};
-use crate::domain::zone::Zone;
 use crate::domain::zone::alias::{self, AliasError};
 use crate::domain::zone::changeset::{Applied, Effect, Item, ItemOutcome, Step, Subject};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules::PlacementError;
+use crate::domain::zone::{Zone, edit};
 use crate::store::Tx;
 use crate::store::repo::recordsets::{self, ChangesetContext, RecordsetKey};
 use crate::transport::{Cx, Fault, FaultCode};
@@ -184,7 +184,17 @@ impl<'a> Changeset<'a> {
             (_, Some(set), _) if item.if_version.is_some_and(|wanted| wanted != set.version) => {
                 return Err(refusals::version_mismatch(set.version));
             }
-            (Step::Create, Some(set), _) => return Err(already_exists(set)),
+            (Step::Create, Some(set), _) => {
+                let new = owned_by_caller(
+                    self.cx,
+                    zone,
+                    Recordset { records: item.records.clone(), ..set.clone() },
+                );
+                if !edit::takes_over_delegation(zone, set, &new) {
+                    return Err(already_exists(set));
+                }
+                new
+            }
             (Step::Delete, Some(_), _) => return Ok(None),
             (Step::Replace | Step::Upsert, Some(set), _) => set.clone(),
             (Step::Upsert, None, _) if item.if_version.is_some() => {

@@ -7,10 +7,12 @@ use super::rules::{Request, Source, Surroundings, Write, owned_by_caller};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::{CentralService, refusals};
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::time::Timestamp;
+use crate::domain::zone::edit;
 use crate::domain::zone::recordset::{Recordset, RecordsetChanges};
 use crate::store::Tx;
-use crate::store::repo::recordsets::ChangeContext;
+use crate::store::repo::recordsets::{self, ChangeContext};
 use crate::transport::Cx;
 
 impl CentralService {
@@ -24,7 +26,8 @@ impl CentralService {
         writer: &mut ZoneWriter,
     ) -> Result<Recordset, CentralError> {
         let now = self.clock.now();
-        let writes = [resolve(cx, change, &context, now).ok_or_else(refusals::recordset_not_found)?];
+        let write = resolve(cx, change, &context, now).ok_or_else(refusals::recordset_not_found)?;
+        let writes = [over_added_delegation(tx, &context, write).await?];
         let around = match &writes {
             [Write { after: Some(set), .. }] => Surroundings::of_name(tx, &context, &set.name).await?,
             _ => Surroundings::default(),
@@ -67,4 +70,23 @@ fn resolve(cx: &Cx, change: &Change, context: &ChangeContext, now: Timestamp) ->
         }
         Change::Delete(_) => Write::new(Some(context.set.clone()?), None),
     })
+}
+
+/// Turns a creation into a replacement, if it [takes over a delegation](edit::takes_over_delegation).
+async fn over_added_delegation(
+    tx: &mut dyn Tx,
+    context: &ChangeContext,
+    write: Write<'static>,
+) -> Result<Write<'static>, CentralError> {
+    if let Write { before: None, after: Some(new), .. } = &write
+        && new.kind == RecordType::Ns
+        && context.kinds.contains(&new.kind)
+        && let Some(old) = recordsets::by_name_type(tx, context.zone.id, &new.name, new.kind).await?
+        && edit::takes_over_delegation(&context.zone, &old, new)
+    {
+        let Recordset { ttl, description, records, managed, project_id, .. } = new.clone();
+        let after = Recordset { ttl, description, records, managed, project_id, ..old.clone() };
+        return Ok(Write { is_second_creation: true, ..Write::new(Some(old), Some(after)) });
+    }
+    Ok(write)
 }

@@ -10,6 +10,7 @@ use super::{admission, writes};
 use crate::actors::central::api::zones::{
     CreateZone, DeleteZone, FindZones, GetQuotas, GetZone, GetZoneNameservers, PurgeZones, UpdateZone,
 };
+use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::writer::{author, record_author};
@@ -23,6 +24,7 @@ use crate::domain::pool::NsRecord;
 use crate::domain::rng;
 use crate::domain::tenancy::quota::Quotas;
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
+use crate::store::Tx;
 use crate::store::repo::admin::quotas;
 use crate::store::repo::{pools, zones};
 use crate::transport::{Cx, Fault, Handle};
@@ -63,30 +65,36 @@ impl Handle<FindZones> for CentralService {
 impl Handle<UpdateZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: UpdateZone) -> Result<Zone, Fault> {
         self.check_added_masters(cx, m.id, &m.changes).await?;
-        let changed = self
-            .once::<UpdateZone, _, _>(cx, |tx| {
-                Box::pin(async {
-                    let zone = lock_visible(tx, cx, m.id).await?;
-                    if zone.progress.is_deleting() {
-                        return Err(refusals::zone_is_deleting().into());
-                    }
-                    self.allow_zone(cx, Rule::UpdateZone, &zone)?;
-                    if zone.kind == ZoneKind::Catalog {
-                        return Err(refusals::catalog_is_read_only().into());
-                    }
-                    let low_ttl = self.may(cx, Rule::UseLowTtl)?;
-                    admission::admissible_ttl(self.config.min_ttl, low_ttl, m.changes.ttl)?;
-                    let (before, now) = (zone.clone(), self.clock.now());
-                    let changed = writes::update(tx, zone, &m.changes, now).await?;
-                    record_author(tx, &changed, now, &author(cx)).await?;
-                    self.refresh_if_masters_changed(tx, &before, &changed).await?;
-                    self.emit(tx, cx, Event::ZoneUpdated(&before, &changed), now).await?;
-                    Ok(changed)
-                })
-            })
-            .await?;
+        let changed =
+            self.once::<UpdateZone, _, _>(cx, |tx| Box::pin(self.update_zone_in(tx, cx, &m))).await?;
         self.nudge(cx, m.id).await;
         self.nudge_if_masters_set(cx, &changed, &m.changes).await;
+        Ok(changed)
+    }
+}
+
+impl CentralService {
+    pub(crate) async fn update_zone_in(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        m: &UpdateZone,
+    ) -> Result<Zone, CentralError> {
+        let zone = lock_visible(tx, cx, m.id).await?;
+        if zone.progress.is_deleting() {
+            return Err(refusals::zone_is_deleting().into());
+        }
+        self.allow_zone(cx, Rule::UpdateZone, &zone)?;
+        if zone.kind == ZoneKind::Catalog {
+            return Err(refusals::catalog_is_read_only().into());
+        }
+        let low_ttl = self.may(cx, Rule::UseLowTtl)?;
+        admission::admissible_ttl(self.config.min_ttl, low_ttl, m.changes.ttl)?;
+        let (before, now) = (zone.clone(), self.clock.now());
+        let changed = writes::update(tx, zone, &m.changes, now).await?;
+        record_author(tx, &changed, now, &author(cx)).await?;
+        self.refresh_if_masters_changed(tx, &before, &changed).await?;
+        self.emit(tx, cx, Event::ZoneUpdated(&before, &changed), now).await?;
         Ok(changed)
     }
 }

@@ -40,7 +40,12 @@ impl CentralService {
         self.zones.timer_limits().with_min_ttl(if may_use_low_ttl { 0 } else { self.config.min_ttl })
     }
 
-    async fn set_timers(&self, tx: &mut dyn Tx, cx: &Cx, m: &UpdateZoneSoa) -> Result<ZoneSoa, CentralError> {
+    pub(crate) async fn set_timers(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        m: &UpdateZoneSoa,
+    ) -> Result<ZoneSoa, CentralError> {
         let before = lock_visible(tx, cx, m.zone_id).await?;
         self.allow_zone(cx, Rule::UpdateZoneSoa, &before)?;
         writable(&before)?;

@@ -13,17 +13,19 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use super::content;
-use crate::domain::dns::hostname::parse_owner;
+use crate::domain::dns::hostname::{check_email, parse_owner};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::{RData, Soa};
 use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::soa::email_of;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::zone::alias::{self, ADDRESS_TYPES, AliasError};
 use crate::domain::zone::changeset::{Item, Step, Subject};
 use crate::domain::zone::record_list::{Key, RecordList, key};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules::{PlacementError, Volume};
-use crate::domain::zone::{Zone, edit};
+use crate::domain::zone::timers::TimerChanges;
+use crate::domain::zone::{Zone, ZoneKind, edit};
 
 /// One element of `rrsets`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,6 +90,8 @@ pub(crate) enum PatchError {
     TooLarge,
     #[error("{0}")]
     Name(String),
+    #[error("the SOA mailbox must be an email address in the form hostmaster.example.org.")]
+    Mailbox,
     #[error(transparent)]
     Alias(AliasError),
     #[error(
@@ -98,8 +102,8 @@ pub(crate) enum PatchError {
     PoolOwned { ttl: Ttl, contents: Vec<String>, advice: &'static str },
 }
 
-const SOA_ADVICE: &str = "the serial is ignored; PATCH /v2/zones/{zone_id} sets the mailbox and the TTL, and \
-                          PATCH /v2/zones/{zone_id}/soa the timers";
+const SOA_ADVICE: &str = "only its mailbox and timers may differ, and the serial is ignored; PATCH \
+                          /v2/zones/{zone_id} sets the TTL";
 const NS_ADVICE: &str = "PUT /v2/zones/{zone_id}/ns adds name servers to those of the pool";
 
 /// The parts of a recordset that a PATCH can change. Without records, it does not exist.
@@ -110,18 +114,41 @@ struct Data {
     records: Vec<String>,
 }
 
-/// Returns the items that make the changes, or each error with the index of its change. `stored` looks up the zone's
+/// What a PATCH changes.
+#[derive(Debug)]
+pub(crate) struct Plan {
+    pub(crate) items: Vec<Item>,
+    pub(crate) soa: Option<SoaChanges>,
+}
+
+/// The fields of the zone that a declared SOA record sets.
+#[derive(Debug)]
+pub(crate) struct SoaChanges {
+    /// `None` if the zone has this mailbox already.
+    pub(crate) email: Option<String>,
+    pub(crate) timers: TimerChanges,
+}
+
+/// The effect of all changes of one recordset.
+enum Outcome {
+    Unchanged,
+    Item(Item),
+    Soa(SoaChanges),
+}
+
+/// Returns the plan that makes the changes, or each error with the index of its change. `stored` looks up the zone's
 /// recordsets at the names of the changes.
 pub(crate) fn plan<'a>(
     zone: &Zone,
     changes: &[Parsed<'_>],
     stored: impl Fn(&Name, RecordType) -> Option<&'a Recordset>,
-) -> Result<Vec<Item>, Vec<(u32, PatchError)>> {
+) -> Result<Plan, Vec<(u32, PatchError)>> {
     let mut groups: HashMap<(&Name, RecordType), Vec<&Parsed<'_>>> = HashMap::new();
     for parsed in changes {
         groups.entry((&parsed.change.name, parsed.change.kind)).or_default().push(parsed);
     }
     let (mut items, mut errors) = (Vec::<Item>::new(), Vec::new());
+    let mut soa = None;
     // The last change of each recordset stands for all of them.
     for &Parsed { change, .. } in changes {
         let group = groups.get(&(&change.name, change.kind));
@@ -130,8 +157,10 @@ pub(crate) fn plan<'a>(
             continue;
         };
         let before = stored(&change.name, change.kind).filter(|set| !alias::is_derived(set));
-        match item(zone, change, group, before) {
-            Ok(item) => items.extend(item),
+        match outcome(zone, change, group, before) {
+            Ok(Outcome::Unchanged) => {}
+            Ok(Outcome::Item(item)) => items.push(item),
+            Ok(Outcome::Soa(changes)) => soa = Some(changes),
             Err(error) => errors.push((change.at, error)),
         }
     }
@@ -155,15 +184,15 @@ pub(crate) fn plan<'a>(
             errors.push((item.at, PatchError::Alias(AliasError::BesideAddresses)));
         }
     }
-    if errors.is_empty() { Ok(items) } else { Err(errors) }
+    if errors.is_empty() { Ok(Plan { items, soa }) } else { Err(errors) }
 }
 
-fn item(
+fn outcome(
     zone: &Zone,
     last: &RrsetChange,
     group: &[&Parsed<'_>],
     before: Option<&Recordset>,
-) -> Result<Option<Item>, PatchError> {
+) -> Result<Outcome, PatchError> {
     let old = before.map_or_else(Data::default, |set| Data {
         ttl: set.ttl,
         description: set.description.clone(),
@@ -176,10 +205,16 @@ fn item(
     if is_same(last.kind, &old.records, &new.records) {
         new.records.clone_from(&old.records);
     }
+    if last.kind == RecordType::Soa
+        && zone.kind == ZoneKind::Primary
+        && let Some(declared) = declared_soa(&old, &new)
+    {
+        return soa_changes(zone, &declared).map(Outcome::Soa);
+    }
     let step = match before {
-        None if new.records.is_empty() => return Ok(None),
+        None if new.records.is_empty() => return Ok(Outcome::Unchanged),
         None => check_new_name(&last.name).map(|()| Step::Upsert)?,
-        Some(_) if new == old && !new.records.is_empty() => return Ok(None),
+        Some(_) if new == old && !new.records.is_empty() => return Ok(Outcome::Unchanged),
         Some(set) if set.kind == RecordType::Soa || edit::is_pool_ns(zone, set) => {
             return Err(PatchError::PoolOwned {
                 ttl: set.ttl.unwrap_or(zone.ttl),
@@ -190,7 +225,7 @@ fn item(
         Some(_) if new.records.is_empty() => Step::Delete,
         Some(_) => Step::Upsert,
     };
-    Ok(Some(Item {
+    Ok(Outcome::Item(Item {
         at: last.at,
         step,
         subject: Subject::Named(last.name.clone(), last.kind),
@@ -199,6 +234,35 @@ fn item(
         records: new.records,
         if_version: None,
     }))
+}
+
+/// The new SOA record, if it differs from the old one, and only in what the zone's owner may set.
+fn declared_soa(old: &Data, new: &Data) -> Option<Soa> {
+    let parse = |data: &Data| match data.records.as_slice() {
+        [text] => match key(RecordType::Soa, text) {
+            Ok(RData::Soa(soa)) => Some(soa),
+            _ => None,
+        },
+        _ => None,
+    };
+    let primary = parse(old)?.mname;
+    let only_data_differs =
+        old.ttl == new.ttl && old.description == new.description && old.records != new.records;
+    parse(new).filter(|declared| only_data_differs && declared.mname == primary)
+}
+
+fn soa_changes(zone: &Zone, declared: &Soa) -> Result<SoaChanges, PatchError> {
+    let email = Some(email_of(declared)).filter(|email| !email.eq_ignore_ascii_case(&zone.email));
+    if email.as_deref().is_some_and(|email| check_email(email).is_err()) {
+        return Err(PatchError::Mailbox);
+    }
+    let timers = TimerChanges {
+        refresh: Some(declared.refresh),
+        retry: Some(declared.retry),
+        expire: Some(declared.expire),
+        minimum: Some(declared.minimum),
+    };
+    Ok(SoaChanges { email, timers })
 }
 
 /// Applies the changes of one recordset. Content that a record of `old` is shown as gets that record's text.

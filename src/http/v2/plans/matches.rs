@@ -28,10 +28,7 @@ pub(super) fn routes(routes: &mut Routes) {
     routes.at("/record_matches", method_not_allowed).get(list, || {
         Operation::new("listRecordMatches", "Finds the records that have an address or a host name")
             .within_rules()
-            .with(Parameter::Condition(
-                "value",
-                "Required. An IP address or a full host name, in any spelling.",
-            ))
+            .with(Parameter::Required("value", "An IP address or a full host name, in any spelling."))
             .with(Parameter::Condition("zone_id", "Searches this zone instead of the project's recordsets."))
             .with(Parameter::Condition("marker", "The marker of the previous page."))
             .answers::<PageView>(200)

@@ -16,7 +16,7 @@ use crate::domain::zone::changeset::Step;
 use crate::domain::zone::file_plan::{Difference, Limits, Plan};
 use crate::domain::zone::record_rules::{Held, check_records};
 use crate::domain::zone::recordset_rules::{check_creatable, check_owner};
-use crate::http::openapi::StepSchema;
+use crate::http::openapi::{NewChangesetSchema, StepSchema};
 use crate::http::v2::imports::{FindingView, findings};
 
 /// Room for the change set's other members, such as the `dry_run` that a client adds.
@@ -36,6 +36,7 @@ pub(super) struct View<'a> {
     /// Deletions, then replacements, then creations, in the order of the change set's items.
     differences: Vec<DifferenceView<'a>>,
     /// The body for `createChangeset`. Null if nothing differs, if there are errors, or if a file has no zone.
+    #[schemars(with = "Option<NewChangesetSchema>")]
     changeset: Option<serde_json::Map<String, Value>>,
     errors: Vec<FindingView<'a>>,
     total_errors: u64,

@@ -24,7 +24,7 @@ pub(super) fn routes(routes: &mut Routes) {
             "lookUpDelegation",
             "Shows the parent's NS, glue and DS records for a zone before its import",
         )
-        .with(Parameter::Condition("name", "The zone's name. It is required."))
+        .with(Parameter::Required("name", "The zone's name."))
         .answers::<LookupView>(200)
         .fails(&[400])
     });

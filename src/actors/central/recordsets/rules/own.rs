@@ -32,6 +32,7 @@ pub(super) fn precondition(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), F
 
 pub(super) fn protected_recordset(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
     match write.sides() {
+        (Some(old), Some(new)) if edit::takes_over_delegation(judge.zone, old, new) => Ok(()),
         (Some(old), Some(_)) => Ok(edit::check_update(old, judge.edits_managed())?),
         (Some(old), None) if old.kind == RecordType::Soa => Err(Protected::DeleteSoa.into()),
         _ => Ok(()),

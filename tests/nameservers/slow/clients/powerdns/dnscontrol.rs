@@ -26,14 +26,10 @@ fn creates_a_zone_and_pushes_deletions_before_changes() {
     assert_eq!(api.read(ZONES)[0]["name"], ORIGIN);
     api.get(&format!("{path}/cryptokeys")).is(404);
 
-    // A declared SOA record that differs is an error, whose text the library reads only with this media type.
-    let soa = contents(&rrset(&zone, ORIGIN, "SOA")["records"]).remove(0);
-    let refused = push(
-        422,
-        &[replace(ORIGIN, "SOA", &["ns1.example.net. hostmaster.example.org. 1 3600 600 604800 1440"])],
-    );
+    // Without a declared SOA record, it deletes the zone's. The library reads the error only with this media type.
+    let refused = push(422, &[delete(ORIGIN, "SOA")]).says("mailbox and timers");
     assert_eq!(refused.header("Content-Type"), Some("application/json"));
-    refused.says(&soa);
+    let soa = format!("{} hostmaster.example.org. 0 3600 600 604800 1440", NAME_SERVERS[0]);
 
     let (www, key) = ("www.example.org.", "key._domainkey.example.org.");
     let text = format!("\"{}\" \"rest\"", "k".repeat(255));
@@ -59,4 +55,6 @@ fn creates_a_zone_and_pushes_deletions_before_changes() {
         format!("{www} 300 CNAME host.example.net."),
     ];
     setup.assert_publishes(ORIGIN, &served);
+    let published = contents(&rrset(&api.read(&path), ORIGIN, "SOA")["records"]).remove(0);
+    assert!(published.ends_with(" 3600 600 604800 1440"), "{published}");
 }
