@@ -184,10 +184,10 @@ fn changes_are_served_and_can_be_rolled_back() {
 #[test]
 fn declared_soa_sets_the_mailbox_and_timers() {
     Wire::Codec.run(async {
-        let rig = super::start(ordain::testing::Spec::all_in_one(), |_| ()).await;
+        let rig = start(Spec::all_in_one(), |_| ()).await;
         let member = rig.member();
         let zone = member.zone(ORIGIN).await;
-        super::until_active(&rig, &zone).await;
+        until_active(&rig, &zone).await;
         let soa = |rest: &str| replace(ORIGIN, "SOA", &[&format!("ns1.example.net. {rest}")]);
         let www = replace(WWW, "A", &["192.0.2.1"]);
         for (rest, cause) in [
@@ -200,7 +200,7 @@ fn declared_soa_sets_the_mailbox_and_timers() {
 
         let declared = [www, soa("dns.example.org. 0 7200 900 604800 1440")];
         patch(member, &declared).await.is(204);
-        super::until_active(&rig, &zone).await;
+        until_active(&rig, &zone).await;
         member.get(ZONE).await.mentions(" dns.example.org. ").mentions(" 7200 900 604800 1440").mentions(WWW);
         let path = format!("/v2/zones/{zone}");
         let before = member.get(&path).await.has("email", "dns@example.org");
