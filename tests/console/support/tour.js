@@ -207,6 +207,8 @@ async function tourTeam(stop) {
     await enter(dialog, { Name: 'certbot', 'Days until it expires': '90' });
     await at('new-token', 'reads them whole');
     await click(dialog, 'Create token');
+    await page.getByText('clouds.yaml for').click();
+    await page.getByText(/auth_url: "http\S+\/identity\/v3".*application_credential_secret: "\S{32,}"/s).waitFor();
     await at('token-secret', 'Copy the token now');
     await click(page, 'Done');
     await at('tokens', 'in 90 days');

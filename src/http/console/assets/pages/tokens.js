@@ -10,6 +10,27 @@ import { resume } from '../lib/resume.js';
 import { ask, badge, button, dialog, empty, notice, snippet, table, toast } from '../lib/ui.js';
 import { openTokenForm } from './token-form.js';
 
+/**
+ * Offers the file with which OpenStack's clients sign in. Beside Keystone, the server has no such sign-in.
+ * @param {string} token
+ */
+function cloudsYaml(token) {
+  const text = `clouds:
+  ordain:
+    auth_type: v3applicationcredential
+    auth:
+      auth_url: ${JSON.stringify(new URL('../identity/v3', location.href).href)}
+      application_credential_id: ordain
+      application_credential_secret: ${JSON.stringify(token)}
+`;
+  const element = h('details', {}, h('summary', {}, 'clouds.yaml for openstack, Ansible and Terraform'));
+  element.addEventListener('toggle', () => element.append(snippet('clouds.yaml', text)), { once: true });
+  element.hidden = true;
+  // The token is shown in any case, so a failure does no harm.
+  request('GET', 'console/login').then(({ strategy }) => (element.hidden = strategy === 'keystone'), () => {});
+  return element;
+}
+
 /** @param {Token} token */
 function showSecret({ name, token = '', warnings = [] }) {
   dialog(`Token ${name}`, (close) => [
@@ -18,7 +39,8 @@ function showSecret({ name, token = '', warnings = [] }) {
       warnings.map((warning) => notice('warn', warning)),
       snippet('Token', token),
       h('p', { class: 'hint' }, 'Clients send it as ', h('code', {}, 'X-Auth-Token'), ' to ', h('code', {}, new URL('..', location.href).href),
-        ', and the ordain command reads it from ', h('code', {}, 'ORDAIN_TOKEN'), '. It also signs in to this console.')),
+        ', and the ordain command reads it from ', h('code', {}, 'ORDAIN_TOKEN'), '. It also signs in to this console.'),
+      cloudsYaml(token)),
     h('div', { class: 'buttons' }, button('Done', close, { class: 'primary' })),
   ]);
 }
