@@ -152,7 +152,7 @@ async fn on(engine: &str, zones: u32, postgres: Option<&Postgres>, table: &mut T
 
     let (mut quiet, _) = during_searches(&large, 0).await;
     let (mut loaded, [answered, refused]) = during_searches(&large, SEARCHES).await;
-    let during = format!("during {SEARCHES} searches ({answered} answered, {refused} times 429)");
+    let during = format!("during {SEARCHES} searches ({answered} answered, {refused} refused)");
     table.compare(&[&format!("{engine}, another project's list of three recordsets"), "quiet", &during]);
     for (what, share) in [("median", 50), ("99th percentile", 99)] {
         let (quiet, loaded) = (percentile(&mut quiet, share), percentile(&mut loaded, share));
@@ -172,10 +172,10 @@ async fn during_searches(deployment: &Deployment, clients: usize) -> (Vec<Durati
         let mut client = Client::with_headers(deployment.api, BUSY).await;
         while begun.elapsed() < SPAN {
             let (status, answer) = client.send("GET", "/v2/recordsets?data=*77.3*", "").await;
-            assert!([200, 429].contains(&status), "{status} {}", String::from_utf8_lossy(&answer));
-            let count = &counts[usize::from(status == 429)];
+            assert!([200, 429, 503, 504].contains(&status), "{status} {}", String::from_utf8_lossy(&answer));
+            let count = &counts[usize::from(status != 200)];
             count.set(count.get() + 1);
-            if status == 429 {
+            if status != 200 {
                 sleep(Duration::from_secs(1)).await;
             }
         }

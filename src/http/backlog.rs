@@ -6,10 +6,12 @@
 //!
 //! Invariants:
 //! - Only a call that has had no effect is repeated.
-//! - There is one queue for each project and message, and only its first call is repeated. New calls wait behind it, so
-//!   that they cannot starve it.
+//! - There is one queue for each project and message. Its first call is repeated until central accepts it.
+//! - New calls pause briefly while that queue has entries, so that they cannot take every slot that becomes free.
 //! - A waiting call keeps its request's permit, so the project's share bounds the queues.
 
+use std::convert::Infallible;
+use std::future::pending;
 use std::time::Duration;
 
 use tokio::time::sleep;
@@ -41,17 +43,25 @@ impl Default for Backlog {
 }
 
 impl Backlog {
-    /// Waits for the project's queued calls of this message, if there are any.
-    pub(super) async fn begin<'a>(&'a self, cx: &'a Cx, message: &'static str) -> Result<Call<'a>, Fault> {
-        let call = Call { queues: &self.0, cx, message, permit: None };
+    /// Gives the project's queued calls of this message, if there are any, the time for one attempt.
+    pub(super) async fn begin<'a>(&'a self, cx: &'a Cx, message: &'static str) -> Call<'a> {
         if self.0.has_tickets(&(&cx.caller.project, message)) {
-            drop(call.enqueue().await?);
+            sleep(RETRY_DELAY * 2).await;
         }
-        Ok(call)
+        Call { queues: &self.0, cx, message, permit: None }
     }
 }
 
 impl Call<'_> {
+    /// Runs beside an attempt. Central refuses quickly, so an attempt that lasts has been accepted and leaves the queue.
+    pub(super) async fn leave_once_accepted(&mut self) -> Infallible {
+        if self.permit.is_some() {
+            sleep(RETRY_DELAY).await;
+            self.permit = None;
+        }
+        pending().await
+    }
+
     /// Waits until the call should be sent again, or returns its final error.
     pub(super) async fn retry_after(&mut self, fault: Fault) -> Result<(), Fault> {
         let lacks_room = fault.code.status() == 429 || fault.message.as_deref() == Some(SEARCHES_BUSY);
@@ -82,7 +92,8 @@ impl Call<'_> {
 mod tests {
     use std::pin::pin;
 
-    use futures::poll;
+    use futures::{FutureExt as _, poll};
+    use tokio::time::timeout;
 
     use super::*;
     use crate::transport::FaultCode;
@@ -101,21 +112,23 @@ mod tests {
             (no_room().and_maybe_done(), false),
             (Fault::timeout(), false),
         ] {
-            let mut call = backlog.begin(&cx, "list").await.unwrap();
+            let mut call = backlog.begin(&cx, "list").await;
             assert_eq!(call.retry_after(fault).await.is_ok(), is_repeated);
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn new_calls_of_a_message_wait_behind_a_refused_one() {
+    async fn refused_call_is_first_until_it_is_accepted() {
         let backlog = Backlog::default();
         let cx = Cx::system(Duration::from_secs(60));
-        let mut refused = backlog.begin(&cx, "list").await.unwrap();
+        let mut refused = backlog.begin(&cx, "list").await;
         refused.retry_after(no_room()).await.unwrap();
-        let mut later = pin!(backlog.begin(&cx, "list"));
-        assert!(poll!(&mut later).is_pending());
-        assert!(backlog.begin(&cx, "get").await.is_ok());
-        drop(refused);
-        assert!(later.await.is_ok());
+        assert!(backlog.begin(&cx, "get").now_or_never().is_some());
+        assert!(backlog.begin(&cx, "list").now_or_never().is_none());
+        let mut later = backlog.begin(&cx, "list").await;
+        let mut queued = pin!(later.retry_after(no_room()));
+        assert!(poll!(&mut queued).is_pending());
+        assert!(timeout(RETRY_DELAY * 2, refused.leave_once_accepted()).await.is_err());
+        assert!(queued.await.is_ok());
     }
 }

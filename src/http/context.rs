@@ -88,9 +88,14 @@ impl Ctx {
     }
 
     async fn call<M: Message<To = Central>>(&self, cx: &Cx, message: M) -> Result<M::Reply, ApiError> {
-        let mut call = self.api.backlog.begin(cx, M::NAME).await?;
+        let mut call = self.api.backlog.begin(cx, M::NAME).await;
         loop {
-            let fault = match self.api.central.call(cx, message.clone()).await {
+            let outcome = tokio::select! {
+                biased;
+                outcome = self.api.central.call(cx, message.clone()) => outcome,
+                never = call.leave_once_accepted() => match never {},
+            };
+            let fault = match outcome {
                 Ok(reply) => return Ok(reply),
                 Err(fault) => self.explain(fault),
             };

@@ -11,13 +11,14 @@ use std::sync::{Arc, OnceLock};
 use futures::{StreamExt as _, TryStreamExt as _};
 use serde::Deserialize;
 use tokio::runtime::Handle;
-use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
 use super::http::{HttpClient, HttpError, HttpRequest, HttpResponse, Token, TrustError, encoded};
 use crate::config::NeutronConfig;
 use crate::domain::auth::credentials::Catalogue;
 use crate::domain::ids::{FloatingIpId, ProjectId};
 use crate::domain::zone::floating_ip::{Address, FloatingIp};
+use crate::sync::fair_limit::{FairLimit, Limits};
 use crate::sync::spawn::SpawnBoxed as _;
 
 /// Neutron's service type in the catalogue.
@@ -71,7 +72,7 @@ pub struct Neutron {
     http: Arc<OnceLock<Option<HttpClient>>>,
     config: Arc<NeutronConfig>,
     runtime: Handle,
-    permits: Arc<Semaphore>,
+    permits: FairLimit,
 }
 
 /// The Neutron endpoint of one region.
@@ -111,7 +112,7 @@ impl Neutron {
             Some(file) => OnceLock::from(Some(HttpClient::new(Some(file), config.timeout)?)),
             None => OnceLock::new(),
         };
-        let permits = Arc::new(Semaphore::new(config.max_requests));
+        let permits = FairLimit::new(Limits { running: config.max_requests, ..Limits::NONE });
         Ok(Self { http: Arc::new(http), config: Arc::new(config), runtime, permits })
     }
 
@@ -171,8 +172,8 @@ impl Neutron {
         only: Option<FloatingIpId>,
     ) -> Result<Vec<FloatingIp>, NeutronError> {
         // The projects' shares of the API bound the calls that wait.
-        let permit = Arc::clone(&self.permits).acquire_owned();
-        let Ok(Ok(permit)) = tokio::time::timeout(self.config.timeout, permit).await else {
+        let deadline = Instant::now() + self.config.timeout;
+        let Ok(permit) = self.permits.acquire(&caller.project, deadline).await else {
             return Err(NeutronError::Busy);
         };
         let (client, name) = (self.clone(), region.name.clone());

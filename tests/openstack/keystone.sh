@@ -92,16 +92,16 @@ run "d['name'] == 'example.org.' and d['status'] in ('PENDING', 'ACTIVE')" ada o
 id=$(python3 -c 'import json, sys; print(json.load(open(sys.argv[1]))["id"])' "$work/answer.json")
 run "d['type'] == 'A'" ada one recordset create --type A --record 192.0.2.1 example.org. www
 run "[z['id'] for z in d] == ['$id']" rhea one zone list
-refused "forbidden" rhea one recordset create --type A --record 192.0.2.2 example.org. mail
-refused "forbidden" rhea one zone delete "$id"
+refused "do not have permission" rhea one recordset create --type A --record 192.0.2.2 example.org. mail
+refused "do not have permission" rhea one zone delete "$id"
 run "d == []" ben two zone list
 refused "could not find" ben two zone show "$id"
-refused "403\|forbidden" ben two zone list --all-projects
+refused "do not have permission" ben two zone list --all-projects
 run "[z['id'] for z in d] == ['$id']" admin admin zone list --all-projects
 run "d['id'] == '$id'" admin admin zone show --all-projects "$id"
 run "[z['id'] for z in d] == ['$id']" admin admin zone list --sudo-project-id "$(as admin admin project show one -f value -c id)"
 run "{s['service_name'] for s in d} >= {'central'}" admin admin dns service list
-refused "forbidden" ada one dns service list
+refused "do not have permission" ada one dns service list
 run "d['action'] == 'DELETE'" ada one zone delete "$id"
 
 run "[(p['id'], p['ptrdname'] or None) for p in d] == [('R1:$v4', None), ('R1:$v6', None)]" ada one ptr record list
@@ -113,7 +113,7 @@ for _ in $(seq 300); do
     ! grep -q ACTIVE "$work/answer.json" || break
 done
 run "d['status'] == 'ACTIVE' and d['description'] == 'web'" rhea one ptr record show "R1:$v4"
-refused "forbidden" rhea one ptr record set "R1:$v4" other.example.org.
+refused "do not have permission" rhea one ptr record set "R1:$v4" other.example.org.
 refused "no such floating" ben two ptr record show "R1:$v4"
 run "d == []" ben two ptr record list
 run "sorted(z['name'] for z in d) == ['0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.arpa.', '113.0.203.in-addr.arpa.']" \

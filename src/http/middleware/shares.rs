@@ -4,8 +4,8 @@
 //! Invariants:
 //! - A project's reads, large pages and writes count apart, so that writes to a locked zone, or slow uploads, do not
 //!   stop its reads.
-//! - A project that is alone gets a larger share. Running requests cannot be stopped, so even that share leaves some of
-//!   central's permits for the next project's first requests.
+//! - A project that is alone gets larger shares. Running requests cannot be stopped, so even then neither its reads nor
+//!   its writes by themselves take all of central's permits.
 
 use std::time::Duration;
 
@@ -22,8 +22,9 @@ const MAX_ADMITTED: usize = 1024;
 /// The pages of more than [`FEW_ITEMS`] that one project gets at a time. Each can take megabytes, and is serialised on a
 /// thread that other projects' requests share.
 const MAX_LARGE_PAGES: usize = 4;
-/// Replaces [`FEW_ITEMS`] for a project that is alone.
-const FEW_ITEMS_ALONE: u64 = 100;
+/// The pages of up to [`MEDIUM_PAGE_ITEMS`] that a project gets at a time while it is alone.
+const MAX_MEDIUM_PAGES: usize = 16;
+const MEDIUM_PAGE_ITEMS: u64 = 100;
 /// A project is alone once all requests of this period were its own.
 const ALONE_AFTER: Duration = Duration::from_secs(2);
 const TOO_MANY: &str = "The project has too many requests in progress; retry later";
@@ -74,7 +75,7 @@ impl Shares {
         let project = cx.caller.project.as_ref();
         let class = if !is_read {
             Class::Write
-        } else if items <= FEW_ITEMS || (items <= FEW_ITEMS_ALONE && self.note_and_check_alone(project)) {
+        } else if items <= FEW_ITEMS {
             Class::Read
         } else {
             Class::LargePage
@@ -85,11 +86,12 @@ impl Shares {
             let permit = ticket.run().await;
             let is_alone = self.note_and_check_alone(project);
             let max_running = match class {
+                Class::LargePage if is_alone && items <= MEDIUM_PAGE_ITEMS => MAX_MEDIUM_PAGES,
                 Class::LargePage => MAX_LARGE_PAGES,
                 Class::Read | Class::Write if is_alone => return (permit, None),
                 Class::Read | Class::Write => self.half_of_permits,
             };
-            (permit, Some(self.smaller.take((project, class), max_running).await))
+            (permit, Some(self.smaller.take((project, class, max_running), max_running).await))
         };
         timeout_at(cx.deadline, permits).await.map_err(|_| Fault::unavailable("overloaded", TOO_MANY))
     }
@@ -128,7 +130,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn share_is_larger_while_a_project_is_alone() {
         for (is_read, items, shared, alone) in
-            [(false, 0, 32, 56), (true, 32, 32, 56), (true, 100, 4, 56), (true, 101, 4, 4)]
+            [(false, 0, 32, 56), (true, 32, 32, 56), (true, 100, 4, 16), (true, 101, 4, 4)]
         {
             let shares = Shares::new(64);
             let count = |project| take_all(&shares, project, is_read, items).len();
