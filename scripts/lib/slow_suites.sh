@@ -4,7 +4,7 @@
 : "${work:?source scripts/lib/private.sh first}" "${slow_tests:?only scripts/test sources this}"
 # In the order in which they run.
 # shellcheck disable=SC2034 # scripts/test reads it.
-all_suites=(rust rabbitmq4 console api build package start-pages https api-clients status openstack tempest
+all_suites=(rust rabbitmq4 console api build package start-pages https api-clients tools status openstack tempest
     faults patroni operations hosts)
 ordain=$(realpath -m "${CARGO_TARGET_DIR:-target}")/debug/ordain
 
@@ -88,6 +88,14 @@ install_generators() { scripts/lib/install.sh jq node venv && scripts/lib/genera
 suite_api_clients() {
     step_with "NETNS NODE" "install the generators of clients" install_generators
     step_with "NETNS NODE" "the API guide and generated clients" tests/start_pages/main.py "$ordain" api_guide generated_clients
+}
+
+install_openstack_tools() { scripts/lib/install.sh nginx certbot pebble jq venv && scripts/lib/openstack_tools.sh; }
+
+suite_tools() {
+    step_with "NETNS OPENTOFU" "install Designate's clients" install_openstack_tools
+    step_with "NETNS OPENTOFU" "Designate's clients without Keystone" \
+        tests/start_pages/main.py "$ordain" designate_clients designate_clients_on_dev
 }
 
 suite_status() {

@@ -89,6 +89,7 @@ def use_recipe(host: Host, url: str) -> None:
     claims = {"For": "198.51.100.1", "Host": "other.example", "Proto": "http", "Port": "81", "Prefix": "/other"}
     curl = "curl -sSfL " + " ".join(f"-H 'X-Forwarded-{name}: {value}'" for name, value in claims.items())
     host.run(f"{curl} {url}", re.escape(f'"{url}/v2"'))
+    host.run(f'{curl} -H "X-Auth-Token: $ORDAIN_TOKEN" {url}/identity/v3/auth/tokens', re.escape(f'"url":"{url}"'))
     host.run("near=$(ordain token create near --networks 192.0.2.53/32)")
     host.run(f'{curl} -H "X-Auth-Token: $near" {url}/v2/zones && ordain token revoke near')
 

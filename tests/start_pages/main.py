@@ -20,6 +20,7 @@ from pathlib import Path
 
 import api_clients  # noqa: F401 (registers scenarios)
 import https  # noqa: F401 (registers scenarios)
+import openstack_clients  # noqa: F401 (registers scenarios)
 import pages
 from elsewhere import ELSEWHERE, problem_with
 from host import WHEELS, Host, output_of
@@ -30,6 +31,7 @@ SCENARIO_TIMEOUT = 900
 # scripts/test and tests/release/files.sh name these.
 ON_REQUEST = ("cluster", "cluster_of_hosts", "downloaded_package", "downloaded_tarball")
 ON_REQUEST += ("nginx", "caddy", "apache", "haproxy", "own_tls", "api_guide", "generated_clients")
+ON_REQUEST += ("designate_clients", "designate_clients_on_dev")
 
 
 def check_coverage() -> None:

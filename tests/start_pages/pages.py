@@ -16,6 +16,7 @@ INSTALL = "docs/install.md"
 CLIENT = "docs/client.md"
 HTTPS = "docs/https.md"
 API_CLIENTS = "docs/api-clients.md"
+OPENSTACK_CLIENTS = "docs/openstack-clients.md"
 PROXIES = "docs/reference/proxies.md"
 TESTING = "docs/testing-your-code.md"
 INSTALL_REFERENCE = "docs/reference/install.md"
@@ -27,7 +28,7 @@ BACKUP = "docs/backup-restore.md"
 CLUSTER = "docs/high-availability.md"
 HOSTS = "docs/operations/hosts.md"
 GUIDES = (QUICKSTART, FIRST_SERVER, FROM_BIND, SECOND_DAY, INSTALL, CLIENT, HTTPS, API_CLIENTS, TESTING)
-PAGES = (README, *GUIDES, INSTALL_REFERENCE, CLIENT_REFERENCE, SMALL_SITE, PROXIES)
+PAGES = (README, *GUIDES, OPENSTACK_CLIENTS, INSTALL_REFERENCE, CLIENT_REFERENCE, SMALL_SITE, PROXIES)
 
 # Indented lines after an empty one count as code even in a list, so that no block can be missed.
 PARTS = re.compile(

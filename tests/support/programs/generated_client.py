@@ -15,6 +15,7 @@ from ordain_client.api.recordsets import (
     update_recordset,
 )
 from ordain_client.api.status import get_health
+from ordain_client.api.zone_files import create_export, get_export, get_export_file
 from ordain_client.api.zones import delete_zone, get_zone
 
 
@@ -51,6 +52,13 @@ item = models.ChangesetItem(op=models.ChangeOperation.UPSERT, name=names[2], typ
 done = create_changeset.sync(zone.id, client=client, body=models.NewChangeset(changes=[item]))
 assert done.changes[0].result == models.ChangeEffect.UPDATED
 assert [served(name) for name in names[:4]] == [["192.0.2.2"], [], ["192.0.2.3"], ["192.0.2.1"]]
+
+export = create_export.sync(zone.id, client=client)
+for _ in range(600):
+    if get_export.sync(export.id, client=client).status != models.TaskStatus.PENDING:
+        break
+    time.sleep(0.1)
+assert "192.0.2.3" in get_export_file.sync(export.id, client=client)
 
 item.records = ["no address"]
 refused = create_changeset.sync(zone.id, client=client, body=models.NewChangeset(changes=[item]))

@@ -12,3 +12,7 @@ export const underReleasedName = (result: Schemas['ChangesetResult']): Schemas['
 export const nameless: Schemas['NewRecordset'] = { type: 'A', records: ['192.0.2.1'] };
 // @ts-expect-error There is no such operation.
 export const item: Schemas['ChangesetItem'] = { op: 'rename' };
+export const planned = (plan: Schemas['Plan']): Schemas['NewChangeset'] | null => plan.changeset;
+
+type Refusal = operations['listZones']['responses'][401 | 403 | 406 | 413]['content']['application/json'];
+export const cause = (error: Refusal): string[] => [error.type, error.message, error.request_id];
