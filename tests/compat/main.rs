@@ -14,3 +14,4 @@ mod stored_data;
 mod superseded;
 #[path = "../support/mod.rs"]
 mod support;
+mod wrapping_backend;

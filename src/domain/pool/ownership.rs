@@ -15,7 +15,7 @@ pub(crate) const ANY_SOURCE: &str = "any";
 pub(crate) const DEFAULT_NSD_PATTERN: &str = "slave";
 
 /// Whose zones a call to a driver may change, besides those of the pool's present and former sources.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub(crate) enum Adoption {
     OwnOnly,
     /// Those of the sources in [`ADOPT_OPTION`].
@@ -94,6 +94,20 @@ pub(crate) fn adopt<'s>(target: &mut Target, more: impl IntoIterator<Item = &'s 
     if !listed.is_empty() {
         target.options.insert(ADOPT_OPTION.to_owned(), listed.join(","));
     }
+}
+
+/// Returns the target with an [`ADOPT_OPTION`] that allows exactly what `adoption` does.
+pub(crate) fn with_adoption(target: &Target, adoption: Adoption) -> Target {
+    let mut changed = target.clone();
+    match adoption {
+        Adoption::OwnOnly => {
+            changed.options.remove(ADOPT_OPTION);
+            adopt(&mut changed, former_sources(target));
+        }
+        Adoption::Listed => {}
+        Adoption::Any => adopt(&mut changed, [ANY_SOURCE]),
+    }
+    changed
 }
 
 #[cfg(test)]

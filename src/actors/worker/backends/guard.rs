@@ -148,17 +148,20 @@ mod tests {
         ] {
             let options =
                 [(GUARD_OPTION, "true"), (ownership::FORMER_OPTION, "former"), (ADOPT_OPTION, listed)];
-            let wrapped = Wrapped(Guard::new(&target("nsd4", &options)), [source.to_owned()]);
+            let target = target("nsd4", &options);
+            let wrapped = Wrapped(Guard::new(&target), [source.to_owned()]);
             for (adoption, expected) in
                 [Adoption::OwnOnly, Adoption::Listed, Adoption::Any].into_iter().zip(expected)
             {
                 let call = Call { adoption, ..Call::default() };
+                let rebuilt = Guard::new(&ownership::with_adoption(&target, adoption));
                 let allowed = [
+                    rebuilt.check_sources(&zone, Call::default(), &wrapped.1).is_ok(),
                     wrapped.0.check_sources(&zone, call, &wrapped.1).is_ok(),
                     wrapped.add_with(&zone, call).await.is_ok(),
                     wrapped.remove_with(&zone, call).await.is_ok(),
                 ];
-                assert_eq!(allowed, [expected; 3], "{source} with {listed}, {adoption:?}");
+                assert_eq!(allowed, [expected; 4], "{source} with {listed}, {adoption:?}");
             }
         }
     }

@@ -26,7 +26,7 @@ mod rest;
 #[doc(hidden)]
 pub mod rndc;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -61,7 +61,7 @@ impl ZoneSpec {
     }
 }
 
-/// The details of one call to a driver. A driver that calls another from a spawned task must pass them on.
+/// The details of one call to a driver. A driver that wraps another need not pass them on.
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub struct Call<'a> {
@@ -72,7 +72,8 @@ pub struct Call<'a> {
 
 tokio::task_local! {
     /// Carries [`Call::adoption`] through a driver that wraps a built-in one and forwards only the methods without a
-    /// [`Call`]. Otherwise the inner driver could remove an old primary's zone.
+    /// [`Call`]. It does not reach a spawned task, which `BoundTarget::backend_for` covers. It is still needed for a
+    /// wrapper that reuses one inner driver, or sets `adopt_from` by itself.
     static ADOPTION: Adoption;
 }
 
@@ -275,13 +276,15 @@ type Factory = dyn Fn(&Target) -> Result<Arc<dyn Backend>, BackendError> + Send 
 #[derive(Clone, Default)]
 pub struct Backends {
     factories: BTreeMap<String, Arc<Factory>>,
+    /// The drivers that the embedding program has added or replaced.
+    custom: BTreeSet<String>,
 }
 
 impl Backends {
     /// Returns the built-in drivers.
     #[must_use]
     pub fn standard(clock: Clock) -> Self {
-        Self::default()
+        let built_in = Self::default()
             .with("bind9", move |target| Ok(Arc::new(Bind9::new(target, clock)?)))
             .with("pdns4", |target| Ok(Arc::new(pdns4::Pdns4::new(target)?)))
             .with("nsd4", |target| Ok(Arc::new(nsd4::Nsd4::new(target)?)))
@@ -291,10 +294,14 @@ impl Backends {
             .with("ns1", |target| Ok(Arc::new(ns1::Ns1::new(target)?)))
             .with("catalog", |_| Err(BackendError::misconfigured("its pool has no catalog_zone")))
             .with("native", |_| Ok(Arc::new(Native)))
-            .with("fake", |_| Ok(Arc::new(FakeBackend::default())))
+            .with("fake", |_| Ok(Arc::new(FakeBackend::default())));
+        Self { custom: BTreeSet::new(), ..built_in }
     }
 
     /// Registers a driver, replacing any of the same name.
+    ///
+    /// A worker may call `factory` several times for one target. The option `adopt_from` then lists the other
+    /// primaries whose zones that instance may change.
     #[must_use]
     pub fn with(
         mut self,
@@ -302,6 +309,7 @@ impl Backends {
         factory: impl Fn(&Target) -> Result<Arc<dyn Backend>, BackendError> + Send + Sync + 'static,
     ) -> Self {
         self.factories.insert(driver.to_owned(), Arc::new(factory));
+        self.custom.insert(driver.to_owned());
         self
     }
 

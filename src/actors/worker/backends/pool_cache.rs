@@ -21,6 +21,7 @@ use super::options::Options;
 use super::{Backend, BackendError, Backends, Effect, ZoneSpec, follows_catalog};
 use crate::actors::central::api::work::PoolVersion;
 use crate::domain::ids::{PoolId, ZoneId};
+use crate::domain::pool::ownership::{self, Adoption};
 use crate::domain::pool::{Pool, Target};
 use crate::domain::zone::serial_check::POOL_VERSION_GAP;
 
@@ -59,6 +60,10 @@ pub(crate) struct BoundTarget {
     pub(crate) target: Target,
     /// An error if the target is misconfigured.
     pub(crate) backend: Result<Arc<dyn Backend>, BackendError>,
+    /// The registry, if the driver is the embedding program's own.
+    custom: Option<Backends>,
+    /// The further instances of such a driver, once [`Self::backend_for`] has needed them.
+    by_adoption: Mutex<HashMap<Adoption, Arc<dyn Backend>>>,
     /// The server learns its zones from the pool's catalog zone.
     pub(crate) follows_catalog: bool,
     /// One permit per call to the driver.
@@ -79,6 +84,8 @@ impl BoundTarget {
         Self {
             target: target.clone(),
             backend,
+            custom: backends.custom.contains(&target.driver).then(|| backends.clone()),
+            by_adoption: Mutex::default(),
             calls: Semaphore::new(limit.unwrap_or(usize::MAX).clamp(1, Semaphore::MAX_PERMITS)),
             follows_catalog: has_catalog && follows_catalog(target) == Ok(true),
             pushed: Mutex::default(),
@@ -86,6 +93,23 @@ impl BoundTarget {
             is_swept: AtomicBool::new(false),
             succeeded_at: Mutex::default(),
         }
+    }
+
+    /// Returns the driver for a call with this `adoption`.
+    ///
+    /// A custom driver may wrap a built-in one without passing the call's details on, so it gets an instance whose
+    /// options have the same effect. A built-in driver keeps one instance, and with it one rate limit.
+    pub(crate) fn backend_for(&self, adoption: Adoption) -> Result<Arc<dyn Backend>, BackendError> {
+        let Some(backends) = &self.custom else { return self.backend.clone() };
+        let target = ownership::with_adoption(&self.target, adoption);
+        if target == self.target {
+            return self.backend.clone();
+        }
+        if let Some(known) = self.by_adoption.lock().get(&adoption) {
+            return Ok(Arc::clone(known));
+        }
+        let built = backends.build_guarded(&target, self.follows_catalog)?;
+        Ok(Arc::clone(self.by_adoption.lock().entry(adoption).or_insert(built)))
     }
 
     /// Returns true if the zone is known to be configured correctly on this target.

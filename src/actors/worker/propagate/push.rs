@@ -47,11 +47,10 @@ pub(crate) async fn push(
     is_fresh: bool,
     last_error: LastError,
 ) -> Result<(), BackendError> {
-    let backend = bound.backend.as_ref().map_err(|error| {
-        tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "pool target is misconfigured");
-        error.clone()
-    })?;
     let mut plan = plan(action, &bound.target, bound.sends_commands());
+    let mut backend = bound.backend_for(plan.adoption).inspect_err(|error| {
+        tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "pool target is misconfigured");
+    })?;
     let adds = !matches!(action, PushAction::Remove { .. });
     if adds && action != PushAction::Verify && bound.has_pushed(zone.id) {
         return Ok(());
@@ -114,7 +113,9 @@ pub(crate) async fn push(
         if matches!(error, BackendError::Conflict { .. })
             && plan.adoption != Adoption::Any
             && ctx.central.call(IsMigrated(zone.id)).await == Ok(true)
+            && let Ok(adopter) = bound.backend_for(Adoption::Any)
         {
+            backend = adopter;
             plan.adoption = Adoption::Any;
             continue;
         }
