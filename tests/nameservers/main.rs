@@ -13,6 +13,7 @@ mod following;
 mod imports;
 mod key_import;
 mod lost_versions;
+mod master_restart;
 mod mdns;
 mod mistakes;
 mod move_in;

@@ -25,7 +25,7 @@ pub(crate) fn signal(signal: &str, pid: u32) -> bool {
 }
 
 /// Whether any thread of the process is neither stopped nor dead.
-fn runs(pid: u32) -> bool {
+pub(crate) fn runs(pid: u32) -> bool {
     let Ok(threads) = std::fs::read_dir(format!("/proc/{pid}/task")) else { return false };
     threads.flatten().any(|thread| {
         // The thread may have exited already.

@@ -47,7 +47,7 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
+use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
 use datagrams::Datagrams;
 use pending::Pending;
@@ -65,7 +65,7 @@ pub(crate) use signed::{Updates, ZoneKey};
 
 use crate::config::MdnsConfig;
 use crate::dns::client::ALPN_DOT;
-use crate::sync::spawn::SpawnBoxed as _;
+use crate::sync::spawn::{SpawnBoxed as _, spawn_boxed};
 
 /// Connections that may wait to be accepted.
 const BACKLOG: u32 = 1024;
@@ -134,12 +134,20 @@ pub struct Server {
     addresses: Vec<SocketAddr>,
     stop: CancellationToken,
     tasks: TaskTracker,
+    /// These outlast `tasks` in a drain.
+    acceptors: Vec<AbortOnDropHandle<()>>,
     threads: Threads,
 }
 
 impl Server {
     fn new(threads: Threads) -> Self {
-        Self { addresses: Vec::new(), stop: CancellationToken::new(), tasks: TaskTracker::new(), threads }
+        Self {
+            addresses: Vec::new(),
+            stop: CancellationToken::new(),
+            tasks: TaskTracker::new(),
+            acceptors: Vec::new(),
+            threads,
+        }
     }
 
     /// Listens on UDP and TCP at every address. With port 0 the system chooses one port for both.
@@ -189,7 +197,7 @@ impl Server {
                 limits,
                 tasks: server.tasks.clone(),
             };
-            server.tasks.spawn_boxed(acceptor.run(server.stop.clone()));
+            server.acceptors.push(AbortOnDropHandle::new(spawn_boxed(acceptor.run(server.stop.clone()))));
         }
         tracing::info!(addresses = ?server.addresses, "answering DNS");
         Ok(server)
@@ -218,7 +226,7 @@ impl Server {
                 limits,
                 tasks: server.tasks.clone(),
             };
-            server.tasks.spawn_boxed(acceptor.run(server.stop.clone()));
+            server.acceptors.push(AbortOnDropHandle::new(spawn_boxed(acceptor.run(server.stop.clone()))));
         }
         Ok(server)
     }
@@ -236,10 +244,13 @@ impl Server {
     }
 
     /// Stops accepting requests and waits for those in flight until `deadline`. True if all were answered.
-    pub async fn drain(self, deadline: Instant) -> bool {
+    ///
+    /// The TCP ports close a moment later, so that a secondary which is about to transfer a zone is not refused.
+    pub async fn drain(mut self, deadline: Instant) -> bool {
         self.stop.cancel();
         self.tasks.close();
-        tokio::time::timeout_at(deadline, self.tasks.wait()).await.is_ok()
+        drop(tokio::time::timeout_at(deadline, futures::future::join_all(&mut self.acceptors)).await);
+        self.tasks.is_empty()
     }
 }
 

@@ -25,6 +25,10 @@ use crate::sync::spawn::SpawnBoxed as _;
 
 /// The delay after a failed accept, for example when out of file descriptors.
 const ERROR_PAUSE: Duration = Duration::from_millis(50);
+/// A stopping listener closes once no client has connected for this long, which covers a distant secondary's round trip.
+const QUIET_TIME: Duration = Duration::from_millis(300);
+/// Keeps a steady stream of clients from delaying the stop further.
+const MAX_LINGER: Duration = Duration::from_secs(2);
 
 /// Counts connections.
 #[derive(Debug)]
@@ -92,7 +96,32 @@ pub(super) struct Acceptor {
 }
 
 impl Acceptor {
+    /// Serves until `stop`, and then closes each new connection for a moment, instead of refusing it.
+    ///
+    /// A secondary that has read a new serial before the stop still connects, possibly only after its running
+    /// transfers. After two refused connections, BIND 9.18 skips a master for ten minutes, and no command ends that.
+    /// It does not count a connection that was accepted.
     pub(super) async fn run(self, stop: CancellationToken) {
+        self.serve_until(&stop).await;
+        let mut answered = std::pin::pin!(self.tasks.wait());
+        loop {
+            tokio::select! {
+                biased;
+                () = &mut answered => break,
+                () = self.close_next() => {}
+            }
+        }
+        let until_quiet = async { while timeout(QUIET_TIME, self.close_next()).await.is_ok() {} };
+        timeout(MAX_LINGER, until_quiet).await.unwrap_or_default();
+    }
+
+    async fn close_next(&self) {
+        if self.listener.accept().await.is_err() {
+            tokio::time::sleep(ERROR_PAUSE).await;
+        }
+    }
+
+    async fn serve_until(&self, stop: &CancellationToken) {
         loop {
             let accepted = tokio::select! {
                 biased;
@@ -100,7 +129,7 @@ impl Acceptor {
                 accepted = self.listener.accept() => accepted,
             };
             match accepted {
-                Ok((stream, from)) => self.serve(stream, from, &stop),
+                Ok((stream, from)) => self.serve(stream, from, stop),
                 Err(error) => {
                     tracing::debug!(%error, "failed to accept a TCP connection");
                     tokio::time::sleep(ERROR_PAUSE).await;

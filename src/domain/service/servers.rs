@@ -104,10 +104,11 @@ pub(crate) fn findings<'a>(
             if let Some(failing) = problem_of(Source::Nameserver(server.id)) {
                 let fix = match failing.problem.summary.as_str() {
                     BAD_KEY => &format!("{KEY_FIX} and {RELOAD}"),
-                    _ => {
+                    _ => &format!(
                         "make sure that it runs and can transfer zones (see its log, and `ordain doctor`); if it is no \
-                         target of the pool, add each zone to its own configuration"
-                    }
+                         target of the pool, add each zone to its own configuration{}",
+                        advice_for_bind(pool)
+                    ),
                 };
                 found.push(propagation_finding(
                     describe(pool, server),
@@ -119,6 +120,15 @@ pub(crate) fn findings<'a>(
         }
     }
     (found, reported)
+}
+
+/// Only a restart empties BIND's list of unreachable masters. A server that follows a catalog zone may be BIND too.
+fn advice_for_bind(pool: &Pool) -> &'static str {
+    if pool.targets.iter().any(|target| matches!(target.driver.as_str(), "bind9" | "catalog")) {
+        "; if BIND logs \"unreachable (cached)\", restart BIND"
+    } else {
+        ""
+    }
 }
 
 fn alarm_finding(pool: &Pool, server: &Nameserver, alarm: &Alarm) -> Finding {
@@ -186,6 +196,7 @@ mod tests {
         for (summary, fix) in [
             ("does not answer", "make sure that it runs"),
             ("does not have the zone (REFUSED)", "its own configuration"),
+            ("has an old serial", "restart BIND"),
             (BAD_KEY, "correct `tsigkey_id`"),
         ] {
             let failing = Failing {
