@@ -28,6 +28,8 @@ use crate::config::{LogConfig, LogFormat};
 
 /// The AMQP client logs whole messages and, at trace level, credentials, so it is always filtered out.
 const SUPPRESSED_TARGET: &str = "lapin";
+/// The target of the lines by which a request can be followed through central and a worker.
+pub(crate) const REQUEST_LOG: &str = "ordain::request";
 
 /// Where a deployment records metrics and spans. Cheap to clone. The default records nothing.
 #[derive(Debug, Clone, Default)]

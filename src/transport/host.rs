@@ -38,9 +38,10 @@ use super::layers::meter::Meter;
 use super::layers::trace;
 use super::payload::{Parcel, Payload};
 use super::routes::{BoundRun, Rerun, Route, Routes};
+use crate::domain::ids::RequestId;
 use crate::sync::backoff::Backoff;
-use crate::telemetry::Telemetry;
 use crate::telemetry::operation::{self, Tenant};
+use crate::telemetry::{REQUEST_LOG, Telemetry};
 
 /// Concurrency and queue limits of one instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -375,10 +376,11 @@ impl Core {
         let observation =
             trace::Observation::start(&self.telemetry, self.shared.service, route.name, &mut parcel.cx);
         let span = trace::span(self.shared.service, &parcel);
+        let client_request = (!parcel.cx.caller.system).then_some(parcel.cx.request);
         async {
             let outcome = self.run_guarded(route, parcel).await;
             if let Err(fault) = &outcome {
-                log_fault(fault);
+                log_fault(fault, client_request);
             }
             observation.finish(outcome.as_ref().err());
             reply.answer(outcome);
@@ -412,11 +414,15 @@ impl Core {
     }
 }
 
-fn log_fault(fault: &Fault) {
+fn log_fault(fault: &Fault, client_request: Option<RequestId>) {
     if trace::is_failure(fault) {
         tracing::warn!(kind = %fault.kind, reason = fault.message.as_deref(), "handler failed");
     } else {
         tracing::debug!(kind = %fault.kind, reason = fault.message.as_deref(), "handler rejected the request");
+    }
+    if let Some(request_id) = client_request.filter(|_| fault.code.status() < 500) {
+        // The reason is left out, because it may quote what the client sent.
+        tracing::info!(target: REQUEST_LOG, %request_id, kind = %fault.kind, "request rejected");
     }
 }
 

@@ -26,6 +26,7 @@ mod mistakes;
 mod policy_servers;
 mod precedence;
 mod readiness;
+mod request_id;
 mod restore;
 mod secrets;
 mod single_sign_on;

@@ -173,11 +173,14 @@ impl CentralService {
     async fn nudge_for(&self, cx: &Cx, zone: ZoneId, lag: &Lag) {
         if lag.should_wake_worker() {
             self.nudge(cx, zone).await;
+        } else {
+            wakeups::log_change(cx, zone);
         }
     }
 
     /// Wakes a worker to publish `zone`, without waiting for it.
     pub(crate) async fn nudge(&self, cx: &Cx, zone: ZoneId) {
+        wakeups::log_change(cx, zone);
         self.wakeups.send(&self.worker, cx, zone).await;
     }
 }

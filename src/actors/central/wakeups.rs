@@ -15,6 +15,7 @@ use crate::domain::ids::ZoneId;
 use crate::sync::batcher::{Batcher, Full};
 use crate::sync::gather::send_lists;
 use crate::sync::spawn::spawn_boxed;
+use crate::telemetry::REQUEST_LOG;
 use crate::transport::{Cx, ServiceRef};
 
 /// Timeout for a worker to accept a wake-up. Central never waits for the work itself.
@@ -46,6 +47,13 @@ impl Wakeups {
         if futures::poll!(sending.as_mut()).is_pending() {
             drop(spawn_boxed(sending));
         }
+    }
+}
+
+/// Logs which zone a client's request has changed. If changes share a wake-up, only the zone leads on to the worker.
+pub(super) fn log_change(cx: &Cx, zone_id: ZoneId) {
+    if !cx.caller.system {
+        tracing::info!(target: REQUEST_LOG, request_id = %cx.request, %zone_id, "change stored");
     }
 }
 

@@ -58,9 +58,9 @@ use crate::dns::client::{Exchange, Transfers};
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::sync::fair_limit::{FairLimit, Limits};
 use crate::sync::spawn::SpawnBoxed as _;
-use crate::telemetry::Telemetry;
 use crate::telemetry::metrics::Samples;
 use crate::telemetry::traces::{Span, SpanKind};
+use crate::telemetry::{REQUEST_LOG, Telemetry};
 use crate::transport::{Cx, Fault, Handle, RetryPolicy, Service as _, ServiceRef};
 
 /// Zone tasks per propagation permit. Tasks without a permit publish, then wait.
@@ -194,6 +194,7 @@ impl Handle<PublishZone> for WorkerService {
         if let Some(span) = &mut span {
             span.name("propagate zone").set("ordain.zone_id", message.zone.to_string());
         }
+        tracing::info!(target: REQUEST_LOG, request_id = %cx.request, zone_id = %message.zone, "change received");
         schedule_traced(&self.core, message.zone, span)
     }
 }
@@ -201,6 +202,7 @@ impl Handle<PublishZone> for WorkerService {
 impl Handle<WakeZones> for WorkerService {
     async fn handle(&self, _cx: &Cx, WakeZones(zones): WakeZones) -> Result<(), Fault> {
         for zone in zones {
+            tracing::info!(target: REQUEST_LOG, zone_id = %zone, "change received");
             // If the worker is full, recovery publishes the zone.
             drop(self.schedule_zone(zone));
         }

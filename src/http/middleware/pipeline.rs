@@ -98,7 +98,8 @@ pub(crate) async fn run(
         let micros = u64::try_from(begin.elapsed().as_micros()).unwrap_or(u64::MAX);
         tracing::info!(
             target: ACCESS_LOG,
-            request = %id, client, user, project, %method, path, status, micros, "request answered"
+            request = %id, request_id = %id, client, user, project, %method, path, status, micros,
+            "request answered"
         );
     }
     if let Some(observation) = observation {

@@ -105,7 +105,10 @@ async fn next_part(ctx: &Ctx, message: ReadExport) -> Result<ExportPart, ApiErro
     let central = ctx.api.central.retrying(RetryPolicy::PATIENT);
     let part = central.call(&ctx.cx.detached(ctx.api.settings.call_timeout), message).await;
     Ok(part.inspect_err(
-        |fault| tracing::warn!(request = %ctx.cx.request, %fault, "failed to read zone export; aborting the response"),
+        |fault| {
+            let request = ctx.cx.request;
+            tracing::warn!(%request, request_id = %request, %fault, "failed to read zone export; aborting the response");
+        },
     )?)
 }
 
