@@ -17,8 +17,18 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations: {summary: "No {{ $labels.service }} is UP. See `ordain service list`."}
+      # These two rules give each problem the level that `ordain status` shows.
       - alert: OrdainMisconfigured
-        expr: max by (job, check) (ordain_findings) > 0
+        expr: >-
+          max by (job, check)
+          (ordain_findings{check=~"waiting|database|broker|service|host|name server|TSIG key|lost keys|signatures"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "There is a finding: {{ $labels.check }}. `ordain status` shows it."}
+      - alert: OrdainMisconfigured
+        expr: >-
+          max by (job, check)
+          (ordain_findings{check!~"waiting|database|broker|service|host|name server|TSIG key|lost keys|signatures"}) > 0
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "There is a finding: {{ $labels.check }}. `ordain status` shows it."}

@@ -238,10 +238,13 @@ tests:
       - {series: 'ordain_findings{job="ordain", check="clock"}', values: '1x30'}
       - {series: 'ordain_findings{job="ordain", check="policy"}', values: '0x18 1x12'}
       - {series: 'ordain_findings{job="ordain", check="health"}', values: '0x15 1x15'}
+      - {series: 'ordain_findings{job="ordain", check="name server"}', values: '1x30'}
     alert_rule_test:
       - alertname: OrdainMisconfigured
         eval_time: 20m
         exp_alerts:
+          - exp_labels: {severity: critical, job: ordain, check: name server}
+            exp_annotations: {summary: "There is a finding: name server. `ordain status` shows it."}
           - exp_labels: {severity: warning, job: ordain, check: clock}
             exp_annotations: {summary: "There is a finding: clock. `ordain status` shows it."}
           - exp_labels: {severity: warning, job: ordain, check: health}
