@@ -38,6 +38,21 @@ impl Haproxy {
         for (name, address) in servers {
             writeln!(config, "  server {name} {address}").unwrap();
         }
+        Self::run(folder, &config, at, stats)
+    }
+
+    /// Starts HAProxy with the file of `examples/split`, without TLS and without statistics.
+    pub(crate) fn of_example(folder: &Path, apis: [SocketAddr; 2]) -> Self {
+        let at = free_port();
+        let config = include_str!("../../examples/split/haproxy.cfg")
+            .replace(":443 ssl crt /etc/haproxy/dns-api.pem", &at.to_string())
+            .replace("192.0.2.17:9001", &apis[0].to_string())
+            .replace("192.0.2.18:9001", &apis[1].to_string());
+        assert!(!config.contains("192.0.2.") && !config.contains("bind :"), "{config}");
+        Self::run(folder, &config, at, at)
+    }
+
+    fn run(folder: &Path, config: &str, at: SocketAddr, stats: SocketAddr) -> Self {
         let file = folder.join("haproxy.cfg");
         std::fs::write(&file, config).unwrap();
         let path = format!("{}:/usr/sbin:/sbin", std::env::var("PATH").unwrap_or_default());

@@ -2,6 +2,7 @@
 
 mod joins;
 mod second_day;
+mod split_example;
 
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpListener};

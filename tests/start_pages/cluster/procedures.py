@@ -108,7 +108,7 @@ def services(operator: Operator) -> None:
             operator.change_pool(r"(masters: .*)\]", rf"\1{master}]")
             await_master("grep")
         if service == "api":
-            change_balancer(r"\Z", server)
+            change_balancer(r"(server api2 .*\n)", rf"\1{server}")
         operator.load.await_propagation("ns1", "ns2")
         operator.check()
         if service == "mdns":

@@ -167,10 +167,14 @@ impl ExampleCluster {
         }
         settings.extend(match service {
             "api" => vec![("API__LISTEN", self.api.to_string())],
-            "central" => vec![("POOLS__FILE", path("pools.yaml"))],
+            "central" => vec![
+                ("POOLS__FILE", path("pools.yaml")),
+                ("DELEGATION__RESOLVERS", self.binds[0].dns().to_string()),
+            ],
             "mdns" => vec![
                 ("MDNS__LISTEN", self.mdns[number].to_string()),
                 ("MDNS__ALLOW_TRANSFER", "127.0.0.1".into()),
+                ("MDNS__RATE_LIMIT__EXEMPT", "127.0.0.1".into()),
             ],
             "producer" => vec![
                 ("COORDINATOR__STATE_PATH", path(&format!("coordinator{number}"))),

@@ -1,5 +1,6 @@
 //! `examples/split` is highly available, and `ordain doctor` finds nothing in it but the mistakes that are made.
 
+mod balancer;
 mod cluster;
 mod mistakes;
 
