@@ -15,6 +15,7 @@ use super::cluster::Cluster;
 use super::peers::Peers;
 use crate::clock::Clock;
 use crate::config::{Config, CoordinatorKind, DatabaseUrl, TransportKind};
+use crate::domain::service::conditions;
 use crate::health::Health;
 use crate::store::{Connections, Store, Vault};
 use crate::telemetry::metrics::Metrics;
@@ -136,7 +137,7 @@ pub(super) async fn open_transport(
         TransportKind::InProcess => (Arc::new(InProcess::typed()), None),
         TransportKind::InProcessCodec => (Arc::new(InProcess::through_codec_up_to(ceilings)), None),
         TransportKind::Amqp => {
-            let (amqp, broker) = (config.transport.amqp.clone(), health.condition("broker"));
+            let (amqp, broker) = (config.transport.amqp.clone(), health.condition(conditions::BROKER));
             let amqp = Amqp::start_up_to(amqp, ceilings, broker).await?;
             let observed = amqp.clone();
             metrics.add_collector(move |samples| super::telemetry::collect_amqp(&observed, samples));

@@ -20,7 +20,8 @@ use crate::domain::auth::credentials::Catalogue;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::auth::policy::{Decision, Target};
 use crate::domain::ids::ProjectId;
-use crate::domain::service::setup::DEPLOYMENT;
+use crate::domain::service::conditions;
+use crate::domain::service::fault_kinds;
 use crate::remote::http::Token;
 use crate::sync::fair_limit::Permit;
 use crate::transport::frame::UNREADABLE_FRAME;
@@ -59,18 +60,20 @@ impl Api {
     pub(super) fn with_cause(&self, fault: Fault) -> Fault {
         let lacks = |condition| self.health.health.has_failed(condition);
         let (kind, message) = match fault.code {
-            FaultCode::Unreachable if lacks(DEPLOYMENT) => {
-                ("held_back", "The server refuses to serve, because its database is a copy or the wrong one")
-            }
-            FaultCode::Unreachable if lacks("secrets") => {
-                ("held_back", "The server refuses to serve until its secrets key fits its database")
-            }
-            FaultCode::Unreachable if lacks("database") => {
-                ("database_unavailable", "The database is unavailable")
+            FaultCode::Unreachable if lacks(conditions::DEPLOYMENT) => (
+                fault_kinds::HELD_BACK,
+                "The server refuses to serve, because its database is a copy or the wrong one",
+            ),
+            FaultCode::Unreachable if lacks(conditions::SECRETS) => (
+                fault_kinds::HELD_BACK,
+                "The server refuses to serve until its secrets key fits its database",
+            ),
+            FaultCode::Unreachable if lacks(conditions::DATABASE) => {
+                (fault_kinds::DATABASE_UNAVAILABLE, "The database is unavailable")
             }
             // The request that makes the broker block its connection gets no answer.
-            FaultCode::Unreachable | FaultCode::Timeout if lacks("broker") => {
-                ("broker_blocked", "the broker is blocking publishers, or does not answer")
+            FaultCode::Unreachable | FaultCode::Timeout if lacks(conditions::BROKER) => {
+                (fault_kinds::BROKER_BLOCKED, "the broker is blocking publishers, or does not answer")
             }
             FaultCode::Timeout if self.health.health.is_missing(Central::NAME) => {
                 ("unreachable", "central is unreachable")
@@ -151,7 +154,7 @@ impl Ctx {
     fn explain(&self, fault: Fault) -> Fault {
         if fault.kind == UNREADABLE_FRAME && !fault.maybe_done && self.cx.caller.is_restricted() {
             return Fault::unavailable(
-                "identity_unavailable",
+                fault_kinds::IDENTITY_UNAVAILABLE,
                 "A central of an earlier release refused this token",
             );
         }

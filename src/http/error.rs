@@ -14,6 +14,7 @@ use serde::ser::SerializeSeq;
 use serde::{Serialize, Serializer};
 
 use crate::domain::ids::RequestId;
+use crate::domain::service::fault_kinds;
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::remote::policy::NoAnswer;
 use crate::transport::{Fault, FaultCode};
@@ -139,7 +140,7 @@ impl From<Fault> for ApiError {
 impl From<NoAnswer> for ApiError {
     fn from(error: NoAnswer) -> Self {
         tracing::warn!(%error, "failed to evaluate remote policy rule");
-        Fault::unavailable("policy_unavailable", "The policy server is unavailable").into()
+        Fault::unavailable(fault_kinds::POLICY_UNAVAILABLE, "The policy server is unavailable").into()
     }
 }
 
@@ -188,7 +189,10 @@ fn respond_fault(fault: &Fault, request: Option<RequestId>) -> HttpResponse {
         status == StatusCode::INTERNAL_SERVER_ERROR && !KNOWN_INTERNAL.contains(&fault.kind.as_ref());
     if status.is_server_error() {
         let request = request.map(tracing::field::display);
-        tracing::error!(request, code = ?fault.code, kind = %fault.kind, reason = fault.message, "request failed");
+        tracing::error!(
+            request, request_id = request, code = ?fault.code, kind = %fault.kind, reason = fault.message,
+            "request failed"
+        );
     }
     let body = ErrorBody {
         code: status.as_u16(),

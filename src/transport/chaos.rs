@@ -24,6 +24,7 @@ use super::fault::Fault;
 use super::inbox::Inbox;
 use super::payload::{Parcel, Payload, Want};
 use super::serving::Serving;
+use crate::domain::service::fault_kinds;
 
 /// Fault probabilities, from 0 to 1.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -185,7 +186,8 @@ impl Chaos {
 
     /// A delayed call runs in its own task, so that dropping the caller does not cancel it.
     async fn call(&self, to: Address, parcel: Parcel, decision: Decision) -> Result<Payload, Fault> {
-        let broken = || Fault::unavailable("connection_lost", "the connection was lost").and_maybe_done();
+        let broken =
+            || Fault::unavailable(fault_kinds::CONNECTION_LOST, "the connection was lost").and_maybe_done();
         if decision.end == End::BreaksBefore {
             return Err(broken());
         }

@@ -9,6 +9,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::domain::service::fault_kinds;
 use crate::domain::violation::Violation;
 
 /// An error from a handler or from the transport.
@@ -100,7 +101,7 @@ impl Fault {
     pub const UNKNOWN_SCHEMA: &'static str = "unknown_schema";
 
     /// The fault kind for a missing broker connection.
-    pub const BROKER_AWAY: &'static str = "broker_away";
+    pub const BROKER_AWAY: &'static str = fault_kinds::BROKER_AWAY;
 
     /// Creates a fault without a message, for a request that had no effect.
     #[must_use]

@@ -6,6 +6,7 @@ use futures::future::BoxFuture;
 use tokio::sync::watch;
 
 use super::{Address, Endpoint, Fault, Inbox, Parcel, Payload, Serving, Transport};
+use crate::domain::service::fault_kinds;
 
 #[derive(Debug)]
 pub(crate) struct Gate {
@@ -16,7 +17,10 @@ pub(crate) struct Gate {
 impl Transport for Gate {
     fn send(&self, to: Address, parcel: Parcel) -> BoxFuture<'_, Result<Payload, Fault>> {
         if *self.is_closed.borrow() {
-            let fault = Fault::unavailable("held_back", "this process holds back; its health check says why");
+            let fault = Fault::unavailable(
+                fault_kinds::HELD_BACK,
+                "this process holds back; its health check says why",
+            );
             return Box::pin(std::future::ready(Err(fault)));
         }
         self.inner.send(to, parcel)

@@ -3,6 +3,7 @@
 use thiserror::Error;
 
 use super::refusals;
+use crate::domain::service::fault_kinds;
 use crate::store::repo::zones;
 use crate::store::{StoreError, is_disk_full};
 use crate::transport::Fault;
@@ -41,18 +42,21 @@ impl From<StoreError> for Fault {
             StoreError::MarkerNotFound => refusals::marker_not_found(),
             StoreError::Retry { reason } | StoreError::Unavailable { reason } => {
                 tracing::warn!(reason, "database unavailable");
-                Self::unavailable("database_unavailable", format!("The database is unavailable{cause}"))
+                Self::unavailable(
+                    fault_kinds::DATABASE_UNAVAILABLE,
+                    format!("The database is unavailable{cause}"),
+                )
             }
             StoreError::Unsettled { reason } => {
                 tracing::warn!(reason, "commit outcome unknown");
                 Self::unavailable(
-                    "database_unavailable",
+                    fault_kinds::DATABASE_UNAVAILABLE,
                     format!("The database failed during the request{cause}; its outcome is unknown"),
                 )
                 .and_maybe_done()
             }
             StoreError::Fenced { resource } => {
-                Self::conflict("fenced", format!("stale fencing token for {resource}"))
+                Self::conflict(fault_kinds::FENCED, format!("stale fencing token for {resource}"))
             }
             StoreError::Argument { .. } => {
                 refusals::bad_request("The request contains a value that the database cannot store")

@@ -8,6 +8,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dns::tsig_key::TsigScope;
 use crate::domain::ids::PoolId;
+use crate::domain::service::fault_kinds;
 use crate::domain::tenancy::quota::{HOW_TO_RAISE, Quotas, Resource};
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::domain::zone::Zone;
@@ -220,7 +221,7 @@ pub(super) fn one_label_forbidden() -> Fault {
 
 /// A rule needs a remote decision and the policy server gave none.
 pub(super) fn policy_unavailable() -> Fault {
-    Fault::unavailable("policy_unavailable", "The policy server is unavailable")
+    Fault::unavailable(fault_kinds::POLICY_UNAVAILABLE, "The policy server is unavailable")
 }
 
 pub(super) fn wrong_scope() -> Fault {

@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::actors::reconcile::Nudge;
 use crate::domain::rng;
-use crate::domain::service::setup::{DATABASE, DEPLOYMENT};
+use crate::domain::service::conditions::{DATABASE, DEPLOYMENT};
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::service::tick::Tick;

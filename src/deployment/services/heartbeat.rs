@@ -20,6 +20,7 @@ use crate::actors::producer::api::Producer;
 use crate::config::CoordinatorKind;
 use crate::domain::ids::InstanceId;
 use crate::domain::service::announcements::READS_LISTS;
+use crate::domain::service::conditions;
 use crate::domain::service::finding::Finding;
 use crate::domain::service::query_history::COUNTS_QUERIES;
 use crate::domain::service::setup::{
@@ -118,7 +119,7 @@ impl Assembly {
             let failing = health
                 .failing_for(grace)
                 .into_iter()
-                .filter(|(name, _)| !["broker", "central"].contains(name));
+                .filter(|(name, _)| ![conditions::BROKER, Central::NAME].contains(name));
             told.extend(failing.map(|(name, reason)| (format!("{PROBLEM}{name}"), reason)));
             told
         })

@@ -45,7 +45,7 @@ use crate::config::{CoordinatorKind, Settings};
 use crate::dns::server::Responder;
 use crate::dns::server::certificate::Certificate;
 use crate::domain::auth::policy::PolicyInForce;
-use crate::domain::service::setup::DATABASE;
+use crate::domain::service::conditions::{COORDINATOR, DATABASE};
 use crate::health::{Condition, Health};
 use crate::http::{Api, ServerHandle};
 use crate::remote::policy::PolicyEnforcer;
@@ -392,7 +392,7 @@ impl Assembly {
 
     /// Returns the coordinator. The process is unhealthy only while it waits for it.
     async fn await_coordinator(&self) -> Result<Arc<dyn Coordinator>, StartError> {
-        self.open_coordinator_for("coordinator").await
+        self.open_coordinator_for(COORDINATOR).await
     }
 
     /// Like [`Self::await_coordinator`], with another health condition than the one that the producer keeps.

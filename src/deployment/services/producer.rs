@@ -11,12 +11,13 @@ use crate::actors::lifecycle::Tier;
 use crate::actors::producer::{self, Peers, ProducerService};
 use crate::deployment::operator::{Operator, OperatorError};
 use crate::deployment::{StartError, notifications, token_floor};
+use crate::domain::service::conditions;
 use crate::health::Condition;
 use crate::transport::{Service, TransportExt};
 
 impl Assembly {
     pub(super) async fn producer(&self, condition: &Condition) -> Result<(), StartError> {
-        let membership = self.health.condition("coordinator");
+        let membership = self.health.condition(conditions::COORDINATOR);
         let coordinator = self.coordinator(condition).await?;
         let operator = match Operator::new(&self.config, None).await {
             Err(OperatorError::Start(error)) => return Err(error),

@@ -13,6 +13,7 @@ use super::Assembly;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::config::CoordinatorKind;
 use crate::deployment::{StartError, cluster};
+use crate::domain::service::conditions;
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -37,7 +38,8 @@ impl Assembly {
         let task =
             Periodic::new("raft refusals", cadence, state, |(network, peers, health, condition), _| {
                 Box::pin(async move {
-                    let probed = if health.is_missing("coordinator") { peers.as_slice() } else { &[] };
+                    let probed =
+                        if health.is_missing(conditions::COORDINATOR) { peers.as_slice() } else { &[] };
                     let refusals = join_all(probed.iter().map(|peer| refusal(network, peer))).await;
                     let refusals: Vec<String> = refusals.into_iter().flatten().collect();
                     if refusals.is_empty() {

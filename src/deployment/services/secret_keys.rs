@@ -11,6 +11,7 @@ use crate::actors::lifecycle::Tier;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::deployment::StartError;
 use crate::deployment::startup_retry::retry_with_backoff;
+use crate::domain::service::conditions;
 use crate::health::Condition;
 use crate::store::Store;
 use crate::store::key_check::{self, Disagreement, Role};
@@ -22,7 +23,7 @@ impl Assembly {
     /// Waits until the keys agree with the database, and starts to watch them. `only_reads` means mdns without central.
     pub(super) async fn await_secret_keys(&self, store: &Store, only_reads: bool) -> Result<(), StartError> {
         let role = if only_reads { Role::Mdns } else { Role::Writer };
-        let condition = self.health.condition("secrets");
+        let condition = self.health.condition(conditions::SECRETS);
         let admit = || async { Ok(key_check::admit(store, role).await?) };
         while let Some(disagreement) = retry_with_backoff(&condition, admit).await? {
             condition.set_unhealthy(disagreement.to_string());

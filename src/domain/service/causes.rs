@@ -4,8 +4,9 @@
 //! store that. It only looks stopped there, and so does every process whose heartbeats take the same way.
 
 use super::check::Check;
+use super::conditions::{BROKER, DATABASE, DEPLOYMENT, SECRETS};
+use super::fault_kinds;
 use super::finding::Finding;
-use super::setup::{DATABASE, DEPLOYMENT};
 
 const DATABASE_FIX: &str = "start or repair the database, or free space on its disk, and Ordain resumes by itself; \
     if it refuses the login, correct the password in [database] url, which `ordain doctor` tests";
@@ -19,9 +20,9 @@ const CAUSES: [(&str, Check, &str); 4] = [
         Check::Waiting,
         "do what that message says, and then restart the process (`systemctl restart`)",
     ),
-    ("secrets", Check::Waiting, "correct [secrets] keys, and restart the process (`systemctl restart`)"),
+    (SECRETS, Check::Waiting, "correct [secrets] keys, and restart the process (`systemctl restart`)"),
     (DATABASE, Check::Database, DATABASE_FIX),
-    ("broker", Check::Broker, BROKER_FIX),
+    (BROKER, Check::Broker, BROKER_FIX),
 ];
 
 /// The finding for a health condition that fails in a process on `host`.
@@ -51,12 +52,12 @@ pub(crate) fn old_schema(found: u32, wanted: u32) -> Finding {
 pub(crate) fn failed_request(kind: &str, problem: String) -> Finding {
     let ask_there = "run `ordain status` on the server, or on a host of central, which shows the cause";
     match kind {
-        "database_unavailable" => unreadable_database(problem),
-        "broker_away" | "broker_blocked" | "connection_lost" => {
+        fault_kinds::DATABASE_UNAVAILABLE => unreadable_database(problem),
+        fault_kinds::BROKER_AWAY | fault_kinds::BROKER_BLOCKED | fault_kinds::CONNECTION_LOST => {
             Finding::new(Check::Broker, problem, BROKER_FIX)
         }
-        "held_back" => Finding::new(Check::Waiting, problem, ask_there),
-        "identity_unavailable" | "policy_unavailable" => {
+        fault_kinds::HELD_BACK => Finding::new(Check::Waiting, problem, ask_there),
+        fault_kinds::IDENTITY_UNAVAILABLE | fault_kinds::POLICY_UNAVAILABLE => {
             Finding::new(Check::Service, problem, "start that service; the API's log has its error")
         }
         _ => Finding::new(Check::Service, problem, ask_there),

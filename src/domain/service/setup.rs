@@ -39,10 +39,6 @@ const FINDING: &str = "finding.";
 const CERTIFICATE: &str = "certificate.";
 /// The Raft address of a process that runs all services, as one of a cluster's equal hosts.
 pub(crate) const RAFT_ADDRESS: &str = "raft_address";
-/// The health condition of a process's database.
-pub(crate) const DATABASE: &str = "database";
-/// The health condition of a process that disagrees with its deployment.
-pub(crate) const DEPLOYMENT: &str = "deployment";
 
 /// Above the longest time that a heartbeat normally takes.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(10);

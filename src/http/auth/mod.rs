@@ -31,6 +31,7 @@ use crate::domain::auth::credentials::{Catalogue, Revocation, Verified};
 use crate::domain::auth::identity::Identity;
 use crate::domain::auth::static_token::SecretToken;
 use crate::domain::ids::{ProjectId, StaticTokenId};
+use crate::domain::service::fault_kinds;
 use crate::remote::http::{Token, TrustError};
 use crate::remote::keystone::Keystone;
 use crate::sync::spawn::SpawnBoxed as _;
@@ -342,7 +343,7 @@ fn lookup_failure(fault: Fault) -> ApiError {
 }
 
 fn identity_unavailable() -> ApiError {
-    Fault::unavailable("identity_unavailable", "The identity service is unavailable").into()
+    Fault::unavailable(fault_kinds::IDENTITY_UNAVAILABLE, "The identity service is unavailable").into()
 }
 
 const fn limits(config: &AuthConfig, max_in_flight: usize, request_timeout: Duration) -> Limits {

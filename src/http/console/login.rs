@@ -18,6 +18,7 @@ use super::single_sign_on;
 use crate::domain::auth::identity::Identity;
 use crate::domain::auth::static_token::SecretToken;
 use crate::domain::ids::RequestId;
+use crate::domain::service::fault_kinds;
 use crate::http::Api;
 use crate::http::auth::noauth::header;
 use crate::http::error::{ApiError, json};
@@ -142,7 +143,7 @@ pub(super) fn admit<'a>(api: &'a Api, request: &HttpRequest) -> Result<Semaphore
 
 fn unavailable(error: &KeystoneError) -> ApiError {
     tracing::warn!(%error, "keystone request for the console failed");
-    Fault::unavailable("identity_unavailable", "The identity service is unavailable").into()
+    Fault::unavailable(fault_kinds::IDENTITY_UNAVAILABLE, "The identity service is unavailable").into()
 }
 
 /// Reads a JSON object with the strings `fields`. The parser's message is dropped, because it could quote one.

@@ -22,6 +22,7 @@ use crate::domain::auth::oidc::groups;
 use crate::domain::auth::roles;
 use crate::domain::auth::static_token::{SecretToken, TokenHash};
 use crate::domain::ids::ProjectId;
+use crate::domain::service::fault_kinds;
 use crate::http::Api;
 use crate::http::auth::AUTH_TOKEN;
 use crate::http::auth::noauth::header;
@@ -202,7 +203,7 @@ fn failure(error: &OidcError) -> ApiError {
     ApiError::from(match error {
         // The reason describes the operator's network.
         OidcError::Unavailable { .. } => Fault::unavailable(
-            "identity_unavailable",
+            fault_kinds::IDENTITY_UNAVAILABLE,
             "The identity provider is unavailable. Tokens still work.",
         ),
         OidcError::Misconfigured(_) => Fault::unavailable("identity_misconfigured", reason),

@@ -5,6 +5,7 @@
 
 use std::io;
 
+use crate::domain::service::fault_kinds;
 use crate::transport::fault::Fault;
 
 /// The transport could not be set up.
@@ -27,12 +28,12 @@ pub(super) fn away() -> Fault {
 
 /// The broker is blocking publishers because of a memory or disk alarm. Nothing was sent.
 pub(super) fn blocked(reason: &str) -> Fault {
-    Fault::unavailable("broker_blocked", format!("the broker is blocking publishers: {reason}"))
+    Fault::unavailable(fault_kinds::BROKER_BLOCKED, format!("the broker is blocking publishers: {reason}"))
 }
 
 /// The connection failed while the request was in flight.
 pub(super) fn lost() -> Fault {
-    Fault::unavailable("connection_lost", "the connection to the broker was lost").and_maybe_done()
+    Fault::unavailable(fault_kinds::CONNECTION_LOST, "the connection to the broker was lost").and_maybe_done()
 }
 
 /// An instance was lost with a message that it may have started and that must not run twice.

@@ -44,6 +44,7 @@ use super::fault::Fault;
 use super::payload::{Parcel, Payload};
 use super::{Inbox, SchemaCeilings, Serving, Transport, frame, schemas};
 use crate::config::AmqpConfig;
+use crate::domain::service::conditions;
 use crate::health::Condition;
 use crate::sync::spawn::spawn_boxed;
 use age::{AgeEstimator, Stamper};
@@ -97,7 +98,7 @@ impl Amqp {
     /// # Errors
     /// If a TLS file cannot be read.
     pub async fn start(config: AmqpConfig) -> Result<Self, AmqpError> {
-        Self::start_up_to(config, SchemaCeilings::default(), Condition::alone("broker")).await
+        Self::start_up_to(config, SchemaCeilings::default(), Condition::alone(conditions::BROKER)).await
     }
 
     /// Like [`Amqp::start`], but caps message schema versions at `ceilings` and reports broker health on `condition`.

@@ -1,0 +1,13 @@
+//! The names of the health conditions that one module sets and another reads. `/healthcheck` and the heartbeats carry
+//! them, so a name never changes.
+
+/// The process's connection to RabbitMQ.
+pub(crate) const BROKER: &str = "broker";
+/// A producer's membership in its group.
+pub(crate) const COORDINATOR: &str = "coordinator";
+/// The process's database.
+pub(crate) const DATABASE: &str = "database";
+/// Fails while the process has another database than its deployment.
+pub(crate) const DEPLOYMENT: &str = "deployment";
+/// Fails while the process's secrets keys do not fit its database.
+pub(crate) const SECRETS: &str = "secrets";
