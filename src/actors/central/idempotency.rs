@@ -18,8 +18,6 @@ use super::CentralService;
 use super::api::changes::ApplyChangeset;
 use super::api::inbox::ForgetOutcomes;
 use super::error::CentralError;
-use crate::domain::auth::policy::Target;
-use crate::domain::auth::policy::rules::Rule;
 use crate::domain::time::Timestamp;
 use crate::store::repo::admin::api_tokens;
 use crate::store::repo::recordsets::sink;
@@ -197,7 +195,7 @@ fn decode_fault(error: &dyn std::fmt::Display) -> Fault {
 
 impl Handle<ForgetOutcomes> for CentralService {
     async fn handle(&self, cx: &Cx, m: ForgetOutcomes) -> Result<u64, Fault> {
-        self.allow(cx, Rule::PurgeZones, &Target::default())?;
+        self.allow_housekeeping(cx)?;
         let now = self.clock.now();
         let before = now.minus(std::time::Duration::from_secs(m.older_than));
         let forgotten = self

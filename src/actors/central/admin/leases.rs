@@ -2,14 +2,12 @@
 
 use crate::actors::central::CentralService;
 use crate::actors::central::api::leases::FindGreatestToken;
-use crate::domain::auth::policy::Target;
-use crate::domain::auth::policy::rules::Rule;
 use crate::store::repo::fences;
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<FindGreatestToken> for CentralService {
     async fn handle(&self, cx: &Cx, _: FindGreatestToken) -> Result<u64, Fault> {
-        self.allow(cx, Rule::PurgeZones, &Target::default())?;
+        self.allow_housekeeping(cx)?;
         Ok(self.store.read(|tx| Box::pin(fences::greatest(tx))).await?)
     }
 }

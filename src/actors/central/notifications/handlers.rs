@@ -11,8 +11,6 @@ use crate::actors::central::api::outbox::{
     EmitExists, EmitFault, ForgetNotifications, Notification, OUTBOX_BUSY, Priority, TakeNotifications,
 };
 use crate::actors::central::error::CentralError;
-use crate::domain::auth::policy::Target;
-use crate::domain::auth::policy::rules::Rule;
 use crate::domain::ids::ZoneId;
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
@@ -29,7 +27,7 @@ const MAX_REPLY_BYTES: usize = 4 << 20;
 
 impl Handle<TakeNotifications> for CentralService {
     async fn handle(&self, cx: &Cx, m: TakeNotifications) -> Result<Vec<Notification>, Fault> {
-        self.allow(cx, Rule::PurgeZones, &Target::default())?;
+        self.allow_housekeeping(cx)?;
         let before = self.clock.now().minus(self.outbox_age);
         let (lost, waiting) = self
             .store
@@ -70,7 +68,7 @@ fn limit_size(waiting: Vec<outbox::Waiting<i64>>) -> impl Iterator<Item = outbox
 
 impl Handle<ForgetNotifications> for CentralService {
     async fn handle(&self, cx: &Cx, m: ForgetNotifications) -> Result<u64, Fault> {
-        self.allow(cx, Rule::PurgeZones, &Target::default())?;
+        self.allow_housekeeping(cx)?;
         let (token, ids) = (m.token, m.ids.as_slice());
         let removed = self
             .store
@@ -95,7 +93,7 @@ impl Handle<EmitFault> for CentralService {
 
 impl Handle<EmitExists> for CentralService {
     async fn handle(&self, cx: &Cx, m: EmitExists) -> Result<Option<ZoneId>, Fault> {
-        self.allow(cx, Rule::PurgeZones, &Target::default())?;
+        self.allow_housekeeping(cx)?;
         let at = |seconds: i64| Timestamp::from_micros(seconds.saturating_mul(1_000_000));
         let (m, period, now) = (&m, (at(m.period.0), at(m.period.1)), self.clock.now());
         let next = self

@@ -51,6 +51,12 @@ impl CentralService {
         }
     }
 
+    /// Fails unless the caller may run a producer's periodic work. Designate's policy has no rule for that, so the rule
+    /// of its one such task, the purge of zones, stands for all.
+    pub(crate) fn allow_housekeeping(&self, cx: &Cx) -> Result<(), Fault> {
+        self.allow(cx, Rule::PurgeZones, &Target::default())
+    }
+
     /// Whether `rule` allows the caller to act on `target`.
     pub(crate) fn is_allowed(&self, cx: &Cx, rule: Rule, target: &Target<'_>) -> Result<bool, Fault> {
         Ok(self.evaluate_rule(cx, rule, target)? == Decision::Allowed)

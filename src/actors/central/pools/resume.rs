@@ -6,8 +6,6 @@ use super::apply::{self, Fence, PoolUpdateError};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::pools::ResumePools;
 use crate::actors::central::error::CentralError;
-use crate::domain::auth::policy::Target;
-use crate::domain::auth::policy::rules::Rule;
 use crate::store::repo::{fences, pool_work, pools as rows};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -16,7 +14,7 @@ const RESOURCE: &str = "pool_work";
 
 impl Handle<ResumePools> for CentralService {
     async fn handle(&self, cx: &Cx, m: ResumePools) -> Result<bool, Fault> {
-        self.allow(cx, Rule::PurgeZones, &Target::default())?;
+        self.allow_housekeeping(cx)?;
         let (now, token) = (self.clock.now(), m.token);
         // Usually there is no work, so check with a read before starting a write transaction.
         let idle = self.store.read(|tx| {

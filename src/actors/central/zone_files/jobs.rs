@@ -115,7 +115,7 @@ impl Handle<DeleteTask> for CentralService {
 
 impl Handle<RunTasks> for CentralService {
     async fn handle(&self, cx: &Cx, m: RunTasks) -> Result<u64, Fault> {
-        self.allow(cx, Rule::PurgeZones, &Target::default())?;
+        self.allow_housekeeping(cx)?;
         let now = self.clock.now();
         let free = self
             .store

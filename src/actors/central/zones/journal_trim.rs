@@ -11,8 +11,6 @@ use tokio::time::Instant;
 
 use crate::actors::central::CentralService;
 use crate::actors::central::api::zones::TrimJournals;
-use crate::domain::auth::policy::Target;
-use crate::domain::auth::policy::rules::Rule;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::journal_share::{self, Entries};
 use crate::store::repo::{fences, idempotency, journal, journal_usage};
@@ -27,7 +25,7 @@ const MAX_PHASE_TIME: Duration = Duration::from_secs(5);
 
 impl Handle<TrimJournals> for CentralService {
     async fn handle(&self, cx: &Cx, m: TrimJournals) -> Result<u64, Fault> {
-        self.allow(cx, Rule::PurgeZones, &Target::default())?;
+        self.allow_housekeeping(cx)?;
         Ok(self.trim_journals(&m).await?)
     }
 }
