@@ -47,8 +47,14 @@ pub(crate) struct SerialCheck {
     pub(crate) gap: u32,
     /// The next serial must be newer than this one.
     pub(crate) floor: Option<Serial>,
-    /// How often the serial was raised above a server's, and since when.
-    pub(crate) raises: (u32, Timestamp),
+    pub(crate) raises: Raises,
+}
+
+/// How often a zone's serial was raised above a server's, and since when.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Raises {
+    pub(crate) count: u32,
+    pub(crate) since: Timestamp,
 }
 
 impl SerialCheck {
@@ -93,7 +99,7 @@ impl SerialCheck {
 
     fn skipping(self, current: Serial, serials: u32) -> Self {
         let step = serials.max(self.floor.map_or(0, |floor| distance(current, floor))).min(MAX_STEP);
-        let raises = if self.is_due { Default::default() } else { self.raises };
+        let raises = if self.is_due { Raises::default() } else { self.raises };
         Self { is_due: false, floor: Some(Serial::new(current.number().wrapping_add(step))), raises, ..self }
     }
 
@@ -101,11 +107,13 @@ impl SerialCheck {
     /// happened too often.
     fn raised(self, current: Serial, ahead: Option<Serial>, now: Timestamp) -> Option<Self> {
         let answered = self.answered(current, ahead);
-        let raises = match answered.raises {
-            (_, since) if since > now || now.since(since) >= RAISE_WINDOW => (1, now),
-            (count, since) => (count.saturating_add(1), since),
+        let Raises { count, since } = answered.raises;
+        let raises = if since > now || now.since(since) >= RAISE_WINDOW {
+            Raises { count: 1, since: now }
+        } else {
+            Raises { count: count.saturating_add(1), since }
         };
-        (raises.0 <= MAX_RAISES).then_some(Self { raises, ..answered })
+        (raises.count <= MAX_RAISES).then_some(Self { raises, ..answered })
     }
 }
 

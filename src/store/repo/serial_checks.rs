@@ -12,7 +12,7 @@ use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::rng;
 use crate::domain::zone::Zone;
-use crate::domain::zone::serial_check::{POOL_VERSION_GAP, SerialCheck};
+use crate::domain::zone::serial_check::{POOL_VERSION_GAP, Raises, SerialCheck};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::row::Row;
@@ -38,7 +38,7 @@ pub(super) fn read(zone: &Zone, row: &mut Row) -> Result<SerialCheck, StoreError
     if let Some(base) = row.int_opt("base_serial")? {
         let floor = Serial::new(row.number("floor_serial")?);
         check.floor = (base == i64::from(zone.serial.number())).then_some(floor);
-        check.raises = (row.number("raises")?, row.time("raises_since")?);
+        check.raises = Raises { count: row.number("raises")?, since: row.time("raises_since")? };
     }
     Ok(check)
 }
@@ -95,8 +95,8 @@ pub(crate) async fn put(tx: &mut dyn Tx, zone: &Zone, check: SerialCheck) -> Res
                base_serial = excluded.base_serial, floor_serial = excluded.floor_serial, raises = excluded.raises, \
                raises_since = excluded.raises_since";
     let floor = check.floor.unwrap_or(zone.serial);
-    let (raises, since) = check.raises;
-    tx.defer(sql, args![zone.id, check.round, zone.serial, floor, raises, since]).await
+    let Raises { count, since } = check.raises;
+    tx.defer(sql, args![zone.id, check.round, zone.serial, floor, count, since]).await
 }
 
 /// Starts a round for each of these pools that exists. Each zone's next serial skips `serials`.

@@ -86,7 +86,7 @@ impl SerialCheck {
                 // Each target reports its copy, and one new serial passes them all.
                 let may_differ = self.round.is_some()
                     || answers.contains(&Answer::Serial(serial))
-                    || is_imported && answers.is_empty() && self.raises.0 == 0;
+                    || is_imported && answers.is_empty() && self.raises.count == 0;
                 if may_differ { raise(newest(answers)) } else { Nothing }
             }
             (Primary, Cause::Undeleted(others)) => {
@@ -113,6 +113,7 @@ fn is_recent(catalog: &Zone, now: Timestamp) -> bool {
 mod tests {
     use super::Cause::*;
     use super::*;
+    use crate::domain::zone::serial_check::Raises;
     use crate::domain::zone::status::Progress;
 
     const NOW: Timestamp = Timestamp::from_micros(1_800_000_000_000_000);
@@ -145,8 +146,8 @@ mod tests {
                 "backup" => (check.is_due, check.gap) = (true, 10_000),
                 "held" => (check.is_due, check.is_held) = (true, true),
                 "floor" => check.floor = Some(LATER),
-                "raised" => check.raises = (1, NOW),
-                "spent" => check.raises = (10, NOW),
+                "raised" => check.raises = Raises { count: 1, since: NOW },
+                "spent" => check.raises = Raises { count: 10, since: NOW },
                 _ => panic!("{word}"),
             }
         }
