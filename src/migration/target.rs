@@ -22,7 +22,7 @@ use crate::domain::zone::Zone;
 use crate::domain::zone::recordset::Recordset;
 use crate::store::bulk::BulkLoad;
 use crate::store::repo::admin::secret_keys::{self, Role};
-use crate::store::repo::admin::{migrated, statuses};
+use crate::store::repo::admin::{deployment, migrated, statuses};
 use crate::store::repo::{recordsets, zones};
 use crate::store::{Mode, Store, StoreError, Tx, Value, copy};
 
@@ -89,10 +89,7 @@ pub(super) async fn needs_schema(store: &Store) -> Result<bool, StoreError> {
     match store.schema_version().await? {
         None => Ok(true),
         Some(version) if version >= Store::latest_version() => Ok(false),
-        Some(_) => {
-            let used = "SELECT 1 AS n FROM pools UNION ALL SELECT 1 FROM service_statuses LIMIT 1";
-            Ok(store.read(|tx| Box::pin(tx.row(used, Vec::new()))).await?.is_none())
-        }
+        Some(_) => Ok(!store.read(|tx| Box::pin(deployment::is_used(tx, true))).await?),
     }
 }
 

@@ -10,12 +10,10 @@ use crate::actors::api::api::Api;
 use crate::actors::mdns::UpdateLimiter;
 use crate::actors::reconcile::Reconcile;
 use crate::domain::service::update_limits::UpdateLimits;
+use crate::domain::service::verdict::MAX_MISSED_HEARTBEATS;
 use crate::store::repo::admin::statuses;
 use crate::store::{Store, StoreError};
 use crate::transport::{Cx, Fault, Service as _};
-
-/// An API that is this many heartbeats behind the others no longer counts.
-const MAX_MISSED_HEARTBEATS: u32 = 3;
 
 #[derive(Debug)]
 pub(super) struct UpdateLimitPoller {

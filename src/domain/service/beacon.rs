@@ -12,13 +12,12 @@ use std::time::Duration;
 use super::check::Check;
 use super::finding::Finding;
 use super::setup::digest;
+use super::verdict::MAX_MISSED_HEARTBEATS;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::time::Timestamp;
 
-/// A deployment no longer runs once it has missed this many heartbeats.
-const MAX_MISSED_HEARTBEATS: u32 = 3;
-/// The least time for those. An mdns reads heartbeats only once a second.
+/// The least silence after which a deployment no longer runs. An mdns reads heartbeats only once a second.
 const MIN_SILENCE: Duration = Duration::from_secs(5);
 
 /// What an mdns announces while its database has no heartbeat.

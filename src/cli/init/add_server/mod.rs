@@ -151,6 +151,6 @@ fn own_address(given: SocketAddr, listeners: &[SocketAddr], pool_text: &str) -> 
     Ok(SocketAddr::new(given.ip(), port))
 }
 
-fn host_port(at: SocketAddr) -> HostPort {
+pub(super) fn host_port(at: SocketAddr) -> HostPort {
     HostPort::new(at.ip().to_string(), at.port())
 }

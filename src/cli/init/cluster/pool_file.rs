@@ -5,7 +5,6 @@
 use std::net::SocketAddr;
 
 use ordain::config::files::pool_file::PoolSpec;
-use ordain::domain::dns::host_port::HostPort;
 
 use super::hosts::Host;
 use crate::cli::init::{edit, remove};
@@ -37,8 +36,4 @@ pub(super) fn without_host(text: &str, host: &Host, port: u16) -> anyhow::Result
         pool.attributes.iter_mut().for_each(|all| all.retain(|_, value| !server.is_named_in(value)));
         pool.nameservers.iter_mut().for_each(|all| all.retain(|one| one.at != polled));
     })
-}
-
-fn host_port(at: SocketAddr) -> HostPort {
-    HostPort::new(at.ip().to_string(), at.port())
 }

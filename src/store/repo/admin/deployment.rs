@@ -21,8 +21,8 @@ pub(crate) async fn ensure_id(tx: &mut dyn Tx) -> Result<(), StoreError> {
     tx.run(sql, args![InstanceId::random().to_string()]).await.map(drop)
 }
 
-/// True if a deployment has run on this PostgreSQL database or has zones in it. Without Ordain's schema, true if it has
-/// any table of the user's.
+/// True if a deployment has run on this database or has a pool in it. Without Ordain's schema, true if this PostgreSQL
+/// database has any table of the user's.
 pub(crate) async fn is_used(tx: &mut dyn Tx, has_schema: bool) -> Result<bool, StoreError> {
     let sql = if has_schema {
         "SELECT 1 AS n FROM pools UNION ALL SELECT 1 FROM service_statuses LIMIT 1"
