@@ -5,7 +5,7 @@
 //!
 //! Invariants:
 //! - One pass runs at a time, and wake-ups during a pass coalesce into one more pass.
-//! - A pass that fails or panics is not retried; the next one runs as scheduled.
+//! - A pass that fails or panics is not retried; the next one runs as scheduled, or on a wake-up.
 //! - A minimum pause between passes bounds the cost of a burst of wake-ups.
 
 use std::panic::AssertUnwindSafe;
@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
@@ -90,12 +91,26 @@ pub struct Passes {
     pub failed: u64,
 }
 
+/// Shows how a task's last pass has ended, and wakes the task. Cheap to clone.
+#[derive(Debug, Clone)]
+pub(crate) struct TaskWatch {
+    pub(crate) name: &'static str,
+    pub(crate) nudge: Nudge,
+    failure: Arc<Mutex<Option<Fault>>>,
+}
+
+impl TaskWatch {
+    /// Why the last pass has failed, if it has.
+    pub(crate) fn failure(&self) -> Option<Fault> {
+        self.failure.lock().clone()
+    }
+}
+
 /// A running reconciler. Dropping it stops it after the current pass.
 #[derive(Debug)]
 #[must_use = "dropping it stops the reconciler"]
 pub struct Reconciler {
-    name: &'static str,
-    nudge: Nudge,
+    pub(crate) watch: TaskWatch,
     passes: watch::Receiver<Passes>,
     stop: CancellationToken,
     task: Option<JoinHandle<()>>,
@@ -114,13 +129,13 @@ impl Reconciler {
 
     #[must_use]
     pub const fn name(&self) -> &'static str {
-        self.name
+        self.watch.name
     }
 
     /// The handle that requests a pass.
     #[must_use]
     pub const fn nudge(&self) -> &Nudge {
-        &self.nudge
+        &self.watch.nudge
     }
 
     #[must_use]
@@ -132,7 +147,7 @@ impl Reconciler {
     pub async fn settle(&self) {
         let mut passes = self.passes.clone();
         let begun = passes.borrow().begun;
-        self.nudge.nudge();
+        self.nudge().nudge();
         // An error means that the loop has ended.
         drop(passes.wait_for(|now| now.ended > begun).await);
     }
@@ -187,7 +202,7 @@ impl<S: Send, F: for<'a> Fn(&'a mut S, &'a Cx) -> Pass<'a> + Send> Work for (S, 
 /// Periodic work that has not started.
 #[must_use]
 pub(crate) struct Periodic {
-    pub(crate) name: &'static str,
+    pub(crate) watch: TaskWatch,
     cadence: Cadence,
     is_delayed: bool,
     work: Box<dyn Work>,
@@ -204,7 +219,7 @@ impl Periodic {
         pass: impl for<'a> Fn(&'a mut S, &'a Cx) -> Pass<'a> + Send + 'static,
     ) -> Self {
         Self {
-            name,
+            watch: TaskWatch { name, nudge: Nudge::default(), failure: Arc::default() },
             cadence,
             is_delayed: false,
             work: Box::new((state, pass)),
@@ -228,36 +243,39 @@ impl Periodic {
 
     /// Spawns the loop. Cancelling `stop` ends it after the current pass.
     pub(crate) fn start(self, stop: &CancellationToken, runtime: &Handle) -> Reconciler {
-        let (name, nudge, stop) = (self.name, Nudge::default(), stop.child_token());
+        let watch = self.watch.clone();
+        let stop = stop.child_token();
         let (progress, passes) = watch::channel(Passes::default());
-        let task = runtime.spawn_boxed(self.run_until(stop.clone(), nudge.clone(), progress));
-        Reconciler { name, nudge, passes, stop, task: Some(task) }
+        let task = runtime.spawn_boxed(self.run_until(stop.clone(), progress));
+        Reconciler { watch, passes, stop, task: Some(task) }
     }
 
     /// Runs the loop until the future is dropped, which also ends the current pass.
     pub(crate) async fn run(self) {
-        self.run_until(CancellationToken::new(), Nudge::default(), watch::Sender::default()).await;
+        self.run_until(CancellationToken::new(), watch::Sender::default()).await;
     }
 
-    async fn run_until(mut self, stop: CancellationToken, nudge: Nudge, progress: watch::Sender<Passes>) {
+    async fn run_until(mut self, stop: CancellationToken, progress: watch::Sender<Passes>) {
         let cadence = self.cadence;
+        let nudge = self.watch.nudge.clone();
         if self.is_delayed {
             stop.run_until_cancelled(wait(Next::AtTick, cadence, &nudge)).await;
         }
         while !stop.is_cancelled() {
             progress.send_modify(|passes| passes.begun += 1);
             let next = self.pass().await;
+            *self.watch.failure.lock() = next.as_ref().err().cloned();
             progress.send_modify(|passes| {
                 passes.ended += 1;
-                passes.failed += u64::from(next.is_none());
+                passes.failed += u64::from(next.is_err());
             });
             stop.run_until_cancelled(wait(next.unwrap_or(Next::AtTick), cadence, &nudge)).await;
         }
     }
 
-    /// Runs one pass. Returns `None` if it fails, times out or panics.
-    async fn pass(&mut self) -> Option<Next> {
-        let Self { name, cadence, work, complaint, .. } = self;
+    /// Runs one pass. A timeout or a panic is a fault too.
+    async fn pass(&mut self) -> Result<Next, Fault> {
+        let Self { watch: TaskWatch { name, .. }, cadence, work, complaint, .. } = self;
         let cx = Cx::system(cadence.budget);
         let span = tracing::info_span!("reconcile", of = *name, request_id = %cx.request);
         async {
@@ -269,22 +287,30 @@ impl Periodic {
                     if let Some(lasted) = complaint.settled() {
                         tracing::info!(after = ?lasted, "reconcile pass recovered");
                     }
-                    return Some(next);
+                    Ok(next)
                 }
-                Ok(Ok(Err(fault))) => match complaint.about(&fault.to_string()) {
-                    // The callee may still be starting, or this process may still be connecting to the broker.
-                    Some(Duration::ZERO)
-                        if fault.code == FaultCode::Unreachable || fault.kind == Fault::BROKER_AWAY =>
-                    {
-                        tracing::info!(%fault, "reconcile pass failed");
+                Ok(Ok(Err(fault))) => {
+                    match complaint.about(&fault.to_string()) {
+                        // The callee may still be starting, or this process may still be connecting to the broker.
+                        Some(Duration::ZERO)
+                            if fault.code == FaultCode::Unreachable || fault.kind == Fault::BROKER_AWAY =>
+                        {
+                            tracing::info!(%fault, "reconcile pass failed");
+                        }
+                        Some(since) => tracing::warn!(%fault, ?since, "reconcile pass failed"),
+                        None => tracing::debug!(%fault, "reconcile pass failed"),
                     }
-                    Some(since) => tracing::warn!(%fault, ?since, "reconcile pass failed"),
-                    None => tracing::debug!(%fault, "reconcile pass failed"),
-                },
-                Ok(Err(_panic)) => tracing::error!(task = *name, "reconcile pass panicked"),
-                Err(_elapsed) => tracing::error!("reconcile pass timed out"),
+                    Err(fault)
+                }
+                Ok(Err(_panic)) => {
+                    tracing::error!(task = *name, "reconcile pass panicked");
+                    Err(Fault::internal("panic", "the pass has panicked"))
+                }
+                Err(_elapsed) => {
+                    tracing::error!("reconcile pass timed out");
+                    Err(Fault::unavailable("timeout", "the pass has timed out"))
+                }
             }
-            None
         }
         .instrument(span)
         .await
@@ -304,7 +330,6 @@ async fn wait(next: Next, cadence: Cadence, nudge: &Nudge) {
 
 #[cfg(test)]
 mod tests {
-    use parking_lot::Mutex;
     use tokio::sync::Semaphore;
 
     use super::*;
@@ -403,6 +428,10 @@ mod tests {
         let (reconciler, _stop) = start(&counting, EXACT);
         let passes = ended(&reconciler, 4).await;
         assert_eq!((passes.ended, passes.failed), (4, 3), "the fourth pass times out at the gate");
+        assert_eq!(reconciler.watch.failure().unwrap().kind, "timeout");
+        counting.gate.add_permits(1);
+        reconciler.settle().await;
+        assert_eq!(reconciler.watch.failure(), None);
     }
 
     #[tokio::test(start_paused = true)]

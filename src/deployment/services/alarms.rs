@@ -33,11 +33,7 @@ impl Assembly {
         let (clock, interval) = (self.dependencies.clock, self.check_interval());
         let task = Periodic::new("backup check", Cadence::exact(interval), store.clone(), move |store, _| {
             Box::pin(async move {
-                // A failure raises no alarm of its own, because the health check already reports an unavailable
-                // database.
-                if let Err(error) = check_backup(store, max_age, interval, clock.now()).await {
-                    tracing::debug!(%error, "failed to check the age of the last backup");
-                }
+                check_backup(store, max_age, interval, clock.now()).await?;
                 Ok(Next::AtTick)
             })
         });

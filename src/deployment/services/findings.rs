@@ -4,10 +4,12 @@
 //! while the broker or every central is down.
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use super::Assembly;
+use super::heartbeat::Setup;
 use crate::actors::central::FindingsReader;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::clock::Clock;
@@ -30,6 +32,7 @@ struct Monitor {
     clock: Clock,
     host: String,
     health: Health,
+    setup: Arc<Mutex<Setup>>,
     streaks: Streaks,
     shown: Arc<Mutex<Vec<Finding>>>,
 }
@@ -43,6 +46,7 @@ impl Assembly {
             clock: self.dependencies.clock,
             host: self.config.node.host.clone(),
             health: self.health.clone(),
+            setup: Arc::clone(&self.setup),
             streaks: Streaks::default(),
             shown: Arc::default(),
         };
@@ -69,6 +73,8 @@ impl Assembly {
 
 impl Monitor {
     async fn update(&mut self) {
+        let is_unhealthy = !self.health.failing_for(Duration::ZERO).is_empty();
+        self.setup.lock().tasks.check(&self.host, is_unhealthy);
         let (reader, now) = (self.reader, self.clock.now());
         let mut stored = None;
         if let Some(store) = self.store.get() {

@@ -10,6 +10,7 @@ use coordinator::{Member, MemberId};
 use tokio_util::sync::CancellationToken;
 
 use super::Assembly;
+use super::tasks::Tasks;
 use crate::actors::api::api::Api;
 use crate::actors::central::api::Central;
 use crate::actors::heartbeat::{Heartbeat, Tell};
@@ -53,6 +54,7 @@ pub(super) struct Setup {
     pub(super) failed_reload: Option<Finding>,
     /// The lasting problems of the Raft cluster, as this process's producer sees it.
     pub(super) raft_findings: Vec<Finding>,
+    pub(super) tasks: Tasks,
     /// Set if this process runs all services and a Raft node.
     pub(super) raft_address: Option<String>,
     /// Unset if the coordinator was injected, or this process is only its client.
@@ -86,7 +88,7 @@ impl Setup {
             told.extend(self.pools.iter().map(|(pool, digest)| (format!("{POOL}{pool}"), digest.clone())));
         }
         let findings = self.file_findings.iter().chain(&self.failed_reload).chain(&self.raft_findings);
-        told.extend(findings.map(to_capability));
+        told.extend(findings.chain(&self.tasks.findings).map(to_capability));
         let coordinator =
             self.coordinator.as_ref().filter(|_| service == Producer::NAME).and_then(|name| match name {
                 CoordinatorName::Solo => Some(SOLO.to_owned()),

@@ -71,9 +71,9 @@ impl Assembly {
         self.mount(Tier::Mdns, Mdns::endpoint(), service, mdns::api::all_routes).await?;
         let cadence = Cadence::every(self.config.mdns.follow_interval);
         let following = Reconciler::start(follower, cadence, &self.draining, self.runtime());
-        self.state.lock().lifecycle.reconcile(Tier::Mdns, following);
+        self.keep_running(Tier::Mdns, following);
         let polling = Reconciler::start(limit_poller, cadence, &self.draining, self.runtime());
-        self.state.lock().lifecycle.reconcile(Tier::Mdns, polling);
+        self.keep_running(Tier::Mdns, polling);
         Ok(())
     }
 

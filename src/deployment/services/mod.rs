@@ -19,6 +19,7 @@ mod producer;
 pub(super) mod raft_refusals;
 mod secret_keys;
 pub(super) mod sink;
+mod tasks;
 mod update_limits;
 mod worker;
 
@@ -27,7 +28,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{Coordinator, LockName, Replica};
-use futures::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{OnceCell, watch};
@@ -40,7 +40,6 @@ use super::{
     Dependencies, ServiceName, StartError, connect, health_probe, pools, singleton, telemetry, token_floor,
 };
 use crate::actors::lifecycle::{Ended, Lifecycle, Tier};
-use crate::actors::reconcile::Periodic;
 use crate::config::{CoordinatorKind, Settings};
 use crate::dns::server::Responder;
 use crate::dns::server::certificate::Certificate;
@@ -50,7 +49,6 @@ use crate::health::{Condition, Health};
 use crate::http::{Api, ServerHandle};
 use crate::remote::policy::PolicyEnforcer;
 use crate::store::Store;
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::telemetry::Telemetry;
 use crate::transport::gate::Gate;
 use crate::transport::{Executor, Transport};
@@ -434,43 +432,5 @@ impl Assembly {
             Ok(coordinator)
         });
         opened.await.cloned()
-    }
-
-    /// Runs `task` until the shutdown reaches `tier`.
-    pub(super) fn repeat(&self, tier: Tier, task: Periodic) {
-        self.spawn_until(CancellationToken::new(), tier, task.name, task.run());
-    }
-
-    /// Runs `task` until the shutdown begins.
-    fn repeat_until_drain(&self, task: Periodic) {
-        self.spawn_until(self.draining.child_token(), Tier::Hearts, task.name, task.run());
-    }
-
-    /// Runs `work` until `stop` is cancelled, which the shutdown does when it reaches `tier`.
-    fn spawn_until(
-        &self,
-        stop: CancellationToken,
-        tier: Tier,
-        part: &'static str,
-        work: impl Future<Output = ()> + Send + 'static,
-    ) {
-        let task = self.runtime().spawn_boxed(stop.clone().run_until_cancelled_owned(work).map(drop));
-        self.state.lock().lifecycle.task(tier, part, stop, task);
-    }
-
-    /// Runs `work` when the shutdown reaches `tier`.
-    pub(super) fn on_shutdown(
-        &self,
-        tier: Tier,
-        part: &'static str,
-        work: impl Future<Output = ()> + Send + 'static,
-    ) {
-        let stop = CancellationToken::new();
-        let stopped = stop.clone();
-        let task = self.runtime().spawn_boxed(async move {
-            stopped.cancelled().await;
-            work.await;
-        });
-        self.state.lock().lifecycle.task(tier, part, stop, task);
     }
 }

@@ -60,11 +60,10 @@ impl Assembly {
         let service = Arc::new(ReportingProducer { service: running.service, coordinator, operator });
         self.serve(Tier::Producer, at, service, producer::api::all_routes).await?;
         self.start_heartbeat(self.heartbeat(at).telling(Tell::new(move || service_stats.stats())));
-        let lifecycle = &mut self.state.lock().lifecycle;
         for task in running.tasks {
-            lifecycle.reconcile(Tier::Producer, task);
+            self.keep_running(Tier::Producer, task);
         }
-        lifecycle.task(Tier::Producer, "producer seat", stop, running.seat);
+        self.state.lock().lifecycle.task(Tier::Producer, "producer seat", stop, running.seat);
         Ok(())
     }
 

@@ -98,11 +98,11 @@ pub(crate) fn combine(
 
 /// True if problems of the check `effect` are to be expected while there is one of `cause`.
 const fn explains(cause: Check, effect: Check) -> bool {
-    use Check::{Broker, Database, Health, Host, Instance, Overdue, Propagation, Service, Waiting};
+    use Check::{Broker, Database, Health, Host, Instance, Overdue, Propagation, Service, Task, Waiting};
     matches!(
         (cause, effect),
-        (Waiting | Database | Broker, Service | Host | Instance | Health | Propagation | Overdue)
-            | (Service, Propagation | Overdue)
+        (Waiting | Database | Broker, Service | Host | Instance | Health | Task | Propagation | Overdue)
+            | (Service, Task | Propagation | Overdue)
     )
 }
 
@@ -122,6 +122,7 @@ mod tests {
             // A clone of a running server has fresh heartbeats.
             (Some(vec![]), vec![DEPLOYMENT], vec![Waiting]),
             (Some(vec![Propagation, Service]), vec![], vec![Service]),
+            (Some(vec![Check::Task, Service]), vec![], vec![Service]),
             (Some(vec![]), vec!["coordinator"], vec![]),
             (Some(vec![Service]), vec!["coordinator"], vec![Service, Health]),
             (None, vec!["central"], vec![Health]),

@@ -12,7 +12,7 @@ use futures::stream::{self, StreamExt as _};
 
 use crate::actors::central::api::alarms::{FindServerProbes, ReportServer, ServerProbe};
 use crate::actors::central::api::audit::{AuditedZone, RepairZones};
-use crate::actors::reconcile::{Cadence, Next, Periodic};
+use crate::actors::reconcile::{Cadence, Next, Periodic, TaskWatch};
 use crate::actors::worker::WorkerService;
 use crate::actors::worker::propagate::context::PropagationContext;
 use crate::dns::client::{ExchangeError, PollAnswer};
@@ -25,6 +25,7 @@ use crate::domain::service::alarm::Failure;
 use crate::domain::service::servers::ProbeFailure;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::Open;
+use crate::transport::{Fault, FaultCode};
 
 const HEARTBEATS_PER_PROBE: u32 = 2;
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
@@ -35,32 +36,34 @@ const MAX_CONCURRENT_SERVERS: usize = 256;
 
 impl WorkerService {
     /// Probes the name servers until this worker stops.
-    pub(crate) fn probe_servers(&self, heartbeat_interval: Duration) {
+    pub(crate) fn probe_servers(&self, heartbeat_interval: Duration) -> TaskWatch {
         let interval = heartbeat_interval.saturating_mul(HEARTBEATS_PER_PROBE).max(MIN_INTERVAL);
         let ctx = &self.core.ctx;
         let task =
             Periodic::new("server probes", Cadence::exact(interval), Arc::clone(ctx), move |ctx, _| {
-                Box::pin(async move { Ok(probe_all(ctx, interval).await) })
+                Box::pin(probe_all(ctx, interval))
             });
+        let watch = task.watch.clone();
         ctx.tasks.spawn_boxed(ctx.stop.clone().run_until_cancelled_owned(task.delayed().run()));
+        watch
     }
 }
 
-async fn probe_all(ctx: &Arc<PropagationContext>, interval: Duration) -> Next {
+async fn probe_all(ctx: &Arc<PropagationContext>, interval: Duration) -> Result<Next, Fault> {
     match ctx.central.call(FindServerProbes).await {
         Ok(Open(found)) => {
             let probes: Vec<_> = found.into_iter().map(|one| probe(Arc::clone(ctx), one, interval)).collect();
             let may_have_more: Vec<bool> =
                 stream::iter(probes).buffer_unordered(MAX_CONCURRENT_SERVERS).collect().await;
             if may_have_more.contains(&true) {
-                return Next::After(MIN_INTERVAL);
+                return Ok(Next::After(MIN_INTERVAL));
             }
         }
-        // This is only logged for debugging: the health check already reports an unreachable central, and a central of
-        // an earlier release lacks the message.
-        Err(fault) => tracing::debug!(%fault, "failed to list the name servers to probe"),
+        // A central of an earlier release lacks the message.
+        Err(fault) if fault.code == FaultCode::UnknownSchema => {}
+        Err(fault) => return Err(fault),
     }
-    Next::AtTick
+    Ok(Next::AtTick)
 }
 
 /// Reports nothing if the answers prove nothing: a server need not have a zone that is not ACTIVE. Returns true if the
