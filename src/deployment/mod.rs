@@ -20,6 +20,7 @@ mod health_probe;
 #[doc(hidden)]
 pub mod host_setup;
 mod http;
+mod instances;
 mod native_pool;
 mod notifications;
 pub mod operator;

@@ -6,6 +6,7 @@
 //! Invariants:
 //! - The replica catches up before the comparison, so sessions are never ended needlessly.
 //! - The new incarnation is the observed one plus one, even if several processes raise it concurrently.
+//! - A running producer raises nothing while one with another coordinator runs, or they would outbid each other forever.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,12 +16,15 @@ use coordinator::machine::State;
 use coordinator::{Replica, Token};
 use tokio::time::{sleep, timeout};
 
-use super::StartError;
+use super::{StartError, instances};
 use crate::actors::central::api::Central;
 use crate::actors::central::api::leases::FindGreatestToken;
+use crate::actors::producer::api::Producer;
+use crate::actors::reconcile::{Cadence, Next, Periodic, TaskWatch};
+use crate::domain::service::{fault_kinds, setup};
 use crate::store::repo::fences;
 use crate::store::{Store, StoreError};
-use crate::transport::{Cx, ServiceRef};
+use crate::transport::{Cx, Service as _, ServiceRef};
 
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Retry delay after an error that is unlikely to clear soon.
@@ -78,4 +82,33 @@ pub(super) async fn raise_above_database(replica: &dyn Replica, central: &Servic
         }
     };
     raise_above(replica, Token::from_i64(seen.cast_signed())).await;
+}
+
+/// Raises the tokens again whenever one of a producer's `tasks` was fenced, as they are after a stray producer has run.
+pub(super) fn watch(
+    replica: Arc<dyn Replica>,
+    central: ServiceRef<Central>,
+    tasks: Vec<TaskWatch>,
+    heartbeat_interval: Duration,
+) -> Periodic {
+    let state = (replica, central, tasks);
+    Periodic::new(
+        "token floor",
+        Cadence::every(heartbeat_interval),
+        state,
+        move |(replica, central, tasks), cx| {
+            Box::pin(async move {
+                if !tasks.iter().filter_map(TaskWatch::failure).any(|fault| fault.kind == fault_kinds::FENCED)
+                {
+                    return Ok(Next::AtTick);
+                }
+                let producers = instances::of_service(central, cx, Producer::NAME).await?;
+                if !setup::has_several_coordinators(&producers, heartbeat_interval) {
+                    let seen = central.call(cx, FindGreatestToken {}).await?;
+                    raise_above(&**replica, Token::from_i64(seen.cast_signed())).await;
+                }
+                Ok(Next::AtTick)
+            })
+        },
+    )
 }

@@ -9,6 +9,7 @@ use super::cluster_status::ReportingProducer;
 use crate::actors::heartbeat::Tell;
 use crate::actors::lifecycle::Tier;
 use crate::actors::producer::{self, Peers, ProducerService};
+use crate::actors::reconcile::Reconciler;
 use crate::deployment::operator::{Operator, OperatorError};
 use crate::deployment::{StartError, notifications, token_floor};
 use crate::domain::service::conditions;
@@ -60,6 +61,7 @@ impl Assembly {
         let service = Arc::new(ReportingProducer { service: running.service, coordinator, operator });
         self.serve(Tier::Producer, at, service, producer::api::all_routes).await?;
         self.start_heartbeat(self.heartbeat(at).telling(Tell::new(move || service_stats.stats())));
+        self.watch_fencing(&running.tasks);
         for task in running.tasks {
             self.keep_running(Tier::Producer, task);
         }
@@ -74,5 +76,13 @@ impl Assembly {
         self.spawn_until(self.draining.child_token(), Tier::Producer, "token floor", async move {
             token_floor::raise_above_database(&*replica, &central).await;
         });
+    }
+
+    fn watch_fencing(&self, tasks: &[Reconciler]) {
+        let Some(replica) = self.state.lock().replica.clone() else { return };
+        let tasks = tasks.iter().map(|task| task.watch.clone()).collect();
+        let watch =
+            token_floor::watch(replica, self.transport.service_ref(), tasks, self.config.heartbeat_interval);
+        self.repeat_until_drain(watch.delayed());
     }
 }

@@ -13,6 +13,7 @@ use sha2::{Digest as _, Sha256};
 use super::check::Check;
 use super::finding::Finding;
 use super::status::{Health, ServiceStatus};
+use super::verdict::MAX_MISSED_HEARTBEATS;
 use super::{causes, update_limits};
 use crate::domain::time::Timestamp;
 
@@ -133,15 +134,32 @@ pub(crate) fn findings(
     found.extend(conflict(&running, POLICY, |a, b| a != b).map(|hosts| {
         Finding::new(Check::Policy, format!("the policy differs between processes: {hosts}"), POLICY_FIX)
     }));
-    found.extend(conflict(&running, COORDINATOR, |a, b| a != b || a == SOLO).map(|hosts| {
-        Finding::new(
+    if let Some(hosts) = coordinator_conflict(&running) {
+        // The tasks of the producers with the lower fencing tokens fail because of this.
+        found.retain(|one| one.check != Check::Task);
+        found.push(Finding::new(
             Check::Coordinator,
             format!("producers do not share one coordinator, so several own the same shards: {hosts}"),
-            "set [coordinator] kind = \"raft\" and the same [coordinator.raft] peers for all of them",
-        )
-    }));
+            "stop a process that was started by mistake, such as `ordain serve` without --services. Otherwise set \
+             [coordinator] kind = \"raft\" and the same [coordinator.raft] peers for all producers; if one has formed \
+             a Raft cluster of its own, also stop it, empty its state_path and start it",
+        ));
+    }
     found.extend(update_limits::finding(&running));
     found
+}
+
+/// True if the producers that still send heartbeats do not share one coordinator.
+pub(crate) fn has_several_coordinators(producers: &[ServiceStatus], interval: Duration) -> bool {
+    let newest = producers.iter().map(|one| one.heartbeated_at).max().unwrap_or_default();
+    let since = newest.minus(interval.saturating_mul(MAX_MISSED_HEARTBEATS));
+    // A producer that is marked DOWN counts, because each Raft cluster marks the members of another that way.
+    let running = producers.iter().filter(|one| one.health != Health::Stopped && one.heartbeated_at >= since);
+    coordinator_conflict(&Vec::from_iter(running)).is_some()
+}
+
+fn coordinator_conflict(running: &[&ServiceStatus]) -> Option<String> {
+    conflict(running, COORDINATOR, |a, b| a != b || a == SOLO)
 }
 
 /// If the values of `key` conflict between any instances, lists their hosts by value.
@@ -221,6 +239,24 @@ mod tests {
                 silent,
             ]);
             assert_eq!(found.first().and_then(|one| Some(one.split_once(": ")?.1)), expected, "{key} {end}");
+        }
+    }
+
+    #[test]
+    fn stray_producer_counts_until_it_stops_or_falls_silent() {
+        for (health, last_heartbeat, counts) in [
+            (Health::Up, 19, true),
+            (Health::Down, 19, true),
+            (Health::Stopped, 19, false),
+            (Health::Up, 9, false),
+        ] {
+            let stray = ServiceStatus { health, ..instance("b", (5, last_heartbeat), COORDINATOR, SOLO) };
+            let producers = [instance("a", (0, 20), COORDINATOR, "1"), stray];
+            assert_eq!(
+                has_several_coordinators(&producers, Duration::from_micros(2)),
+                counts,
+                "{producers:?}"
+            );
         }
     }
 
