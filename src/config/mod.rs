@@ -6,6 +6,7 @@
 mod api;
 mod auth;
 mod central;
+mod compared;
 pub mod designate;
 pub mod files;
 pub mod load;

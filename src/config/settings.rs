@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use super::compared::Written;
 use super::messaging::{notifications, sink};
 use super::parse::reader::{Section, defaults, read_tree};
 use super::{
@@ -69,6 +70,8 @@ pub struct Settings {
     pub tokens: TokenConfig,
     /// OpenTelemetry traces.
     pub traces: TracesConfig,
+    /// What other processes compare with their own configuration.
+    pub(crate) written: Written,
     /// The names and SOA timers that owners may choose.
     pub zones: ZonesConfig,
 }
@@ -88,6 +91,7 @@ impl Settings {
         // These two belong to subsections, and are filled by the readers of `[auth]` and `[worker]`.
         let mut keystone = KeystoneOptions::default();
         let mut masters = MastersConfig::default();
+        let mut lacks_strategy = false;
 
         let node = root.section("node", "Process identity and shutdown.", NodeConfig::read);
         let (api, proxies, api_tls, console, powerdns) = root.section("api", "REST API.", |s| {
@@ -102,6 +106,7 @@ impl Settings {
         let cors = root.section("cors", "Cross-origin (CORS) access to the API.", CorsConfig::read);
         let health = root.section("health", "The /healthcheck endpoint.", HealthConfig::read);
         let (auth, tokens, oidc) = root.section("auth", "API authentication.", |s| {
+            lacks_strategy = !s.has("strategy");
             let auth = AuthConfig::read(s, &mut keystone);
             let tokens = s.section("tokens", "Tokens that users make through the API.", TokenConfig::read);
             let has_console_with_tokens = console.enabled && auth.strategy == AuthStrategy::Token;
@@ -210,13 +215,15 @@ impl Settings {
             backup: root.section("backup", "Backups of the database.", BackupConfig::read),
             metrics: root.section("metrics", "Prometheus metrics.", MetricsConfig::read),
             traces: root.section("traces", "OpenTelemetry traces.", TracesConfig::read),
+            // Last, because it needs all keys.
+            written: Written::new(root.lines(), lacks_strategy),
         }
     }
 }
 
 impl Default for Settings {
     fn default() -> Self {
-        defaults(Self::read)
+        Self { written: Written::default(), ..defaults(Self::read) }
     }
 }
 

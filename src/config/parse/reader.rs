@@ -39,7 +39,7 @@ impl fmt::Display for ValidationError {
 #[derive(Debug)]
 pub(crate) enum Line {
     Section { path: String, about: &'static str },
-    Key { key: &'static str, about: &'static str, default: Fallback, value: Option<String> },
+    Key { path: String, key: &'static str, about: &'static str, default: Fallback, value: Option<String> },
 }
 
 /// The default of a key, or an example if it has none, as TOML.
@@ -185,6 +185,11 @@ impl<'f> Section<'f> {
         std::mem::take(&mut self.unread).into_iter().map(read_one).collect()
     }
 
+    /// The sections and keys that have been read so far, in the whole tree.
+    pub(crate) fn lines(&self) -> &[Line] {
+        &self.findings.lines
+    }
+
     /// Whether a key that has not been read yet is set.
     pub(crate) fn has(&self, key: &str) -> bool {
         self.unread.get(key).is_some_and(|value| !value.is_null())
@@ -195,7 +200,13 @@ impl<'f> Section<'f> {
         let given = self.given(key);
         let fallback = Fallback::Default(default.print());
         let value = given.unwrap_or(default);
-        self.findings.lines.push(Line::Key { key, about, default: fallback, value: Some(value.print()) });
+        self.findings.lines.push(Line::Key {
+            path: join(&self.path, key),
+            key,
+            about,
+            default: fallback,
+            value: Some(value.print()),
+        });
         value
     }
 
@@ -239,6 +250,7 @@ impl<'f> Section<'f> {
         let given = self.given(key);
         let fallback = Fallback::Nothing { example: example.into().print() };
         self.findings.lines.push(Line::Key {
+            path: join(&self.path, key),
             key,
             about,
             default: fallback,

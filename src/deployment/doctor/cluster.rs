@@ -11,6 +11,7 @@ use crate::deployment::comparison::{Comparison, own_user};
 use crate::deployment::{ServiceName, policy, pool_history, pools};
 use crate::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
 use crate::domain::service::check::Check;
+use crate::domain::service::differences;
 use crate::domain::service::setup;
 use crate::store::repo::admin::statuses;
 use crate::transport::{Cx, ServiceRef, TransportExt};
@@ -85,12 +86,14 @@ async fn same_policy(process: &Process<'_>, central: Option<&ServiceRef<Central>
         Ok(found) => found.items,
         Err(fault) => return Report::unanswered(POLICY, fault.to_string()),
     };
-    match running.iter().find(|one| one.capabilities.get(setup::POLICY).is_some_and(|theirs| *theirs != own))
+    match running
+        .iter()
+        .find(|one| one.capabilities.get(differences::POLICY).is_some_and(|theirs| *theirs != own))
     {
         Some(other) => Report::problem(
             POLICY,
             format!("this policy differs from that of the {} on {}", other.service_name, other.hostname),
-            setup::POLICY_FIX,
+            differences::POLICY_FIX,
         ),
         None => Report::passed(POLICY, "no running process has another"),
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use coordinator::cluster::Node;
 use coordinator::{Member, MemberId};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::Assembly;
@@ -18,14 +19,16 @@ use crate::actors::lifecycle::Tier;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::producer::SERVICES;
 use crate::actors::producer::api::Producer;
-use crate::config::CoordinatorKind;
+use crate::actors::sink::api::Sink;
+use crate::config::{CoordinatorKind, Settings};
 use crate::domain::ids::InstanceId;
 use crate::domain::service::announcements::READS_LISTS;
 use crate::domain::service::conditions;
+use crate::domain::service::differences::{self, POLICY, RECENTLY_CHANGED, ROLLING_HEARTBEATS};
 use crate::domain::service::finding::Finding;
 use crate::domain::service::query_history::COUNTS_QUERIES;
 use crate::domain::service::setup::{
-    CLOCK, COORDINATOR, POLICY, POOL, PROBLEM, RAFT_ADDRESS, SOLO, to_capability,
+    CLOCK, COORDINATOR, POOL, PROBLEM, RAFT_ADDRESS, SOLO, digest, to_capability,
 };
 use crate::domain::service::status::Health;
 use crate::domain::service::update_limits::{APPLIES_UPDATE_LIMITS, UpdateLimits};
@@ -44,8 +47,10 @@ const WAITING: &str = "";
 /// The settings of this process that must agree with those of the others.
 #[derive(Debug, Default)]
 pub(super) struct Setup {
-    pub(super) policy: String,
-    pub(super) update_limits: UpdateLimits,
+    policy: String,
+    /// When this process started, or last loaded another policy.
+    changed_at: Option<Instant>,
+    update_limits: UpdateLimits,
     /// The digest of each pool in the pool file.
     pub(super) pools: BTreeMap<String, String>,
     /// The problems of this process's certificates and disks.
@@ -68,6 +73,17 @@ pub(super) enum CoordinatorName {
 }
 
 impl Setup {
+    pub(super) fn new(policy: String, update_limits: UpdateLimits) -> Self {
+        Self { policy, changed_at: Some(Instant::now()), update_limits, ..Self::default() }
+    }
+
+    pub(super) fn set_policy(&mut self, digest: String) {
+        if self.policy != digest {
+            self.policy = digest;
+            self.changed_at = Some(Instant::now());
+        }
+    }
+
     fn of(&self, service: &str) -> BTreeMap<String, String> {
         let mut told = BTreeMap::new();
         if [Api::NAME, Central::NAME].contains(&service) {
@@ -99,6 +115,31 @@ impl Setup {
     }
 }
 
+/// The capabilities of `service` that only a restart changes.
+fn configured_capabilities(settings: &Settings, service: &str) -> BTreeMap<String, String> {
+    let mut told = BTreeMap::new();
+    if let Some(values) = settings.written.of_service(service) {
+        told.extend([differences::to_capability(&group_of(settings, service), &values)]);
+        told.extend(
+            settings.written.of_all_services().map(|values| differences::to_capability("all", &values)),
+        );
+    }
+    told
+}
+
+/// Names the instances that do the same work as this one, and so must have the same settings.
+fn group_of(settings: &Settings, service: &str) -> String {
+    match service {
+        // A hidden primary, or the server of another pool, has other clients.
+        Mdns::NAME => {
+            let role = format!("{} {:?}", settings.mdns.answer_queries, settings.mdns_options.pools);
+            format!("{service}.{}", digest(&role))
+        }
+        Sink::NAME => format!("{service}.{}", digest(&format!("{:?}", settings.sink.listener_pool_name))),
+        _ => service.to_owned(),
+    }
+}
+
 impl Assembly {
     pub(super) fn heartbeat(&self, at: Endpoint) -> Heartbeat {
         let host = self.config.node.host.clone();
@@ -114,8 +155,14 @@ impl Assembly {
     fn setup_of(&self, service: &'static str) -> Tell {
         let (setup, health, clock) = (Arc::clone(&self.setup), self.health.clone(), self.dependencies.clock);
         let grace = self.config.heartbeat_interval.saturating_mul(HEARTBEATS_BEFORE_PROBLEM);
+        let rolling_time = self.config.heartbeat_interval.saturating_mul(ROLLING_HEARTBEATS);
+        let configured = configured_capabilities(&self.config, service);
         Tell::new(move || {
             let mut told = setup.lock().of(service);
+            told.extend(configured.clone());
+            if setup.lock().changed_at.is_some_and(|at| at.elapsed() < rolling_time) {
+                told.insert(RECENTLY_CHANGED.to_owned(), true.to_string());
+            }
             told.insert(CLOCK.to_owned(), clock.now().micros().to_string());
             // A heartbeat that arrives disproves these two.
             let failing = health

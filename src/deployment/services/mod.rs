@@ -118,7 +118,7 @@ impl Assembly {
         let state = State::default();
         let (policy, digest) = super::policy::load_with_digest(&config)?;
         let policy = PolicyInForce::new(policy);
-        let setup = Setup { policy: digest, update_limits: config.api.update_limits(), ..Setup::default() };
+        let setup = Setup::new(digest, config.api.update_limits());
         let executor = Executor::current()?;
         let (ungated, (all_held_back, is_closed)) = (Arc::clone(&transport), watch::channel(false));
         // A process that is the whole deployment holds back only before its central has started.
@@ -314,7 +314,7 @@ impl Assembly {
         super::check_files_with(&self.config, &self.dependencies.backends)?;
         let (policy, digest) = super::policy::load_with_digest(&self.config)?;
         self.policy.replace(policy);
-        self.setup.lock().policy = digest;
+        self.setup.lock().set_policy(digest);
         super::log_policy_warnings(&self.config)
     }
 

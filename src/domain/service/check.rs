@@ -99,7 +99,8 @@ checks! {
         Files "files" Warning "The last reload of a process has failed, as its next start probably would.";
         Backup "backup" Warning "The last backup is older than `[backup] max_age`.";
         Clock "clock" Warning "A host's clock differs by more than 10 seconds from that of the database's host.";
-        Policy "policy" Warning "The policy differs between processes.";
+        Settings "settings" Warning "A setting that must agree differs between hosts, five minutes after their last restart.";
+        Policy "policy" Warning "The policy differs between processes, five minutes after its last change.";
         PoolFile "pool file" Warning
             "A central's pool file is outdated, or has not been reloaded a minute after the pool has changed.";
         Updates "updates" Warning "An mdns of an earlier release accepts dynamic updates despite maintenance mode or a rate limit.";

@@ -9,6 +9,7 @@ pub(crate) mod causes;
 pub(crate) mod check;
 pub(crate) mod conditions;
 pub(crate) mod database;
+pub(crate) mod differences;
 pub(crate) mod fault_kinds;
 pub(crate) mod finding;
 pub(crate) mod host_database;

@@ -1,10 +1,6 @@
-//! Finds the settings that differ between running processes, from the capabilities in their heartbeats.
-//!
-//! Invariants:
-//! - An instance that does not report a setting, such as one of an earlier release, agrees with all others.
-//! - Two instances conflict only if both have run at the same time, so a crashed one does not conflict with its successor.
+//! Finds the problems that running processes report in the capabilities of their heartbeats.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
@@ -14,17 +10,13 @@ use super::check::Check;
 use super::finding::Finding;
 use super::status::{Health, ServiceStatus};
 use super::verdict::MAX_MISSED_HEARTBEATS;
-use super::{causes, update_limits};
+use super::{causes, differences, update_limits};
 use crate::domain::time::Timestamp;
 
 /// The sender's time in microseconds. Central replaces it by [`CLOCK_OFFSET`].
 pub(crate) const CLOCK: &str = "clock";
 /// The seconds by which the sender's clock is ahead. Absent within [`CLOCK_TOLERANCE`].
 const CLOCK_OFFSET: &str = "clock_offset";
-/// A digest of the policy files.
-pub(crate) const POLICY: &str = "policy";
-pub(crate) const POLICY_FIX: &str =
-    "give every api and central the same [policy] section and files, and reload them";
 /// A producer's coordinator: [`SOLO`], or the id of its Raft cluster.
 pub(crate) const COORDINATOR: &str = "coordinator";
 pub(crate) const SOLO: &str = "solo";
@@ -131,9 +123,7 @@ pub(crate) fn findings(
         }
     }
     let mut found: Vec<Finding> = found.into_values().collect();
-    found.extend(conflict(&running, POLICY, |a, b| a != b).map(|hosts| {
-        Finding::new(Check::Policy, format!("the policy differs between processes: {hosts}"), POLICY_FIX)
-    }));
+    found.extend(differences::findings(&running));
     if let Some(hosts) = coordinator_conflict(&running) {
         // The tasks of the producers with the lower fencing tokens fail because of this.
         found.retain(|one| one.check != Check::Task);
@@ -159,47 +149,16 @@ pub(crate) fn has_several_coordinators(producers: &[ServiceStatus], interval: Du
 }
 
 fn coordinator_conflict(running: &[&ServiceStatus]) -> Option<String> {
-    conflict(running, COORDINATOR, |a, b| a != b || a == SOLO)
-}
-
-/// If the values of `key` conflict between any instances, lists their hosts by value.
-fn conflict(running: &[&ServiceStatus], key: &str, conflicts: impl Fn(&str, &str) -> bool) -> Option<String> {
-    let reported = || running.iter().filter_map(|one| Some((*one, one.capabilities.get(key)?.as_str())));
-    let mut hosts: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for (one, value) in reported() {
-        let is_beside = |other: &ServiceStatus| {
-            one.id != other.id
-                && one.created_at <= other.heartbeated_at
-                && other.created_at <= one.heartbeated_at
-        };
-        if reported().any(|(other, theirs)| is_beside(other) && conflicts(value, theirs)) {
-            hosts.entry(value).or_default().insert(&one.hostname);
-        }
-    }
-    let group =
-        |(value, hosts): (&str, BTreeSet<&str>)| format!("{value} on {}", Vec::from_iter(hosts).join(", "));
-    (!hosts.is_empty()).then(|| hosts.into_iter().map(group).collect::<Vec<_>>().join(" and "))
+    differences::conflict(&differences::reported(running, COORDINATOR), |a, b| a != b || a == SOLO)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::ids::{InstanceId, ServiceStatusId};
+    use crate::domain::service::differences::POLICY;
 
-    /// An instance that has run from `from` to `to`.
-    fn instance(host: &str, (from, to): (i64, i64), key: &str, value: &str) -> ServiceStatus {
-        ServiceStatus {
-            id: ServiceStatusId::random(),
-            service_name: String::from("producer"),
-            hostname: host.to_owned(),
-            instance: InstanceId::random(),
-            health: Health::Up,
-            stats: BTreeMap::new(),
-            capabilities: BTreeMap::from([(key.to_owned(), value.to_owned())]),
-            heartbeated_at: Timestamp::from_micros(to),
-            created_at: Timestamp::from_micros(from),
-            updated_at: None,
-        }
+    fn instance(host: &str, times: (i64, i64), key: &str, value: &str) -> ServiceStatus {
+        ServiceStatus::example("producer", host, Health::Up, times).with(key, value)
     }
 
     fn problems(statuses: &[ServiceStatus]) -> Vec<String> {

@@ -62,3 +62,36 @@ pub struct ServiceStatus {
     pub created_at: Timestamp,
     pub updated_at: Option<Timestamp>,
 }
+
+impl ServiceStatus {
+    /// True if both instances have run at the same time, unlike a crashed instance and its successor.
+    pub(crate) fn has_run_beside(&self, other: &Self) -> bool {
+        self.id != other.id
+            && self.created_at <= other.heartbeated_at
+            && other.created_at <= self.heartbeated_at
+    }
+}
+
+#[cfg(test)]
+impl ServiceStatus {
+    /// An instance that has run for this range of microseconds.
+    pub(super) fn example(service: &str, host: &str, health: Health, (from, to): (i64, i64)) -> Self {
+        Self {
+            id: ServiceStatusId::random(),
+            service_name: service.to_owned(),
+            hostname: host.to_owned(),
+            instance: InstanceId::random(),
+            health,
+            stats: BTreeMap::new(),
+            capabilities: BTreeMap::new(),
+            heartbeated_at: Timestamp::from_micros(to),
+            created_at: Timestamp::from_micros(from),
+            updated_at: None,
+        }
+    }
+
+    pub(super) fn with(mut self, capability: &str, value: &str) -> Self {
+        self.capabilities.insert(capability.to_owned(), value.to_owned());
+        self
+    }
+}
