@@ -73,10 +73,11 @@ impl Assembly {
                 tracing::warn!(group = mapping.group, warning, "doubtful role in [auth.oidc] groups");
             }
         }
+        let transport = self.api_transport();
         let dependencies = ApiDependencies {
-            central: self.transport.service_ref(),
-            producer: Some(self.transport.service_ref()),
-            mdns: Some(self.transport.service_ref()),
+            central: transport.service_ref(),
+            producer: Some(transport.service_ref()),
+            mdns: Some(transport.service_ref()),
             policy: self.enforcer.clone(),
             auth,
             oidc: Provider::new(&self.config, self.dependencies.clock)?,

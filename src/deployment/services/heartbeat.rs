@@ -10,8 +10,8 @@ use coordinator::{Member, MemberId};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::Assembly;
 use super::tasks::Tasks;
+use super::{Assembly, api_guard};
 use crate::actors::api::api::Api;
 use crate::actors::central::api::Central;
 use crate::actors::heartbeat::{Heartbeat, Tell};
@@ -20,7 +20,7 @@ use crate::actors::mdns::api::Mdns;
 use crate::actors::producer::SERVICES;
 use crate::actors::producer::api::Producer;
 use crate::actors::sink::api::Sink;
-use crate::config::{CoordinatorKind, Settings};
+use crate::config::{AuthStrategy, CoordinatorKind, Settings};
 use crate::domain::ids::InstanceId;
 use crate::domain::service::announcements::READS_LISTS;
 use crate::domain::service::conditions;
@@ -118,6 +118,9 @@ impl Setup {
 /// The capabilities of `service` that only a restart changes.
 fn configured_capabilities(settings: &Settings, service: &str) -> BTreeMap<String, String> {
     let mut told = BTreeMap::new();
+    if service == Api::NAME {
+        told.extend([api_guard::access(settings).to_capability()]);
+    }
     if let Some(values) = settings.written.of_service(service) {
         told.extend([differences::to_capability(&group_of(settings, service), &values)]);
         told.extend(
@@ -130,6 +133,8 @@ fn configured_capabilities(settings: &Settings, service: &str) -> BTreeMap<Strin
 /// Names the instances that do the same work as this one, and so must have the same settings.
 fn group_of(settings: &Settings, service: &str) -> String {
     match service {
+        // An open api beside others has a problem of its own.
+        Api::NAME if settings.auth.strategy == AuthStrategy::None => format!("{service}.open"),
         // A hidden primary, or the server of another pool, has other clients.
         Mdns::NAME => {
             let role = format!("{} {:?}", settings.mdns.answer_queries, settings.mdns_options.pools);

@@ -7,6 +7,7 @@
 mod agreement;
 mod alarms;
 mod api;
+mod api_guard;
 pub(super) mod central;
 mod cluster_status;
 mod findings;

@@ -4,9 +4,9 @@
 //! store that. It only looks stopped there, and so does every process whose heartbeats take the same way.
 
 use super::check::Check;
-use super::conditions::{BROKER, DATABASE, DEPLOYMENT, SECRETS};
-use super::fault_kinds;
+use super::conditions::{AUTHENTICATION, BROKER, DATABASE, DEPLOYMENT, SECRETS};
 use super::finding::Finding;
+use super::{fault_kinds, open_apis};
 
 const DATABASE_FIX: &str = "start or repair the database, or free space on its disk, and Ordain resumes by itself; \
     if it refuses the login, correct the password in [database] url, which `ordain doctor` tests";
@@ -28,7 +28,11 @@ const CAUSES: [(&str, Check, &str); 4] = [
 /// The finding for a health condition that fails in a process on `host`.
 pub(crate) fn condition_finding(process: &str, host: &str, condition: &str, reason: &str) -> Finding {
     let known = CAUSES.iter().find(|(name, ..)| *name == condition);
-    let fix = known.map_or("run `ordain doctor` with its configuration", |(.., fix)| fix);
+    let fix = match known {
+        Some((.., fix)) => *fix,
+        None if condition == AUTHENTICATION => open_apis::FIX,
+        None => "run `ordain doctor` with its configuration",
+    };
     Finding::new(Check::Health, format!("{process} on {host} reports \"{condition}: {reason}\""), fix)
         .about(format!("{host} {condition}"))
 }

@@ -73,6 +73,7 @@ checks! {
         Database "database" Critical "The database cannot be reached or written, or its disk is full.";
         Broker "broker" Critical "RabbitMQ cannot be reached, refuses the login, or has a memory or disk alarm.";
         Service "service" Critical "Ordain is not running, or a service other than the sink has no instance that is UP.";
+        OpenApi "open API" Critical "An api has `[auth] strategy = \"none\"`, while another demands authentication.";
         Host "host" Critical
             "One of a cluster's equal hosts has lost its lease, or has sent no heartbeat for 30 seconds.";
         NameServer "name server" Critical

@@ -1,6 +1,8 @@
 //! The names of the health conditions that one module sets and another reads. `/healthcheck` and the heartbeats carry
 //! them, so a name never changes.
 
+/// Fails while an api without a written strategy runs beside apis that demand authentication.
+pub(crate) const AUTHENTICATION: &str = "authentication";
 /// The process's connection to RabbitMQ.
 pub(crate) const BROKER: &str = "broker";
 /// A producer's membership in its group.

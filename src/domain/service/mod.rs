@@ -14,6 +14,7 @@ pub(crate) mod fault_kinds;
 pub(crate) mod finding;
 pub(crate) mod host_database;
 pub(crate) mod lost_hosts;
+pub(crate) mod open_apis;
 pub(crate) mod query_history;
 pub(crate) mod replication;
 pub(crate) mod servers;

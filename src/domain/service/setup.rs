@@ -10,7 +10,7 @@ use super::check::Check;
 use super::finding::Finding;
 use super::status::{Health, ServiceStatus};
 use super::verdict::MAX_MISSED_HEARTBEATS;
-use super::{causes, differences, update_limits};
+use super::{causes, differences, open_apis, update_limits};
 use crate::domain::time::Timestamp;
 
 /// The sender's time in microseconds. Central replaces it by [`CLOCK_OFFSET`].
@@ -124,6 +124,7 @@ pub(crate) fn findings(
     }
     let mut found: Vec<Finding> = found.into_values().collect();
     found.extend(differences::findings(&running));
+    found.extend(open_apis::finding(&running));
     if let Some(hosts) = coordinator_conflict(&running) {
         // The tasks of the producers with the lower fencing tokens fail because of this.
         found.retain(|one| one.check != Check::Task);

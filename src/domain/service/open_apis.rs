@@ -1,0 +1,114 @@
+//! Finds an api that asks for no token in a deployment whose other apis do.
+
+use std::collections::BTreeSet;
+
+use super::check::Check;
+use super::finding::Finding;
+use super::status::{Health, ServiceStatus};
+
+/// The capability by which an api reports its [`Access`].
+const ACCESS: &str = "access";
+pub(super) const FIX: &str =
+    "give that api the [auth] strategy of the others and restart it, or stop it if it was started by mistake";
+
+/// Whom an api lets in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Access {
+    Authenticated,
+    /// The strategy `none` is written out.
+    Open,
+    /// No strategy is written. Such an api serves only while no other demands authentication.
+    OpenByDefault,
+}
+
+impl Access {
+    const fn as_str(self) -> &'static str {
+        match self {
+            Self::Authenticated => "authenticated",
+            Self::Open => "open",
+            Self::OpenByDefault => "open by default",
+        }
+    }
+
+    pub(crate) fn to_capability(self) -> (String, String) {
+        (ACCESS.to_owned(), self.as_str().to_owned())
+    }
+
+    fn is_of(self, api: &ServiceStatus) -> bool {
+        api.capabilities.get(ACCESS).is_some_and(|access| access == self.as_str())
+    }
+}
+
+/// Returns the host of an api that demands authentication, for an api on `own_host` that is open by default.
+///
+/// In a cluster, the last api of another host counts also while it is down, or a restart of the others would open the
+/// deployment. For a lone server, such an instance is only its own past.
+pub(crate) fn authenticating_host<'a>(
+    apis: &'a [ServiceStatus],
+    own_host: &str,
+    is_cluster: bool,
+) -> Option<&'a str> {
+    let counts = |api: &&ServiceStatus| {
+        let has_successor =
+            apis.iter().any(|other| other.hostname == api.hostname && other.created_at > api.heartbeated_at);
+        let runs = matches!(api.health, Health::Up | Health::Warning);
+        !has_successor && (runs || is_cluster && api.hostname != own_host)
+    };
+    let authenticating = apis.iter().filter(|api| Access::Authenticated.is_of(api));
+    authenticating.filter(counts).map(|api| api.hostname.as_str()).min()
+}
+
+/// The problem of apis that are open on purpose beside others that are not.
+pub(super) fn finding(running: &[&ServiceStatus]) -> Option<Finding> {
+    let mut hosts = BTreeSet::new();
+    for open in running.iter().filter(|api| Access::Open.is_of(api)) {
+        if running.iter().any(|other| Access::Authenticated.is_of(other) && other.has_run_beside(open)) {
+            hosts.insert(open.hostname.as_str());
+        }
+    }
+    if hosts.is_empty() {
+        return None;
+    }
+    let hosts = Vec::from_iter(hosts).join(", ");
+    let problem = format!(
+        "the api on {hosts} asks for no token, unlike the others: its [auth] strategy is none, so every client is an admin"
+    );
+    Some(Finding::new(Check::OpenApi, problem, FIX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Access::{Authenticated, Open, OpenByDefault};
+    use super::Health::{Down, Stopped, Up};
+    use super::*;
+
+    fn api(host: &str, access: Access, health: Health, times: (i64, i64)) -> ServiceStatus {
+        ServiceStatus::example("api", host, health, times).with(ACCESS, access.as_str())
+    }
+
+    #[test]
+    fn default_gives_way_to_other_apis_but_not_to_its_own_past() {
+        for (apis, in_cluster, alone) in [
+            (vec![], false, false),
+            (vec![api("b", Open, Up, (0, 9))], false, false),
+            (vec![api("b", Authenticated, Up, (0, 9))], true, true),
+            (vec![api("b", Authenticated, Stopped, (0, 4))], true, false),
+            (vec![api("b", Authenticated, Down, (0, 4))], true, false),
+            (vec![api("b", Authenticated, Up, (0, 4)), api("b", Open, Up, (5, 9))], false, false),
+            (vec![api("own", Authenticated, Stopped, (0, 4))], false, false),
+            (vec![api("own", Authenticated, Up, (0, 9)), api("own", OpenByDefault, Up, (5, 9))], true, true),
+        ] {
+            let refuses =
+                [true, false].map(|is_cluster| authenticating_host(&apis, "own", is_cluster).is_some());
+            assert_eq!(refuses, [in_cluster, alone], "{apis:?}");
+        }
+    }
+
+    #[test]
+    fn open_api_is_a_problem_only_beside_one_that_authenticates() {
+        for (other, is_problem) in [(Authenticated, true), (Open, false), (OpenByDefault, false)] {
+            let found = finding(&[&api("a", Open, Up, (0, 9)), &api("b", other, Up, (0, 9))]);
+            assert_eq!(found.is_some(), is_problem, "{other:?}");
+        }
+    }
+}
