@@ -87,7 +87,7 @@ section! {
         pub pool_work: PoolWorkConfig = subsection(PoolWorkConfig::read);
         /// Starts the refresh of SECONDARY zones when their SOA timers are due.
         pub secondary_refresh: RefreshConfig = subsection(RefreshConfig::read);
-        /// Removes the status rows of services that no longer send heartbeats.
+        /// Removes the status rows of services that no longer send heartbeats, except a cluster's missing instances.
         pub service_cleanup: TaskConfig = subsection(|s| TaskConfig::read(
             s,
             DAY * 2,

@@ -26,9 +26,10 @@ use crate::domain::service::announcements::READS_LISTS;
 use crate::domain::service::conditions;
 use crate::domain::service::differences::{self, POLICY, RECENTLY_CHANGED, ROLLING_HEARTBEATS};
 use crate::domain::service::finding::Finding;
+use crate::domain::service::places::CLUSTERED;
 use crate::domain::service::query_history::COUNTS_QUERIES;
 use crate::domain::service::setup::{
-    CLOCK, COORDINATOR, POOL, PROBLEM, RAFT_ADDRESS, SOLO, digest, to_capability,
+    CLOCK, COORDINATOR, DNS_ADDRESSES, EQUAL_HOST, POOL, PROBLEM, RAFT_ADDRESS, SOLO, digest, to_capability,
 };
 use crate::domain::service::status::Health;
 use crate::domain::service::update_limits::{APPLIES_UPDATE_LIMITS, UpdateLimits};
@@ -60,8 +61,8 @@ pub(super) struct Setup {
     /// The lasting problems of the Raft cluster, as this process's producer sees it.
     pub(super) raft_findings: Vec<Finding>,
     pub(super) tasks: Tasks,
-    /// Set if this process runs all services and a Raft node.
-    pub(super) raft_address: Option<String>,
+    /// This process runs all services and a Raft node.
+    pub(super) is_equal_host: bool,
     /// Unset if the coordinator was injected, or this process is only its client.
     pub(super) coordinator: Option<CoordinatorName>,
 }
@@ -89,8 +90,8 @@ impl Setup {
         if [Api::NAME, Central::NAME].contains(&service) {
             told.insert(POLICY.to_owned(), self.policy.clone());
         }
-        if let Some(address) = &self.raft_address {
-            told.insert(RAFT_ADDRESS.to_owned(), address.clone());
+        if self.is_equal_host {
+            told.insert(EQUAL_HOST.to_owned(), true.to_string());
         }
         if service == Api::NAME {
             told.extend(self.update_limits.capabilities());
@@ -120,6 +121,16 @@ fn configured_capabilities(settings: &Settings, service: &str) -> BTreeMap<Strin
     let mut told = BTreeMap::new();
     if service == Api::NAME {
         told.extend([api_guard::access(settings).to_capability()]);
+    }
+    if service == Mdns::NAME {
+        let addresses = Vec::from_iter(settings.mdns.listen.iter().map(ToString::to_string));
+        told.insert(DNS_ADDRESSES.to_owned(), addresses.join(" "));
+    }
+    if service == Producer::NAME && settings.coordinator.kind == CoordinatorKind::Raft {
+        told.extend(settings.coordinator.raft.address().map(|address| (RAFT_ADDRESS.to_owned(), address)));
+    }
+    if !settings.is_single_process() {
+        told.insert(CLUSTERED.to_owned(), true.to_string());
     }
     if let Some(values) = settings.written.of_service(service) {
         told.extend([differences::to_capability(&group_of(settings, service), &values)]);

@@ -194,9 +194,7 @@ impl Assembly {
         let uses_locks = coordinator.kind == CoordinatorKind::Raft || (producer.is_some() && durable);
         self.state.lock().uses_locks = uses_locks;
         let has_all_services = ServiceName::WITHOUT_SINK.iter().all(|service| services.contains(service));
-        if has_all_services && coordinator.kind == CoordinatorKind::Raft {
-            self.setup.lock().raft_address = coordinator.raft.address();
-        }
+        self.setup.lock().is_equal_host = has_all_services && coordinator.kind == CoordinatorKind::Raft;
         self.watch_files(services.clone());
         let findings_store = self.watch_findings();
         let mdns_started = CancellationToken::new();

@@ -75,7 +75,7 @@ checks! {
         Service "service" Critical "Ordain is not running, or a service other than the sink has no instance that is UP.";
         OpenApi "open API" Critical "An api has `[auth] strategy = \"none\"`, while another demands authentication.";
         Host "host" Critical
-            "One of a cluster's equal hosts has lost its lease, or has sent no heartbeat for 30 seconds.";
+            "All services are missing on a host that is one of the name servers, such as one of a cluster's equal hosts.";
         NameServer "name server" Critical
             "A name server has not answered, or has not served its zones, for a minute.";
         TsigKey "TSIG key" Critical
@@ -84,7 +84,7 @@ checks! {
         Signatures "signatures" Critical
             "DNSSEC signatures expire within five days or are dated in the future, or a name server's answers fail validation.";
         Instance "instance" Warning
-            "A service has sent no heartbeat from one of several hosts for 30 seconds, or the last sink has stopped.";
+            "One or all services are missing on one of several hosts, or the last sink has stopped.";
         Health "health" Warning "A condition of a process's `/healthcheck` has failed for 30 seconds.";
         Coordinator "coordinator" Warning
             "For a minute, a Raft member has not answered, has not been a voter or has had a disk error, or there has been \

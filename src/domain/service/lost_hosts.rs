@@ -1,10 +1,13 @@
-//! Reports the loss of one of a cluster's equal hosts as one problem, in place of its many effects.
+//! Reports the loss of a host as one problem, in place of its many effects.
+
+use std::net::SocketAddr;
 
 use super::check::Check;
 use super::finding::Finding;
 use super::servers;
+use super::setup::{DNS_ADDRESSES, RAFT_ADDRESS};
 use super::status::Health;
-use super::verdict::HostService;
+use super::verdict::{HostService, REPLACE_VOTER};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::Pool;
 
@@ -14,73 +17,116 @@ pub(crate) fn summarize(found: &mut Vec<Finding>, services: &[HostService], pool
     if !services.iter().any(|one| one.is(Health::Up)) {
         return;
     }
+    for address in
+        services.iter().filter(|one| one.is_missing).filter_map(|one| one.capabilities.get(RAFT_ADDRESS))
+    {
+        let member = format!("{}.{address}", Check::Coordinator.name());
+        found.retain(|one| one.subject != member);
+    }
     for on_host in services.chunk_by(|one, next| one.host == next.host) {
         let runs = on_host.iter().any(|one| one.is(Health::Up) || one.is(Health::Warning));
-        let silent = on_host.iter().find(|one| one.is(Health::Down));
-        let Some(HostService { host, raft_address: Some(address), .. }) = silent else { continue };
-        if runs {
-            continue;
+        let is_reported = |service: &&HostService| found.iter().any(|one| one.subject == service.place());
+        let Some(missing) = on_host.iter().filter(is_reported).find(|one| one.is_missing) else { continue };
+        let mut effects = name_servers(on_host, pools);
+        // Resolvers wait for a name server that is lost. Other services only lose redundancy.
+        let check =
+            if missing.is_on_equal_host() || !effects.is_empty() { Check::Host } else { Check::Instance };
+        effects.extend(on_host.iter().map(HostService::place));
+        if !runs && effects.len() > 1 {
+            found.retain(|one| !effects.contains(&one.subject));
+            found.push(finding(check, missing, on_host));
         }
-        let mut effects = Vec::from_iter(on_host.iter().map(HostService::place));
-        effects.push(format!("{}.{address}", Check::Coordinator.name()));
-        let ip = address.parse::<HostPort>().map(|at| at.host).unwrap_or_default();
-        for pool in pools.iter().filter(|pool| pool.targets.iter().any(|target| target.driver == "native")) {
-            let its_servers = pool.nameservers.iter().filter(|server| server.at.host == ip);
-            effects.extend(its_servers.map(|server| servers::describe(pool, server)));
-        }
-        found.retain(|one| !effects.contains(&one.subject));
-        found.push(finding(host));
     }
 }
 
-fn finding(host: &str) -> Finding {
-    Finding::new(
-        Check::Host,
-        format!(
-            "the host {host} is lost: it is down, or is cut off from the other hosts or from this database"
-        ),
+/// Returns the subjects of the problems of the built-in name servers on a host.
+fn name_servers(on_host: &[HostService], pools: &[Pool]) -> Vec<String> {
+    let reported = |capability: &str| on_host.iter().find_map(|one| one.capabilities.get(capability));
+    let raft = reported(RAFT_ADDRESS).and_then(|address| address.parse::<HostPort>().ok());
+    let listening = reported(DNS_ADDRESSES).into_iter().flat_map(|list| list.split(' '));
+    let listening = Vec::from_iter(listening.filter_map(|address| address.parse::<SocketAddr>().ok()));
+    let is_here = |at: &HostPort| {
+        let names_host = raft.as_ref().is_some_and(|raft| raft.host == at.host)
+            || on_host.iter().any(|one| one.host == at.host);
+        listening.iter().any(|own| own.port() == at.port && (names_host || own.ip().to_string() == at.host))
+    };
+    let mut subjects = Vec::new();
+    for pool in pools.iter().filter(|pool| pool.targets.iter().any(|target| target.driver == "native")) {
+        let its_servers = pool.nameservers.iter().filter(|server| is_here(&server.at));
+        subjects.extend(its_servers.map(|server| servers::describe(pool, server)));
+    }
+    subjects
+}
+
+fn finding(check: Check, missing: &HostService, on_host: &[HostService]) -> Finding {
+    let host = &missing.host;
+    let state = if missing.is(Health::Stopped) {
+        "its services were stopped, and have not returned"
+    } else {
+        "it is down, or is cut off from the other hosts or from this database"
+    };
+    let fix = if missing.is_on_equal_host() {
         format!(
             "start {host}, or run `ordain status` there, which shows the cause. If its disk is lost, run \
-             `ordain cluster join-file FILE` here, and `ordain init --join FILE --start` on its replacement"
-        ),
-    )
-    .about(host)
+             `ordain cluster join-file FILE` here, and `ordain init --join FILE --start` on its replacement. If you \
+             have removed it from the cluster, run `ordain service clean`"
+        )
+    } else {
+        let units = Vec::from_iter(on_host.iter().map(|one| format!("ordain@{}", one.service))).join(" ");
+        let has_voter = on_host.iter().any(|one| one.capabilities.contains_key(RAFT_ADDRESS));
+        let voter = if has_voter { REPLACE_VOTER } else { "" };
+        format!(
+            "start {host} and its services (`systemctl restart {units}`); if it is gone for good, or was started by \
+             mistake, run `ordain service clean`{voter}"
+        )
+    };
+    Finding::new(check, format!("the host {host} is lost: {state}"), fix).about(host)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
+    use super::Check::{Coordinator, Host, Instance, NameServer};
+    use super::Health::{Down, Stopped, Up};
     use super::*;
     use crate::domain::pool::ns_addresses::tests::pool;
 
     #[test]
-    fn only_a_wholly_silent_equal_host_replaces_its_effects() {
+    fn only_a_wholly_missing_host_replaces_its_effects() {
         let pools = [pool("native", &["192.0.2.1", "192.0.2.2"])];
         let server = |at: usize| servers::describe(&pools[0], &pools[0].nameservers[at]);
-        let before = vec![
-            Finding::new(Check::NameServer, "", "").about(server(0)),
-            Finding::new(Check::NameServer, "", "").about(server(1)),
-            Finding::new(Check::Instance, "", "").about("api on b"),
-            Finding::new(Check::Coordinator, "", "").about("coordinator.192.0.2.2:9005"),
-        ];
-        for (other_host, api, worker, is_equal_host, is_lost) in [
-            (Health::Up, Health::Down, Health::Down, true, true),
-            (Health::Up, Health::Down, Health::Down, false, false),
-            (Health::Up, Health::Down, Health::Up, true, false),
-            (Health::Up, Health::Stopped, Health::Stopped, true, false),
-            (Health::Down, Health::Down, Health::Down, true, false),
+        let port = pools[0].nameservers[1].at.port;
+        for (other_host, producer, mdns, mdns_port, expected) in [
+            (Up, Down, Down, port, vec![NameServer, Host]),
+            (Up, Stopped, Stopped, port, vec![NameServer, Host]),
+            (Up, Down, Down, port + 1, vec![NameServer, NameServer, Instance]),
+            (Up, Down, Up, port, vec![NameServer, NameServer, Instance, Instance]),
+            (Up, Up, Down, port, vec![NameServer, NameServer, Instance, Instance, Coordinator]),
+            (Down, Down, Down, port, vec![NameServer, NameServer, Instance, Instance, Coordinator]),
         ] {
-            let services = [("a", "api", other_host), ("b", "api", api), ("b", "worker", worker)].map(
-                |(host, service, health)| HostService {
-                    service: service.into(),
-                    host: host.into(),
-                    status: health.as_str(),
-                    raft_address: is_equal_host.then(|| "192.0.2.2:9005".into()),
-                },
-            );
-            let mut found = before.clone();
+            let services = [
+                ("a", "producer", other_host, RAFT_ADDRESS, String::from("192.0.2.1:9005")),
+                ("b", "mdns", mdns, DNS_ADDRESSES, format!("0.0.0.0:{mdns_port}")),
+                ("b", "producer", producer, RAFT_ADDRESS, String::from("192.0.2.2:9005")),
+            ]
+            .map(|(host, service, health, capability, value)| HostService {
+                service: service.into(),
+                host: host.into(),
+                status: health.as_str(),
+                is_missing: health != Up,
+                capabilities: BTreeMap::from([(capability.into(), value)]),
+            });
+            let mut found = vec![
+                Finding::new(NameServer, "", "").about(server(0)),
+                Finding::new(NameServer, "", "").about(server(1)),
+                Finding::new(Instance, "", "").about("mdns on b"),
+                Finding::new(Instance, "", "").about("producer on b"),
+                Finding::new(Coordinator, "", "").about("coordinator.192.0.2.2:9005"),
+            ];
             summarize(&mut found, &services, &pools);
-            let expected = if is_lost { vec![before[0].clone(), finding("b")] } else { before.clone() };
-            assert_eq!(found, expected, "{services:?}");
+            assert_eq!(Vec::from_iter(found.iter().map(|one| one.check)), expected, "{services:?}");
+            assert_eq!(found[0].subject, server(0));
         }
     }
 }

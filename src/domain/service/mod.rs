@@ -15,6 +15,7 @@ pub(crate) mod finding;
 pub(crate) mod host_database;
 pub(crate) mod lost_hosts;
 pub(crate) mod open_apis;
+pub(crate) mod places;
 pub(crate) mod query_history;
 pub(crate) mod replication;
 pub(crate) mod servers;

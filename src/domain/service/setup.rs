@@ -30,7 +30,11 @@ pub(crate) const PROBLEM: &str = "problem.";
 const FINDING: &str = "finding.";
 /// How release 0.4.0 reports a certificate: the prefix of its configuration key. The value says when it expires.
 const CERTIFICATE: &str = "certificate.";
-/// The Raft address of a process that runs all services, as one of a cluster's equal hosts.
+/// Present if a process runs all services and a Raft node, as one of a cluster's equal hosts.
+pub(crate) const EQUAL_HOST: &str = "equal_host";
+/// The addresses on which an mdns listens, separated by spaces.
+pub(crate) const DNS_ADDRESSES: &str = "dns_addresses";
+/// The address of a producer's Raft node.
 pub(crate) const RAFT_ADDRESS: &str = "raft_address";
 
 /// Above the longest time that a heartbeat normally takes.

@@ -7,7 +7,8 @@ use serde::Serialize;
 
 use super::check::Check;
 use super::finding::Finding;
-use super::setup::RAFT_ADDRESS;
+use super::places;
+use super::setup::EQUAL_HOST;
 use super::status::{Health, ServiceStatus};
 use crate::domain::time::Timestamp;
 
@@ -15,6 +16,8 @@ use crate::domain::time::Timestamp;
 pub(crate) const MAX_MISSED_HEARTBEATS: u32 = 3;
 /// The services that every deployment needs.
 const REQUIRED: [&str; 5] = ["api", "central", "mdns", "producer", "worker"];
+/// The end of the remedy for a producer that is gone for good.
+pub(super) const REPLACE_VOTER: &str = ", and replace its Raft voter as `ordain status` then says";
 
 /// A service on one host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -23,9 +26,12 @@ pub(crate) struct HostService {
     pub(crate) host: String,
     /// That of [`Health::as_str`].
     pub(crate) status: &'static str,
-    /// Set if this is one of a cluster's equal hosts.
+    /// The instance has gone, and nothing has taken its place.
     #[serde(skip)]
-    pub(crate) raft_address: Option<String>,
+    pub(super) is_missing: bool,
+    /// Those of the instance's last heartbeat.
+    #[serde(skip)]
+    pub(super) capabilities: BTreeMap<String, String>,
 }
 
 impl HostService {
@@ -33,13 +39,17 @@ impl HostService {
         format!("{} on {}", self.service, self.host)
     }
 
+    pub(super) fn is_on_equal_host(&self) -> bool {
+        self.capabilities.contains_key(EQUAL_HOST)
+    }
+
     pub(crate) fn is(&self, health: Health) -> bool {
         self.status == health.as_str()
     }
 }
 
-/// Returns the state of each service on each host: that of a running instance, or else of the last one. An instance
-/// that has missed its heartbeats is DOWN, also if no producer is left to mark it so.
+/// Returns the state of each service on each host: that of a running instance, or else of the last one. It leaves
+/// out those that another host has replaced.
 pub(crate) fn services(statuses: &[ServiceStatus], now: Timestamp, interval: Duration) -> Vec<HostService> {
     // Silence counts from the newest heartbeat of all. If they all stop together, all instances are then DOWN at the
     // same moment, and none is blamed for being the first.
@@ -47,31 +57,21 @@ pub(crate) fn services(statuses: &[ServiceStatus], now: Timestamp, interval: Dur
     let recent =
         statuses.iter().map(|one| one.heartbeated_at).filter(|at| (now.minus(silence)..=now).contains(at));
     let since = recent.max().unwrap_or(now).minus(silence);
-    let mut instances = Vec::new();
-    for one in statuses {
-        let is_silent = one.health != Health::Stopped && one.heartbeated_at < since;
-        let health = if is_silent { Health::Down } else { one.health };
-        instances.push((one, health));
-    }
-    instances
-        .sort_by_key(|(one, health)| (*health == Health::Up, *health == Health::Warning, one.heartbeated_at));
-    let mut found = BTreeMap::new();
-    for (one, health) in instances {
-        let service = HostService {
-            service: one.service_name.clone(),
-            host: one.hostname.clone(),
-            status: health.as_str(),
-            raft_address: one.capabilities.get(RAFT_ADDRESS).cloned(),
-        };
-        found.insert((&one.hostname, &one.service_name), service);
-    }
-    found.into_values().collect()
+    let places = places::of(statuses, since, interval);
+    let listed = places.iter().filter(|place| !place.is_replaced).map(|place| HostService {
+        service: place.current.service_name.clone(),
+        host: place.current.hostname.clone(),
+        status: place.health.as_str(),
+        is_missing: place.is_missing(now, interval),
+        capabilities: place.current.capabilities.clone(),
+    });
+    listed.collect()
 }
 
-/// A service without any instance is critical. An instance that has failed beside others is a warning.
+/// A service without any instance is critical. An instance that has failed or is missing beside others is a warning.
 pub(crate) fn service_findings(services: &[HostService], has_broker: bool) -> Vec<Finding> {
     let has = |name: &str, health| services.iter().any(|one| one.service == name && one.is(health));
-    let has_unit_per_service = has_broker && services.iter().all(|one| one.raft_address.is_none());
+    let has_unit_per_service = has_broker && !services.iter().any(HostService::is_on_equal_host);
     let start = |name: &str| {
         let unit = if has_unit_per_service { format!("ordain@{name}") } else { String::from("ordain") };
         format!("run `systemctl restart {unit}`, and read `journalctl -u {unit}` if it fails")
@@ -101,10 +101,10 @@ pub(crate) fn service_findings(services: &[HostService], has_broker: bool) -> Ve
         .collect();
     for one @ HostService { service, host, status, .. } in services {
         let was_last_sink = service == "sink" && !has("sink", Health::Up);
-        let has_failed = one.is(Health::Down) || one.is(Health::Warning) || was_last_sink;
+        let has_failed = one.is_missing || one.is(Health::Warning) || was_last_sink;
         if has_failed && !missing.contains(&service.as_str()) {
             let place = one.place();
-            let voter = if service == "producer" { ", and replace its Raft voter" } else { "" };
+            let voter = if service == "producer" { REPLACE_VOTER } else { "" };
             let fix = format!(
                 "on {host}, {}; if it is gone for good, run `ordain service clean`{voter}",
                 start(service)
@@ -118,22 +118,10 @@ pub(crate) fn service_findings(services: &[HostService], has_broker: bool) -> Ve
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::ids::{InstanceId, ServiceStatusId};
     use crate::domain::service::check::Level;
 
     fn instance(service: &str, host: &str, health: Health, at: i64) -> ServiceStatus {
-        ServiceStatus {
-            id: ServiceStatusId::random(),
-            service_name: service.to_owned(),
-            hostname: host.to_owned(),
-            instance: InstanceId::random(),
-            health,
-            stats: BTreeMap::new(),
-            capabilities: BTreeMap::new(),
-            heartbeated_at: Timestamp::from_micros(at),
-            created_at: Timestamp::default(),
-            updated_at: None,
-        }
+        ServiceStatus::example(service, host, health, (0, at))
     }
 
     fn findings(statuses: &[ServiceStatus], now: i64) -> Vec<Finding> {
@@ -153,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn replaced_or_stopped_instance_is_no_problem_but_a_lost_one_is() {
+    fn restarted_or_unclustered_instance_is_no_problem_but_a_lost_one_is() {
         for (host, health, at, expected) in [
             ("a", Health::Down, 1, None),
             ("a", Health::Stopped, 10, None),

@@ -19,11 +19,12 @@ use crate::domain::auth::policy::rules::Rule;
 use crate::domain::ids::ServiceStatusId;
 use crate::domain::page::Page;
 use crate::domain::service::announcements::all_read_lists;
-use crate::domain::service::setup;
 use crate::domain::service::status::ServiceStatus;
+use crate::domain::service::{places, setup};
 use crate::domain::time::Timestamp;
 use crate::store::repo::admin::statuses;
 use crate::store::repo::{fences, idempotency};
+use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Service as _};
 
 /// An instance with a heartbeat this recent may have got its lease after the list of leases was read.
@@ -36,6 +37,21 @@ impl CentralService {
             return Ok(own);
         }
         Ok(self.store.read(|tx| Box::pin(statuses::now(tx, own))).await?)
+    }
+
+    /// Deletes the rows of instances that have gone, except those that show a missing instance.
+    async fn remove_gone(
+        &self,
+        tx: &mut dyn Tx,
+        before: Timestamp,
+        now: Timestamp,
+    ) -> Result<u64, StoreError> {
+        let mut rows = statuses::all(tx).await?;
+        if let Some(membership) = &self.membership {
+            let kept = places::rows_to_keep(&rows, now, membership.findings.heartbeat_interval);
+            rows.retain(|row| !kept.contains(&row.id));
+        }
+        statuses::remove_gone_of(tx, &rows, before).await
     }
 }
 
@@ -118,7 +134,7 @@ impl Handle<SweepServiceStatuses> for CentralService {
                         None => 0,
                     };
                     let removed = match gone_since {
-                        Some(since) => statuses::remove_gone(tx, since).await?,
+                        Some(since) => self.remove_gone(tx, since, now).await?,
                         None => 0,
                     };
                     Ok::<_, CentralError>(lost + down + removed)

@@ -51,8 +51,9 @@ pub(crate) async fn forget_hosts(tx: &mut dyn Tx) -> Result<(), StoreError> {
                WHERE latest.pool = pool_definitions.pool ORDER BY latest.place DESC LIMIT 1)";
     tx.run(sql, args![]).await?;
     // The backup's services would show as running, and then as DOWN for days. The rows stay, because the time of their
-    // last heartbeat sets the gap in the serials and is compared with that of a running original.
-    tx.run("UPDATE service_statuses SET status = 'STOPPED'", args![]).await.map(drop)
+    // last heartbeat sets the gap in the serials and is compared with that of a running original. Without their
+    // capabilities, the instances are not expected back.
+    tx.run("UPDATE service_statuses SET status = 'STOPPED', capabilities = '{}'", args![]).await.map(drop)
 }
 
 /// Returns the database's id and the time of its latest heartbeat, if it has them.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::domain::ids::{InstanceId, ServiceStatusId};
 use crate::domain::page::{Page, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::status::{LEASE, ServiceStatus};
+use crate::domain::service::status::{Health, LEASE, ServiceStatus};
 use crate::domain::time::Timestamp;
 use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;
@@ -138,9 +138,9 @@ pub async fn mark_lost(
     Ok(lost)
 }
 
-/// Marks the instances on other hosts as STOPPED.
+/// Marks the instances on other hosts as STOPPED. Without their capabilities, they are not expected back.
 pub(crate) async fn stop_other_hosts(tx: &mut dyn Tx, host: &str) -> Result<(), StoreError> {
-    let sql = "UPDATE service_statuses SET status = 'STOPPED' WHERE hostname <> $1 AND status <> 'STOPPED'";
+    let sql = "UPDATE service_statuses SET status = 'STOPPED', capabilities = '{}' WHERE hostname <> $1";
     tx.run(sql, args![host]).await.map(drop)
 }
 
@@ -148,12 +148,35 @@ pub(crate) async fn stop_other_hosts(tx: &mut dyn Tx, host: &str) -> Result<(), 
 ///
 /// A STOPPED instance takes its crashed predecessors with it, or their host would count as DOWN again.
 pub async fn remove_gone(tx: &mut dyn Tx, before: Timestamp) -> Result<u64, StoreError> {
-    let sql = "DELETE FROM service_statuses WHERE status = 'DOWN' AND (heartbeated_at < $1 OR EXISTS (\
-               SELECT 1 FROM service_statuses later WHERE later.status = 'STOPPED' \
-               AND later.service_name = service_statuses.service_name AND later.hostname = service_statuses.hostname \
-               AND later.created_at > service_statuses.heartbeated_at))";
-    let down = tx.run(sql, args![before]).await?;
-    Ok(down + tx.run("DELETE FROM service_statuses WHERE status = 'STOPPED'", args![]).await?)
+    let rows = all(tx).await?;
+    remove_gone_of(tx, &rows, before).await
+}
+
+/// Like [`remove_gone`], for only these rows.
+pub(crate) async fn remove_gone_of(
+    tx: &mut dyn Tx,
+    rows: &[ServiceStatus],
+    before: Timestamp,
+) -> Result<u64, StoreError> {
+    let mut removed = 0;
+    for row in rows {
+        let is_stopped_successor = |later: &ServiceStatus| {
+            later.health == Health::Stopped
+                && later.service_name == row.service_name
+                && later.hostname == row.hostname
+                && later.created_at > row.heartbeated_at
+        };
+        let is_gone = match row.health {
+            Health::Stopped => true,
+            Health::Down => row.heartbeated_at < before || rows.iter().any(is_stopped_successor),
+            Health::Up | Health::Warning => false,
+        };
+        if is_gone {
+            let sql = "DELETE FROM service_statuses WHERE id = $1 AND status IN ('DOWN', 'STOPPED')";
+            removed += tx.run(sql, args![row.id]).await?;
+        }
+    }
+    Ok(removed)
 }
 
 /// Deletes all services whose last heartbeat is older than `before`. Returns their number.
