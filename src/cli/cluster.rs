@@ -7,6 +7,7 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 use ordain::config::CoordinatorKind;
 use ordain::config::designate::Needs;
+use ordain::deployment::ServiceName;
 use ordain::deployment::operator::{GroupLine, Operation, OperationOutcome, Operator, Overview};
 use serde::Serialize;
 
@@ -137,7 +138,9 @@ impl ClusterCommand {
     }
 
     fn run(self) -> anyhow::Result<()> {
-        let mut config = self.common().from.settings(Needs::CLUSTER)?;
+        let mut from = self.common().from.clone();
+        from.prefer_files_of(&[ServiceName::Producer]);
+        let mut config = from.settings(Needs::CLUSTER)?;
         let has_credentials =
             config.coordinator.raft.secret.is_some() || config.coordinator.raft.ca_file.is_some();
         // Only a query: `init` without the list of peers would bootstrap a cluster of one node.

@@ -30,7 +30,11 @@ pub(super) enum ConfigCommand {
 impl ConfigCommand {
     pub(super) fn run(self) -> anyhow::Result<()> {
         match self {
-            Self::Check { from, services } => {
+            Self::Check { mut from, mut services } => {
+                from.prefer_files_of(&services);
+                if services.is_empty() {
+                    services.extend(from.implied_service());
+                }
                 let warnings = check(&from, Some(services.as_slice()).filter(|names| !names.is_empty()))?;
                 warnings.iter().for_each(super::warn);
                 super::print_stdout(match warnings.len() {

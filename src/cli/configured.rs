@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - A configuration that the command line names wins over a file that the environment names.
-//! - Outside the container image, the file of `ordain init` is read only if no option or variable configures anything.
+//! - Outside the container image, a unit's file is searched for only if no option or variable configures anything.
+//! - A command that reads a unit's file also gets the unit's variables, unless its own environment overrides them.
 
 use std::path::{Path, PathBuf};
 
@@ -16,10 +17,13 @@ use ordain::config::{Config, DatabaseUrl, Settings, ValidationError};
 use ordain::deployment::ServiceName;
 use ordain::store::Store;
 
-use super::default_files;
+use super::{default_files, unit_files};
+
+/// The services whose configuration names the database.
+const WITH_DATABASE: &[ServiceName] = &[ServiceName::Central, ServiceName::Mdns];
 
 /// Location of the configuration.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(super) struct Configured {
     // First, because the other fields remove their values from the matches.
     #[command(flatten)]
@@ -39,6 +43,9 @@ pub(super) struct Configured {
     /// Without any configuration, the built-in defaults apply instead of the file of `ordain init`.
     #[arg(skip)]
     ignores_init_file: bool,
+    /// The services whose file may apply on a host that has one for each, in the order of preference.
+    #[arg(skip = WITH_DATABASE.to_vec())]
+    services: Vec<ServiceName>,
 }
 
 impl Configured {
@@ -50,6 +57,22 @@ impl Configured {
     /// For a command that must not depend on a server that is set up on this host.
     pub(super) const fn ignore_init_file(&mut self) {
         self.ignores_init_file = true;
+    }
+
+    /// For a command about these services: without any configuration, the file of the first one on this host applies.
+    pub(super) fn prefer_files_of(&mut self, services: &[ServiceName]) {
+        if !services.is_empty() {
+            self.services = services.to_vec();
+        }
+    }
+
+    /// The service of the file that applies because nothing names a configuration, on a host with a file for each.
+    pub(super) fn implied_service(&self) -> Option<ServiceName> {
+        if !unit_files::is_split_host() {
+            return None;
+        }
+        let file = self.default_file()?;
+        self.services.iter().copied().find(|service| unit_files::is_read_by(&file, &[*service]))
     }
 
     /// Reads /etc/designate even if no option names one of Designate's files.
@@ -105,7 +128,29 @@ impl Configured {
                 mistakes: vec![ValidationError { path: "database.url".into(), problem }],
             });
         }
+        if needs == Needs::DATABASE && !self.ignores_init_file {
+            self.expect_cluster_database(&settings)?;
+        }
         Ok((settings, warnings))
+    }
+
+    /// Fails if a command on a cluster's host would fall back to the built-in database, which no service there uses.
+    fn expect_cluster_database(&self, settings: &Settings) -> Result<(), ConfigError> {
+        let is_built_in = settings.database.url == Config::default().database.url;
+        let is_meant = self.own_file().is_some_and(|file| !unit_files::is_read_by(&file, ServiceName::ALL));
+        let is_in_use = self.own_file().is_some_and(|file| unit_files::is_read_by(&file, WITH_DATABASE));
+        if !is_built_in
+            || is_meant
+            || is_in_use
+            || !self.designate.0.is_empty()
+            || !unit_files::is_split_host()
+        {
+            return Ok(());
+        }
+        let problem = "is not set, although this host runs services of a cluster; run this command on a host of central, \
+                       with its file (--config /etc/ordain/central.toml)";
+        let mistake = ValidationError { path: "database.url".into(), problem: problem.into() };
+        Err(ConfigError::Mistakes { mistakes: vec![mistake] })
     }
 
     pub(super) fn show(&self) -> Result<String, ConfigError> {
@@ -150,17 +195,37 @@ impl Configured {
         if !is_unset || !self.designate.0.is_empty() || self.data_dir.is_some() {
             return None;
         }
-        let searches =
-            !self.ignores_init_file && self.config.is_none() && !default_files::has_key_variables();
-        default_files::of_image()
-            .or_else(|| searches.then(default_files::of_init).filter(|file| default_files::may_exist(file)))
+        let searches = !self.ignores_init_file && self.config.is_none() && !unit_files::has_other_variables();
+        default_files::of_image().or_else(|| if searches { unit_files::find(&self.services) } else { None })
     }
 
     /// A service's stderr is a log, so it gets no plain line.
     fn announce(&self) -> Result<(), ConfigError> {
-        match self.default_file() {
-            Some(file) if !self.ignores_init_file => default_files::announce(&file),
-            _ => Ok(()),
+        if let Some(file) = self.default_file()
+            && !self.ignores_init_file
+        {
+            default_files::announce(&file)?;
+        }
+        // A command that systemd starts has the variables already, even if only root may read their file.
+        if let Err(error) = self.unit_variables()
+            && !default_files::has_key_variables()
+        {
+            let file = default_files::of_init().with_file_name("environment");
+            super::warn(format_args!(
+                "the service also gets the variables of {}, which this command cannot read: {error}",
+                file.display()
+            ));
+        }
+        Ok(())
+    }
+
+    /// The variables that systemd adds, if a unit reads this command's file. Any other file may be another deployment's.
+    fn unit_variables(&self) -> std::io::Result<Vec<(String, String)>> {
+        match self.own_file() {
+            Some(file) if !self.ignores_init_file && unit_files::is_read_by(&file, ServiceName::ALL) => {
+                unit_files::variables_beside(&file)
+            }
+            _ => Ok(Vec::new()),
         }
     }
 
@@ -169,6 +234,10 @@ impl Configured {
             .data_dir
             .as_deref()
             .map_or_else(|| Sources::of_process(self.own_file().as_deref()), Sources::dev);
+        // Backwards, because the last line for a variable wins.
+        for (name, value) in self.unit_variables().unwrap_or_default().into_iter().rev() {
+            sources.environment.entry(name).or_insert(value);
+        }
         sources.environment.extend(self.overrides.iter().cloned());
         sources
     }
@@ -182,7 +251,7 @@ impl Configured {
 }
 
 /// Where the value of `--config` came from, which a derived parser would lose. It adds no options.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Origin {
     is_variable: bool,
 }
@@ -223,7 +292,7 @@ fn default_inputs(directory: &Path, has_own_file: bool) -> Vec<Input> {
 }
 
 /// `--config-file` and `--config-dir` in the order given, which a derived parser would lose.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct DesignateInputs(Vec<Input>);
 
 impl Args for DesignateInputs {

@@ -55,8 +55,13 @@ pub(super) struct CopyTo {
 impl Db {
     pub(super) fn run(self) -> anyhow::Result<()> {
         match self {
-            Self::Migrate(from) => with_store(&from.load()?, true, print_schema),
-            Self::Status(from) => with_store(&from.load()?, false, print_schema),
+            Self::Migrate(from) => with_store(&from.load()?, print_schema),
+            Self::Status(from) => {
+                let config = from.load()?;
+                super::run_in_system(async {
+                    print_schema(super::inspect::open_unchecked(&config).await?).await
+                })
+            }
             Self::Seal(from) => {
                 let config = from.load()?;
                 anyhow::ensure!(
@@ -64,9 +69,9 @@ impl Db {
                     "no encryption key is configured in [secrets] keys; if the services get theirs from \
                      ORDAIN__SECRETS__KEYS, set it for this command too"
                 );
-                with_store(&config, true, seal)
+                with_store(&config, seal)
             }
-            Self::ForgetKey(key) => with_store(&key.from.load()?, true, |store| key.forget(store)),
+            Self::ForgetKey(key) => with_store(&key.from.load()?, |store| key.forget(store)),
             Self::Backup(backup) => backup.run(),
             Self::Restore(restore) => restore.run(),
             Self::Drill(drill) => drill.run(),
@@ -89,17 +94,14 @@ impl Db {
     }
 }
 
-/// Opens the database, migrates its schema if `migrate` is set, and runs `work`.
+/// Opens the database, migrates its schema, and runs `work`.
 fn with_store<F: Future<Output = anyhow::Result<()>>>(
     config: &Config,
-    migrate: bool,
     work: impl FnOnce(Store) -> F,
 ) -> anyhow::Result<()> {
     super::run_in_system(async move {
         let store = open_store(config).await?;
-        if migrate {
-            super::migrate(config, &store).await?;
-        }
+        super::migrate(config, &store).await?;
         work(store).await
     })
 }

@@ -61,12 +61,5 @@ pub(super) fn announce(file: &Path) -> Result<(), ConfigError> {
         let source = io::Error::new(error.kind(), format!("{error}; {advice}"));
         return Err(ConfigError::Unreadable { path: file.to_owned(), source });
     }
-    let environment = file.with_file_name("environment");
-    if environment.exists() && !has_key_variables() {
-        super::warn(format_args!(
-            "the service also gets the variables of {}, and this command does not",
-            environment.display()
-        ));
-    }
     Ok(())
 }

@@ -21,7 +21,12 @@ pub(super) struct Doctor {
 }
 
 impl Doctor {
-    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+    pub(super) fn run(mut self) -> anyhow::Result<ExitCode> {
+        self.from.prefer_files_of(&self.services);
+        if self.services.is_empty() {
+            self.from.prefer_files_of(&[&[ServiceName::Central], ServiceName::ALL].concat());
+            self.services.extend(self.from.implied_service());
+        }
         let services = if self.services.is_empty() { ServiceName::ALL } else { &self.services };
         let (settings, warnings) = self.from.of_services(services)?;
         warnings.iter().for_each(super::warn);

@@ -19,6 +19,7 @@ mod dev;
 mod doctor;
 mod generate;
 mod init;
+mod inspect;
 mod logging;
 mod migrate;
 mod notify;
@@ -30,6 +31,7 @@ mod sink;
 mod status;
 mod stop;
 mod token;
+mod unit_files;
 mod zone;
 
 use std::fmt::Display;

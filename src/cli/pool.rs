@@ -169,7 +169,8 @@ impl PoolCommand {
 impl Verify {
     async fn run(&self, config: &Config) -> anyhow::Result<()> {
         let pool = self.pool.pool_id.unwrap_or(config.central.default_pool_id);
-        let verifier = Verifier::new(open(config).await?, config, Dependencies::real(), pool).await?;
+        let verifier =
+            Verifier::new(super::inspect::open(config).await?, config, Dependencies::real(), pool).await?;
         let verifier = verifier.with_context(|| format!("there is no pool {pool}"))?;
         let print = |line: &str| drop(super::print_stdout(format_args!("{line}\n")));
         let zones = verifier.compare_zones(self.repair, &print).await?;
@@ -185,7 +186,7 @@ impl Update {
         let file = self.file.as_ref().or(config.pools_file.as_ref());
         let file = file.context("no pool file: pass --file or set one in [pools] of the configuration")?;
         let specs = read_pools(&super::read(file)?)?;
-        let before = Before::read(&open(config).await?, &specs).await?;
+        let before = Before::read(&open_for_update(config, self.dry_run).await?, &specs).await?;
         let changes = apply_specs(config, file, &specs, self.dry_run, self.delete).await?;
         for change in &changes {
             super::print_stdout(before.describe(change, self.dry_run))?;
@@ -206,7 +207,7 @@ pub(super) async fn apply_specs(
     delete: bool,
 ) -> anyhow::Result<Vec<Change>> {
     specs.iter().flat_map(PoolSpec::warnings).for_each(super::warn);
-    let store = open(config).await?;
+    let store = open_for_update(config, dry_run).await?;
     let default_pool = config.central.default_pool_id;
     let options = Options {
         dry_run,
@@ -270,8 +271,13 @@ async fn open(config: &Config) -> anyhow::Result<Store> {
     Ok(store)
 }
 
+async fn open_for_update(config: &Config, dry_run: bool) -> anyhow::Result<Store> {
+    if dry_run { super::inspect::open(config).await } else { open(config).await }
+}
+
 pub(super) async fn list(config: &Config) -> anyhow::Result<Vec<(Pool, Option<CatalogSpec>)>> {
-    let (store, mut found) = (open(config).await?, Vec::new());
+    let store = super::inspect::open(config).await?;
+    let mut found = Vec::new();
     for pool in store.read(|tx| Box::pin(repo::pools::list(tx))).await? {
         let catalog = store.read(|tx| Box::pin(catalog::spec_of(tx, pool.id))).await?;
         found.push((pool, catalog));

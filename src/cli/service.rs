@@ -9,7 +9,6 @@ use ordain::actors::api::api::{Api, Readmit, Traffic, Withdraw};
 use ordain::clock::Clock;
 use ordain::config::TransportKind;
 use ordain::config::designate::Needs;
-use ordain::deployment::open_store;
 use ordain::domain::ids::InstanceId;
 use ordain::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
 use ordain::domain::service::status::ServiceStatus;
@@ -84,8 +83,7 @@ fn call_api<M: Message<To = Api, Reply = Traffic>>(
 pub(super) fn list_or_clean(from: &Configured, clean: bool) -> anyhow::Result<()> {
     let config = from.load()?;
     super::run_in_system(async move {
-        let store = open_store(&config).await?;
-        super::prepare(&config, &store).await?;
+        let store = super::inspect::open(&config).await?;
         let now = store.read(|tx| Box::pin(statuses::now(tx, Clock::system().now()))).await?;
         if clean {
             let before = now.minus(config.heartbeat_interval * MAX_MISSED_HEARTBEATS);

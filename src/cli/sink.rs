@@ -50,7 +50,8 @@ fn zone_name(text: &str) -> anyhow::Result<Name> {
 
 impl SinkCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let Self::Test(Test { file, zone, from }) = self;
+        let Self::Test(Test { file, zone, mut from }) = self;
+        from.prefer_files_of(&[ServiceName::Sink]);
         let settings = from.settings(Needs::NOTHING)?;
         let planner =
             SinkOptions::new(Handlers::standard()).planner(&settings).map_err(super::InvalidConfigFile)?;

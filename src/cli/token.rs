@@ -214,8 +214,7 @@ fn create(Wanted { name, project, roles, user, days, restrictions, mut at }: Wan
 fn list(from: &Configured) -> anyhow::Result<()> {
     let config = from.load()?;
     super::run_in_system(async move {
-        let store = open_store(&config).await?;
-        super::prepare(&config, &store).await?;
+        let store = super::inspect::open(&config).await?;
         for token in store.read(|tx| Box::pin(static_tokens::all(tx))).await? {
             let user = token.user.as_deref().unwrap_or(&token.name);
             let project = token.project.as_ref().map_or("-", ProjectId::as_str);
@@ -231,8 +230,7 @@ fn list(from: &Configured) -> anyhow::Result<()> {
 fn revoke(name: &str, from: &Configured) -> anyhow::Result<()> {
     let config = from.load()?;
     super::run_in_system(async move {
-        let store = open_store(&config).await?;
-        super::prepare(&config, &store).await?;
+        let store = super::inspect::open(&config).await?;
         let survivors = store.read(|tx| Box::pin(static_tokens::credentials_made_with(tx, name))).await?;
         let removed = store.transact(|tx| Box::pin(static_tokens::remove(tx, name))).await?;
         for what in survivors {

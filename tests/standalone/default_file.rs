@@ -72,8 +72,56 @@ fn commands_read_and_name_the_file_of_init() {
     let named = succeeds(folder, &[], "token create eve --project admin --config etc/ordain.toml");
     assert!(!named.contains("static token") && !named.contains(NAMED), "{named}");
 
-    std::fs::write(folder.join("etc/environment"), "").unwrap();
+    std::fs::create_dir(folder.join("etc/environment")).unwrap();
     assert!(succeeds(folder, &[], "db status").contains("also gets the variables of etc/environment"));
+}
+
+#[test]
+fn commands_on_a_host_with_a_file_per_service_find_the_deployment_or_refuse() {
+    const URL: &str = "ORDAIN__DATABASE__URL";
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let write = |name: &str, text: &str| std::fs::write(folder.join("etc").join(name), text).unwrap();
+    std::fs::create_dir(folder.join("etc")).unwrap();
+    write("worker.toml", "");
+    for arguments in ["status", "service list", "token list --config etc/worker.toml"] {
+        let (code, text) = run(folder, &[], arguments);
+        assert!(code != 0 && text.contains("run this command on a host of central"), "{arguments}: {text}");
+    }
+
+    write("central.toml", "database.url = 'sqlite:file.db'");
+    write("drill.toml", "database.url = 'sqlite:drill.db'");
+    write("producer.toml", "");
+    write("environment", &format!("{URL}='sqlite:real.db'\n"));
+    for (variables, arguments, expected) in [
+        (vec![], "service list", "real.db"),
+        (vec![], "service list --config etc/central.toml", "real.db"),
+        (vec![], "service list --config etc/drill.toml", "drill.db"),
+        (vec![(URL, "sqlite:own.db")], "service list --config etc/central.toml", "own.db"),
+        (vec![(URL, "sqlite:real.db")], "service list", "configuration: etc/central.toml"),
+        (vec![], "cluster status", "configuration: etc/producer.toml"),
+        (vec![], "config check --services worker", "configuration: etc/worker.toml"),
+    ] {
+        let (_, text) = run(folder, &variables, arguments);
+        assert!(text.contains(expected), "{variables:?} {arguments}: {text}");
+    }
+}
+
+#[test]
+fn commands_that_only_inspect_create_no_database() {
+    let folder = tempfile::tempdir().unwrap();
+    for arguments in [
+        "status",
+        "service list",
+        "token list",
+        "pool show --all",
+        "pool generate",
+        "pool verify",
+        "db status",
+    ] {
+        let (_, text) = run(folder.path(), &[("ORDAIN__DATABASE__URL", "sqlite:data/new.db")], arguments);
+        assert!(text.contains("new.db") && !folder.path().join("data").exists(), "{arguments}: {text}");
+    }
 }
 
 #[test]

@@ -154,7 +154,11 @@ impl Manage {
 
 impl Database {
     async fn run(self, config: &Config) -> anyhow::Result<()> {
-        let (store, latest) = (open_store(config).await?, Store::latest_version());
+        let store = match self {
+            Self::Sync | Self::Upgrade { .. } => open_store(config).await?,
+            _ => cli::inspect::open_unchecked(config).await?,
+        };
+        let latest = Store::latest_version();
         let shown =
             |version| if version == latest { format!("{version} (head)") } else { format!("{version}") };
         match self {

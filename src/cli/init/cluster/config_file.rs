@@ -14,7 +14,7 @@ use super::dns_port;
 use super::hosts::{Host, Hosts};
 use crate::cli::init::name_server::LocalAddresses;
 use crate::cli::init::{Init, absolute, edit};
-use crate::cli::{read, read_text, warn};
+use crate::cli::{read, unit_files, warn};
 
 /// The lists of listen addresses, other than those of plain DNS and Raft.
 const LISTENERS: [&str; 5] =
@@ -44,17 +44,11 @@ impl ConfigFile {
     /// Reads a configuration, with the keys that the service gets from the file `environment` beside it.
     pub(super) fn read_with_environment(file: &Path) -> anyhow::Result<Self> {
         let mut config = Self::parse(&read(file)?)?;
-        let environment = file.with_file_name("environment");
-        if !environment.exists() {
-            return Ok(config);
-        }
-        for line in read_text(&environment)?.lines() {
-            let assignment = line.trim().strip_prefix("ORDAIN__").and_then(|rest| rest.split_once('='));
-            let Some((name, value)) = assignment else { continue };
-            let value = value.trim();
-            let unquoted =
-                ['"', '\''].into_iter().find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote));
-            config.set(&name.trim().to_lowercase().replace("__", "."), unquoted.unwrap_or(value))?;
+        let variables = unit_files::variables_beside(file)
+            .with_context(|| format!("cannot read the file `environment` beside {}", file.display()))?;
+        for (name, value) in variables {
+            let key = name.trim_start_matches("ORDAIN__").to_lowercase().replace("__", ".");
+            config.set(&key, value.as_str())?;
         }
         Ok(config)
     }

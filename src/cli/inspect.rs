@@ -1,0 +1,37 @@
+//! Opens the database for a command that only inspects it.
+//!
+//! Invariant: neither a file nor a schema is created. A database that does not exist yet reads as an empty one.
+
+use ordain::config::{Config, DatabaseUrl};
+use ordain::deployment::open_store;
+use ordain::store::Store;
+
+use super::default_files::may_exist;
+
+/// Opens the database, whatever its schema.
+pub(super) async fn open_unchecked(config: &Config) -> anyhow::Result<Store> {
+    match &config.database.url {
+        DatabaseUrl::SqliteFile(path) if !may_exist(path) => Ok(open_store(&in_memory()).await?),
+        _ => Ok(open_store(config).await?),
+    }
+}
+
+/// Opens the database, and checks its schema's version.
+pub(super) async fn open(config: &Config) -> anyhow::Result<Store> {
+    let store = open_unchecked(config).await?;
+    if store.schema_version().await?.is_some() || !config.database.migrate {
+        store.expect_schema().await?;
+        return Ok(store);
+    }
+    super::warn("no server has used this database yet; if one runs, name its configuration with --config");
+    let config = in_memory();
+    let empty = open_store(&config).await?;
+    super::migrate(&config, &empty).await?;
+    Ok(empty)
+}
+
+fn in_memory() -> Config {
+    let mut config = Config::default();
+    config.database.url = DatabaseUrl::SqliteMemory;
+    config
+}
