@@ -28,6 +28,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use clap::{ArgGroup, Args};
+use nix::sys::termios::{LocalFlags, SetArg, tcgetattr, tcsetattr};
 use ordain::config::listen_address;
 use ordain::deployment::{check_certificate, read_pools};
 use ordain::domain::auth::static_token::SecretToken;
@@ -300,6 +301,18 @@ fn prompt(question: &str) -> anyhow::Result<String> {
     let length = io::stdin().read_line(&mut answer).context("failed to read the answer")?;
     ensure!(length > 0, "the input ended without an answer; nothing was changed");
     Ok(answer.trim().to_owned())
+}
+
+/// Like [`prompt`], but a terminal does not show the answer.
+fn prompt_for_secret(question: &str) -> anyhow::Result<String> {
+    let Ok(before) = tcgetattr(io::stdin()) else { return prompt(question) };
+    let mut hidden = before.clone();
+    hidden.local_flags.remove(LocalFlags::ECHO);
+    hidden.local_flags.insert(LocalFlags::ECHONL);
+    tcsetattr(io::stdin(), SetArg::TCSANOW, &hidden).context("failed to hide the input")?;
+    let answer = prompt(&format!("{question}(not shown) "));
+    tcsetattr(io::stdin(), SetArg::TCSANOW, &before).context("failed to restore the terminal")?;
+    answer
 }
 
 /// The service has another working directory, and its configuration is UTF-8.

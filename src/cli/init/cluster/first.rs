@@ -15,7 +15,7 @@ use super::join_file::{JoinFile, database_ca_file};
 use super::{UNCHANGED, check_listeners, dns_port, is_set_up, pool_file, settings_of};
 use crate::cli::init::files::{self, Access, NewFiles};
 use crate::cli::init::name_server::{LocalAddresses, from_here};
-use crate::cli::init::{Init, database, edit, prompt, summary, systemd, templates};
+use crate::cli::init::{Init, database, edit, prompt_for_secret, summary, systemd, templates};
 use crate::cli::{archive, read, run_in_system, warn};
 
 /// Fewer hosts have no majority after the loss of one.
@@ -149,7 +149,7 @@ fn configure(init: &Init, single: &str, hosts: &Hosts, own: &Host) -> anyhow::Re
 
 fn ask_for_database() -> anyhow::Result<String> {
     const FORM: &str = "postgresql://USER:PASSWORD@HOST/DATABASE";
-    let url = prompt(&format!("URL of the database ({FORM}): "))
+    let url = prompt_for_secret(&format!("URL of the database ({FORM}): "))
         .context("expected the database's URL on standard input")?;
     let is_postgres = url.starts_with("postgresql://") || url.starts_with("postgres://");
     ensure!(is_postgres, "invalid database URL: expected {FORM}");
@@ -163,8 +163,10 @@ fn ask_for_brokers(has_broker: bool) -> anyhow::Result<Vec<String>> {
     if !has_broker {
         return Ok(Vec::new());
     }
-    let line = prompt("URLs of the RabbitMQ nodes (amqps://USER:PASSWORD@HOST/VHOST), separated by spaces: ")
-        .context("expected the broker's URLs on the second line of standard input")?;
+    let line = prompt_for_secret(
+        "URLs of the RabbitMQ nodes (amqps://USER:PASSWORD@HOST/VHOST), separated by spaces: ",
+    )
+    .context("expected the broker's URLs on the second line of standard input")?;
     // A comma can also separate the hosts of one URL.
     let line = line.replace(",amqp://", " amqp://").replace(",amqps://", " amqps://");
     let urls = Vec::from_iter(line.split_whitespace().map(|url| url.trim_end_matches(',').to_owned()));

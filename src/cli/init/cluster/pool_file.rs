@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use ordain::config::files::pool_file::PoolSpec;
 
 use super::hosts::Host;
+use crate::cli::init::add_server::host_port;
 use crate::cli::init::{edit, remove};
 
 /// Lists the host as a name server on `port`, and stops polling it at its `former` addresses. If the host has been a
