@@ -360,6 +360,7 @@ async fn other_clock_policy_and_coordinator_are_findings_and_nothing_goes_down()
     assert!(seen.last().unwrap().duration_since(*seen.first().unwrap()).as_secs() < 300, "{seen:?}");
 
     others.iter_mut().for_each(Part::stop);
+    run(&["service", "clean", "--config", site.central.config().to_str().unwrap()]).unwrap();
     plan.until_no_findings().await;
 }
 

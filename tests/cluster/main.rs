@@ -8,6 +8,7 @@ mod hangs;
 mod haproxy;
 mod large_files;
 mod lists;
+mod mistakes;
 mod observed;
 mod producers;
 mod slow;
