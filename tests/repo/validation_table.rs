@@ -1,4 +1,4 @@
-//! Checks that every validation rule and every known Designate problem in the docs names a test, and that those tests exist.
+//! Checks that every validation rule and every known Designate problem names a test, and that those tests exist.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -46,7 +46,7 @@ fn read(path: &str) -> Option<String> {
 
 #[test]
 fn every_rule_names_existing_test() {
-    let document = read("docs/internals/validation-tests.md").unwrap();
+    let document = read("tests/repo/validation-tests.md").unwrap();
     assert_eq!(flaws(&document, read), Vec::<String>::new());
     assert!(document.matches("::").count() > 100, "too few test references in the table");
 }
@@ -62,7 +62,7 @@ fn first_cells<'d>(document: &'d str, heading: &str) -> Vec<&'d str> {
 #[test]
 fn rules_and_their_tests_have_same_numbers() {
     let rules = read("docs/reference/validation.md").unwrap();
-    let tests = read("docs/internals/validation-tests.md").unwrap();
+    let tests = read("tests/repo/validation-tests.md").unwrap();
     let numbers = first_cells(&rules, "No.");
     assert_eq!(numbers, first_cells(&tests, "rule"));
     assert!(numbers.len() > 100, "too few rules in the table");
@@ -95,7 +95,7 @@ fn weakness_errors(document: &str, source: impl Fn(&str) -> Option<String>) -> V
 
 #[test]
 fn every_weakness_names_existing_test() {
-    let document = read("docs/internals/designate-problems.md").unwrap();
+    let document = read("tests/repo/designate-problems.md").unwrap();
     assert_eq!(weakness_errors(&document, read), Vec::<String>::new());
     assert!(weaknesses(&document).count() >= 50, "rows are missing");
 }
