@@ -6,6 +6,12 @@
 //! The part `sizing` needs Knot and 10 GB of disk, and `dns` also needs NSD and dnsperf.
 //! `cluster` needs PostgreSQL and RabbitMQ. `baseline` needs PostgreSQL, and runs only if it is named.
 //!
+//! To compare two versions of the code, build both with the same profile; `ci` builds incrementally. With
+//! `ORDAIN_MEASURE_BASELINE=BINARY`, every part runs on both binaries in alternating turns, and prints each figure's two
+//! medians and their ratio. `ORDAIN_MEASURE_ROUNDS` sets the number of turns for each binary, by default 3. The part
+//! `baseline` is the most precise one for the API's throughput: it takes turns of 0.3 s, with 16 and with 48 clients of
+//! one project. In `cluster`, two equal binaries can differ by 7 %.
+//!
 //! Invariants:
 //! - The server is a separate process on free ports of 127.0.0.1, with durable commits to a temporary directory.
 //! - Every part has a time limit, and child processes are stopped by pid.

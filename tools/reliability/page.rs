@@ -1,6 +1,6 @@
-//! Writes a run's results into the reliability page.
+//! Writes a run's results into the Markdown file of `--report`.
 //!
-//! Invariant: only the section under its heading is replaced, because other commands write the later sections. The test
+//! Invariant: only the section under its heading is replaced, so that the file's other sections are kept. The test
 //! runs as part of `tests/repo/layers`, since examples have no test target.
 
 const HEADING: &str = "## The run\n";

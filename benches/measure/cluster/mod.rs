@@ -1,6 +1,14 @@
 //! What a change costs in a split deployment, from its POST until every zone is ACTIVE.
 //!
-//! `docs/reference/performance.md` describes the method and the variables.
+//! `docs/reference/performance.md` describes the method. These variables change the run:
+//!
+//! | Variable | Default | Meaning |
+//! |---|---|---|
+//! | `ORDAIN_MEASURE_BASELINE` | None | A second binary, measured in alternating turns on its own database and virtual host. Each figure then has a ratio |
+//! | `ORDAIN_MEASURE_LOADS` | `lone,1x1,1x256,16x1,16x256` | `lone`, or any number of clients and of zones |
+//! | `ORDAIN_MEASURE_SECONDS` | 10 | How long the clients send in each turn |
+//! | `ORDAIN_MEASURE_ROUNDS` | 3 | Turns for each load and binary. The figures cover all of them |
+//! | `ORDAIN_MEASURE_DETAILS` | 0 | Also print this many of the most frequent statements, and the requests by kind from `ordain_messages_total` |
 //!
 //! Invariant: only one deployment is under load at a time, because some counters cover a whole server.
 
