@@ -1,4 +1,6 @@
-//! Decides whether a zone is published again, and above which serial. Nothing else raises a serial.
+//! Decides whether a zone is published again, and above which serial.
+//!
+//! An import can raise a zone's first serial too, in `actors/central/zones/creation.rs`.
 
 use std::time::Duration;
 
