@@ -96,6 +96,12 @@ fn without_shared(help: &str, shared: &[&SharedOptions]) -> String {
     text.trim_start().to_owned()
 }
 
+/// A help text without its list of subcommands. Each of those has a section that begins with the same description.
+fn without_subcommands(help: &str) -> String {
+    let kept: Vec<&str> = help.split("\n\n").filter(|part| !part.starts_with("Commands:")).collect();
+    kept.join("\n\n")
+}
+
 /// The help of a command, followed by that of its subcommands.
 fn help(command: &[&str], shared: &[SharedOptions]) -> String {
     let text = ordain(&[command, &["--help"]].concat());
@@ -109,6 +115,8 @@ fn help(command: &[&str], shared: &[SharedOptions]) -> String {
     let links: Vec<String> = taken.iter().map(|group| group.link()).collect();
     let note = if links.is_empty() { String::new() } else { format!("\nAlso: {}.\n", links.join(", ")) };
     let own = without_shared(&text, &taken);
+    // The list of `ordain` itself stays, as the page's overview.
+    let own = if command.is_empty() { own } else { without_subcommands(&own) };
     let (level, title) = (if command.len() > 1 { "###" } else { "##" }, [&["ordain"], command].concat());
     format!("\n{level} {}\n\n```text\n{own}\n```\n{note}{subcommands}", title.join(" "))
 }
