@@ -9,6 +9,23 @@ PID namespaces. Its output and its hosts' logs are in target/hosts/SCENARIO.
 
   ORDAIN_HOSTS_JOBS       how many scenarios run together; the default is 2
   ORDAIN_HOSTS_PREVIOUS   the package or binary of release 0.5.0, instead of one from scripts/lib/previous.sh
+
+- `set_up`, `open_api`: The guide, its commands a second time, and the API with TLS.
+- `killed`, `frozen`, `cut_off`, `cut_from_database`, `rebuilt`: That fault hits each host in turn. Changes must
+  become ACTIVE, 24 secondary zones must be refreshed without NOTIFY, and the first problem of `ordain status` must
+  name the host.
+- `broker`: The guide with one RabbitMQ node, and each of those faults once.
+- `fail_over`: A synchronous standby is promoted, while one host reaches only the former primary. That host must
+  take no write.
+- `former_primary`: The same with an asynchronous standby, and a restart of that host. Writes pause during the
+  promotion.
+- `no_database`: PostgreSQL crashes, and one host restarts without it.
+- `five_and_back`, `transport`, `from_sqlite`, `upgrade`: The procedures; the upgrade starts from 0.5.0. Hosts in
+  service must take every write.
+
+During faults and procedures, each host gets one write and ten queries a second, and none is retried. Hosts in
+service must answer every query. Afterwards each host must serve every acknowledged change, with valid signatures,
+and `ordain status` must be OK. The suite prints the time until ACTIVE, but requires no speed.
 """
 
 import os

@@ -20,7 +20,16 @@
 //! | H | No process stops serving in favour of an old primary, and none holds back after healing. |
 //! | T | Of three equal hosts, one on an old primary takes no write, and one without its database has no shards. |
 //!
+//! Clocks differ by up to 1.5 s, and after a fail-over some hosts keep the old primary for up to 30 s. After the
+//! faults, no process may hold back for more than 30 s, and every zone must be ACTIVE or deleted within 60 s. After
+//! one more audit interval, which starts no earlier than 60 s after a worker's death, the servers and every mdns must
+//! have the API's records.
+//!
 //! All randomness derives from the seed, so runs are reproducible ([`Report::hash`]).
+//! Replay is exact only if all randomness comes from `domain::rng` and no order depends on a hash map or an
+//! unbiased `select!`; `--twice` finds violations. Database statements never interleave here, so races between
+//! transactions are tested in `tests/postgres`. Adding a fault (`faults.rs`) or a mutant (`mutants.rs`) changes
+//! what each seed does.
 #![expect(
     clippy::indexing_slicing,
     reason = "node indices are generated here, and JSON indexing does not panic"
