@@ -54,6 +54,13 @@ check_checksums() {
     expect "$(find "$folder" -mindepth 1 ! -name "$sums" -printf '%f\n' | sort)" "$(cut -c 67- "$folder/$sums" | sort)"
 }
 
+check_manual() {
+    mkdir "$work/manual"
+    tar --extract --file "$folder"/ordain-*-manual.tar.gz --directory "$work/manual" --strip-components 1
+    python3 scripts/lib/site/check_links.py "$work/manual"
+    grep -q 'Quick start' "$work/manual"/searchindex*.js || fail "the manual has no search index"
+}
+
 # Runs a check. Later ones also run if it fails.
 part() {
     local start=$SECONDS
@@ -71,6 +78,7 @@ else
     make_files "$given"
 fi
 check_checksums
+if [ "$architecture" = amd64 ]; then check_manual; fi
 
 package=("$folder"/ordain_*_"$architecture".deb)
 image=("$folder"/ordain-*-image-"$architecture".tar)

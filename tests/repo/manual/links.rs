@@ -10,6 +10,18 @@ fn has_heading(page: &Path, anchor: &str) -> bool {
     headings.any(|line| anchor_of(line) == anchor)
 }
 
+/// `scripts/site` makes the table of contents from the index, and fails for a page that the index lacks.
+#[test]
+fn index_lists_every_page() {
+    let docs = root().join("docs");
+    let index = std::fs::read_to_string(docs.join("README.md")).unwrap();
+    for page in pages(&docs) {
+        let name = page.strip_prefix(&docs).unwrap().to_str().unwrap();
+        let is_listed = name == "README.md" || index.contains(&format!("]({name}"));
+        assert!(is_listed, "docs/README.md does not list {name}");
+    }
+}
+
 #[test]
 fn links_resolve() {
     let pages = pages(root());
