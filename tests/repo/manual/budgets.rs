@@ -1,9 +1,11 @@
-//! The guides and the changelog stay short. Words are counted as by `wc -w`, code included.
+//! The manual, its guides and the changelog stay short. Words are counted as by `wc -w`, code included.
 //!
 //! If a page is over its budget, move text out or split the page. `CONTRIBUTING.md` says where each kind of text goes.
 
 use super::{pages, root};
 
+/// Every page below `docs/`, including the generated ones.
+const WHOLE_MANUAL: usize = 131_600;
 const ALL_GUIDES: usize = 28_000;
 const ORDINARY_GUIDE: usize = 450;
 /// The guides with another budget.
@@ -43,7 +45,7 @@ const BUDGETS: [(usize, &[&str]); 3] = [
     ),
     (1000, &["deployment-tools", "powerdns-api", "update-clients"]),
 ];
-/// Pages below `docs/` that start like this are for look-up, and have no budget.
+/// Pages below `docs/` that start like this are for look-up, and have no budget of their own.
 const NOT_GUIDES: [&str; 6] =
     ["README", "explanation/", "internals/", "known-limitations", "reference/", "troubleshooting"];
 const RELEASE_NOTES: usize = 600;
@@ -51,6 +53,15 @@ const RELEASE_HEADINGS: [&str; 4] = ["Breaking", "Security", "Added", "Fixed"];
 
 fn words(text: &str) -> usize {
     text.split_whitespace().count()
+}
+
+#[test]
+fn whole_manual_is_within_its_budget() {
+    let mut total = 0;
+    for page in pages(&root().join("docs")) {
+        total += words(&std::fs::read_to_string(page).unwrap());
+    }
+    assert!(total <= WHOLE_MANUAL, "docs/ has {total} words, and a budget of {WHOLE_MANUAL}");
 }
 
 #[test]
