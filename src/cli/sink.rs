@@ -14,7 +14,7 @@ use ordain::actors::sink::{Handlers, Planner, SinkService};
 use ordain::clock::Clock;
 use ordain::config::designate::Needs;
 use ordain::config::{DatabaseUrl, Settings, TransportKind};
-use ordain::deployment::{SinkOptions, start_local_central};
+use ordain::deployment::{ServiceName, SinkOptions, start_local_central};
 use ordain::domain::dns::hostname::parse_domain;
 use ordain::domain::dns::name::Name;
 use ordain::domain::sink::Record;
