@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the files of scripts/release: each one installs outside the checkout and serves a zone. Needs root.
+# Checks the files of scripts/release: each but the manual installs outside the checkout and serves a zone. Needs root.
 #
 #   tests/release/files.sh FOLDER   checks the files in that folder
 #   tests/release/files.sh BINARY   checks what scripts/release refuses, makes the files from that binary, and checks them
