@@ -23,7 +23,7 @@ use crate::transport::{Fault, TransportExt as _};
 impl RevocationWatch {
     pub(crate) fn into_task(self) -> Periodic {
         Periodic::new("revocations", Cadence::exact(self.period), self, |watch, _| {
-            Box::pin(async move { Ok(Next::After(watch.poll().await)) })
+            Box::pin(async move { watch.poll().await.map(Next::After) })
         })
     }
 }

@@ -32,7 +32,8 @@ impl Assembly {
         condition.set_healthy();
         condition.remove();
         let (store, task) = (store.clone(), watch(store.clone(), role, condition));
-        self.spawn_until(CancellationToken::new(), Tier::Ground, task.name, async move {
+        self.watch_task(task.watch.clone());
+        self.spawn_until(CancellationToken::new(), Tier::Ground, task.watch.name, async move {
             warn_of_lesser_problems(&store, role).await;
             task.delayed().run().await;
         });

@@ -32,7 +32,10 @@ impl Tasks {
             if is_outage || fault.code == FaultCode::UnknownSchema {
                 continue;
             }
-            task.nudge.nudge();
+            task.retry();
+            if !task.keeps_failing() {
+                continue;
+            }
             let problem = format!("on {host}, the periodic task {} keeps failing: {fault}", task.name);
             let fix = "remove that cause, and the task resumes by itself; the logs of that process and of central have \
                        the details (`journalctl -p warning`)";
@@ -110,10 +113,10 @@ mod tests {
     async fn daily_task_is_a_problem_only_while_it_keeps_failing() {
         let broken = || Fault::internal("broken", "no table");
         for (fault, is_outage, heartbeats, is_problem) in [
-            (broken(), false, GRACE_HEARTBEATS, true),
-            (broken(), false, GRACE_HEARTBEATS - 1, false),
-            (broken(), true, GRACE_HEARTBEATS, false),
-            (Fault::unknown_method("central", "new"), false, GRACE_HEARTBEATS, false),
+            (broken(), false, GRACE_HEARTBEATS + 1, true),
+            (broken(), false, GRACE_HEARTBEATS, false),
+            (broken(), true, GRACE_HEARTBEATS + 1, false),
+            (Fault::unknown_method("central", "new"), false, GRACE_HEARTBEATS + 1, false),
         ] {
             let result = Arc::new(Mutex::new(Err(fault)));
             let daily = Cadence::exact(Duration::from_secs(86_400));

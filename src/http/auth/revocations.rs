@@ -10,8 +10,10 @@ use tokio::time::Instant;
 
 use super::cache::TokenCache;
 use crate::clock::Clock;
+use crate::domain::service::fault_kinds;
 use crate::domain::time::Timestamp;
 use crate::remote::keystone::{Keystone, KeystoneError};
+use crate::transport::Fault;
 
 /// Overlap between polls, to cover clock skew with Keystone and delayed events.
 const OVERLAP: Duration = Duration::from_secs(60);
@@ -38,7 +40,7 @@ impl RevocationWatch {
     }
 
     /// Polls once, and returns the time until the next poll.
-    pub(crate) async fn poll(&mut self) -> Duration {
+    pub(crate) async fn poll(&mut self) -> Result<Duration, Fault> {
         let (started, now) = (Instant::now(), self.clock.now());
         match self.keystone.revoked_since(self.since.minus(OVERLAP)).await {
             Ok(revocations) => {
@@ -53,14 +55,13 @@ impl RevocationWatch {
                 }
                 self.has_logged = true;
                 // Keep polling, less often: the 404 may have come from a proxy.
-                return self.period * NOT_FOUND_BACKOFF;
+                return Ok(self.period * NOT_FOUND_BACKOFF);
             }
-            Err(error) if !self.has_logged => {
-                tracing::warn!(%error, "failed to poll keystone for revocations");
-                self.has_logged = true;
+            Err(error) => {
+                let message = format!("failed to poll keystone for revocations: {error}");
+                return Err(Fault::unavailable(fault_kinds::IDENTITY_UNAVAILABLE, message));
             }
-            Err(_) => {}
         }
-        self.period.saturating_sub(started.elapsed())
+        Ok(self.period.saturating_sub(started.elapsed()))
     }
 }
