@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::check::Check;
 use super::finding::Finding;
 use super::status::{Health, ServiceStatus};
+use crate::domain::ids::ServiceStatusId;
 
 /// The capability by which an api reports its [`Access`].
 const ACCESS: &str = "access";
@@ -41,21 +42,33 @@ impl Access {
 
 /// Returns the host of an api that demands authentication, for an api on `own_host` that is open by default.
 ///
-/// In a cluster, the last api of another host counts also while it is down, or a restart of the others would open the
-/// deployment. For a lone server, such an instance is only its own past.
+/// In a cluster, the api of another host counts until `none` is written out there. Otherwise a restart of the others,
+/// or a faulty file on all hosts, would open the deployment. For a lone server, such an instance is only its own past.
 pub(crate) fn authenticating_host<'a>(
     apis: &'a [ServiceStatus],
     own_host: &str,
     is_cluster: bool,
 ) -> Option<&'a str> {
     let counts = |api: &&ServiceStatus| {
-        let has_successor =
-            apis.iter().any(|other| other.hostname == api.hostname && other.created_at > api.heartbeated_at);
-        let runs = matches!(api.health, Health::Up | Health::Warning);
-        !has_successor && (runs || is_cluster && api.hostname != own_host)
+        let mut successors = apis
+            .iter()
+            .filter(|other| other.hostname == api.hostname && other.created_at > api.heartbeated_at);
+        if is_cluster && api.hostname != own_host {
+            !successors.any(|other| Access::Open.is_of(other))
+        } else {
+            matches!(api.health, Health::Up | Health::Warning) && successors.next().is_none()
+        }
     };
     let authenticating = apis.iter().filter(|api| Access::Authenticated.is_of(api));
     authenticating.filter(counts).map(|api| api.hostname.as_str()).min()
+}
+
+/// Returns the rows that the periodic clean-up must leave, because an api refuses to serve on their word.
+pub(crate) fn rows_to_keep(statuses: &[ServiceStatus]) -> Vec<ServiceStatusId> {
+    if !statuses.iter().any(|api| Access::OpenByDefault.is_of(api)) {
+        return Vec::new();
+    }
+    statuses.iter().filter(|api| Access::Authenticated.is_of(api)).map(|api| api.id).collect()
 }
 
 /// The problem of apis that are open on purpose beside others that are not.
@@ -95,6 +108,11 @@ mod tests {
             (vec![api("b", Authenticated, Stopped, (0, 4))], true, false),
             (vec![api("b", Authenticated, Down, (0, 4))], true, false),
             (vec![api("b", Authenticated, Up, (0, 4)), api("b", Open, Up, (5, 9))], false, false),
+            (
+                vec![api("b", Authenticated, Stopped, (0, 4)), api("b", OpenByDefault, Up, (5, 9))],
+                true,
+                false,
+            ),
             (vec![api("own", Authenticated, Stopped, (0, 4))], false, false),
             (vec![api("own", Authenticated, Up, (0, 9)), api("own", OpenByDefault, Up, (5, 9))], true, true),
         ] {
@@ -109,6 +127,14 @@ mod tests {
         for (other, is_problem) in [(Authenticated, true), (Open, false), (OpenByDefault, false)] {
             let found = finding(&[&api("a", Open, Up, (0, 9)), &api("b", other, Up, (0, 9))]);
             assert_eq!(found.is_some(), is_problem, "{other:?}");
+        }
+    }
+
+    #[test]
+    fn stopped_api_is_remembered_only_while_another_lacks_a_strategy() {
+        for (successor, kept) in [(OpenByDefault, 1), (Open, 0), (Authenticated, 0)] {
+            let apis = [api("a", Authenticated, Stopped, (0, 4)), api("a", successor, Up, (5, 9))];
+            assert_eq!(rows_to_keep(&apis).len(), kept, "{successor:?}");
         }
     }
 }

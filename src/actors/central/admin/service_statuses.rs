@@ -20,7 +20,7 @@ use crate::domain::ids::ServiceStatusId;
 use crate::domain::page::Page;
 use crate::domain::service::announcements::all_read_lists;
 use crate::domain::service::status::ServiceStatus;
-use crate::domain::service::{places, setup};
+use crate::domain::service::{open_apis, places, setup};
 use crate::domain::time::Timestamp;
 use crate::store::repo::admin::statuses;
 use crate::store::repo::{fences, idempotency};
@@ -39,7 +39,7 @@ impl CentralService {
         Ok(self.store.read(|tx| Box::pin(statuses::now(tx, own))).await?)
     }
 
-    /// Deletes the rows of instances that have gone, except those that show a missing instance.
+    /// Deletes the rows of instances that have gone, except those that a check still needs.
     async fn remove_gone(
         &self,
         tx: &mut dyn Tx,
@@ -48,7 +48,8 @@ impl CentralService {
     ) -> Result<u64, StoreError> {
         let mut rows = statuses::all(tx).await?;
         if let Some(membership) = &self.membership {
-            let kept = places::rows_to_keep(&rows, now, membership.findings.heartbeat_interval);
+            let mut kept = places::rows_to_keep(&rows, now, membership.findings.heartbeat_interval);
+            kept.extend(open_apis::rows_to_keep(&rows));
             rows.retain(|row| !kept.contains(&row.id));
         }
         statuses::remove_gone_of(tx, &rows, before).await
