@@ -129,7 +129,7 @@ pub(crate) fn findings(
     let mut found: Vec<Finding> = found.into_values().collect();
     found.extend(differences::findings(&running));
     found.extend(open_apis::finding(&running));
-    if let Some(hosts) = coordinator_conflict(&running) {
+    if let Some(hosts) = differences::conflict(&differences::reported(&running, COORDINATOR), are_separate) {
         // The tasks of the producers with the lower fencing tokens fail because of this.
         found.retain(|one| one.check != Check::Task);
         found.push(Finding::new(
@@ -150,11 +150,12 @@ pub(crate) fn has_several_coordinators(producers: &[ServiceStatus], interval: Du
     let since = newest.minus(interval.saturating_mul(MAX_MISSED_HEARTBEATS));
     // A producer that is marked DOWN counts, because each Raft cluster marks the members of another that way.
     let running = producers.iter().filter(|one| one.health != Health::Stopped && one.heartbeated_at >= since);
-    coordinator_conflict(&Vec::from_iter(running)).is_some()
+    let mut names = running.filter_map(|one| one.capabilities.get(COORDINATOR));
+    names.next().is_some_and(|first| names.any(|other| are_separate(first, other)))
 }
 
-fn coordinator_conflict(running: &[&ServiceStatus]) -> Option<String> {
-    differences::conflict(&differences::reported(running, COORDINATOR), |a, b| a != b || a == SOLO)
+fn are_separate(coordinator: &str, other: &str) -> bool {
+    coordinator != other || coordinator == SOLO
 }
 
 #[cfg(test)]
