@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::alarm::GRACE_HEARTBEATS;
+use super::setup::EQUAL_HOST;
 use super::status::{Health, ServiceStatus};
 use crate::domain::ids::ServiceStatusId;
 use crate::domain::time::Timestamp;
@@ -50,6 +51,10 @@ impl Place<'_> {
 
     /// True if the place that began with the instance `new` can be this one's successor.
     fn is_followed_by(&self, new: &ServiceStatus, interval: Duration) -> bool {
+        // An equal host keeps its name when it is rebuilt.
+        if self.current.capabilities.contains_key(EQUAL_HOST) {
+            return false;
+        }
         let overlap = self.current.heartbeated_at.since(new.created_at);
         let time_before = new.created_at.since(self.first.created_at);
         // Nobody starts a successor ahead of a crash.
@@ -170,5 +175,11 @@ mod tests {
         let rows = [ServiceStatus::example("worker", "a", Stopped, (0, 50))];
         assert_eq!(missing(&rows), "");
         assert_eq!(rows_to_keep(&rows, now(), INTERVAL), []);
+    }
+
+    #[test]
+    fn new_host_does_not_replace_an_equal_host() {
+        let lost = ServiceStatus::example("worker", "a", Down, (0, 50)).with(EQUAL_HOST, "true");
+        assert_eq!(missing(&[lost, ServiceStatus::example("worker", "b", Up, (60, 100))]), "a");
     }
 }
