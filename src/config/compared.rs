@@ -2,7 +2,7 @@
 //!
 //! Invariant: no listed key holds a secret, or a URL that could contain one. Heartbeats carry the values as they are.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::parse::reader::{Fallback, Line};
 
@@ -14,6 +14,8 @@ const COMPARED: [(&str, &[&str]); 6] = [
             "api.allow_empty_secrets_for_tsig",
             "api.console",
             "api.default_limit_v2",
+            "api.enable_api_admin",
+            "api.enabled_extensions_admin",
             "api.maintenance_mode",
             "api.maintenance_mode_role",
             "api.max_import_size",
@@ -23,6 +25,8 @@ const COMPARED: [(&str, &[&str]); 6] = [
             "api.quotas_verify_project_id",
             "api.rate_burst",
             "api.rate_limit",
+            "auth.keystone.service_token_roles",
+            "auth.keystone.service_token_roles_required",
             "auth.oidc.client_id",
             "auth.oidc.group_pattern",
             "auth.oidc.groups",
@@ -95,10 +99,12 @@ impl Written {
         let mut values = BTreeMap::new();
         for line in lines {
             let Line::Key { path, default, value: Some(value), .. } = line else { continue };
-            let is_default = matches!(default, Fallback::Default(default) if default == value);
+            let value = canonical(path, value);
+            let is_default =
+                matches!(default, Fallback::Default(default) if canonical(path, default) == value);
             let is_compared = covers(&COMMON, path) || COMPARED.iter().any(|(_, keys)| covers(keys, path));
             if is_compared && !is_default && !covers(&PER_HOST, path) {
-                values.insert(path.clone(), value.clone());
+                values.insert(path.clone(), value);
             }
         }
         Self { values: Some(values), lacks_strategy }
@@ -119,6 +125,17 @@ impl Written {
         let mut values = self.values.clone()?;
         values.retain(|path, _| covers(keys, path));
         Some(values)
+    }
+}
+
+/// Sorts a list of strings or numbers, unless its order has an effect.
+fn canonical(path: &str, value: &str) -> String {
+    match serde_json::from_str::<Vec<serde_json::Value>>(value) {
+        Ok(items) if path != "central.scheduler_filters" => {
+            let items = BTreeSet::from_iter(items.iter().map(ToString::to_string));
+            format!("[{}]", Vec::from_iter(items).join(", "))
+        }
+        _ => value.to_owned(),
     }
 }
 
@@ -158,10 +175,15 @@ mod tests {
     fn only_changed_values_of_the_service_are_reported() {
         let tree = json!({
             "central": {"default_ttl": 3600, "quotas": {"zones": "77"}, "searches": {"queue_timeout": "9s"}},
+            "mdns": {"allow_transfer": ["192.0.2.0/24", "10.0.0.0/8"]},
             "worker": {"threshold_percentage": 50},
         });
         let written = Settings::from_tree(tree).unwrap().written;
         assert_eq!(json!(written.of_service("central")), json!({"central.quotas.zones": "77"}));
+        assert_eq!(
+            written.of_service("mdns").unwrap()["mdns.allow_transfer"],
+            r#"["10.0.0.0/8", "192.0.2.0/24"]"#
+        );
         assert!(written.lacks_strategy);
         assert!(!Settings::from_tree(json!({"auth": {"strategy": "none"}})).unwrap().written.lacks_strategy);
         assert_eq!(Settings::default().written.of_service("central"), None);
