@@ -143,12 +143,12 @@ impl Configured {
             || is_meant
             || is_in_use
             || !self.designate.0.is_empty()
-            || !unit_files::is_split_host()
+            || !unit_files::is_cluster_host()
         {
             return Ok(());
         }
         let problem = "is not set, although this host runs services of a cluster; run this command on a host of central, \
-                       with its file (--config /etc/ordain/central.toml)";
+                       and name its file with --config";
         let mistake = ValidationError { path: "database.url".into(), problem: problem.into() };
         Err(ConfigError::Mistakes { mistakes: vec![mistake] })
     }

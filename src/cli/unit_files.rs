@@ -7,6 +7,9 @@ use ordain::deployment::ServiceName;
 
 use super::default_files::{self, may_exist};
 
+/// Lists the equal hosts of a cluster, beside the configuration of each.
+pub(super) const HOSTS_FILE: &str = "hosts.toml";
+
 /// The file of the unit `ordain@SERVICE`.
 fn path_of(service: ServiceName) -> PathBuf {
     default_files::of_init().with_file_name(format!("{}.toml", service.as_str()))
@@ -21,6 +24,11 @@ pub(super) fn find(services: &[ServiceName]) -> Option<PathBuf> {
 /// True if this host runs services of a cluster, each from a file of its own.
 pub(super) fn is_split_host() -> bool {
     find(ServiceName::ALL).is_some_and(|file| file != default_files::of_init())
+}
+
+/// True if this host belongs to a cluster of either layout.
+pub(super) fn is_cluster_host() -> bool {
+    is_split_host() || default_files::of_init().with_file_name(HOSTS_FILE).exists()
 }
 
 /// True if `ordain.service`, or the unit of one of `services`, reads `file`.

@@ -105,6 +105,12 @@ fn commands_on_a_host_with_a_file_per_service_find_the_deployment_or_refuse() {
         let (_, text) = run(folder, &variables, arguments);
         assert!(text.contains(expected), "{variables:?} {arguments}: {text}");
     }
+
+    // On an equal host, any other variable keeps the file unread.
+    write("ordain.toml", "");
+    write("hosts.toml", "");
+    let (code, text) = run(folder, &[("ORDAIN__LOG__LEVEL", "debug")], "service list");
+    assert!(code == 2 && text.contains("name its file with --config"), "{text}");
 }
 
 #[test]

@@ -62,7 +62,7 @@ fn named_configuration_wins() {
         // Not the API, although there is a token.
         (
             vec![IMAGE, ("ORDAIN_TOKEN", "t"), ("ORDAIN_URL", "none")],
-            "ordain token list".to_owned(),
+            "ordain token create a --project p".to_owned(),
             "default.db",
         ),
     ] {

@@ -84,7 +84,7 @@ impl Hosts {
     }
 
     pub(in crate::cli::init) fn file_beside(config: &Path) -> PathBuf {
-        config.with_file_name("hosts.toml")
+        config.with_file_name(crate::cli::unit_files::HOSTS_FILE)
     }
 
     pub(super) fn read_beside(config: &Path) -> anyhow::Result<Self> {
