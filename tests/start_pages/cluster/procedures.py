@@ -138,6 +138,7 @@ def producers(operator: Operator) -> None:
     for host in ORDAIN_HOSTS[3:]:
         operator.follow(host, COORDINATOR, "Remove a member", NAME=host)
     hosts.edit(ORDAIN_HOSTS, "/etc/ordain/producer.toml", more, "")
+    operator.follow(CENTRAL, COORDINATOR, "Remove a member", 2)
     operator.await_voters(3)
 
 
