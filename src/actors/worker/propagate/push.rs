@@ -78,12 +78,13 @@ pub(crate) async fn push(
         }
         let (is_retry, orphan_guard, removal) = (attempt > 1, &mut orphan_guard, &mut removal);
         let adoption = plan.adoption;
+        let driver = Arc::clone(&backend);
         let call = async {
             orphan_guard.armed = adds;
             if let Some(removal) = removal {
-                return removal.attempt(&ctx.central, backend.as_ref(), adoption).await;
+                return removal.attempt(&ctx.central, driver.as_ref(), adoption).await;
             }
-            let existed = ensure(&ctx.central, backend.as_ref(), &zone, adoption).await? == Effect::Unchanged;
+            let existed = ensure(&ctx.central, driver.as_ref(), &zone, adoption).await? == Effect::Unchanged;
             orphan_guard.armed = !existed || is_retry;
             if !existed && plan.reports_absence {
                 // Central acts on this only after a restore, so the push does not depend on it.
