@@ -30,7 +30,7 @@ pub struct RevocationWatch {
     clock: Clock,
     /// The start of the last successful poll.
     since: Timestamp,
-    /// A failure has been logged since then.
+    /// The missing endpoint has been logged since then.
     has_logged: bool,
 }
 
