@@ -11,8 +11,8 @@ use actix_web::{FromRequest, HttpMessage, HttpRequest, web};
 use tokio::time::Instant;
 
 use super::Api;
-use super::error::{ApiError, BodyFormat, UPGRADE_INCOMPLETE};
-use super::extract::accept::{DNS, HTML, JSON, JSON_PATCH, Media, TEXT, accepts};
+use super::error::{ApiError, UPGRADE_INCOMPLETE};
+use super::extract::accept::{DNS, JSON, JSON_PATCH, Media, TEXT, accepts};
 use super::extract::query::Query;
 use super::middleware::connections::Connection;
 use crate::actors::central::api::Central;
@@ -85,9 +85,20 @@ impl Api {
 }
 
 impl Ctx {
-    /// Sends an RPC to central on behalf of the caller.
+    /// Sends an RPC to central on behalf of the caller. It waits while central has no room for it.
     pub(super) async fn central<M: Message<To = Central>>(&self, message: M) -> Result<M::Reply, ApiError> {
-        Ok(self.api.central.call(&self.cx, message).await.map_err(|fault| self.explain(fault))?)
+        self.call(&self.cx, message).await
+    }
+
+    async fn call<M: Message<To = Central>>(&self, cx: &Cx, message: M) -> Result<M::Reply, ApiError> {
+        let mut call = self.api.backlog.begin(cx, M::NAME).await?;
+        loop {
+            let fault = match self.api.central.call(cx, message.clone()).await {
+                Ok(reply) => return Ok(reply),
+                Err(fault) => self.explain(fault),
+            };
+            call.retry_after(fault).await?;
+        }
     }
 
     /// Like [`Self::central`], for an addition to a response. It is empty if central is too old to know the message.
@@ -104,7 +115,7 @@ impl Ctx {
         message: M,
     ) -> Result<M::Reply, ApiError> {
         let cx = self.cx.detached(self.api.settings.call_timeout);
-        Ok(self.api.central.call(&cx, message).await.map_err(|fault| self.explain(fault))?)
+        self.call(&cx, message).await
     }
 
     /// Rejects non-admin callers. Call this before any lookup.
@@ -168,12 +179,8 @@ impl Ctx {
             return Err(Fault::internal("unknown", "request bypassed the pipeline").into());
         };
         if !accepts(request.headers(), offers) {
-            let reads = |media| accepts(request.headers(), &[media]);
-            return Err(ApiError::NotAcceptable(match () {
-                () if reads(JSON) => BodyFormat::Json,
-                () if reads(HTML) => BodyFormat::Html,
-                () => BodyFormat::Text,
-            }));
+            let offers = Vec::from_iter(offers.iter().map(|(kind, subtype)| format!("{kind}/{subtype}")));
+            return Err(ApiError::NotAcceptable(offers.join(" or ")));
         }
         Ok(Self {
             base: api.link_base(request),

@@ -1,5 +1,5 @@
-//! The REST API: version discovery at `/`, probes at `/healthcheck`, Designate's API v2 at `/v2`, and part of
-//! PowerDNS's at `/api`.
+//! The REST API: version discovery at `/`, probes at `/healthcheck`, Designate's API v2 at `/v2`, part of
+//! PowerDNS's at `/api`, and Keystone's sign-in at `/identity`.
 //!
 //! Invariants:
 //! - This layer validates syntax, and central validates semantics.
@@ -8,12 +8,15 @@
 
 mod admin;
 mod auth;
+mod backlog;
 mod console;
 mod context;
 mod error;
+mod error_text;
 mod extract;
 mod health;
 mod health_server;
+mod identity;
 mod link;
 mod links;
 #[cfg(feature = "testing")]
@@ -44,9 +47,11 @@ pub use local::{LocalApi, Reply};
 pub use server::{ApiServer, ServerHandle};
 pub use settings::ApiSettings;
 
+use self::backlog::Backlog;
 use self::console::Console;
 use self::middleware::forwarded::Origin;
 use self::middleware::rate_limit::RateLimiter;
+use self::middleware::shares::Shares;
 use self::middleware::traffic::Counters;
 use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
@@ -60,8 +65,6 @@ use crate::telemetry::Telemetry;
 use crate::telemetry::metrics::Metrics;
 use crate::transport::ServiceRef;
 
-/// The reads of one project that run or wait, and likewise its writes. Further ones get 429.
-const MAX_PROJECT_REQUESTS: usize = 1024;
 /// A project gets at most two of these.
 const MAX_LARGE_BODIES: usize = 4;
 
@@ -82,6 +85,7 @@ pub struct Api {
     served_metrics: Metrics,
     console: Console,
     serves_powerdns: bool,
+    public_url: identity::PublicUrl,
     /// The header that the trusted proxies write, if the operator has named it.
     proxy_header: Option<ProxyHeader>,
     /// Reports the state of the coordinator.
@@ -89,7 +93,8 @@ pub struct Api {
     /// Reports the counts of DNS responses.
     mdns: Option<ServiceRef<Mdns>>,
     /// Every request that reaches a handler holds one of these permits.
-    requests: FairLimit,
+    shares: Shares,
+    backlog: Backlog,
     /// Permits to hold a large body, or a zone file and its zone, in memory.
     large_bodies: FairLimit,
 }
@@ -135,15 +140,12 @@ impl Api {
             served_metrics,
             console: Console::new(settings, oidc),
             serves_powerdns: settings.powerdns.enabled,
+            public_url: identity::PublicUrl::default(),
             proxy_header: settings.proxies.trusted_proxy_header,
             producer,
             mdns,
-            requests: FairLimit::new(Limits {
-                admitted_per_key: MAX_PROJECT_REQUESTS,
-                // One project's backlog waits here, and not ahead of other projects in central's queue.
-                running_per_key: settings.transport.permits.div_ceil(2),
-                ..Limits::NONE
-            }),
+            shares: Shares::new(settings.transport.permits),
+            backlog: Backlog::default(),
             large_bodies: FairLimit::new(Limits { running: MAX_LARGE_BODIES, ..Limits::NONE }),
         }
     }
@@ -189,21 +191,24 @@ impl Api {
 /// Mounts the API in an actix-web application.
 pub fn configure(api: Arc<Api>) -> impl FnOnce(&mut web::ServiceConfig) {
     move |config| {
-        // Must be registered before the `/admin` 404 fallback in `root`.
         if !api.settings.admin_extensions.is_empty() {
             config.service(admin::scope(&api.settings.admin_extensions));
         }
         if api.serves_powerdns {
             config.service(powerdns::scope());
         }
+        if api.auth.keystone_client().is_none() {
+            config.service(identity::scope());
+        }
         let served_metrics = api.served_metrics.clone();
         config
             .app_data(web::Data::new(api.health.clone()))
             .app_data(web::Data::from(api))
+            .configure(|config| root::v2_discovery().register(config))
             // Registered early because it gets most of the traffic.
             .service(v2::scope())
             .configure(root::configure)
             .configure(|config| metrics::configure(&served_metrics, config))
-            .default_service(web::to(root::not_found_page));
+            .default_service(web::to(root::no_such_api));
     }
 }

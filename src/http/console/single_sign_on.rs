@@ -23,13 +23,13 @@ use crate::domain::auth::roles;
 use crate::domain::auth::static_token::{SecretToken, TokenHash};
 use crate::domain::ids::ProjectId;
 use crate::domain::service::fault_kinds;
-use crate::http::Api;
 use crate::http::auth::AUTH_TOKEN;
 use crate::http::auth::noauth::header;
 use crate::http::error::{ApiError, UPGRADE_INCOMPLETE, json};
 use crate::http::extract::body::Streamed;
 use crate::http::openapi::{Body, Operation};
 use crate::http::routes::Routes;
+use crate::http::{Api, root};
 use crate::remote::oidc::{OidcError, Provider};
 use crate::transport::{Cx, Fault, FaultCode};
 
@@ -74,7 +74,7 @@ struct ProjectChoice<'a> {
 }
 
 pub(super) fn routes(routes: &mut Routes) {
-    let not_allowed = async || ApiError::method_not_allowed().respond(None);
+    let not_allowed = async || root::not_allowed("POST");
     routes.at("/console/login/oidc/start", not_allowed).post(start, || {
         Operation::new("startSingleSignOn", "Starts a sign-in at the OpenID Connect provider")
             .answers::<AuthorizationRequest<'_>>(200)
@@ -102,7 +102,7 @@ fn uncached(status: StatusCode, body: &impl Serialize) -> HttpResponse {
 async fn start(api: web::Data<Api>, request: HttpRequest) -> HttpResponse {
     let attempt = async {
         let provider = provider(&api)?;
-        let _permit = admit(&api, &request)?;
+        let _permit = admit(&api, &request).await?;
         let random = || URL_SAFE_NO_PAD.encode(rand::random::<[u8; 32]>());
         let (state, verifier, redirect_uri) = (random(), random(), provider.redirect_uri.as_str());
         let url = provider.authorization_url(&state, &verifier).await.map_err(|error| failure(&error))?;
@@ -115,7 +115,7 @@ async fn finish(api: web::Data<Api>, request: HttpRequest, body: Result<Streamed
     let attempt = async {
         let provider = provider(&api)?;
         let given: AuthorizationCode = read_secrets(body?, "code and verifier").await?;
-        let _permit = admit(&api, &request)?;
+        let _permit = admit(&api, &request).await?;
         let user = provider.user(&given.code, &given.verifier).await.map_err(|error| failure(&error))?;
         sign_in(&api, provider, &user, given.project_id.as_deref()).await
     };

@@ -10,38 +10,34 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use actix_web::body::{BoxBody, MessageBody};
+use actix_web::body::{BodySize, BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
-use actix_web::http::Method;
-use actix_web::http::header::{CONTENT_LENGTH, HeaderName, HeaderValue};
+use actix_web::http::header::{ALLOW, CONTENT_LENGTH, HeaderValue, USER_AGENT};
+use actix_web::http::{ConnectionType, Method, StatusCode, Version};
 use actix_web::middleware::Next;
-use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
-use tokio::time::{Instant, timeout_at};
+use actix_web::{HttpMessage, HttpRequest, HttpResponse, ResponseError as _, web};
+use tokio::time::Instant;
 
 use super::observe::Observation;
 use super::sending::hold_until_sent;
+use super::shares::Permits;
 use super::slashes::set_path;
 use crate::actors::central::api::outbox::EmitFault;
 use crate::domain::ids::RequestId;
-use crate::domain::page::FEW_ITEMS;
 use crate::http::Api;
 use crate::http::auth::{AUTH_TOKEN, Caller};
 use crate::http::console;
 use crate::http::context::Prepared;
-use crate::http::error::ApiError;
+use crate::http::error::{ApiError, REQUEST_ID};
 use crate::http::extract::query::Query;
 use crate::http::extract::{flags, paging};
-use crate::sync::fair_limit::{FairLimit, Permit};
-use crate::transport::{Cx, Fault, FaultCode, TraceParent};
+use crate::http::routes::AllowedMethods;
+use crate::transport::{Cx, Fault, TraceParent};
 
 /// Tracing target of the access log.
 const ACCESS_LOG: &str = "ordain::access";
 /// Timeout for handing a fault notification to central.
 const NOTIFY_TIMEOUT: Duration = Duration::from_secs(1);
-/// The pages of more than [`FEW_ITEMS`] that one project gets at a time. Each can take megabytes, and is serialised on a
-/// thread that other projects' requests share.
-const MAX_LARGE_PAGES: usize = 4;
-const REQUEST_ID: HeaderName = HeaderName::from_static("x-openstack-request-id");
 
 /// What differs between the APIs behind the pipeline. A scope other than Designate's has its own as application data.
 #[derive(Clone, Copy)]
@@ -52,7 +48,10 @@ pub(in crate::http) struct Protocol {
 
 impl Protocol {
     fn of(request: &ServiceRequest) -> Self {
-        let designate = Self { token_header: AUTH_TOKEN, respond: ApiError::respond };
+        let agent = request.headers().get(USER_AGENT).and_then(|agent| agent.to_str().ok());
+        let is_designateclient = agent.is_some_and(|agent| agent.contains("python-designateclient"));
+        let respond = if is_designateclient { respond_to_designateclient } else { ApiError::respond };
+        let designate = Self { token_header: AUTH_TOKEN, respond };
         request.app_data::<Self>().copied().unwrap_or(designate)
     }
 }
@@ -88,6 +87,7 @@ pub(crate) async fn run(
     if let Ok(value) = HeaderValue::try_from(id.to_string()) {
         response.headers_mut().insert(REQUEST_ID, value);
     }
+    avoid_chunks_for_http_1_0(&mut response);
     let (served, status) = (response.request(), response.status().as_u16());
     if api.as_ref().is_some_and(|api| api.settings.access_log)
         && tracing::enabled!(target: ACCESS_LOG, tracing::Level::INFO)
@@ -111,15 +111,23 @@ pub(crate) async fn run(
     Ok(response)
 }
 
+/// HTTP/1.0 has no chunks, so a body of unknown length ends with the connection (RFC 9112, section 6.1).
+fn avoid_chunks_for_http_1_0(response: &mut ServiceResponse<BoxBody>) {
+    if response.request().version() == Version::HTTP_10
+        && response.response().body().size() == BodySize::Stream
+    {
+        let head = response.response_mut().head_mut();
+        head.no_chunking(true);
+        head.set_connection_type(ConnectionType::Close);
+    }
+}
+
 /// Emits a fault notification for a failed request, best effort.
 async fn notify_fault(api: &Api, cx: &Cx, fault: EmitFault) {
     if let Err(error) = api.central.cast(&cx.detached(NOTIFY_TIMEOUT), fault).await {
         tracing::info!(%error, "failed to emit API fault notification");
     }
 }
-
-/// The permit of a request, and that of a large page.
-type Permits = (Permit, Option<Permit>);
 
 enum Step {
     Answer(HttpResponse),
@@ -159,11 +167,7 @@ async fn prepare(
     if let Some(Err(wait)) = api.limiter.as_ref().map(|limiter| limiter.take(&caller)) {
         return Err(ApiError::RateLimited(wait.as_secs() + 1));
     }
-    let applied = flags::apply(&mut caller, request.headers(), &mut query, &api.policy).await;
-    let hide_counts = applied.map_err(|refused| match api.auth.is_by_token() && refused.is("forbidden") {
-        true => ApiError::FlagDenied,
-        false => refused,
-    })?;
+    let hide_counts = flags::apply(&mut caller, request.headers(), &mut query, &api.policy).await?;
     if api.settings.maintenance && !caller.has_role(&api.settings.maintenance_role) {
         return Err(ApiError::Maintenance);
     }
@@ -177,33 +181,19 @@ async fn prepare(
     if let Some(trace) = trace {
         cx = cx.with_trace(trace);
     }
-    let is_large_page = query
-        .get("limit")
-        .is_some_and(|text| paging::limit(Some(text), &api.settings).is_ok_and(|items| items > FEW_ITEMS));
-    let permits = project_permits(&api.requests, &cx, request.method() == Method::GET, is_large_page).await?;
+    let items = query.get("limit").and_then(|text| paging::limit(Some(text), &api.settings).ok());
+    let permits = api.shares.acquire(&cx, request.method() == Method::GET, items.unwrap_or(0)).await?;
     Ok(Step::Serve(Prepared { cx, query, hide_counts, catalogue, token }, permits))
 }
 
-/// Waits until the caller's project may run one more request. Its reads, its large pages and its writes count apart, so
-/// that writes to a locked zone, or slow uploads, do not stop its reads.
-async fn project_permits(
-    limit: &FairLimit,
-    cx: &Cx,
-    is_read: bool,
-    is_large_page: bool,
-) -> Result<Permits, Fault> {
-    let too_many = || {
-        Fault::new(FaultCode::Other(429), "too_many_requests")
-            .with_message("The project has too many requests in progress; retry later")
+/// python-designateclient takes every 4xx status that it does not know for success, so it gets one that it knows.
+fn respond_to_designateclient(error: &ApiError, request: Option<RequestId>) -> HttpResponse {
+    let status = match error.status_code().as_u16() {
+        400 | 401 | 403 | 404 | 409 | 413 | 500.. => return error.respond(request),
+        408 | 429 => StatusCode::SERVICE_UNAVAILABLE,
+        _ => StatusCode::BAD_REQUEST,
     };
-    let (project, is_large_page) = (&cx.caller.project, is_read && is_large_page);
-    let request =
-        limit.acquire(&(project, is_read, is_large_page), cx.deadline).await.map_err(|_| too_many())?;
-    if !is_large_page {
-        return Ok((request, None));
-    }
-    let page = timeout_at(cx.deadline, limit.take(project, MAX_LARGE_PAGES)).await.map_err(|_| too_many())?;
-    Ok((request, Some(page)))
+    error.respond_with(request, status, None)
 }
 
 /// Returns the client's address, taking trusted proxies into account.
@@ -229,33 +219,18 @@ fn render(
     Protocol { respond, .. }: Protocol,
 ) -> ServiceResponse<BoxBody> {
     let Some(error) = response.response().error() else { return response };
-    let rendered = match error.as_error::<ApiError>() {
+    let mut rendered = match error.as_error::<ApiError>() {
         Some(error) => respond(error, Some(id)),
         None if response.status().is_client_error() => {
             respond(&ApiError::bad_request(error.to_string()), Some(id))
         }
         None => respond(&Fault::internal("unknown", error.to_string()).into(), Some(id)),
     };
-    response.into_response(rendered)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::sync::fair_limit::Limits;
-
-    #[tokio::test(start_paused = true)]
-    async fn large_pages_wait_only_for_each_other() {
-        let limit = FairLimit::new(Limits::NONE);
-        let read = async |is_large| {
-            project_permits(&limit, &Cx::system(Duration::from_secs(1)), true, is_large).await
-        };
-        let mut held = Vec::new();
-        for _ in 0..MAX_LARGE_PAGES {
-            held.push(read(true).await.unwrap());
-        }
-        assert!(read(true).await.is_err() && read(false).await.is_ok());
-        held.pop();
-        assert!(read(true).await.is_ok());
+    if rendered.status() == StatusCode::METHOD_NOT_ALLOWED
+        && let Some(AllowedMethods(methods)) = response.request().app_data()
+        && let Ok(methods) = HeaderValue::from_str(methods)
+    {
+        rendered.headers_mut().insert(ALLOW, methods);
     }
+    response.into_response(rendered)
 }

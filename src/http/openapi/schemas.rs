@@ -65,6 +65,7 @@ inline! {
     [] ProjectId => json_schema!({"type": "string", "examples": ["4335d1f0f2a44d5c8dd6bcb3e1e0d3bb"]});
     // Not `format: date-time`, because the UTC designator is omitted.
     [] ApiTime => json_schema!({
+        "description": "A time in UTC. Append Z before parsing it.",
         "type": "string",
         "pattern": r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.000000$",
         "examples": ["2026-11-23T00:43:10.000000"],
@@ -92,11 +93,14 @@ pub(crate) struct TsigScopeSchema;
 pub(crate) struct HealthSchema;
 pub(crate) struct StepSchema;
 pub(crate) struct EffectSchema;
+/// The request body of `createChangeset`, which registers the component.
+pub(crate) struct NewChangesetSchema;
 /// A list of hosts, each with an optional port.
 pub(crate) struct Hosts;
 
 inline! {
     [] OpenApiDocument => json_schema!({"title": "OpenApiDocument", "type": "object"});
+    [] NewChangesetSchema => json_schema!({"$ref": "#/components/schemas/NewChangeset"});
     [] AnyId => id();
     [] StatusSchema => string_enum("PropagationStatus", [Status::Pending, Status::Active, Status::Error, Status::Deleted].map(Status::as_str));
     [] ActionSchema => string_enum("PendingAction", [Action::Create, Action::Update, Action::Delete, Action::None].map(Action::as_str));
@@ -147,9 +151,9 @@ pub(super) fn errors() -> [(&'static str, Value); 3] {
         "properties": {
             "code": {"type": "integer", "description": "The HTTP status code."},
             "type": {"type": "string", "description": "The error type, such as zone_not_found."},
-            "message": {"type": "string"},
+            "message": {"type": "string", "description": "The cause, for people to read."},
             "errors": {
-                "description": "Validation errors. Present instead of message.",
+                "description": "Validation errors. The message repeats the first ten.",
                 "anyOf": [
                     {"title": "Violations", "type": "object", "properties": {"errors": violations}, "required": ["errors"]},
                     violations,
@@ -157,7 +161,7 @@ pub(super) fn errors() -> [(&'static str, Value); 3] {
             },
             "request_id": {"type": "string", "pattern": "^req-"},
         },
-        "required": ["code", "type"],
+        "required": ["code", "type", "message", "request_id"],
         "examples": [{
             "code": 404,
             "type": "zone_not_found",
@@ -169,6 +173,10 @@ pub(super) fn errors() -> [(&'static str, Value); 3] {
         "description": "The response to an unauthenticated request.",
         "type": "object",
         "properties": {
+            "code": {"const": 401},
+            "type": {"type": "string"},
+            "message": {"type": "string"},
+            "request_id": {"type": "string"},
             "error": {
                 "type": "object",
                 "properties": {
@@ -179,12 +187,19 @@ pub(super) fn errors() -> [(&'static str, Value); 3] {
                 "required": ["code", "title", "message"],
             },
         },
-        "required": ["error"],
+        "required": ["code", "type", "message", "request_id", "error"],
     });
     let not_acceptable = json!({
         "type": "object",
-        "required": ["code", "title", "description"],
-        "properties": {"code": {"const": 406}, "title": {"type": "string"}, "description": {"type": "null"}},
+        "required": ["code", "type", "message", "request_id", "title", "description"],
+        "properties": {
+            "code": {"const": 406},
+            "type": {"type": "string"},
+            "message": {"type": "string"},
+            "request_id": {"type": "string"},
+            "title": {"type": "string"},
+            "description": {"type": "null"},
+        },
     });
     [("Error", error), ("Unauthorized", unauthorized), ("NotAcceptable", not_acceptable)]
 }
