@@ -5,7 +5,7 @@
 //!
 //! Invariants:
 //! - One pass runs at a time, and wake-ups during a pass coalesce into one more pass.
-//! - A pass that fails or panics is not retried; the next one runs as scheduled.
+//! - A pass that fails or panics is not retried; the next one runs as scheduled, or on a wake-up.
 //! - A minimum pause between passes bounds the cost of a burst of wake-ups.
 
 use std::panic::AssertUnwindSafe;
@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
@@ -90,12 +91,53 @@ pub struct Passes {
     pub failed: u64,
 }
 
+/// Shows how a task's last pass has ended, and wakes the task. Cheap to clone.
+#[derive(Debug, Clone)]
+pub(crate) struct TaskWatch {
+    pub(crate) name: &'static str,
+    nudge: Nudge,
+    failure: Arc<Mutex<Option<Failure>>>,
+}
+
+#[derive(Debug)]
+struct Failure {
+    fault: Fault,
+    /// The pass before has failed too.
+    is_repeated: bool,
+    is_retried: bool,
+}
+
+impl TaskWatch {
+    /// Why the last pass has failed, if it has.
+    pub(crate) fn failure(&self) -> Option<Fault> {
+        self.failure.lock().as_ref().map(|failure| failure.fault.clone())
+    }
+
+    /// True if the last two passes have failed.
+    pub(crate) fn keeps_failing(&self) -> bool {
+        self.failure.lock().as_ref().is_some_and(|failure| failure.is_repeated)
+    }
+
+    /// Requests a pass, once for each that has failed.
+    pub(crate) fn retry(&self) {
+        if let Some(failure) = self.failure.lock().as_mut().filter(|failure| !failure.is_retried) {
+            failure.is_retried = true;
+            self.nudge.nudge();
+        }
+    }
+
+    fn record(&self, fault: Option<Fault>) {
+        let mut failure = self.failure.lock();
+        let is_repeated = failure.is_some();
+        *failure = fault.map(|fault| Failure { fault, is_repeated, is_retried: false });
+    }
+}
+
 /// A running reconciler. Dropping it stops it after the current pass.
 #[derive(Debug)]
 #[must_use = "dropping it stops the reconciler"]
 pub struct Reconciler {
-    name: &'static str,
-    nudge: Nudge,
+    pub(crate) watch: TaskWatch,
     passes: watch::Receiver<Passes>,
     stop: CancellationToken,
     task: Option<JoinHandle<()>>,
@@ -114,13 +156,13 @@ impl Reconciler {
 
     #[must_use]
     pub const fn name(&self) -> &'static str {
-        self.name
+        self.watch.name
     }
 
     /// The handle that requests a pass.
     #[must_use]
     pub const fn nudge(&self) -> &Nudge {
-        &self.nudge
+        &self.watch.nudge
     }
 
     #[must_use]
@@ -132,7 +174,7 @@ impl Reconciler {
     pub async fn settle(&self) {
         let mut passes = self.passes.clone();
         let begun = passes.borrow().begun;
-        self.nudge.nudge();
+        self.nudge().nudge();
         // An error means that the loop has ended.
         drop(passes.wait_for(|now| now.ended > begun).await);
     }
@@ -187,7 +229,7 @@ impl<S: Send, F: for<'a> Fn(&'a mut S, &'a Cx) -> Pass<'a> + Send> Work for (S, 
 /// Periodic work that has not started.
 #[must_use]
 pub(crate) struct Periodic {
-    pub(crate) name: &'static str,
+    pub(crate) watch: TaskWatch,
     cadence: Cadence,
     is_delayed: bool,
     work: Box<dyn Work>,
@@ -204,7 +246,7 @@ impl Periodic {
         pass: impl for<'a> Fn(&'a mut S, &'a Cx) -> Pass<'a> + Send + 'static,
     ) -> Self {
         Self {
-            name,
+            watch: TaskWatch { name, nudge: Nudge::default(), failure: Arc::default() },
             cadence,
             is_delayed: false,
             work: Box::new((state, pass)),
@@ -228,36 +270,39 @@ impl Periodic {
 
     /// Spawns the loop. Cancelling `stop` ends it after the current pass.
     pub(crate) fn start(self, stop: &CancellationToken, runtime: &Handle) -> Reconciler {
-        let (name, nudge, stop) = (self.name, Nudge::default(), stop.child_token());
+        let watch = self.watch.clone();
+        let stop = stop.child_token();
         let (progress, passes) = watch::channel(Passes::default());
-        let task = runtime.spawn_boxed(self.run_until(stop.clone(), nudge.clone(), progress));
-        Reconciler { name, nudge, passes, stop, task: Some(task) }
+        let task = runtime.spawn_boxed(self.run_until(stop.clone(), progress));
+        Reconciler { watch, passes, stop, task: Some(task) }
     }
 
     /// Runs the loop until the future is dropped, which also ends the current pass.
     pub(crate) async fn run(self) {
-        self.run_until(CancellationToken::new(), Nudge::default(), watch::Sender::default()).await;
+        self.run_until(CancellationToken::new(), watch::Sender::default()).await;
     }
 
-    async fn run_until(mut self, stop: CancellationToken, nudge: Nudge, progress: watch::Sender<Passes>) {
+    async fn run_until(mut self, stop: CancellationToken, progress: watch::Sender<Passes>) {
         let cadence = self.cadence;
+        let nudge = self.watch.nudge.clone();
         if self.is_delayed {
             stop.run_until_cancelled(wait(Next::AtTick, cadence, &nudge)).await;
         }
         while !stop.is_cancelled() {
             progress.send_modify(|passes| passes.begun += 1);
             let next = self.pass().await;
+            self.watch.record(next.as_ref().err().cloned());
             progress.send_modify(|passes| {
                 passes.ended += 1;
-                passes.failed += u64::from(next.is_none());
+                passes.failed += u64::from(next.is_err());
             });
             stop.run_until_cancelled(wait(next.unwrap_or(Next::AtTick), cadence, &nudge)).await;
         }
     }
 
-    /// Runs one pass. Returns `None` if it fails, times out or panics.
-    async fn pass(&mut self) -> Option<Next> {
-        let Self { name, cadence, work, complaint, .. } = self;
+    /// Runs one pass. A timeout or a panic is a fault too.
+    async fn pass(&mut self) -> Result<Next, Fault> {
+        let Self { watch: TaskWatch { name, .. }, cadence, work, complaint, .. } = self;
         let cx = Cx::system(cadence.budget);
         let span = tracing::info_span!("reconcile", of = *name, request_id = %cx.request);
         async {
@@ -269,22 +314,30 @@ impl Periodic {
                     if let Some(lasted) = complaint.settled() {
                         tracing::info!(after = ?lasted, "reconcile pass recovered");
                     }
-                    return Some(next);
+                    Ok(next)
                 }
-                Ok(Ok(Err(fault))) => match complaint.about(&fault.to_string()) {
-                    // The callee may still be starting, or this process may still be connecting to the broker.
-                    Some(Duration::ZERO)
-                        if fault.code == FaultCode::Unreachable || fault.kind == Fault::BROKER_AWAY =>
-                    {
-                        tracing::info!(%fault, "reconcile pass failed");
+                Ok(Ok(Err(fault))) => {
+                    match complaint.about(&fault.to_string()) {
+                        // The callee may still be starting, or this process may still be connecting to the broker.
+                        Some(Duration::ZERO)
+                            if fault.code == FaultCode::Unreachable || fault.kind == Fault::BROKER_AWAY =>
+                        {
+                            tracing::info!(%fault, "reconcile pass failed");
+                        }
+                        Some(since) => tracing::warn!(%fault, ?since, "reconcile pass failed"),
+                        None => tracing::debug!(%fault, "reconcile pass failed"),
                     }
-                    Some(since) => tracing::warn!(%fault, ?since, "reconcile pass failed"),
-                    None => tracing::debug!(%fault, "reconcile pass failed"),
-                },
-                Ok(Err(_panic)) => tracing::error!(task = *name, "reconcile pass panicked"),
-                Err(_elapsed) => tracing::error!("reconcile pass timed out"),
+                    Err(fault)
+                }
+                Ok(Err(_panic)) => {
+                    tracing::error!(task = *name, "reconcile pass panicked");
+                    Err(Fault::internal("panic", "the pass has panicked"))
+                }
+                Err(_elapsed) => {
+                    tracing::error!("reconcile pass timed out");
+                    Err(Fault::unavailable("timeout", "the pass has timed out"))
+                }
             }
-            None
         }
         .instrument(span)
         .await
@@ -303,156 +356,4 @@ async fn wait(next: Next, cadence: Cadence, nudge: &Nudge) {
 }
 
 #[cfg(test)]
-mod tests {
-    use parking_lot::Mutex;
-    use tokio::sync::Semaphore;
-
-    use super::*;
-
-    /// Records each pass's start time, waits for a permit from `gate`, then returns the result of `act`.
-    struct Counting {
-        gate: Semaphore,
-        begun: Mutex<Vec<Duration>>,
-        start: Instant,
-        act: fn(usize) -> Result<(), Fault>,
-    }
-
-    impl Counting {
-        fn new(open: usize, act: fn(usize) -> Result<(), Fault>) -> Arc<Self> {
-            let (gate, begun) = (Semaphore::new(open), Mutex::default());
-            Arc::new(Self { gate, begun, start: Instant::now(), act })
-        }
-    }
-
-    impl Reconcile for Counting {
-        const NAME: &'static str = "counting";
-
-        async fn pass(&self, _: &Cx) -> Result<(), Fault> {
-            let number = {
-                let mut begun = self.begun.lock();
-                begun.push(self.start.elapsed());
-                begun.len()
-            };
-            self.gate.acquire().await.unwrap().forget();
-            (self.act)(number)
-        }
-    }
-
-    const EXACT: Cadence = Cadence {
-        every: Duration::from_secs(60),
-        jitter: 0.0,
-        pause: Duration::ZERO,
-        budget: Duration::from_secs(10),
-    };
-
-    fn start(reconcile: &Arc<Counting>, cadence: Cadence) -> (Reconciler, CancellationToken) {
-        let stop = CancellationToken::new();
-        (Reconciler::start(Arc::clone(reconcile), cadence, &stop, &Handle::current()), stop)
-    }
-
-    async fn ended(reconciler: &Reconciler, count: u64) -> Passes {
-        *reconciler.passes.clone().wait_for(|passes| passes.ended >= count).await.unwrap()
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn runs_immediately_then_on_every_tick() {
-        let counting = Counting::new(100, |_| Ok(()));
-        let (reconciler, _stop) = start(&counting, EXACT);
-        ended(&reconciler, 3).await;
-        assert_eq!(*counting.begun.lock(), [0, 60, 120].map(Duration::from_secs));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn nudges_during_a_pass_coalesce() {
-        let counting = Counting::new(0, |_| Ok(()));
-        let (reconciler, _stop) = start(&counting, EXACT);
-        while counting.begun.lock().is_empty() {
-            tokio::task::yield_now().await;
-        }
-        for _ in 0..50 {
-            reconciler.nudge().nudge();
-        }
-        counting.gate.add_permits(100);
-        ended(&reconciler, 3).await;
-        // The third pass comes from the timer.
-        let tick = counting.begun.lock()[2];
-        assert_eq!((counting.begun.lock().len(), tick >= Duration::from_secs(60)), (3, true));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn settle_waits_for_a_new_pass() {
-        let counting = Counting::new(100, |_| Ok(()));
-        let (reconciler, stop) = start(&counting, EXACT);
-        for _ in 0..3 {
-            let begun = reconciler.passes().begun;
-            reconciler.settle().await;
-            assert!(reconciler.passes().ended > begun);
-        }
-        assert!(counting.start.elapsed() < Duration::from_secs(60));
-        stop.cancel();
-        assert!(reconciler.stop(Instant::now() + Duration::from_secs(1)).await);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn loop_survives_faults_panics_and_hangs() {
-        let counting = Counting::new(3, |number| match number {
-            1 => Err(Fault::unavailable("database_away", "not now")),
-            2 => panic!("a defect"),
-            _ => Ok(()),
-        });
-        let (reconciler, _stop) = start(&counting, EXACT);
-        let passes = ended(&reconciler, 4).await;
-        assert_eq!((passes.ended, passes.failed), (4, 3), "the fourth pass times out at the gate");
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn panic_is_logged_and_the_next_pass_has_the_same_state() {
-        let log = tempfile::NamedTempFile::new().unwrap();
-        let _logging = tracing::subscriber::set_default(
-            tracing_subscriber::fmt().with_ansi(false).with_writer(log.reopen().unwrap()).finish(),
-        );
-        let (begun, start) = (Arc::new(Mutex::new(Vec::new())), Instant::now());
-        let state = (0, Arc::clone(&begun));
-        let task = Periodic::new("fragile", Cadence::exact(EXACT.every), state, move |(count, begun), _| {
-            Box::pin(async move {
-                *count += 1;
-                begun.lock().push(start.elapsed().as_secs());
-                match *count {
-                    1 => panic!("a defect"),
-                    2 => Ok(Next::After(Duration::from_secs(5))),
-                    3 => Ok(Next::AtOnce),
-                    _ => Ok(Next::AtTick),
-                }
-            })
-        });
-        tokio::time::timeout(Duration::from_secs(200), task.delayed().run()).await.unwrap_err();
-        assert_eq!(*begun.lock(), [60, 120, 125, 125, 185]);
-        let log = std::fs::read_to_string(log.path()).unwrap();
-        assert!(log.contains("ERROR") && log.contains("reconcile pass panicked task=\"fragile\""), "{log}");
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn stop_aborts_a_hung_pass_at_the_deadline() {
-        let counting = Counting::new(1, |_| Ok(()));
-        let (reconciler, stop) = start(&counting, EXACT);
-        ended(&reconciler, 1).await;
-        stop.cancel();
-        assert!(reconciler.stop(Instant::now() + Duration::from_secs(1)).await);
-
-        let hanging = Counting::new(0, |_| Ok(()));
-        let (reconciler, _stop) = start(&hanging, EXACT);
-        while hanging.begun.lock().is_empty() {
-            tokio::task::yield_now().await;
-        }
-        assert!(!reconciler.stop(Instant::now() + Duration::from_secs(1)).await);
-    }
-
-    #[test]
-    fn tick_delay_is_bounded_by_jitter() {
-        let cadence = Cadence { jitter: 0.5, ..EXACT };
-        for _ in 0..100 {
-            let tick = cadence.tick();
-            assert!(tick >= cadence.every && tick <= cadence.every.mul_f64(1.5));
-        }
-    }
-}
+mod tests;

@@ -14,7 +14,7 @@ use ordain::actors::sink::{Handlers, Planner, SinkService};
 use ordain::clock::Clock;
 use ordain::config::designate::Needs;
 use ordain::config::{DatabaseUrl, Settings, TransportKind};
-use ordain::deployment::{SinkOptions, start_local_central};
+use ordain::deployment::{ServiceName, SinkOptions, start_local_central};
 use ordain::domain::dns::hostname::parse_domain;
 use ordain::domain::dns::name::Name;
 use ordain::domain::sink::Record;
@@ -50,7 +50,8 @@ fn zone_name(text: &str) -> anyhow::Result<Name> {
 
 impl SinkCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let Self::Test(Test { file, zone, from }) = self;
+        let Self::Test(Test { file, zone, mut from }) = self;
+        from.prefer_files_of(&[ServiceName::Sink]);
         let settings = from.settings(Needs::NOTHING)?;
         let planner =
             SinkOptions::new(Handlers::standard()).planner(&settings).map_err(super::InvalidConfigFile)?;

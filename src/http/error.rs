@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 
 use super::error_text;
 use crate::domain::ids::RequestId;
+use crate::domain::service::fault_kinds;
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::remote::policy::NoAnswer;
 use crate::transport::{Fault, FaultCode};
@@ -181,7 +182,7 @@ impl From<Fault> for ApiError {
 impl From<NoAnswer> for ApiError {
     fn from(error: NoAnswer) -> Self {
         tracing::warn!(%error, "failed to evaluate remote policy rule");
-        Fault::unavailable("policy_unavailable", "The policy server is unavailable").into()
+        Fault::unavailable(fault_kinds::POLICY_UNAVAILABLE, "The policy server is unavailable").into()
     }
 }
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the files of scripts/release: each one installs outside the checkout and serves a zone. Needs root.
+# Checks the files of scripts/release: each but the manual installs outside the checkout and serves a zone. Needs root.
 #
 #   tests/release/files.sh FOLDER   checks the files in that folder
 #   tests/release/files.sh BINARY   checks what scripts/release refuses, makes the files from that binary, and checks them
@@ -54,6 +54,13 @@ check_checksums() {
     expect "$(find "$folder" -mindepth 1 ! -name "$sums" -printf '%f\n' | sort)" "$(cut -c 67- "$folder/$sums" | sort)"
 }
 
+check_manual() {
+    mkdir "$work/manual"
+    tar --extract --file "$folder"/ordain-*-manual.tar.gz --directory "$work/manual" --strip-components 1
+    python3 scripts/lib/site/check_links.py "$work/manual"
+    grep -q 'Quick start' "$work/manual"/searchindex*.js || fail "the manual has no search index"
+}
+
 # Runs a check. Later ones also run if it fails.
 part() {
     local start=$SECONDS
@@ -71,6 +78,7 @@ else
     make_files "$given"
 fi
 check_checksums
+if [ "$architecture" = amd64 ]; then check_manual; fi
 
 package=("$folder"/ordain_*_"$architecture".deb)
 image=("$folder"/ordain-*-image-"$architecture".tar)

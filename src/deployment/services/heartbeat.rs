@@ -7,9 +7,11 @@ use std::time::Duration;
 
 use coordinator::cluster::Node;
 use coordinator::{Member, MemberId};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::Assembly;
+use super::tasks::Tasks;
+use super::{Assembly, api_guard};
 use crate::actors::api::api::Api;
 use crate::actors::central::api::Central;
 use crate::actors::heartbeat::{Heartbeat, Tell};
@@ -17,13 +19,17 @@ use crate::actors::lifecycle::Tier;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::producer::SERVICES;
 use crate::actors::producer::api::Producer;
-use crate::config::CoordinatorKind;
+use crate::actors::sink::api::Sink;
+use crate::config::{AuthStrategy, CoordinatorKind, Settings};
 use crate::domain::ids::InstanceId;
 use crate::domain::service::announcements::READS_LISTS;
+use crate::domain::service::conditions;
+use crate::domain::service::differences::{self, POLICY, RECENTLY_CHANGED, ROLLING_HEARTBEATS};
 use crate::domain::service::finding::Finding;
+use crate::domain::service::places::CLUSTERED;
 use crate::domain::service::query_history::COUNTS_QUERIES;
 use crate::domain::service::setup::{
-    CLOCK, COORDINATOR, POLICY, POOL, PROBLEM, RAFT_ADDRESS, SOLO, to_capability,
+    CLOCK, COORDINATOR, DNS_ADDRESSES, EQUAL_HOST, POOL, PROBLEM, RAFT_ADDRESS, SOLO, digest, to_capability,
 };
 use crate::domain::service::status::Health;
 use crate::domain::service::update_limits::{APPLIES_UPDATE_LIMITS, UpdateLimits};
@@ -42,8 +48,10 @@ const WAITING: &str = "";
 /// The settings of this process that must agree with those of the others.
 #[derive(Debug, Default)]
 pub(super) struct Setup {
-    pub(super) policy: String,
-    pub(super) update_limits: UpdateLimits,
+    policy: String,
+    /// When this process started, or last loaded another policy.
+    changed_at: Option<Instant>,
+    update_limits: UpdateLimits,
     /// The digest of each pool in the pool file.
     pub(super) pools: BTreeMap<String, String>,
     /// The problems of this process's certificates and disks.
@@ -52,8 +60,9 @@ pub(super) struct Setup {
     pub(super) failed_reload: Option<Finding>,
     /// The lasting problems of the Raft cluster, as this process's producer sees it.
     pub(super) raft_findings: Vec<Finding>,
-    /// Set if this process runs all services and a Raft node.
-    pub(super) raft_address: Option<String>,
+    pub(super) tasks: Tasks,
+    /// This process runs all services and a Raft node.
+    pub(super) is_equal_host: bool,
     /// Unset if the coordinator was injected, or this process is only its client.
     pub(super) coordinator: Option<CoordinatorName>,
 }
@@ -65,13 +74,24 @@ pub(super) enum CoordinatorName {
 }
 
 impl Setup {
+    pub(super) fn new(policy: String, update_limits: UpdateLimits) -> Self {
+        Self { policy, changed_at: Some(Instant::now()), update_limits, ..Self::default() }
+    }
+
+    pub(super) fn set_policy(&mut self, digest: String) {
+        if self.policy != digest {
+            self.policy = digest;
+            self.changed_at = Some(Instant::now());
+        }
+    }
+
     fn of(&self, service: &str) -> BTreeMap<String, String> {
         let mut told = BTreeMap::new();
         if [Api::NAME, Central::NAME].contains(&service) {
             told.insert(POLICY.to_owned(), self.policy.clone());
         }
-        if let Some(address) = &self.raft_address {
-            told.insert(RAFT_ADDRESS.to_owned(), address.clone());
+        if self.is_equal_host {
+            told.insert(EQUAL_HOST.to_owned(), true.to_string());
         }
         if service == Api::NAME {
             told.extend(self.update_limits.capabilities());
@@ -85,7 +105,7 @@ impl Setup {
             told.extend(self.pools.iter().map(|(pool, digest)| (format!("{POOL}{pool}"), digest.clone())));
         }
         let findings = self.file_findings.iter().chain(&self.failed_reload).chain(&self.raft_findings);
-        told.extend(findings.map(to_capability));
+        told.extend(findings.chain(&self.tasks.findings).map(to_capability));
         let coordinator =
             self.coordinator.as_ref().filter(|_| service == Producer::NAME).and_then(|name| match name {
                 CoordinatorName::Solo => Some(SOLO.to_owned()),
@@ -93,6 +113,46 @@ impl Setup {
             });
         told.extend(coordinator.map(|name| (COORDINATOR.to_owned(), name)));
         told
+    }
+}
+
+/// The capabilities of `service` that only a restart changes.
+fn configured_capabilities(settings: &Settings, service: &str) -> BTreeMap<String, String> {
+    let mut told = BTreeMap::new();
+    if service == Api::NAME {
+        told.extend([api_guard::access(settings).to_capability()]);
+    }
+    if service == Mdns::NAME {
+        let addresses = Vec::from_iter(settings.mdns.listen.iter().map(ToString::to_string));
+        told.insert(DNS_ADDRESSES.to_owned(), addresses.join(" "));
+    }
+    if service == Producer::NAME && settings.coordinator.kind == CoordinatorKind::Raft {
+        told.extend(settings.coordinator.raft.address().map(|address| (RAFT_ADDRESS.to_owned(), address)));
+    }
+    if !settings.is_single_process() {
+        told.insert(CLUSTERED.to_owned(), true.to_string());
+    }
+    if let Some(values) = settings.written.of_service(service) {
+        told.extend([differences::to_capability(&group_of(settings, service), &values)]);
+        told.extend(
+            settings.written.of_all_services().map(|values| differences::to_capability("all", &values)),
+        );
+    }
+    told
+}
+
+/// Names the instances that do the same work as this one, and so must have the same settings.
+fn group_of(settings: &Settings, service: &str) -> String {
+    match service {
+        // An open api beside others has a problem of its own.
+        Api::NAME if settings.auth.strategy == AuthStrategy::None => format!("{service}.open"),
+        // A hidden primary, or the server of another pool, has other clients.
+        Mdns::NAME => {
+            let role = format!("{} {:?}", settings.mdns.answer_queries, settings.mdns_options.pools);
+            format!("{service}.{}", digest(&role))
+        }
+        Sink::NAME => format!("{service}.{}", digest(&format!("{:?}", settings.sink.listener_pool_name))),
+        _ => service.to_owned(),
     }
 }
 
@@ -111,14 +171,20 @@ impl Assembly {
     fn setup_of(&self, service: &'static str) -> Tell {
         let (setup, health, clock) = (Arc::clone(&self.setup), self.health.clone(), self.dependencies.clock);
         let grace = self.config.heartbeat_interval.saturating_mul(HEARTBEATS_BEFORE_PROBLEM);
+        let rolling_time = self.config.heartbeat_interval.saturating_mul(ROLLING_HEARTBEATS);
+        let configured = configured_capabilities(&self.config, service);
         Tell::new(move || {
             let mut told = setup.lock().of(service);
+            told.extend(configured.clone());
+            if setup.lock().changed_at.is_some_and(|at| at.elapsed() < rolling_time) {
+                told.insert(RECENTLY_CHANGED.to_owned(), true.to_string());
+            }
             told.insert(CLOCK.to_owned(), clock.now().micros().to_string());
             // A heartbeat that arrives disproves these two.
             let failing = health
                 .failing_for(grace)
                 .into_iter()
-                .filter(|(name, _)| !["broker", "central"].contains(name));
+                .filter(|(name, _)| ![conditions::BROKER, Central::NAME].contains(name));
             told.extend(failing.map(|(name, reason)| (format!("{PROBLEM}{name}"), reason)));
             told
         })

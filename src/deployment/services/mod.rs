@@ -7,6 +7,7 @@
 mod agreement;
 mod alarms;
 mod api;
+mod api_guard;
 pub(super) mod central;
 mod cluster_status;
 mod findings;
@@ -19,6 +20,7 @@ mod producer;
 pub(super) mod raft_refusals;
 mod secret_keys;
 pub(super) mod sink;
+mod tasks;
 mod update_limits;
 mod worker;
 
@@ -27,7 +29,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{Coordinator, LockName, Replica};
-use futures::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{OnceCell, watch};
@@ -40,17 +41,15 @@ use super::{
     Dependencies, ServiceName, StartError, connect, health_probe, pools, singleton, telemetry, token_floor,
 };
 use crate::actors::lifecycle::{Ended, Lifecycle, Tier};
-use crate::actors::reconcile::Periodic;
 use crate::config::{CoordinatorKind, Settings};
 use crate::dns::server::Responder;
 use crate::dns::server::certificate::Certificate;
 use crate::domain::auth::policy::PolicyInForce;
-use crate::domain::service::setup::DATABASE;
+use crate::domain::service::conditions::{COORDINATOR, DATABASE};
 use crate::health::{Condition, Health};
 use crate::http::{Api, ServerHandle};
 use crate::remote::policy::PolicyEnforcer;
 use crate::store::Store;
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::telemetry::Telemetry;
 use crate::transport::gate::Gate;
 use crate::transport::{Executor, Transport};
@@ -120,7 +119,7 @@ impl Assembly {
         let state = State::default();
         let (policy, digest) = super::policy::load_with_digest(&config)?;
         let policy = PolicyInForce::new(policy);
-        let setup = Setup { policy: digest, update_limits: config.api.update_limits(), ..Setup::default() };
+        let setup = Setup::new(digest, config.api.update_limits());
         let executor = Executor::current()?;
         let (ungated, (all_held_back, is_closed)) = (Arc::clone(&transport), watch::channel(false));
         // A process that is the whole deployment holds back only before its central has started.
@@ -195,9 +194,7 @@ impl Assembly {
         let uses_locks = coordinator.kind == CoordinatorKind::Raft || (producer.is_some() && durable);
         self.state.lock().uses_locks = uses_locks;
         let has_all_services = ServiceName::WITHOUT_SINK.iter().all(|service| services.contains(service));
-        if has_all_services && coordinator.kind == CoordinatorKind::Raft {
-            self.setup.lock().raft_address = coordinator.raft.address();
-        }
+        self.setup.lock().is_equal_host = has_all_services && coordinator.kind == CoordinatorKind::Raft;
         self.watch_files(services.clone());
         let findings_store = self.watch_findings();
         let mdns_started = CancellationToken::new();
@@ -316,7 +313,7 @@ impl Assembly {
         super::check_files_with(&self.config, &self.dependencies.backends)?;
         let (policy, digest) = super::policy::load_with_digest(&self.config)?;
         self.policy.replace(policy);
-        self.setup.lock().policy = digest;
+        self.setup.lock().set_policy(digest);
         super::log_policy_warnings(&self.config)
     }
 
@@ -392,7 +389,7 @@ impl Assembly {
 
     /// Returns the coordinator. The process is unhealthy only while it waits for it.
     async fn await_coordinator(&self) -> Result<Arc<dyn Coordinator>, StartError> {
-        self.open_coordinator_for("coordinator").await
+        self.open_coordinator_for(COORDINATOR).await
     }
 
     /// Like [`Self::await_coordinator`], with another health condition than the one that the producer keeps.
@@ -434,43 +431,5 @@ impl Assembly {
             Ok(coordinator)
         });
         opened.await.cloned()
-    }
-
-    /// Runs `task` until the shutdown reaches `tier`.
-    pub(super) fn repeat(&self, tier: Tier, task: Periodic) {
-        self.spawn_until(CancellationToken::new(), tier, task.name, task.run());
-    }
-
-    /// Runs `task` until the shutdown begins.
-    fn repeat_until_drain(&self, task: Periodic) {
-        self.spawn_until(self.draining.child_token(), Tier::Hearts, task.name, task.run());
-    }
-
-    /// Runs `work` until `stop` is cancelled, which the shutdown does when it reaches `tier`.
-    fn spawn_until(
-        &self,
-        stop: CancellationToken,
-        tier: Tier,
-        part: &'static str,
-        work: impl Future<Output = ()> + Send + 'static,
-    ) {
-        let task = self.runtime().spawn_boxed(stop.clone().run_until_cancelled_owned(work).map(drop));
-        self.state.lock().lifecycle.task(tier, part, stop, task);
-    }
-
-    /// Runs `work` when the shutdown reaches `tier`.
-    pub(super) fn on_shutdown(
-        &self,
-        tier: Tier,
-        part: &'static str,
-        work: impl Future<Output = ()> + Send + 'static,
-    ) {
-        let stop = CancellationToken::new();
-        let stopped = stop.clone();
-        let task = self.runtime().spawn_boxed(async move {
-            stopped.cancelled().await;
-            work.await;
-        });
-        self.state.lock().lifecycle.task(tier, part, stop, task);
     }
 }

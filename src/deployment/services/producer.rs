@@ -9,14 +9,16 @@ use super::cluster_status::ReportingProducer;
 use crate::actors::heartbeat::Tell;
 use crate::actors::lifecycle::Tier;
 use crate::actors::producer::{self, Peers, ProducerService};
+use crate::actors::reconcile::Reconciler;
 use crate::deployment::operator::{Operator, OperatorError};
 use crate::deployment::{StartError, notifications, token_floor};
+use crate::domain::service::conditions;
 use crate::health::Condition;
 use crate::transport::{Service, TransportExt};
 
 impl Assembly {
     pub(super) async fn producer(&self, condition: &Condition) -> Result<(), StartError> {
-        let membership = self.health.condition("coordinator");
+        let membership = self.health.condition(conditions::COORDINATOR);
         let coordinator = self.coordinator(condition).await?;
         let operator = match Operator::new(&self.config, None).await {
             Err(OperatorError::Start(error)) => return Err(error),
@@ -59,11 +61,11 @@ impl Assembly {
         let service = Arc::new(ReportingProducer { service: running.service, coordinator, operator });
         self.serve(Tier::Producer, at, service, producer::api::all_routes).await?;
         self.start_heartbeat(self.heartbeat(at).telling(Tell::new(move || service_stats.stats())));
-        let lifecycle = &mut self.state.lock().lifecycle;
+        self.watch_fencing(&running.tasks);
         for task in running.tasks {
-            lifecycle.reconcile(Tier::Producer, task);
+            self.keep_running(Tier::Producer, task);
         }
-        lifecycle.task(Tier::Producer, "producer seat", stop, running.seat);
+        self.state.lock().lifecycle.task(Tier::Producer, "producer seat", stop, running.seat);
         Ok(())
     }
 
@@ -74,5 +76,13 @@ impl Assembly {
         self.spawn_until(self.draining.child_token(), Tier::Producer, "token floor", async move {
             token_floor::raise_above_database(&*replica, &central).await;
         });
+    }
+
+    fn watch_fencing(&self, tasks: &[Reconciler]) {
+        let Some(replica) = self.state.lock().replica.clone() else { return };
+        let tasks = tasks.iter().map(|task| task.watch.clone()).collect();
+        let watch =
+            token_floor::watch(replica, self.transport.service_ref(), tasks, self.config.heartbeat_interval);
+        self.repeat_until_drain(watch.delayed());
     }
 }

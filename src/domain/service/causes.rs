@@ -4,8 +4,9 @@
 //! store that. It only looks stopped there, and so does every process whose heartbeats take the same way.
 
 use super::check::Check;
+use super::conditions::{AUTHENTICATION, BROKER, DATABASE, DEPLOYMENT, SECRETS};
 use super::finding::Finding;
-use super::setup::{DATABASE, DEPLOYMENT};
+use super::{fault_kinds, open_apis};
 
 const DATABASE_FIX: &str = "start or repair the database, or free space on its disk, and Ordain resumes by itself; \
     if it refuses the login, correct the password in [database] url, which `ordain doctor` tests";
@@ -19,15 +20,19 @@ const CAUSES: [(&str, Check, &str); 4] = [
         Check::Waiting,
         "do what that message says, and then restart the process (`systemctl restart`)",
     ),
-    ("secrets", Check::Waiting, "correct [secrets] keys, and restart the process (`systemctl restart`)"),
+    (SECRETS, Check::Waiting, "correct [secrets] keys, and restart the process (`systemctl restart`)"),
     (DATABASE, Check::Database, DATABASE_FIX),
-    ("broker", Check::Broker, BROKER_FIX),
+    (BROKER, Check::Broker, BROKER_FIX),
 ];
 
 /// The finding for a health condition that fails in a process on `host`.
 pub(crate) fn condition_finding(process: &str, host: &str, condition: &str, reason: &str) -> Finding {
     let known = CAUSES.iter().find(|(name, ..)| *name == condition);
-    let fix = known.map_or("run `ordain doctor` with its configuration", |(.., fix)| fix);
+    let fix = match known {
+        Some((.., fix)) => *fix,
+        None if condition == AUTHENTICATION => open_apis::FIX,
+        None => "run `ordain doctor` with its configuration",
+    };
     Finding::new(Check::Health, format!("{process} on {host} reports \"{condition}: {reason}\""), fix)
         .about(format!("{host} {condition}"))
 }
@@ -51,12 +56,12 @@ pub(crate) fn old_schema(found: u32, wanted: u32) -> Finding {
 pub(crate) fn failed_request(kind: &str, problem: String) -> Finding {
     let ask_there = "run `ordain status` on the server, or on a host of central, which shows the cause";
     match kind {
-        "database_unavailable" => unreadable_database(problem),
-        "broker_away" | "broker_blocked" | "connection_lost" => {
+        fault_kinds::DATABASE_UNAVAILABLE => unreadable_database(problem),
+        fault_kinds::BROKER_AWAY | fault_kinds::BROKER_BLOCKED | fault_kinds::CONNECTION_LOST => {
             Finding::new(Check::Broker, problem, BROKER_FIX)
         }
-        "held_back" => Finding::new(Check::Waiting, problem, ask_there),
-        "identity_unavailable" | "policy_unavailable" => {
+        fault_kinds::HELD_BACK => Finding::new(Check::Waiting, problem, ask_there),
+        fault_kinds::IDENTITY_UNAVAILABLE | fault_kinds::POLICY_UNAVAILABLE => {
             Finding::new(Check::Service, problem, "start that service; the API's log has its error")
         }
         _ => Finding::new(Check::Service, problem, ask_there),
@@ -97,11 +102,11 @@ pub(crate) fn combine(
 
 /// True if problems of the check `effect` are to be expected while there is one of `cause`.
 const fn explains(cause: Check, effect: Check) -> bool {
-    use Check::{Broker, Database, Health, Host, Instance, Overdue, Propagation, Service, Waiting};
+    use Check::{Broker, Database, Health, Host, Instance, Overdue, Propagation, Service, Task, Waiting};
     matches!(
         (cause, effect),
-        (Waiting | Database | Broker, Service | Host | Instance | Health | Propagation | Overdue)
-            | (Service, Propagation | Overdue)
+        (Waiting | Database | Broker, Service | Host | Instance | Health | Task | Propagation | Overdue)
+            | (Service, Task | Propagation | Overdue)
     )
 }
 
@@ -121,6 +126,7 @@ mod tests {
             // A clone of a running server has fresh heartbeats.
             (Some(vec![]), vec![DEPLOYMENT], vec![Waiting]),
             (Some(vec![Propagation, Service]), vec![], vec![Service]),
+            (Some(vec![Check::Task, Service]), vec![], vec![Service]),
             (Some(vec![]), vec!["coordinator"], vec![]),
             (Some(vec![Service]), vec!["coordinator"], vec![Service, Health]),
             (None, vec!["central"], vec![Health]),

@@ -73,8 +73,9 @@ checks! {
         Database "database" Critical "The database cannot be reached or written, or its disk is full.";
         Broker "broker" Critical "RabbitMQ cannot be reached, refuses the login, or has a memory or disk alarm.";
         Service "service" Critical "Ordain is not running, or a service other than the sink has no instance that is UP.";
+        OpenApi "open API" Critical "An api has `[auth] strategy = \"none\"`, while another demands authentication.";
         Host "host" Critical
-            "One of a cluster's equal hosts has lost its lease, or has sent no heartbeat for 30 seconds.";
+            "All services are missing on a host that is one of the name servers, such as one of a cluster's equal hosts.";
         NameServer "name server" Critical
             "A name server has not answered, or has not served its zones, for a minute.";
         TsigKey "TSIG key" Critical
@@ -83,11 +84,12 @@ checks! {
         Signatures "signatures" Critical
             "DNSSEC signatures expire within five days or are dated in the future, or a name server's answers fail validation.";
         Instance "instance" Warning
-            "A service has sent no heartbeat from one of several hosts for 30 seconds, or the last sink has stopped.";
+            "One or all services are missing on one of several hosts, or the last sink has stopped.";
         Health "health" Warning "A condition of a process's `/healthcheck` has failed for 30 seconds.";
         Coordinator "coordinator" Warning
             "For a minute, a Raft member has not answered, has not been a voter or has had a disk error, or there has been \
              no leader. Or the producers are not in one Raft cluster.";
+        Task "task" Warning "A periodic task has failed for a minute, although its process is healthy.";
         Propagation "propagation" Warning
             "For a minute, a name server has lacked a change, or a target has not accepted a command.";
         NsNames "NS names" Warning
@@ -98,7 +100,8 @@ checks! {
         Files "files" Warning "The last reload of a process has failed, as its next start probably would.";
         Backup "backup" Warning "The last backup is older than `[backup] max_age`.";
         Clock "clock" Warning "A host's clock differs by more than 10 seconds from that of the database's host.";
-        Policy "policy" Warning "The policy differs between processes.";
+        Settings "settings" Warning "A setting that must agree differs between hosts, five minutes after their last restart.";
+        Policy "policy" Warning "The policy differs between processes, five minutes after its last change.";
         PoolFile "pool file" Warning
             "A central's pool file is outdated, or has not been reloaded a minute after the pool has changed.";
         Updates "updates" Warning "An mdns of an earlier release accepts dynamic updates despite maintenance mode or a rate limit.";

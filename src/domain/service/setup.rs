@@ -1,10 +1,6 @@
-//! Finds the settings that differ between running processes, from the capabilities in their heartbeats.
-//!
-//! Invariants:
-//! - An instance that does not report a setting, such as one of an earlier release, agrees with all others.
-//! - Two instances conflict only if both have run at the same time, so a crashed one does not conflict with its successor.
+//! Finds the problems that running processes report in the capabilities of their heartbeats.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
@@ -13,17 +9,14 @@ use sha2::{Digest as _, Sha256};
 use super::check::Check;
 use super::finding::Finding;
 use super::status::{Health, ServiceStatus};
-use super::{causes, update_limits};
+use super::verdict::MAX_MISSED_HEARTBEATS;
+use super::{causes, differences, open_apis, update_limits};
 use crate::domain::time::Timestamp;
 
 /// The sender's time in microseconds. Central replaces it by [`CLOCK_OFFSET`].
 pub(crate) const CLOCK: &str = "clock";
 /// The seconds by which the sender's clock is ahead. Absent within [`CLOCK_TOLERANCE`].
 const CLOCK_OFFSET: &str = "clock_offset";
-/// A digest of the policy files.
-pub(crate) const POLICY: &str = "policy";
-pub(crate) const POLICY_FIX: &str =
-    "give every api and central the same [policy] section and files, and reload them";
 /// A producer's coordinator: [`SOLO`], or the id of its Raft cluster.
 pub(crate) const COORDINATOR: &str = "coordinator";
 pub(crate) const SOLO: &str = "solo";
@@ -37,12 +30,12 @@ pub(crate) const PROBLEM: &str = "problem.";
 const FINDING: &str = "finding.";
 /// How release 0.4.0 reports a certificate: the prefix of its configuration key. The value says when it expires.
 const CERTIFICATE: &str = "certificate.";
-/// The Raft address of a process that runs all services, as one of a cluster's equal hosts.
+/// Present if a process runs all services and a Raft node, as one of a cluster's equal hosts.
+pub(crate) const EQUAL_HOST: &str = "equal_host";
+/// The addresses on which an mdns listens, separated by spaces.
+pub(crate) const DNS_ADDRESSES: &str = "dns_addresses";
+/// The address of a producer's Raft node.
 pub(crate) const RAFT_ADDRESS: &str = "raft_address";
-/// The health condition of a process's database.
-pub(crate) const DATABASE: &str = "database";
-/// The health condition of a process that disagrees with its deployment.
-pub(crate) const DEPLOYMENT: &str = "deployment";
 
 /// Above the longest time that a heartbeat normally takes.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(10);
@@ -134,58 +127,44 @@ pub(crate) fn findings(
         }
     }
     let mut found: Vec<Finding> = found.into_values().collect();
-    found.extend(conflict(&running, POLICY, |a, b| a != b).map(|hosts| {
-        Finding::new(Check::Policy, format!("the policy differs between processes: {hosts}"), POLICY_FIX)
-    }));
-    found.extend(conflict(&running, COORDINATOR, |a, b| a != b || a == SOLO).map(|hosts| {
-        Finding::new(
+    found.extend(differences::findings(&running));
+    found.extend(open_apis::finding(&running));
+    if let Some(hosts) = differences::conflict(&differences::reported(&running, COORDINATOR), are_separate) {
+        // The tasks of the producers with the lower fencing tokens fail because of this.
+        found.retain(|one| one.check != Check::Task);
+        found.push(Finding::new(
             Check::Coordinator,
             format!("producers do not share one coordinator, so several own the same shards: {hosts}"),
-            "set [coordinator] kind = \"raft\" and the same [coordinator.raft] peers for all of them",
-        )
-    }));
+            "stop a process that was started by mistake, such as `ordain serve` without --services. Otherwise set \
+             [coordinator] kind = \"raft\" and the same [coordinator.raft] peers for all producers; if one has formed \
+             a Raft cluster of its own, also stop it, empty its state_path and start it",
+        ));
+    }
     found.extend(update_limits::finding(&running));
     found
 }
 
-/// If the values of `key` conflict between any instances, lists their hosts by value.
-fn conflict(running: &[&ServiceStatus], key: &str, conflicts: impl Fn(&str, &str) -> bool) -> Option<String> {
-    let reported = || running.iter().filter_map(|one| Some((*one, one.capabilities.get(key)?.as_str())));
-    let mut hosts: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for (one, value) in reported() {
-        let is_beside = |other: &ServiceStatus| {
-            one.id != other.id
-                && one.created_at <= other.heartbeated_at
-                && other.created_at <= one.heartbeated_at
-        };
-        if reported().any(|(other, theirs)| is_beside(other) && conflicts(value, theirs)) {
-            hosts.entry(value).or_default().insert(&one.hostname);
-        }
-    }
-    let group =
-        |(value, hosts): (&str, BTreeSet<&str>)| format!("{value} on {}", Vec::from_iter(hosts).join(", "));
-    (!hosts.is_empty()).then(|| hosts.into_iter().map(group).collect::<Vec<_>>().join(" and "))
+/// True if the producers that still send heartbeats do not share one coordinator.
+pub(crate) fn has_several_coordinators(producers: &[ServiceStatus], interval: Duration) -> bool {
+    let newest = producers.iter().map(|one| one.heartbeated_at).max().unwrap_or_default();
+    let since = newest.minus(interval.saturating_mul(MAX_MISSED_HEARTBEATS));
+    // A producer that is marked DOWN counts, because each Raft cluster marks the members of another that way.
+    let running = producers.iter().filter(|one| one.health != Health::Stopped && one.heartbeated_at >= since);
+    let mut names = running.filter_map(|one| one.capabilities.get(COORDINATOR));
+    names.next().is_some_and(|first| names.any(|other| are_separate(first, other)))
+}
+
+fn are_separate(coordinator: &str, other: &str) -> bool {
+    coordinator != other || coordinator == SOLO
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::ids::{InstanceId, ServiceStatusId};
+    use crate::domain::service::differences::POLICY;
 
-    /// An instance that has run from `from` to `to`.
-    fn instance(host: &str, (from, to): (i64, i64), key: &str, value: &str) -> ServiceStatus {
-        ServiceStatus {
-            id: ServiceStatusId::random(),
-            service_name: String::from("producer"),
-            hostname: host.to_owned(),
-            instance: InstanceId::random(),
-            health: Health::Up,
-            stats: BTreeMap::new(),
-            capabilities: BTreeMap::from([(key.to_owned(), value.to_owned())]),
-            heartbeated_at: Timestamp::from_micros(to),
-            created_at: Timestamp::from_micros(from),
-            updated_at: None,
-        }
+    fn instance(host: &str, times: (i64, i64), key: &str, value: &str) -> ServiceStatus {
+        ServiceStatus::example("producer", host, Health::Up, times).with(key, value)
     }
 
     fn problems(statuses: &[ServiceStatus]) -> Vec<String> {
@@ -225,6 +204,24 @@ mod tests {
                 silent,
             ]);
             assert_eq!(found.first().and_then(|one| Some(one.split_once(": ")?.1)), expected, "{key} {end}");
+        }
+    }
+
+    #[test]
+    fn stray_producer_counts_until_it_stops_or_falls_silent() {
+        for (health, last_heartbeat, counts) in [
+            (Health::Up, 19, true),
+            (Health::Down, 19, true),
+            (Health::Stopped, 19, false),
+            (Health::Up, 9, false),
+        ] {
+            let stray = ServiceStatus { health, ..instance("b", (5, last_heartbeat), COORDINATOR, SOLO) };
+            let producers = [instance("a", (0, 20), COORDINATOR, "1"), stray];
+            assert_eq!(
+                has_several_coordinators(&producers, Duration::from_micros(2)),
+                counts,
+                "{producers:?}"
+            );
         }
     }
 

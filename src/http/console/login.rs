@@ -18,6 +18,7 @@ use super::single_sign_on;
 use crate::domain::auth::identity::Identity;
 use crate::domain::auth::static_token::SecretToken;
 use crate::domain::ids::RequestId;
+use crate::domain::service::fault_kinds;
 use crate::http::Api;
 use crate::http::auth::noauth::header;
 use crate::http::error::{ApiError, json};
@@ -148,7 +149,7 @@ pub(super) async fn admit(api: &Api, request: &HttpRequest) -> Result<Permit, Ap
 
 fn unavailable(error: &KeystoneError) -> ApiError {
     tracing::warn!(%error, "keystone request for the console failed");
-    Fault::unavailable("identity_unavailable", "The identity service is unavailable").into()
+    Fault::unavailable(fault_kinds::IDENTITY_UNAVAILABLE, "The identity service is unavailable").into()
 }
 
 /// Reads a JSON object with the strings `fields`. The parser's message is dropped, because it could quote one.

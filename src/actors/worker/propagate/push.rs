@@ -47,11 +47,10 @@ pub(crate) async fn push(
     is_fresh: bool,
     last_error: LastError,
 ) -> Result<(), BackendError> {
-    let backend = bound.backend.as_ref().map_err(|error| {
-        tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "pool target is misconfigured");
-        error.clone()
-    })?;
     let mut plan = plan(action, &bound.target, bound.sends_commands());
+    let mut backend = bound.backend_for(plan.adoption).inspect_err(|error| {
+        tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "pool target is misconfigured");
+    })?;
     let adds = !matches!(action, PushAction::Remove { .. });
     if adds && action != PushAction::Verify && bound.has_pushed(zone.id) {
         return Ok(());
@@ -79,12 +78,13 @@ pub(crate) async fn push(
         }
         let (is_retry, orphan_guard, removal) = (attempt > 1, &mut orphan_guard, &mut removal);
         let adoption = plan.adoption;
+        let driver = Arc::clone(&backend);
         let call = async {
             orphan_guard.armed = adds;
             if let Some(removal) = removal {
-                return removal.attempt(&ctx.central, backend.as_ref(), adoption).await;
+                return removal.attempt(&ctx.central, driver.as_ref(), adoption).await;
             }
-            let existed = ensure(&ctx.central, backend.as_ref(), &zone, adoption).await? == Effect::Unchanged;
+            let existed = ensure(&ctx.central, driver.as_ref(), &zone, adoption).await? == Effect::Unchanged;
             orphan_guard.armed = !existed || is_retry;
             if !existed && plan.reports_absence {
                 // Central acts on this only after a restore, so the push does not depend on it.
@@ -114,7 +114,9 @@ pub(crate) async fn push(
         if matches!(error, BackendError::Conflict { .. })
             && plan.adoption != Adoption::Any
             && ctx.central.call(IsMigrated(zone.id)).await == Ok(true)
+            && let Ok(adopter) = bound.backend_for(Adoption::Any)
         {
+            backend = adopter;
             plan.adoption = Adoption::Any;
             continue;
         }

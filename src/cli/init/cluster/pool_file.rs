@@ -5,9 +5,9 @@
 use std::net::SocketAddr;
 
 use ordain::config::files::pool_file::PoolSpec;
-use ordain::domain::dns::host_port::HostPort;
 
 use super::hosts::Host;
+use crate::cli::init::add_server::host_port;
 use crate::cli::init::{edit, remove};
 
 /// Lists the host as a name server on `port`, and stops polling it at its `former` addresses. If the host has been a
@@ -37,8 +37,4 @@ pub(super) fn without_host(text: &str, host: &Host, port: u16) -> anyhow::Result
         pool.attributes.iter_mut().for_each(|all| all.retain(|_, value| !server.is_named_in(value)));
         pool.nameservers.iter_mut().for_each(|all| all.retain(|one| one.at != polled));
     })
-}
-
-fn host_port(at: SocketAddr) -> HostPort {
-    HostPort::new(at.ip().to_string(), at.port())
 }
