@@ -223,7 +223,8 @@ impl Settings {
 
 impl Default for Settings {
     fn default() -> Self {
-        Self { written: Written::default(), ..defaults(Self::read) }
+        let of_empty_file = defaults(Self::read);
+        Self { written: Written::default(), ..of_empty_file }
     }
 }
 

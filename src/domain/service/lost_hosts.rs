@@ -17,13 +17,17 @@ pub(crate) fn summarize(found: &mut Vec<Finding>, services: &[HostService], pool
     if !services.iter().any(|one| one.is(Health::Up)) {
         return;
     }
-    for address in
-        services.iter().filter(|one| one.is_missing).filter_map(|one| one.capabilities.get(RAFT_ADDRESS))
-    {
+    // The effects outlast the return of an instance by one check, and must not become new problems then.
+    let away = services.iter().filter(|one| one.is_missing || one.is_new);
+    for address in away.filter_map(|one| one.capabilities.get(RAFT_ADDRESS)) {
         let member = format!("{}.{address}", Check::Coordinator.name());
         found.retain(|one| one.subject != member);
     }
     for on_host in services.chunk_by(|one, next| one.host == next.host) {
+        if on_host.iter().any(|one| one.is_new && one.capabilities.contains_key(DNS_ADDRESSES)) {
+            let returning = name_servers(on_host, pools);
+            found.retain(|one| !returning.contains(&one.subject));
+        }
         let runs = on_host.iter().any(|one| one.is(Health::Up) || one.is(Health::Warning));
         let is_reported = |service: &&HostService| found.iter().any(|one| one.subject == service.place());
         let Some(missing) = on_host.iter().filter(is_reported).find(|one| one.is_missing) else { continue };
@@ -103,6 +107,8 @@ mod tests {
             (Up, Down, Down, port + 1, vec![NameServer, NameServer, Instance]),
             (Up, Down, Up, port, vec![NameServer, NameServer, Instance, Instance]),
             (Up, Up, Down, port, vec![NameServer, NameServer, Instance, Instance, Coordinator]),
+            // The host has just returned.
+            (Up, Up, Up, port, vec![NameServer, Instance, Instance]),
             (Down, Down, Down, port, vec![NameServer, NameServer, Instance, Instance, Coordinator]),
         ] {
             let services = [
@@ -115,6 +121,7 @@ mod tests {
                 host: host.into(),
                 status: health.as_str(),
                 is_missing: health != Up,
+                is_new: host == "b" && producer == Up && mdns == Up,
                 capabilities: BTreeMap::from([(capability.into(), value)]),
             });
             let mut found = vec![

@@ -49,6 +49,12 @@ impl Place<'_> {
         }
     }
 
+    /// True during the first heartbeats of a cluster's instance.
+    pub(super) fn is_new(&self, now: Timestamp, interval: Duration) -> bool {
+        let age = now.since(self.current.created_at);
+        self.is_expected() && self.health == Health::Up && age < interval.saturating_mul(GRACE_HEARTBEATS)
+    }
+
     /// True if the place that began with the instance `new` can be this one's successor.
     fn is_followed_by(&self, new: &ServiceStatus, interval: Duration) -> bool {
         // An equal host keeps its name when it is rebuilt.

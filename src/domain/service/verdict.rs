@@ -29,6 +29,9 @@ pub(crate) struct HostService {
     /// The instance has gone, and nothing has taken its place.
     #[serde(skip)]
     pub(super) is_missing: bool,
+    /// The instance of a cluster has started so recently that the others may not have checked it again.
+    #[serde(skip)]
+    pub(super) is_new: bool,
     /// Those of the instance's last heartbeat.
     #[serde(skip)]
     pub(super) capabilities: BTreeMap<String, String>,
@@ -63,6 +66,7 @@ pub(crate) fn services(statuses: &[ServiceStatus], now: Timestamp, interval: Dur
         host: place.current.hostname.clone(),
         status: place.health.as_str(),
         is_missing: place.is_missing(now, interval),
+        is_new: place.is_new(now, interval),
         capabilities: place.current.capabilities.clone(),
     });
     listed.collect()
