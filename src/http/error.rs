@@ -96,7 +96,10 @@ impl ApiError {
         if let Self::Fault(fault) = self
             && self.status_code().is_server_error()
         {
-            tracing::error!(%request, code = ?fault.code, kind = %fault.kind, reason = fault.message, "request failed");
+            tracing::error!(
+                %request, request_id = %request, code = ?fault.code, kind = %fault.kind, reason = fault.message,
+                "request failed"
+            );
         }
         let fault = self.shown();
         let body = ErrorBody {
