@@ -4,6 +4,7 @@
 //! - An operation is retried on another node only if it certainly was not executed.
 //! - Status queries change nothing.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub use coordinator::cluster::admin::operation::{
@@ -260,8 +261,15 @@ impl Operator {
                 Err(error) => unreachable = error.to_string(),
             }
         }
-        let recency =
-            |status: &Status| (status.cluster.is_some(), status.leader.is_some(), status.term, status.index);
+        // Terms of different clusters are not comparable, so a stray node's own cluster must lose by its size.
+        let mut weights = BTreeMap::new();
+        for (status, _) in &found {
+            *weights.entry(status.cluster).or_insert(0_usize) += status.members.len();
+        }
+        let recency = |status: &Status| {
+            let weight = weights.get(&status.cluster).copied();
+            (status.cluster.is_some(), weight, status.leader.is_some(), status.term, status.index)
+        };
         found.sort_by_key(|(status, _)| std::cmp::Reverse(recency(status)));
         if found.is_empty() { Err(OperatorError::Silent { reason: unreachable }) } else { Ok(found) }
     }

@@ -2,7 +2,7 @@
 
 use crate::support::{operate, others, token, until, voters};
 use coordinator::{
-    cluster::{OperateError, Operation, OperationOutcome},
+    cluster::{OperateError, Operation, OperationOutcome, Peer},
     testing::Machines,
 };
 
@@ -37,6 +37,45 @@ async fn leader_updates_its_own_address() {
         OperationOutcome::Added(node.id())
     );
     assert_eq!(node.status().members[0].peer, peer);
+}
+
+#[tokio::test(start_paused = true)]
+async fn copied_address_renames_no_member() {
+    let machines = Machines::cluster(3).await;
+    let leader = machines.node(machines.led().await);
+    token(leader).await;
+    for machine in &machines.machines {
+        let peer = Peer { name: "copy".to_owned(), address: machine.peer.address.clone() };
+        let refused = leader.operate(Operation::Add { peer }).await.unwrap_err().to_string();
+        assert!(refused.contains("must advertise its own"), "{refused}");
+        assert!(leader.status().members.iter().any(|member| member.peer == machine.peer));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn copied_disk_does_not_take_the_place_of_a_running_member() {
+    let mut machines = Machines::cluster(3).await;
+    let leader = machines.led().await;
+    token(machines.node(leader)).await;
+    let original = others(&machines, leader)[0];
+    let copy = machines.add().await;
+    machines.kill(copy, false).await;
+    machines.kill(original, false).await;
+    let from = machines.machines[original].disk.attach();
+    let to = machines.machines[copy].disk.attach();
+    for name in from.list().unwrap() {
+        let mut file = to.open(&name).unwrap();
+        file.set_len(0).unwrap();
+        file.write_at(0, &from.read(&name).unwrap().unwrap()).unwrap();
+    }
+    machines.start(original).await;
+    let leader = machines.led().await;
+    machines.start(copy).await;
+    let peer = machines.machines[copy].peer.clone();
+    let refused = machines.node(leader).operate(Operation::Add { peer }).await.unwrap_err().to_string();
+    assert!(refused.contains("a copy of the state"), "{refused}");
+    let members = machines.node(leader).status().members;
+    assert!(members.iter().any(|member| member.peer == machines.machines[original].peer));
 }
 
 /// A voter with a full disk is reachable but cannot persist entries.

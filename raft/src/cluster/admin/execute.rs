@@ -3,6 +3,7 @@
 //! Invariants:
 //! - The leader changes membership one step at a time, and each step is a log entry.
 //! - A node is added only if it belongs to no cluster or to this one.
+//! - A member that answers never loses its name or its address to a copy.
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -10,10 +11,11 @@ use openraft::ChangeMembers;
 use tokio::time::{Instant, sleep};
 
 use super::backup;
+use super::members::PROBE_TIMEOUT;
 use super::operation::{OperateError, Operation, OperationOutcome};
 use crate::cluster::network::CallError;
 use crate::cluster::node::Node;
-use crate::cluster::peer::{Refusal, Request, Response};
+use crate::cluster::peer::{Identity, Refusal, Request, Response};
 use crate::cluster::types::{ClusterId, NodeId, Peer};
 use crate::{Replica as _, command::Command, machine::State};
 
@@ -98,30 +100,60 @@ impl Node {
         let cluster = self.log.summary().cluster.ok_or(OperateError::NoCluster)?;
         if peer.address == self.me.address {
             // This node's own address changed. It does not send RPCs to itself.
+            self.refuse_copy(&peer, &self.identity()).await?;
             self.set_nodes([(self.id, peer)].into()).await?;
             return Ok(self.id);
         }
-        let id = self.identify(&peer).await?;
+        let found = self.identify_for(&peer, cluster).await?;
+        self.refuse_copy(&peer, &found).await?;
+        let id = found.node;
         let claim = self.rpc_client.send(Some(id), &peer, Request::Claim(cluster), self.timing.limit).await;
         claim.map_err(|error| unreachable_peer(&peer, &error))?;
         self.set_nodes([(id, peer)].into()).await?;
         Ok(id)
     }
 
-    /// Fetches the id of a node that belongs to no cluster or to this one.
-    async fn identify(&self, peer: &Peer) -> Result<NodeId, OperateError> {
-        match self.log.summary().cluster {
-            Some(own) => self.identify_for(peer, own).await,
-            None => Err(OperateError::NoCluster),
+    /// Fails if adding `peer`, at whose address `found` answers, would rename a member or move it to a copy.
+    async fn refuse_copy(&self, peer: &Peer, found: &Identity) -> Result<(), OperateError> {
+        let recorded = self.node_state.now().membership_config.membership().get_node(&found.node).cloned();
+        let Some(member) = recorded else { return Ok(()) };
+        // A caller that does not know a node's name uses its address.
+        if ![&found.peer.name, &member.name, &peer.address].contains(&&peer.name) {
+            return Err(failed(format!(
+                "{peer} has the address of the member {member}; each node must advertise its own"
+            )));
+        }
+        if member.address == peer.address {
+            return Ok(());
+        }
+        // One node may answer at two addresses, but it then describes itself in the same way at both.
+        let original = self.description_of(found.node, &member).await;
+        if original.is_some_and(|original| original != found.peer) {
+            return Err(failed(format!(
+                "{peer} has a copy of the state of the running member {member}; it must start with an empty state, and \
+                 advertise its own address"
+            )));
+        }
+        Ok(())
+    }
+
+    /// The name and address that a member gives for itself, if it answers at its recorded address.
+    async fn description_of(&self, id: NodeId, member: &Peer) -> Option<Peer> {
+        if id == self.id {
+            return Some(self.me.clone());
+        }
+        match self.rpc_client.send(Some(id), member, Request::Identify, PROBE_TIMEOUT).await {
+            Ok(Response::Identity(identity)) => Some(identity.peer),
+            _ => None,
         }
     }
 
-    /// Fetches the id of a node that belongs to no cluster or to `own`.
-    pub(crate) async fn identify_for(&self, peer: &Peer, own: ClusterId) -> Result<NodeId, OperateError> {
+    /// Fetches the identity of a node that belongs to no cluster or to `own`.
+    pub(crate) async fn identify_for(&self, peer: &Peer, own: ClusterId) -> Result<Identity, OperateError> {
         match self.rpc_client.send(None, peer, Request::Identify, self.timing.limit).await {
             Ok(Response::Identity(identity)) => match identity.cluster {
                 Some(cluster) if cluster != own => Err(OperateError::Taken { peer: peer.clone(), cluster }),
-                _ => Ok(identity.node),
+                _ => Ok(identity),
             },
             Ok(_) => Err(failed("unexpected response from the peer")),
             Err(CallError::Refused(Refusal::OtherCluster { cluster: Some(cluster) })) => {

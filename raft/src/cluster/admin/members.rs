@@ -21,8 +21,8 @@ use crate::cluster::types::{NodeId, Peer};
 
 /// Interval between attempts to leave a joint configuration.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
-/// Timeout for probing a remaining voter.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Timeout for probing a member.
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Completes interrupted membership changes while this node is the leader.
 pub(in crate::cluster) async fn run(node: Weak<Node>, node_state: NodeState) {

@@ -75,7 +75,7 @@ impl Node {
         let cluster = plan.cluster;
         let mut others = BTreeMap::new();
         for peer in peers {
-            let id = self.identify_for(&peer, cluster).await?;
+            let id = self.identify_for(&peer, cluster).await?.node;
             if id != self.id {
                 others.insert(id, peer);
             }

@@ -2,31 +2,29 @@
 //!
 //! Invariants:
 //! - Start-up never waits for a quorum; work that needs a lease begins once there is one.
-//! - Only the node with the lowest configured address bootstraps a cluster, and only if all peers respond and none
-//!   belongs to a cluster.
-//! - A new node that finds an existing cluster requests to join as a learner.
+//! - A node does not start while a peer answers with its id or its advertised address.
+
+mod formation;
+mod identity;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::cluster::net::{Network, Secret, Security, Server, TlsFiles};
-use coordinator::cluster::{
-    Call, Folder, Identity, Link, Node, Operation, Peer, Remote, Request, Response, Serve, Timing,
-};
-use coordinator::{Client, Coordinator, Replica, Token};
+use coordinator::cluster::{Folder, Link, Node, OpenError, Operation, Peer, Remote, Serve, Timing};
+use coordinator::{Client, Coordinator, Replica};
 use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, spawn_blocking};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::timeout;
 
+use self::formation::bootstrap_or_join;
 use super::StartError;
 use super::stale_sessions::{self, SessionRecorder};
 use crate::config::{Config, RaftConfig};
 use crate::sync::spawn::spawn_boxed;
 
-const BOOTSTRAP_POLL_INTERVAL: Duration = Duration::from_millis(200);
-const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a new node waits to be added by the bootstrapping node before it requests to join.
-const JOIN_DELAY: Duration = Duration::from_secs(5);
+/// Short, because a host that is down delays the start of the others by this time.
+const COPY_PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time limit for the leadership transfer at shutdown.
 const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -70,12 +68,7 @@ impl Cluster {
         let disk =
             opened.map_err(std::io::Error::other).and_then(|opened| opened).map_err(failed(path.clone()))?;
         let me = Peer { name, address };
-        let timing = Timing {
-            heartbeat: raft.heartbeat,
-            election: (raft.election_timeout, raft.election_timeout * 2),
-            ..Timing::default()
-        };
-        let node = Node::open(Arc::new(disk), me, link, timing).await?;
+        let node = open_unless_copy(config, disk, me, link).await?;
         let before = {
             let file = folder.join(super::connect::TOKEN_FILE);
             let read = spawn_blocking(move || coordinator::last_token(&file)).await;
@@ -132,6 +125,33 @@ impl Cluster {
     }
 }
 
+/// Opens the node, unless it has the identity of one that runs.
+async fn open_unless_copy(
+    config: &Config,
+    disk: Folder,
+    me: Peer,
+    link: Arc<dyn Link>,
+) -> Result<Arc<Node>, StartError> {
+    let raft = &config.coordinator.raft;
+    let timing = Timing {
+        heartbeat: raft.heartbeat,
+        election: (raft.election_timeout, raft.election_timeout * 2),
+        ..Timing::default()
+    };
+    let mut addresses = peers(raft);
+    addresses.push(me.clone());
+    // The probes come first, so that a copy is stopped long before its first election timeout.
+    let client = network(config).await?;
+    let probes = identity::probe_all(&client, &addresses, COPY_PROBE_TIMEOUT).await;
+    let node = Node::open(Arc::new(disk), me, link, timing).await?;
+    let own = node.identity();
+    let Some(reason) = probes.iter().find_map(|probe| identity::why_copy(&own, probe)) else {
+        return Ok(node);
+    };
+    node.stop().await;
+    Err(OpenError::Start { source: std::io::Error::other(reason) }.into())
+}
+
 /// Builds the cluster network from the configuration.
 ///
 /// # Errors
@@ -159,84 +179,12 @@ pub fn peers(raft: &RaftConfig) -> Vec<Peer> {
     peers
 }
 
-/// Bootstraps the cluster if this node is responsible for that, or joins an existing one. `link` must not be bound to
-/// this node, so that it can reach this node too. `before` is the last token this process issued as a solo coordinator.
-async fn bootstrap_or_join(node: Arc<Node>, link: Arc<dyn Link>, peers: Vec<Peer>, before: Token) {
-    let own = node.identity().peer.address;
-    let (mut cluster_seen_at, mut logged_wait) = (None, false);
-    while !node.is_member() {
-        let claimed = node.identity().cluster;
-        // Another node has claimed this one for a bootstrap or join. Membership follows unless that node fails midway.
-        let join_pending = claimed.is_some() && !node.is_bootstrapping();
-        let probes = peers.iter().map(async |peer| (peer, identify(&*link, peer).await));
-        let mut answers: Vec<(&Peer, Option<Identity>)> = futures::future::join_all(probes).await;
-        let is_own = |(peer, answer): &(&Peer, Option<Identity>)| {
-            peer.address == own || answer.as_ref().is_some_and(|one| one.node == node.id())
-        };
-        let is_bootstrapper = answers.first().is_some_and(is_own);
-        answers.retain(|answer| !is_own(answer));
-        let others = answers.len();
-        let is_clustered = |identity: &&Identity| match join_pending {
-            true => identity.cluster == claimed && identity.leader.is_some(),
-            false => identity.cluster.is_some(),
-        };
-        let member = answers.iter().filter_map(|(_, answer)| answer.as_ref()).find(is_clustered);
-        if let Some(member) = member.filter(|_| join_pending || claimed.is_none()) {
-            let since = *cluster_seen_at.get_or_insert_with(Instant::now);
-            if since.elapsed() >= JOIN_DELAY {
-                request_join(&node, &*link, &member.peer).await;
-                cluster_seen_at = None;
-            }
-        } else if join_pending {
-            cluster_seen_at = None;
-        } else if (is_bootstrapper || claimed.is_some())
-            && let Some(peers) = answers.into_iter().map(responding_peer).collect()
-        {
-            node.raise_token_floor(before);
-            match node.operate(Operation::Init { peers }).await {
-                Ok(_) => tracing::info!("bootstrapped a new cluster"),
-                Err(error) => tracing::info!(%error, "failed to bootstrap the cluster; retrying"),
-            }
-        } else if !logged_wait {
-            logged_wait = true;
-            tracing::info!(peers = others, "waiting for the other nodes of the cluster");
-        }
-        sleep(BOOTSTRAP_POLL_INTERVAL).await;
-    }
-}
-
-/// Pairs a responding node's own name with the address it was reached at.
-fn responding_peer((at, answer): (&Peer, Option<Identity>)) -> Option<Peer> {
-    Some(Peer { name: answer?.peer.name, address: at.address.clone() })
-}
-
-async fn identify(link: &dyn Link, peer: &Peer) -> Option<Identity> {
-    let call = Call { cluster: None, from: None, to: None, request: Request::Identify };
-    match link.call(peer, call, IDENTIFY_TIMEOUT).await {
-        Ok(Response::Identity(identity)) => Some(identity),
-        _ => None,
-    }
-}
-
-async fn request_join(node: &Node, link: &dyn Link, member: &Peer) {
-    let request = Request::Operate(Operation::Add { peer: node.identity().peer });
-    let call = Call { cluster: None, from: None, to: None, request };
-    match link.call(member, call, JOIN_DELAY * 2).await {
-        Ok(Response::Operated(Ok(_))) => {
-            tracing::info!(
-                "joined the cluster as a learner; `ordain cluster promote` makes this node a voter"
-            );
-        }
-        Ok(Response::Operated(Err(error))) => tracing::warn!(%error, "failed to join the cluster; retrying"),
-        Ok(other) => tracing::warn!(answer = ?other, "failed to join the cluster; retrying"),
-        Err(error) => tracing::warn!(%error, "failed to join the cluster; retrying"),
-    }
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests may panic")]
 pub(super) mod tests {
+    use coordinator::Token;
     use coordinator::testing::{LIMIT, MemoryDisk};
+    use tokio::time::sleep;
 
     use super::*;
 
