@@ -110,3 +110,17 @@ async fn open_api_is_critical_and_another_quota_is_named() {
     ])
     .await;
 }
+
+#[tokio::test]
+async fn last_api_stays_closed_after_a_clean_up_and_that_is_critical() {
+    let mut site = Site::start().await;
+    let api = free_port();
+    let mut stray = site.start_stray(ALL, api, &format!("mdns.listen = ['{}']", free_port()));
+    site.until_problems(&["has no [auth] strategy", "do not share one coordinator"]).await;
+    site.main.stop();
+    run(&["service", "clean", "--config", site.main.config().to_str().unwrap()]).unwrap();
+    site.until_problems(&["CRITICAL no api serves", "has no [auth] strategy", "api on main is STOPPED"])
+        .await;
+    assert_eq!(api.get("/v2/zones").is(503)["type"], "held_back");
+    stray.stop();
+}

@@ -21,7 +21,7 @@ use crate::transport::{
     TransportExt as _,
 };
 
-const REFUSAL: &str = "This API does not serve, because it lacks the [auth] strategy that the others have";
+const REFUSAL: &str = "This API does not serve, because its configuration lacks [auth] strategy";
 
 pub(super) fn access(settings: &Settings) -> Access {
     if settings.auth.strategy != AuthStrategy::None {
@@ -77,7 +77,7 @@ impl Guard {
         *self.may_serve.lock() = Some(other.is_none());
         if let Some(host) = other {
             self.health.condition(AUTHENTICATION).set_unhealthy(format!(
-                "this api does not serve, because it has no [auth] strategy and the api on {host} demands authentication"
+                "this api does not serve, because it has no [auth] strategy and an api on {host} has demanded authentication"
             ));
         } else if self.health.is_missing(AUTHENTICATION) {
             self.health.condition(AUTHENTICATION).remove();

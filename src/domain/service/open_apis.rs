@@ -3,14 +3,15 @@
 use std::collections::BTreeSet;
 
 use super::check::Check;
+use super::conditions::AUTHENTICATION;
 use super::finding::Finding;
+use super::setup::PROBLEM;
 use super::status::{Health, ServiceStatus};
 use crate::domain::ids::ServiceStatusId;
 
 /// The capability by which an api reports its [`Access`].
 const ACCESS: &str = "access";
-pub(super) const FIX: &str =
-    "give that api the [auth] strategy of the others and restart it, or stop it if it was started by mistake";
+pub(super) const FIX: &str = "write the deployment's [auth] strategy into that api's configuration and restart it, or stop it if it was started by mistake";
 
 /// Whom an api lets in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,12 +64,23 @@ pub(crate) fn authenticating_host<'a>(
     authenticating.filter(counts).map(|api| api.hostname.as_str()).min()
 }
 
-/// Returns the rows that the periodic clean-up must leave, because an api refuses to serve on their word.
+/// Returns the rows that every clean-up must leave, because an api refuses to serve on their word.
 pub(crate) fn rows_to_keep(statuses: &[ServiceStatus]) -> Vec<ServiceStatusId> {
     if !statuses.iter().any(|api| Access::OpenByDefault.is_of(api)) {
         return Vec::new();
     }
     statuses.iter().filter(|api| Access::Authenticated.is_of(api)).map(|api| api.id).collect()
+}
+
+/// The problem of a deployment whose apis all refuse to serve. Their heartbeats show them as UP.
+pub(super) fn all_closed(running: &[&ServiceStatus]) -> Option<Finding> {
+    let apis = Vec::from_iter(running.iter().filter(|one| one.service_name == "api"));
+    let refusal = format!("{PROBLEM}{AUTHENTICATION}");
+    if apis.is_empty() || !apis.iter().all(|api| api.capabilities.contains_key(&refusal)) {
+        return None;
+    }
+    let fix = "write [auth] strategy into the configuration of each api, and restart it";
+    Some(Finding::new(Check::Service, "no api serves, because none has an [auth] strategy", fix).about("api"))
 }
 
 /// The problem of apis that are open on purpose beside others that are not.

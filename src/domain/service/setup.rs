@@ -129,6 +129,7 @@ pub(crate) fn findings(
     let mut found: Vec<Finding> = found.into_values().collect();
     found.extend(differences::findings(&running));
     found.extend(open_apis::finding(&running));
+    found.extend(open_apis::all_closed(&running));
     if let Some(hosts) = differences::conflict(&differences::reported(&running, COORDINATOR), are_separate) {
         // The tasks of the producers with the lower fencing tokens fail because of this.
         found.retain(|one| one.check != Check::Task);

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::domain::ids::{InstanceId, ServiceStatusId};
 use crate::domain::page::{Page, PageRequest, ServiceFilter, ServiceSortKey};
+use crate::domain::service::open_apis;
 use crate::domain::service::status::{Health, LEASE, ServiceStatus};
 use crate::domain::time::Timestamp;
 use crate::store::driver::{Dialect, Tx};
@@ -148,8 +149,16 @@ pub(crate) async fn stop_other_hosts(tx: &mut dyn Tx, host: &str) -> Result<(), 
 ///
 /// A STOPPED instance takes its crashed predecessors with it, or their host would count as DOWN again.
 pub async fn remove_gone(tx: &mut dyn Tx, before: Timestamp) -> Result<u64, StoreError> {
-    let rows = all(tx).await?;
+    let rows = removable(tx).await?;
     remove_gone_of(tx, &rows, before).await
+}
+
+/// Returns all instances except those that keep an api without a strategy closed, which no clean-up may delete.
+async fn removable(tx: &mut dyn Tx) -> Result<Vec<ServiceStatus>, StoreError> {
+    let mut rows = all(tx).await?;
+    let kept = open_apis::rows_to_keep(&rows);
+    rows.retain(|row| !kept.contains(&row.id));
+    Ok(rows)
 }
 
 /// Like [`remove_gone`], for only these rows.
@@ -181,7 +190,12 @@ pub(crate) async fn remove_gone_of(
 
 /// Deletes all services whose last heartbeat is older than `before`. Returns their number.
 pub async fn delete_silent(tx: &mut dyn Tx, before: Timestamp) -> Result<u64, StoreError> {
-    tx.run("DELETE FROM service_statuses WHERE heartbeated_at < $1", args![before]).await
+    let mut removed = 0;
+    for row in removable(tx).await? {
+        let sql = "DELETE FROM service_statuses WHERE id = $1 AND heartbeated_at < $2";
+        removed += tx.run(sql, args![row.id, before]).await?;
+    }
+    Ok(removed)
 }
 
 const fn sort(key: ServiceSortKey) -> &'static str {
