@@ -126,6 +126,13 @@ impl TaskWatch {
         }
     }
 
+    /// Makes the failures so far count as one, because an outage explains them.
+    pub(crate) fn excuse(&self) {
+        if let Some(failure) = self.failure.lock().as_mut() {
+            failure.is_repeated = false;
+        }
+    }
+
     fn record(&self, fault: Option<Fault>) {
         let mut failure = self.failure.lock();
         let is_repeated = failure.is_some();

@@ -30,6 +30,7 @@ impl Tasks {
             let Some(fault) = task.failure() else { continue };
             // During a rolling upgrade, a service of the earlier release may not know a message.
             if is_outage || fault.code == FaultCode::UnknownSchema {
+                task.excuse();
                 continue;
             }
             task.retry();
