@@ -120,8 +120,14 @@ pub(crate) fn findings(
             } else if let Some(subject) = key.strip_prefix(FINDING) {
                 serde_json::from_str::<Finding>(value).ok().map(|finding| finding.about(subject))
             } else {
-                key.strip_prefix(PROBLEM)
-                    .map(|condition| causes::condition_finding(&one.service_name, host, condition, value))
+                key.strip_prefix(PROBLEM).map(|condition| {
+                    let reporting = running
+                        .iter()
+                        .filter(|other| other.hostname == host && other.capabilities.contains_key(key));
+                    let process =
+                        if reporting.count() > 1 { "the process" } else { one.service_name.as_str() };
+                    causes::condition_finding(process, host, condition, value)
+                })
             };
             found.extend(finding.map(|finding| ((finding.check, finding.subject.clone()), finding)));
         }
