@@ -37,21 +37,17 @@ class Operator:
         self.followed: set[Place] = set()
 
     def follow(self, host: str, page: str, heading: str, number: int = 1, prints: str = "", **variables: str) -> str:
-        """Runs a block, after the one that prepares the shell."""
-        places = [Place(page, heading, number)]
-        if page == COORDINATOR:
-            places.insert(0, Place(COORDINATOR, "Check the coordinator"))
-        elif host in ORDAIN_HOSTS:
-            places.insert(0, Place(CLUSTER, "Prepare the shell"))
-        self.followed.update(places)
-        return self.hosts.run(host, "".join(pages.block(place).text for place in places), prints, **variables)
+        """Runs a block."""
+        place = Place(page, heading, number)
+        self.followed.add(place)
+        return self.hosts.run(host, pages.block(place).text, prints, **variables)
 
     def check(self) -> None:
         until(lambda: self.follow(CENTRAL, CLUSTER, "Check the cluster", prints="^OK"))
 
     def await_voters(self, count: int, learners: int = 0) -> None:
         def read() -> None:
-            status = self.hosts.run(CENTRAL, pages.block(Place(COORDINATOR, "Check the coordinator")).text)
+            status = self.follow(CENTRAL, COORDINATOR, "Check the coordinator")
             roles = re.findall(r"(?m)^.*:9005 +(leader|voter|learner)\b", status)
             require(sorted(roles) == ["leader"] + ["learner"] * learners + ["voter"] * (count - 1), status)
 
@@ -65,7 +61,7 @@ class Operator:
 
     def change_pool(self, pattern: str, replacement: str) -> None:
         def stored() -> str:
-            return self.hosts.run(CENTRAL, pages.block(Place(CLUSTER, "Prepare the shell")).text + "ordain pool show")
+            return self.hosts.run(CENTRAL, "ordain pool show")
 
         before = stored()
         self.hosts.edit(ORDAIN_HOSTS, POOLS, pattern, replacement)
