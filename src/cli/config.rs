@@ -30,12 +30,12 @@ pub(super) enum ConfigCommand {
 impl ConfigCommand {
     pub(super) fn run(self) -> anyhow::Result<()> {
         match self {
-            Self::Check { mut from, mut services } => {
-                from.prefer_files_of(&services);
-                if services.is_empty() {
-                    services.extend(from.implied_service());
+            Self::Check { from, services } => {
+                let mut warnings = Vec::new();
+                for (from, services) in from.per_process(services) {
+                    warnings
+                        .extend(check(&from, Some(services.as_slice()).filter(|names| !names.is_empty()))?);
                 }
-                let warnings = check(&from, Some(services.as_slice()).filter(|names| !names.is_empty()))?;
                 warnings.iter().for_each(super::warn);
                 super::print_stdout(match warnings.len() {
                     0 => "the configuration is valid\n".to_owned(),

@@ -21,6 +21,8 @@ use super::{default_files, unit_files};
 
 /// The services whose configuration names the database.
 const WITH_DATABASE: &[ServiceName] = &[ServiceName::Central, ServiceName::Mdns];
+const WITHOUT_DATABASE: &[ServiceName] =
+    &[ServiceName::Producer, ServiceName::Api, ServiceName::Worker, ServiceName::Sink];
 
 /// Location of the configuration.
 #[derive(Debug, Clone, Args)]
@@ -44,7 +46,7 @@ pub(super) struct Configured {
     #[arg(skip)]
     ignores_init_file: bool,
     /// The services whose file may apply on a host that has one for each, in the order of preference.
-    #[arg(skip = WITH_DATABASE.to_vec())]
+    #[arg(skip = [WITH_DATABASE, WITHOUT_DATABASE].concat())]
     services: Vec<ServiceName>,
 }
 
@@ -66,13 +68,20 @@ impl Configured {
         }
     }
 
-    /// The service of the file that applies because nothing names a configuration, on a host with a file for each.
-    pub(super) fn implied_service(&self) -> Option<ServiceName> {
-        if !unit_files::is_split_host() {
-            return None;
+    /// Returns the configurations to check, each with its services. That is `services` with this configuration or, if
+    /// nothing names one on a host with a file for each service, each of those files. No services means all.
+    pub(super) fn per_process(mut self, services: Vec<ServiceName>) -> Vec<(Self, Vec<ServiceName>)> {
+        self.prefer_files_of(&services);
+        let mut processes = Vec::new();
+        if unit_files::is_split_host() && default_files::of_image().is_none() {
+            for service in &self.services {
+                let own = Self { services: vec![*service], ..self.clone() };
+                if own.default_file().is_some() {
+                    processes.push((own, vec![*service]));
+                }
+            }
         }
-        let file = self.default_file()?;
-        self.services.iter().copied().find(|service| unit_files::is_read_by(&file, &[*service]))
+        if processes.is_empty() { vec![(self, services)] } else { processes }
     }
 
     /// Reads /etc/designate even if no option names one of Designate's files.

@@ -21,19 +21,29 @@ pub(super) struct Doctor {
 }
 
 impl Doctor {
-    pub(super) fn run(mut self) -> anyhow::Result<ExitCode> {
-        self.from.prefer_files_of(&self.services);
-        if self.services.is_empty() {
-            self.from.prefer_files_of(&[&[ServiceName::Central], ServiceName::ALL].concat());
-            self.services.extend(self.from.implied_service());
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        let mut processes = Vec::new();
+        for (from, services) in self.from.per_process(self.services) {
+            let services = if services.is_empty() { ServiceName::ALL.to_vec() } else { services };
+            let (settings, warnings) = from.of_services(&services)?;
+            warnings.iter().for_each(super::warn);
+            processes.push((settings, services, from.own_file()));
         }
-        let services = if self.services.is_empty() { ServiceName::ALL } else { &self.services };
-        let (settings, warnings) = self.from.of_services(services)?;
-        warnings.iter().for_each(super::warn);
-        let user = doctor::become_service_user(&settings, services, self.from.own_file().as_deref());
+        let mut reports = Vec::new();
+        for (settings, services, file) in &processes {
+            reports.push(doctor::become_service_user(settings, services, file.as_deref()));
+            // Once one service's data has shown the user, all checks run as that user.
+            if !nix::unistd::geteuid().is_root() {
+                reports = Vec::from_iter(reports.pop());
+                break;
+            }
+        }
         let mut code = ExitCode::SUCCESS;
         super::run_in_system(async {
-            let report = doctor::Report::from_iter([user, doctor::examine(&settings, services).await]);
+            for (settings, services, _) in &processes {
+                reports.push(doctor::examine(settings, services).await);
+            }
+            let report = doctor::Report::from_iter(reports);
             if !report.is_clean() {
                 code = ExitCode::FAILURE;
             }

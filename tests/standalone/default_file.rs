@@ -99,6 +99,7 @@ fn commands_on_a_host_with_a_file_per_service_find_the_deployment_or_refuse() {
         (vec![], "service list --config etc/drill.toml", "drill.db"),
         (vec![(URL, "sqlite:own.db")], "service list --config etc/central.toml", "own.db"),
         (vec![(URL, "sqlite:real.db")], "service list", "configuration: etc/central.toml"),
+        (vec![], "config check", "producer.toml\nordain: configuration: etc/worker.toml"),
         (vec![], "cluster status", "configuration: etc/producer.toml"),
         (vec![], "config check --services worker", "configuration: etc/worker.toml"),
     ] {

@@ -92,7 +92,7 @@ pub(crate) fn findings<'a>(
             let place =
                 format!("the {} target {} of the pool {}", target.driver, target.notify_at(), pool.name);
             let fix = format!(
-                "repair it (`ordain doctor` tests it), or correct its options in the pool file and {RELOAD}"
+                "repair it (`ordain doctor` tests it from each worker's host), or correct its options in the pool file and {RELOAD}"
             );
             found.push(propagation_finding(place, failing, remedy(pool, &target.notify_at(), &fix)));
             reported.push(source);
