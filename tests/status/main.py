@@ -15,21 +15,28 @@ from concurrent.futures import ThreadPoolExecutor
 from fnmatch import fnmatch
 from pathlib import Path
 
+from clusters import Hosts, Split
 from rows import Outcome, Row, begin
-from sites import DEFAULT_HEARTBEAT, ROOT, Cluster, Failure, Pair
+from sites import DEFAULT_HEARTBEAT, ROOT, Failure, Pair, Site
 from table import TABLE
 
-SITES = {"pair": Pair, "cluster": Cluster}
+SITES: dict[str, type[Site]] = {Pair.NAME: Pair, Split.NAME: Split, Hosts.NAME: Hosts}
 SITE_TIMEOUT_HEARTBEATS = 2400
 
 
-def run_isolated(rows: list[Row], binary: Path, work: Path, heartbeat: float) -> None:
+def select(site: str, patterns: list[str]) -> list[Row]:
+    """The site's rows that match, in the order of the patterns."""
+    rows = [row for row in TABLE if issubclass(SITES[site], row.site)]
+    return list({row.name: row for pattern in patterns for row in rows if fnmatch(row.name, pattern)}.values())
+
+
+def run_isolated(kind: type[Site], rows: list[Row], binary: Path, work: Path, heartbeat: float) -> None:
     """Appends each row's result to a file. Stops after a row that leaves the site broken."""
     # Other load on the machine must not delay the heartbeats.
     subprocess.run(["renice", "--priority", "-5", "--pid", str(os.getpid())], stdout=subprocess.DEVNULL, check=False)
-    # faketime names a semaphore after its process id, and both sites have the same ids.
+    # faketime names a semaphore after its process id, and all sites have the same ids.
     subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/dev/shm"], check=True)
-    site = rows[0].site(binary, work, heartbeat)
+    site = kind(binary, work, heartbeat)
     begin(site)
     for row in rows:
         outcome, start = Outcome(), time.monotonic()
@@ -39,7 +46,7 @@ def run_isolated(rows: list[Row], binary: Path, work: Path, heartbeat: float) ->
         except Failure as failure:
             outcome.errors["site"] = str(failure)
         result = "FAILED" if outcome.errors else "ok"
-        head = f"{result:6} {row.name} ({time.monotonic() - start:.0f} s): {'; '.join(outcome.notes)}"
+        head = f"{result:6} {site.NAME} {row.name} ({time.monotonic() - start:.0f} s): {'; '.join(outcome.notes)}"
         print("\n         ".join([head, *outcome.errors.values()]), flush=True)
         with (work / "results").open("a") as results:
             print(result, file=results)
@@ -47,26 +54,27 @@ def run_isolated(rows: list[Row], binary: Path, work: Path, heartbeat: float) ->
             return
 
 
-def run_site(names: list[str], binary: Path, folder: Path, heartbeat: float) -> list[str]:
+def run_site(site: str, names: list[str], binary: Path, folder: Path, heartbeat: float) -> list[str]:
     """Returns the rows that have failed. The rest of a broken site's rows get a new site."""
     results: list[str] = []
     while left := names[len(results) :]:
-        work = Path(tempfile.mkdtemp(prefix=f"{left[0]}.", dir=folder))
+        work = Path(tempfile.mkdtemp(prefix=f"{site}.{left[0]}.", dir=folder))
         # The users of Ordain and of PostgreSQL must reach the files.
         work.chmod(0o755)
         (work / "results").touch()
         timeout = ["timeout", "--signal=KILL", "--foreground", str(SITE_TIMEOUT_HEARTBEATS * heartbeat)]
         unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
-        own = [sys.executable, "-B", __file__, f"--isolated={work}", f"--heartbeat={heartbeat}", str(binary), *left]
-        done = subprocess.run([*timeout, *unshare, *own], check=False)
+        own = [sys.executable, "-B", __file__, f"--isolated={work}", f"--heartbeat={heartbeat}", f"--site={site}"]
+        done = subprocess.run([*timeout, *unshare, *own, str(binary), *left], check=False)
         results += (work / "results").read_text().split()
         if done.returncode:
             results += ["FAILED"] * (len(names) - len(results))
-    return [name for name, result in zip(names, results, strict=True) if result != "ok"]
+    return [f"{site}:{name}" for name, result in zip(names, results, strict=True) if result != "ok"]
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, epilog=f"Rows: {' '.join(row.name for row in TABLE)}")
+    known = " ".join(dict.fromkeys(row.name for row in TABLE))
+    parser = argparse.ArgumentParser(description=__doc__, epilog=f"Rows: {known}")
     parser.add_argument("binary", type=Path)
     parser.add_argument("rows", nargs="*", default=["*"], help="names of rows, or patterns such as 'broker-*'")
     parser.add_argument("--site", choices=SITES, help="only the rows of this site")
@@ -81,12 +89,12 @@ def main() -> None:
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="leave the servers' files and logs in this folder")
     parser.add_argument("--isolated", type=Path, help=argparse.SUPPRESS)
     args = parser.parse_intermixed_args()
-    rows = [row for row in TABLE if args.site is None or row.site is SITES[args.site]]
+    by_site = {site: select(site, args.rows) for site in SITES if args.site in (None, site)}
+    rows = [row for selected in by_site.values() for row in selected]
     if unknown := [pattern for pattern in args.rows if not any(fnmatch(row.name, pattern) for row in rows)]:
         parser.error(f"no row matches {', '.join(unknown)}")
-    rows = [row for row in rows if any(fnmatch(row.name, pattern) for pattern in args.rows)]
     if args.isolated:
-        run_isolated(rows, args.binary, args.isolated, args.heartbeat)
+        run_isolated(SITES[args.site], rows, args.binary, args.isolated, args.heartbeat)
         return
 
     subprocess.run([ROOT / "scripts/lib/install.sh"], check=True)
@@ -95,8 +103,10 @@ def main() -> None:
         Path(temporary).chmod(0o755)
         folder = Path(args.keep or temporary).resolve()
         folder.mkdir(exist_ok=True)
-        by_site = [[row.name for row in rows if row.site is site] for site in SITES.values()]
-        runs = [pool.submit(run_site, names, args.binary.resolve(), folder, args.heartbeat) for names in by_site]
+        runs = [
+            pool.submit(run_site, site, [row.name for row in selected], args.binary.resolve(), folder, args.heartbeat)
+            for site, selected in by_site.items()
+        ]
         failed = [name for run in runs for name in run.result()]
     print(f"{len(rows) - len(failed)} of {len(rows)} rows passed in {time.monotonic() - start:.0f} s")
     if failed:

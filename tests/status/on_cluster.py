@@ -1,79 +1,19 @@
-"""What the rows do to the cluster of scripts/cluster."""
+"""What the rows do to both layouts of a cluster, apart from Raft."""
 
 import base64
-import json
 import os
 import shutil
 import signal
-from collections.abc import Callable
+import time
 
-from rows import Steps, apply_as_told, begin
-from sites import ZONE, Cluster, Failure, Settings, attempt, edit, run, wait_until
-
-POOL_ID = "794ccc2c-d751-44fe-b57f-8894c9f5c842"
+from clusters import Cluster, write_config
+from on_pair import SECONDARY, create_secondary, stop_master
+from rows import QUIET_HEARTBEATS, Steps, next_remedy
+from sites import TIMEOUT, Failure, edit, fetch, run, wait_until
 
 
 def new_secret() -> str:
     return base64.b64encode(os.urandom(32)).decode()
-
-
-def key_statement(name: str, secret: str) -> str:
-    return f'key "{name}" {{ algorithm hmac-sha256; secret "{secret}"; }};\n'
-
-
-def rndc(site: Cluster, bind: str, command: str) -> None:
-    """Waits for a BIND that is starting."""
-    line = f"rndc -c {site.work}/{bind}/rndc.conf {command}"
-    wait_until(f"`{line}` succeeds", lambda: attempt(line).returncode == 0)
-
-
-def killed(*names: str, watched: str = Cluster.MAIN) -> Callable[[Cluster], Steps]:
-    def steps(site: Cluster) -> Steps:
-        site.kill(*names)
-        site.watched = watched
-        fix = yield
-        fix.says(f"`systemctl restart ordain@{site.processes[names[0]].service}`")
-        site.start(*names)
-
-    return steps
-
-
-def host_replaced(site: Cluster) -> Steps:
-    site.kill("worker2")
-    site.configure("worker2", {"node.host": "worker3"})
-    site.start("worker2")
-    fix = yield
-    site.admin(fix.command("ordain service clean"))
-
-
-def broker_dead(site: Cluster) -> Steps:
-    site.kill("rabbitmq")
-    fix = yield
-    fix.says("start RabbitMQ")
-    site.start("rabbitmq", *site.processes)
-
-
-def broker_alarm(command: str, too_strict: str, normal: str) -> Callable[[Cluster], Steps]:
-    def steps(site: Cluster) -> Steps:
-        site.script("rabbitmqctl", *command.split(), too_strict)
-        fix = yield
-        fix.says("end the alarm")
-        site.script("rabbitmqctl", *command.split(), normal)
-
-    return steps
-
-
-def broker_certificate(site: Cluster) -> Steps:
-    cert, key = site.work / "client.pem", site.work / "client.key"
-    site.certificate(cert, key, 3)
-    url = f"amqps://guest:guest@localhost:{site.BROKER_TLS_PORT}/%2f"
-    tls: Settings = {"urls": [url], "ca_file": str(site.ca), "cert_file": str(cert), "key_file": str(key)}
-    site.configure("sink2", {f"transport.amqp.{name}": value for name, value in tls.items()})
-    site.restart("sink2")
-    fix = yield
-    fix.says("renew transport.amqp.cert_file")
-    site.certificate(cert, key)
-    apply_as_told(site, "sink2", fix)
 
 
 def database_dead(site: Cluster) -> Steps:
@@ -83,127 +23,119 @@ def database_dead(site: Cluster) -> Steps:
     site.start("postgres")
 
 
-def raft_disk_lost(site: Cluster) -> Steps:
-    site.kill("producer3")
-    shutil.rmtree(site.work / "producer3.coordinator")
-    site.script("start", "producer3")
-    fix = yield
-    site.admin(fix.command("ordain cluster replace"), "producer1")
-
-
-def producer_removed(site: Cluster) -> Steps:
-    site.admin("ordain cluster remove producer3", "producer1")
-    fix = yield
-    site.admin(fix.command("ordain cluster add "), "producer1")
-    site.admin(fix.command("ordain cluster promote"), "producer1")
-
-
-def raft_secret(site: Cluster) -> Steps:
-    before = site.configure("producer3", {"coordinator.raft.secret": new_secret()})
-    site.script("restart", "producer3")
-    fix = yield
-    fix.says("[coordinator.raft] secret")
-    site.configure("producer3", before)
-    site.restart("producer3")
-
-
-def raft_certificate(site: Cluster) -> Steps:
-    for name in site.PRODUCERS:
-        cert, key = site.work / f"{name}.pem", site.work / f"{name}.key"
-        site.certificate(cert, key)
-        tls = {"secret": None, "ca_file": str(site.ca), "cert_file": str(cert), "key_file": str(key)}
-        site.configure(name, {f"coordinator.raft.{option}": value for option, value in tls.items()})
-    # The change from the secret to TLS stops all producers, which is not this row's failure.
-    site.restart(*site.PRODUCERS)
-    begin(site)
-    site.certificate(cert, key, 3)
-    fix = yield
-    fix.says("renew coordinator.raft.cert_file")
-    site.certificate(cert, key)
-    apply_as_told(site, "producer3", fix)
-
-
-def bind_dead(site: Cluster) -> Steps:
-    site.kill("bind2")
-    site.change()
-    fix = yield
-    for command, env in (("", site.env()), (f"--url {site.processes[site.MAIN].api}", site.client_env())):
-        servers = json.loads(attempt(f"ordain status --json {command}", env).stdout)["nameservers"]
-        healthy, dead = sorted(servers, key=lambda server: server["address"])
-        if healthy["zones_behind"] or healthy["lag_seconds"] or healthy["error"] or not dead["zones_behind"]:
-            raise Failure(f"only the dead server should lag: {servers}")
-    fix.says("start or repair it")
-    site.start("bind2")
-    rndc(site, "bind2", "status")
-    site.admin(fix.command("ordain pool recheck"))
-
-
-def tsig_key(site: Cluster) -> Steps:
-    right, wrong, keys = new_secret(), new_secret(), site.work / "bind2/rndc.key"
-    keys.write_text(keys.read_text() + key_statement("poll", wrong))
-    rndc(site, "bind2", "reconfig")
-    key = {"name": "poll", "algorithm": "hmac-sha256", "secret": right, "scope": "POOL", "resource_id": POOL_ID}
-    key_id, port = site.call("POST", "/v2/tsigkeys", key)["id"], site.ports["bind2"]
-    site.edit_pool(f"port: {port}}}", f"port: {port}, tsigkey_id: {key_id}}}")
-    fix = yield
-    fix.says("give the server the name, algorithm and secret")
-    edit(keys, wrong, right)
-    rndc(site, "bind2", "reconfig")
-    site.admin(fix.command("ordain pool recheck"))
-
-
-def rndc_key(site: Cluster) -> Steps:
-    (site.work / "wrong.key").write_text(key_statement("ordain", new_secret()))
-    site.edit_pool("bind2.key", "wrong.key")
-    site.client("ordain zone create rndc.example")
-    fix = yield
-    fix.says("correct its options in the pool file")
-    site.edit_pool("wrong.key", "bind2.key")
-    site.admin(fix.command("ordain pool recheck"))
-
-
 def pool_file_outdated(site: Cluster) -> Steps:
-    site.edit_pool("priority: 2}", "priority: 3}", ("central1",))
+    name = site.running("central")[-1]
+    site.edit_pool("priority: 2", "priority: 4", but=name)
     fix = yield
     fix.says("copy the current file there")
-    shutil.copy(site.work / "central1.yaml", site.work / "central2.yaml")
-    site.send("central2", signal.SIGHUP)
+    shutil.copy(site.settings(site.MAIN)["pools.file"], site.settings(name)["pools.file"])
+    site.send(name, signal.SIGHUP)
 
 
-def version_bind(site: Cluster) -> Steps:
-    tenant = site.admin("ordain token create tenant --project tenant").strip()
-    site.client("ordain zone create version.bind.", tenant)
+def expect_held_back(port: str) -> None:
+    """Asks without a token from the moment that the api listens."""
+
+    def is_held_back() -> bool:
+        code, text = fetch(f"http://127.0.0.1:{port}/v2/zones")
+        if code == 200:
+            raise Failure(f"the api serves without a token: {text}")
+        return code == 503 and "held_back" in text
+
+    wait_until("the api refuses to serve", is_held_back)
+
+
+def stray_process(site: Cluster) -> Steps:
+    """A further host runs all services with central's settings, and so without Raft and without [auth]."""
+    master = create_secondary(site, round(3 * site.heartbeat))
+    left_out = ("auth.", "coordinator.", "health.")
+    settings = {key: value for key, value in site.settings(site.MAIN).items() if not key.startswith(left_out)}
+    own = {"node.host": "stray", "api.listen": ["127.0.0.1:9001"], "mdns.listen": ["127.0.0.1:5354"]}
+    write_config(site.work / "stray.toml", settings | own)
+    stray = site.spawn(f"ordain serve --config {site.work}/stray.toml", site.work / "stray.log")
+    expect_held_back("9001")
     fix = yield
-    zone = json.loads(site.client("ordain zone show version.bind. --json", tenant))
-    if zone["status"] != "ERROR" or not zone["status_reason"]:
-        raise Failure(f"the tenant is not told: {zone}")
-    (pool,) = site.call("GET", "/v2/status/propagation")["pools"]
-    if any(server["error"] for server in pool["nameservers"]):
-        raise Failure(f"a name server is blamed: {pool}")
-    site.client(fix.command("ordain zone delete").replace("ZONE", "version.bind.") + " --wait", tenant)
+    expect_held_back("9001")
+    producers = [site.processes[name].log for name in site.running("producer")]
+    wait_until("the stray has fenced a producer", lambda: any("fenced" in log.read_text() for log in producers))
+    fix.says("stop a process that was started by mistake")
+    stray.terminate()
+    stray.wait(TIMEOUT)
+    # Without a broker, the stray counts as a single server, which is not expected back.
+    if settings["transport.kind"] == "amqp":
+        site.admin(next_remedy(site, "ordain service clean").command("ordain service clean"))
+    yield
+    # The master sends no NOTIFY to Ordain, so only periodic work finds the change.
+    edit(site.work / "master/zone", "admin 1 ", "admin 77 ")
+    run(f"rndc -c {site.work}/master/rndc.conf reload {SECONDARY}")
+    path = f"/v2/zones?name={SECONDARY}."
+    wait_until("the secondary zone is refreshed", lambda: site.call("GET", path)["zones"][0]["serial"] == 77)
+    site.client(f"ordain zone delete {SECONDARY} --wait")
+    stop_master(master)
+
+
+def task_failing(site: Cluster) -> Steps:
+    site.sql(
+        "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'rows must stay'; END $$;"
+        "CREATE TRIGGER refuse BEFORE DELETE ON inbox EXECUTE FUNCTION refuse();"
+    )
+    fix = yield
+    fix.says("remove that cause")
+    site.sql("DROP FUNCTION refuse CASCADE")
+
+
+def auth_missing(site: Cluster) -> Steps:
+    name = site.running("api")[-1]
+    before = site.configure(name, {"auth.strategy": None})
+    site.script("restart", name)
+    expect_held_back(site.ports[name])
+    site.await_api()
+    fix = yield
+    expect_held_back(site.ports[name])
+    fix.says("[auth] strategy")
+    site.configure(name, before)
+    site.restart(name)
+
+
+def auth_none(site: Cluster) -> Steps:
+    name = site.running("api")[-1]
+    before = site.configure(name, {"auth.strategy": "none"})
+    site.restart(name)
+    fix = yield
+    fix.says("[auth] strategy")
+    site.configure(name, before)
+    site.restart(name)
+
+
+def quota_differs(site: Cluster) -> Steps:
+    name = site.running("central")[-1]
+    before = site.configure(name, {"central.quotas.zones": 77})
+    site.restart(name)
+    fix = yield
+    fix.says("the same value")
+    site.configure(name, before)
+    site.restart(name)
+
+
+def restart_watched_by_another(site: Cluster, name: str) -> None:
+    with site.unwatched:
+        site.watched = next(other for other in site.running("central") if other != name)
+    site.restart(name)
 
 
 def rolling_restart(site: Cluster) -> None:
     for name in site.processes:
-        with site.unwatched:
-            site.watched = "central2" if name == "central1" else "central1"
-        site.restart(name)
+        restart_watched_by_another(site, name)
     site.change("--wait")
+
+
+def rolling_change(site: Cluster) -> None:
+    for name in site.running("central"):
+        site.configure(name, {"central.quotas.zone_records": 5000})
+        restart_watched_by_another(site, name)
+        if name == site.MAIN:
+            # The operator tries the first host out, for longer than any other failure may last unreported.
+            time.sleep(QUIET_HEARTBEATS * site.heartbeat)
 
 
 def reload_pool(site: Cluster) -> None:
     site.edit_pool("- name: default\n", "- name: default\n  description: reloaded\n")
-
-
-def retransfer(site: Cluster) -> None:
-    query = f"dig @127.0.0.1 -p {site.ports['bind2']} {ZONE} SOA +short"
-    before = run(query)
-    site.admin("ordain pool recheck --retransfer")
-    wait_until("BIND has a new serial", lambda: run(query) not in ("", before))
-
-
-def restart_bind(site: Cluster) -> None:
-    site.stop("bind1")
-    site.change()
-    site.start("bind1")
-    site.change("--wait")

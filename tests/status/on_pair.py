@@ -10,7 +10,18 @@ import tomllib
 from pathlib import Path
 
 from rows import Steps, apply_as_told
-from sites import ROOT, ZONE, Pair, Process, Settings, attempt, edit, run, wait_until
+from sites import (
+    ROOT,
+    ZONE,
+    Pair,
+    Process,
+    Settings,
+    Site,
+    attempt,
+    edit,
+    run,
+    wait_until,
+)
 
 POOLS = Pair.ETC / "pools.yaml"
 SECONDARY = "secondary.example"
@@ -148,13 +159,13 @@ def secrets_key(site: Pair) -> Steps:
     apply_as_told(site, "ns1", fix)
 
 
-def start_master(site: Pair) -> subprocess.Popen[bytes]:
+def start_master(site: Site) -> subprocess.Popen[bytes]:
     master = site.spawn(f"{ROOT}/scripts/lib/named.sh {site.work}/master 5300 5301", site.work / "master.log")
     wait_until("BIND runs", lambda: attempt(f"rndc -c {site.work}/master/rndc.conf status").returncode == 0)
     return master
 
 
-def create_secondary(site: Pair, refresh: int) -> subprocess.Popen[bytes]:
+def create_secondary(site: Site, refresh: int) -> subprocess.Popen[bytes]:
     folder = site.work / "master"
     shutil.rmtree(folder, ignore_errors=True)
     master = start_master(site)

@@ -11,8 +11,9 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from readers import READERS, Entry, doctor, log_of
-from sites import DEFAULT_HEARTBEAT, Cluster, Failure, Pair, Site
+from clusters import Cluster
+from readers import READERS, Entry, doctor, log_of, status
+from sites import DEFAULT_HEARTBEAT, Failure, Pair, Site
 
 # Two minutes by default. A failure lasts at least this long, so that late blame of another part shows.
 LIMIT_HEARTBEATS = 12
@@ -27,6 +28,10 @@ class Remedy:
     """What `ordain status` has printed. A row may take only the steps that are in it."""
 
     text: str
+
+    @staticmethod
+    def of(found: Iterable[Entry]) -> "Remedy":
+        return Remedy("\n".join(f"{one.problem}; {one.fix}" for one in found))
 
     def says(self, words: str) -> None:
         if words not in self.text:
@@ -60,6 +65,15 @@ def pause(site: Site) -> None:
 
 def listed(found: Iterable[Entry]) -> str:
     return "; ".join(map(str, found)) or "nothing"
+
+
+def next_remedy(site: Site, words: str) -> Remedy:
+    """Waits until `ordain status` says this, for a repair in which one remedy leads to another."""
+    deadline = time.monotonic() + limit(site)
+    while words not in (fix := Remedy.of(status(site))).text and time.monotonic() < deadline:
+        time.sleep(1)
+    fix.says(words)
+    return fix
 
 
 def await_ok(site: Site, readers: dict[str, Callable[[Site], list[Entry]]] = READERS) -> None:
@@ -113,10 +127,18 @@ class Broken:
     instead: dict[str, str] = field(default_factory=dict)
     # The readers that cannot exist during this failure, with the reason.
     absent: dict[str, str] = field(default_factory=dict)
-    # The process for which `doctor` runs, if not the watched one.
+    # The service for whose first process `doctor` runs, if not for the watched one.
     doctor_on: str = ""
     # A pattern for a true effect of the failure, which only a probe of `doctor` can see.
     probed_effect: str = ""
+    # A pattern for a true part of the failure, which a reader may show until it names the whole.
+    at_first: str = ""
+    # A pattern for a true problem that the log may raise between the remedy and OK.
+    during_repair: str = ""
+    # True if `ordain status` must end up with exactly one problem.
+    is_single: bool = False
+    # The heartbeat intervals for which Ordain takes the failure for a rolling change. They extend the time limit.
+    tolerated: int = 0
 
     def is_right(self, reader: str, one: Entry) -> bool:
         if one.problem and not re.search(self.part, one.problem):
@@ -132,7 +154,9 @@ class Broken:
         return any(self.is_right(reader, one) and (not one.problem or re.search(self.cause, one.problem)) for one in main)
 
     def run(self, site: Site, outcome: Outcome) -> None:
-        readers = READERS | {"doctor": partial(doctor, on=self.doctor_on)}
+        doctor_on = site.running(self.doctor_on)[0] if self.doctor_on else ""
+        readers = READERS | {"doctor": partial(doctor, on=doctor_on)}
+        allowed = limit(site) + self.tolerated * site.heartbeat
         steps = self.steps(site)
         next(steps)
         broken_at = time.monotonic()
@@ -141,8 +165,10 @@ class Broken:
         def watch(reader: str) -> list[Entry]:
             while True:
                 found, elapsed = readers[reader](site), time.monotonic() - broken_at
+                if self.at_first and reader not in seconds:
+                    found = [one for one in found if not re.search(self.at_first, one.problem)]
                 outcome.blames(reader, (one for one in found if not self.is_right(reader, one)), f" after {elapsed:.0f} s")
-                if self.is_named(reader, found) and (reader in seconds or elapsed <= limit(site)):
+                if self.is_named(reader, found) and (reader in seconds or elapsed <= allowed):
                     seconds.setdefault(reader, elapsed)
                     if elapsed >= LIMIT_HEARTBEATS * site.heartbeat:
                         return found
@@ -150,7 +176,7 @@ class Broken:
                         # These cost the most, so they are asked only once more.
                         time.sleep(LIMIT_HEARTBEATS * site.heartbeat - elapsed)
                         continue
-                elif elapsed > limit(site):
+                elif elapsed > allowed:
                     outcome.errors[reader] = f"{reader} has not named it in time, and shows {listed(found)}"
                     return found
                 elif reader in seconds and not found:
@@ -161,13 +187,19 @@ class Broken:
         with ThreadPoolExecutor(len(present)) as pool:
             shown = dict(zip(present, pool.map(watch, present), strict=True))
         outcome.notes.append(", ".join(f"{reader} {seconds[reader]:.0f} s" for reader in present if reader in seconds))
+        if self.is_single and len(shown["status"]) != 1:
+            outcome.errors["count"] = f"status should show one problem, and shows {listed(shown['status'])}"
 
+        raised_before = len(log_of(site).raised)
         with suppress(StopIteration):
-            steps.send(Remedy("\n".join(f"{one.problem}; {one.fix}" for one in shown["status"])))
+            steps.send(Remedy.of(shown["status"]))
         repaired_at = time.monotonic()
         await_ok(site, readers)
         outcome.notes.append(f"OK {time.monotonic() - repaired_at:.0f} s after the remedy")
-        outcome.blames("log", (one for one in log_of(site).raised if not self.is_right("log", one)))
+        for number, one in enumerate(log_of(site).raised):
+            is_of_repair = number >= raised_before and self.during_repair and re.search(self.during_repair, one.problem)
+            if not is_of_repair and not self.is_right("log", one):
+                outcome.blames("log", [one])
         next(steps, None)
 
 

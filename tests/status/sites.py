@@ -1,8 +1,7 @@
-"""The two deployments that the rows break. Each needs private network, mount and PID namespaces."""
+"""What all deployments under test share, and the smallest. Each needs private network, mount and PID namespaces."""
 
 import json
 import os
-import re
 import shlex
 import shutil
 import signal
@@ -11,11 +10,10 @@ import subprocess
 import sys
 import threading
 import time
-import tomllib
 import urllib.error
 import urllib.request
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -93,6 +91,7 @@ class Process:
 
 
 class Site(ABC):
+    NAME: str
     # The process whose configuration, metric and log the readers use, unless a row names another.
     MAIN: str
 
@@ -133,7 +132,7 @@ class Site(ABC):
 
     def certificate(self, cert: Path, key: Path, days_left: int = 200, *, is_authority: bool = False) -> None:
         """Writes a certificate with a life of 300 days, and its key."""
-        names = "DNS:localhost,IP:127.0.0.1,IP:198.51.100.53"
+        names = "DNS:localhost,IP:127.0.0.1,IP:127.0.0.2,IP:127.0.0.3,IP:198.51.100.53"
         leaf = f"-CA {self.ca} -CAkey {self.work}/ca.key -addext basicConstraints=CA:FALSE -addext subjectAltName={names}"
         run(
             f"faketime -f -{300 - days_left}d openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
@@ -141,6 +140,10 @@ class Site(ABC):
         )
         shutil.chown(key, group=key.parent.group())
         key.chmod(0o640)
+
+    def running(self, service: str) -> list[str]:
+        """The processes that have this service."""
+        return [name for name, process in self.processes.items() if process.service in ("", service)]
 
     def env(self, name: str = "") -> dict[str, str]:
         """The variables of a shell on the host of this process."""
@@ -185,6 +188,7 @@ class Site(ABC):
 class Pair(Site):
     """The two servers of `ordain init`. The first has the package's layout, and a small disk of its own."""
 
+    NAME = "pair"
     MAIN = "ns1"
     FIRST, SECOND, THIRD = "192.0.2.53", "198.51.100.53", "203.0.113.53"
     ETC, DATA = Path("/etc/ordain"), Path("/var/lib/ordain")
@@ -267,94 +271,3 @@ class Pair(Site):
         self.stop(name)
         self.configure(name, settings or {})
         self.start(name, health)
-
-
-def flatten(table: Settings, prefix: str = "") -> Iterator[tuple[str, Any]]:
-    for key, value in table.items():
-        if isinstance(value, dict):
-            yield from flatten(value, f"{prefix}{key}.")
-        else:
-            yield prefix + key, value
-
-
-class Cluster(Site):
-    """The cluster of scripts/cluster, with Ordain's own tokens and a pool file on each central, as in examples/split."""
-
-    MAIN = "central1"
-    CENTRALS, PRODUCERS = ("central1", "central2"), ("producer1", "producer2", "producer3")
-    # The namespace is private, so the table can name fixed ports.
-    FIRST_PORT, BROKER_TLS_PORT = 20000, 20100
-
-    def set_up(self) -> None:
-        work = self.work
-        os.environ.update(
-            ORDAIN_BIN="/usr/bin/ordain", ORDAIN_CLUSTER_DIR=str(work), ORDAIN_CLUSTER_PORT=str(self.FIRST_PORT)
-        )
-        tls = work / "rabbitmq/tls"
-        tls.mkdir(parents=True)
-        shutil.copy(self.ca, tls)
-        self.certificate(tls / "cert.pem", tls / "key.pem")
-        (tls / "port").write_text(str(self.BROKER_TLS_PORT))
-        self.script("up")
-        self.ports = dict(line.split("=") for line in (work / "ports").read_text().split())
-        api = f"http://127.0.0.1:{self.ports['haproxy']}"
-        for config in sorted(work.glob("*.toml")):
-            name = config.stem
-            health = self.ports.get(f"{name}_health") or self.ports[name]
-            self.processes[name] = Process(config, work / f"{name}.log", f"127.0.0.1:{health}", api, name[:-1])
-            self.configure(name, self.common_settings() | {"auth.strategy": "token"})
-        # The workers get copies of the rndc keys, so that a row can change one side.
-        for bind in ("bind1", "bind2"):
-            shutil.copy(work / bind / "rndc.key", work / f"{bind}.key")
-        pools = re.sub(r"(bind\d)/rndc\.key", r"\1.key", (work / "pools.yaml").read_text())
-        for name in self.CENTRALS:
-            (work / f"{name}.yaml").write_text(pools)
-            self.configure(name, {"pools.file": str(work / f"{name}.yaml")})
-        self.token = self.admin("ordain token create admin --project admin --roles admin").strip()
-        self.stop(*(name for name in self.processes if name not in self.CENTRALS))
-        self.stop(*self.CENTRALS)
-        self.start(*self.processes)
-        wait_until("HAProxy finds an api", lambda: self.request("GET", "/v2/zones")[0] == 200)
-        self.client(f"ordain zone create {ZONE} --wait")
-        for name in ("ns1", "ns2"):
-            self.client(f"ordain record set {ZONE} {name} A 127.0.0.1 --wait")
-
-    def script(self, *words: str) -> str:
-        return run(shlex.join([str(ROOT / "scripts/cluster"), *words]))
-
-    def stop(self, *names: str, how: str = "stop") -> None:
-        self.script(how, *names)
-        for name in self.processes.keys() & names:
-            self.processes[name].mark_end()
-
-    def kill(self, *names: str) -> None:
-        self.stop(*names, how="kill")
-
-    def configure(self, name: str, settings: Settings) -> Settings:
-        """Returns the settings that undo the change."""
-        config = self.processes[name].config
-        before = dict(flatten(tomllib.loads(config.read_text())))
-        kept = {key: value for key, value in (before | settings).items() if value is not None}
-        config.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in kept.items()))
-        return {key: before.get(key) for key in settings}
-
-    def start(self, *names: str) -> None:
-        self.script("start", *names)
-        for name in names:
-            if name in self.processes:
-                self.await_health(name)
-
-    def restart(self, *names: str) -> None:
-        self.stop(*names)
-        self.start(*names)
-
-    def send(self, name: str, number: signal.Signals) -> None:
-        os.kill(int((self.work / f"{name}.pid").read_text()), number)
-
-    def edit_pool(self, old: str, new: str, centrals: tuple[str, ...] = CENTRALS) -> None:
-        """Changes the pool file and reloads it, on one central after the other."""
-        before = self.admin("ordain pool generate")
-        for name in centrals:
-            edit(self.work / f"{name}.yaml", old, new)
-            self.send(name, signal.SIGHUP)
-        wait_until("the pool has changed", lambda: self.admin("ordain pool generate") != before)
