@@ -79,7 +79,7 @@ async fn shown_masters(
     let mut asked = Vec::new();
     for target in &pool.targets {
         // An ordinary start sends no command to a server that follows a catalog.
-        let Ok(backend) = backends.build_in_pool(target, has_catalog && !is_restored) else { continue };
+        let Ok(backend) = backends.build_guarded(target, has_catalog && !is_restored) else { continue };
         for zone in &sample {
             let (backend, zone) = (Arc::clone(&backend), ZoneSpec { id: zone.id, name: zone.name.clone() });
             asked.push(async move { timeout(DRIVER_TIMEOUT, backend.shown_masters(&zone)).await });

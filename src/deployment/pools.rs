@@ -49,7 +49,7 @@ pub fn read_with(text: &str, backends: &Backends) -> Result<Vec<PoolSpec>, PoolF
     let (specs, mut errors) = (pool_file::parse_with(text, &backends.names())?, Vec::new());
     for (at, spec) in specs.iter().enumerate() {
         for (number, target) in spec.targets.iter().flatten().enumerate() {
-            if let Err(error) = backends.build_in_pool(&target.to_target(), spec.catalog_zone.is_some()) {
+            if let Err(error) = backends.build_guarded(&target.to_target(), spec.catalog_zone.is_some()) {
                 let path = format!("[{at}].targets[{number}].options");
                 errors.push(ValidationError { path, problem: error.to_string() });
             }
