@@ -23,7 +23,11 @@ use crate::store::Store;
 /// A problem is shown once this many reads in a row have found it. After a start or an outage, the other processes
 /// need time to connect and to send their heartbeats.
 const fn reads(check: Check) -> u32 {
-    if matches!(check, Check::Service | Check::Host | Check::Instance | Check::Health) { 4 } else { 2 }
+    if matches!(check, Check::Service | Check::Host | Check::Instance | Check::Health | Check::Task) {
+        4
+    } else {
+        2
+    }
 }
 
 struct Monitor {

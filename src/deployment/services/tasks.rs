@@ -28,8 +28,9 @@ impl Tasks {
         let mut found = Vec::new();
         for task in &self.watched {
             let Some(fault) = task.failure() else { continue };
-            // During a rolling upgrade, a service of the earlier release may not know a message.
-            if is_outage || fault.code == FaultCode::UnknownSchema {
+            // During a rolling upgrade, a service of the earlier release may not know a message. A service
+            // without any instance is reported by itself.
+            if is_outage || matches!(fault.code, FaultCode::UnknownSchema | FaultCode::Unreachable) {
                 task.excuse();
                 continue;
             }
@@ -117,6 +118,7 @@ mod tests {
             (broken(), false, GRACE_HEARTBEATS + 1, true),
             (broken(), false, GRACE_HEARTBEATS, false),
             (broken(), true, GRACE_HEARTBEATS + 1, false),
+            (Fault::unreachable("worker"), false, GRACE_HEARTBEATS + 1, false),
             (Fault::unknown_method("central", "new"), false, GRACE_HEARTBEATS + 1, false),
         ] {
             let result = Arc::new(Mutex::new(Err(fault)));
