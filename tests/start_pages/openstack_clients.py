@@ -61,8 +61,8 @@ def use_python_clients(host: Host, at: str) -> None:
     (host.home / "sdk.py").write_text(host.text(SDK))
     host.run("python sdk.py")
     (host.home / "play.yaml").write_text(host.text(ANSIBLE))
-    host.run("ansible-playbook play.yaml", "changed=1")
-    host.run("ansible-playbook play.yaml", "changed=0")
+    host.run(f"{TOOLS}/ansible/bin/ansible-playbook play.yaml", "changed=1")
+    host.run(f"{TOOLS}/ansible/bin/ansible-playbook play.yaml", "changed=0")
     for label, address in [("www", "192.0.2.1"), ("mail", "192.0.2.25"), ("app", "192.0.2.3")]:
         host.serves(f"{label}.example.org A", address, at=at)
 
@@ -105,6 +105,7 @@ def check_refusals(host: Host, token: str) -> None:
     host.run("openstack recordset create example.org. bad --type A --record 192.0.2", "'192.0.2' is not", status=1)
     host.run(f"openstack token revoke {token}", "identity", status=1)
     password = f"env -u OS_CLOUD openstack --os-auth-url {SITE}/identity --os-username any --os-password {token}"
+    password += " --os-user-domain-name Default --os-project-domain-name Default"
     host.run(f"{password} --os-project-name other zone list", "belongs to the project admin", status=1)
     host.run(f"{password} --os-project-name admin zone list", r"example\.org")
 
