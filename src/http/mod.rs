@@ -34,7 +34,7 @@ mod timestamp;
 mod tls_server;
 mod v2;
 
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 use actix_web::dev::RequestHead;
 use actix_web::{HttpRequest, web};
@@ -85,7 +85,8 @@ pub struct Api {
     served_metrics: Metrics,
     console: Console,
     serves_powerdns: bool,
-    public_url: identity::PublicUrl,
+    /// Limits the warning about a sign-in through an untrusted proxy to one.
+    proxy_warning: Once,
     /// The header that the trusted proxies write, if the operator has named it.
     proxy_header: Option<ProxyHeader>,
     /// Reports the state of the coordinator.
@@ -140,7 +141,7 @@ impl Api {
             served_metrics,
             console: Console::new(settings, oidc),
             serves_powerdns: settings.powerdns.enabled,
-            public_url: identity::PublicUrl::default(),
+            proxy_warning: Once::new(),
             proxy_header: settings.proxies.trusted_proxy_header,
             producer,
             mdns,
@@ -198,7 +199,7 @@ pub fn configure(api: Arc<Api>) -> impl FnOnce(&mut web::ServiceConfig) {
             config.service(powerdns::scope());
         }
         if api.auth.keystone_client().is_none() {
-            config.service(identity::scope());
+            config.service(identity::scope()).service(identity::misdirected());
         }
         let served_metrics = api.served_metrics.clone();
         config

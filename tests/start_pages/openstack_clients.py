@@ -37,7 +37,7 @@ def start_site(host: Host) -> None:
     host.run(pages.span(HTTPS, "systemctl reload nginx"))
     host.run(f"cat {ROOTS} {PEBBLE_CERTIFICATE} >trusted.pem && export REQUESTS_CA_BUNDLE=$PWD/trusted.pem")
     # Until the proxy is trusted, the catalog would have an http:// URL.
-    host.run(f"ordain token create tools --clouds-yaml --url {SITE}", "insecure_endpoint", status=1, wait=True)
+    host.run(host.text(CREATE), "insecure_endpoint", wait=True)
     host.run(f"cat {host.work}/log", "ignoring the forwarding headers", wait=True)
     set_api_keys(host.text(TRUST[0]))
     host.run(host.text(TRUST[1]), "is valid")

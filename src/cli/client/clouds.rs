@@ -28,7 +28,7 @@ impl Cloud {
             link.with_context(|| format!("{url} is not a version document"))?.trim_end_matches('/');
         ensure!(
             auth_url.starts_with("https://") || !url.starts_with("https://"),
-            "the server would send clients from HTTPS to HTTP; set [api] api_base_uri to its public URL"
+            "the server would send clients from HTTPS to HTTP; its proxy must be trusted, and send X-Forwarded-Proto"
         );
         Ok(Self { auth_url: auth_url.to_owned(), ca_file: ca_file.map(std::path::absolute).transpose()? })
     }

@@ -62,8 +62,7 @@ section! {
         /// TCP addresses the API listens on, as IP:PORT.
         pub listen: Vec<SocketAddr> = get(vec![SocketAddr::from(([0, 0, 0, 0], 9001))]);
         check("listen", !listen.is_empty(), "needs at least one address");
-        /// Base URL of links in responses when enable_host_header is false. If it is set, the catalog of
-        /// /identity names it in either case.
+        /// Base URL of links in responses when enable_host_header is false.
         pub api_base_uri: String = get("http://127.0.0.1:9001/".into());
         check("api_base_uri", api_base_uri.starts_with("http://") || api_base_uri.starts_with("https://"),
             "must begin with http:// or https://");

@@ -11,13 +11,13 @@ mod request;
 mod view;
 
 use actix_web::dev::HttpServiceFactory;
+use actix_web::guard::fn_guard;
 use actix_web::http::header::{ALLOW, CACHE_CONTROL, HeaderMap, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use actix_web::middleware::{DefaultHeaders, NormalizePath};
 use actix_web::{HttpRequest, HttpResponse, ResponseError as _, web};
 use serde_json::json;
 
-pub(super) use self::public_url::PublicUrl;
 use self::request::SignIn;
 use super::Api;
 use super::auth::{AUTH_TOKEN, noauth};
@@ -47,6 +47,12 @@ pub(super) fn scope() -> impl HttpServiceFactory + use<> {
         .wrap(DefaultHeaders::new().add((CACHE_CONTROL, "no-store")))
         .configure(|config| routes().register(config))
         .default_service(web::to(not_implemented))
+}
+
+/// Answers the sign-in of a client whose auth URL lacks `/identity`. Must follow [`scope`].
+pub(super) fn misdirected() -> impl HttpServiceFactory + use<> {
+    let is_sign_in = fn_guard(|request| request.head().uri.path().ends_with("/auth/tokens"));
+    web::scope("").guard(is_sign_in).default_service(web::to(not_implemented))
 }
 
 async fn versions(api: web::Data<Api>, request: HttpRequest) -> HttpResponse {

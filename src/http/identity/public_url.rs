@@ -1,49 +1,41 @@
 //! The URL to which a client sends its token after discovery or sign-in.
 //!
-//! Invariant: a client that is known to have used HTTPS never gets an `http://` URL.
-
-use std::sync::Once;
+//! Invariants:
+//! - It is the base of the API's links, because clients follow those with their token too.
+//! - A site that is known to use HTTPS never gives out an `http://` URL here.
 
 use actix_web::HttpRequest;
 
 use crate::http::error::ApiError;
-use crate::http::{Api, ApiSettings, links};
+use crate::http::{Api, links};
 use crate::transport::Fault;
 
-const DOWNGRADE: &str = "This request used HTTPS, but Ordain knows only an http:// URL for itself. Set [api] \
-                         enable_proxy_headers_parsing and trusted_proxies, or an https:// api_base_uri";
-
-#[derive(Debug)]
-pub(in crate::http) struct PublicUrl {
-    /// The value of `api_base_uri` unless the operator has set it.
-    default_base: String,
-    proxy_warning: Once,
-}
-
-impl Default for PublicUrl {
-    fn default() -> Self {
-        Self { default_base: ApiSettings::default().base_uri, proxy_warning: Once::new() }
-    }
-}
+const DOWNGRADE: &str = "This site uses HTTPS, but the links for this request would have http://. Use the https:// URL. \
+                         Behind a proxy, set [api] enable_proxy_headers_parsing and trusted_proxies, or an https:// \
+                         api_base_uri with enable_host_header = false";
 
 impl Api {
-    /// Returns `api_base_uri` if the operator has set it, and otherwise the base of the request's links.
     pub(super) fn public_url(&self, request: &HttpRequest) -> Result<String, ApiError> {
-        let is_configured = self.base_uri() != self.public_url.default_base;
         let claims = claimed_schemes(request);
-        if !is_configured && !claims.is_empty() && self.origin(request.head()).scheme.is_none() {
-            self.public_url.proxy_warning.call_once(|| {
-                tracing::warn!("ignoring the forwarding headers of a sign-in; set [api] enable_proxy_headers_parsing and trusted_proxies");
+        if self.settings.enable_host_header
+            && !claims.is_empty()
+            && self.origin(request.head()).scheme.is_none()
+        {
+            self.proxy_warning.call_once(|| {
+                tracing::warn!(
+                    "ignoring the forwarding headers of a sign-in; set [api] enable_proxy_headers_parsing and \
+                     trusted_proxies"
+                );
             });
         }
-        let needs_tls =
-            links::request_scheme(request) == "https" || claims.iter().any(|scheme| scheme == "https");
-        // Without `enable_host_header`, the links have the configured base already, with a proxy's prefix.
-        let configured =
-            (is_configured && self.settings.enable_host_header).then(|| self.base_uri().to_owned());
-        let mut candidates = configured.into_iter().chain([self.link_base(request)]);
-        let url = candidates.find(|url| !needs_tls || url.starts_with("https://"));
-        url.ok_or_else(|| Fault::invalid("insecure_endpoint", DOWNGRADE).into())
+        let uses_tls = links::request_scheme(request) == "https"
+            || self.base_uri().starts_with("https://")
+            || claims.iter().any(|scheme| scheme == "https");
+        let url = self.link_base(request);
+        if uses_tls && !url.starts_with("https://") {
+            return Err(Fault::invalid("insecure_endpoint", DOWNGRADE).into());
+        }
+        Ok(url)
     }
 }
 

@@ -97,7 +97,9 @@ fn only_discovery_and_sign_in_are_served_and_only_below_the_prefix() {
             assert_eq!(api.read(path).await, json!({"version": version}));
         }
         api.get("/v2").await.is(200);
-        api.post("/v3/auth/tokens", credential(&secret)).await.is(404);
+        for path in ["/v3/auth/tokens", "/v2/v3/auth/tokens", "/v2/auth/tokens"] {
+            assert_refused(api.post(path, credential(&secret)).await, 404, "/identity/v3");
+        }
         // keystoneauth sends this if its URL lacks the prefix.
         let mistaken = json!({"auth": {"passwordCredentials": {"username": "any", "password": secret}}});
         assert!(!api.post("/v2/tokens", mistaken).await.is(401).text.contains(&secret));
@@ -139,16 +141,18 @@ fn each_method_returns_the_token_only_in_its_header() {
 fn catalog_never_leads_from_https_to_http() {
     let tls = ("X-Forwarded-Proto", "https");
     let plain = ("X-Forwarded-Proto", "http");
-    for (configured, header, expected) in [
-        (None, plain, Some(BASE)),
-        (None, tls, None),
-        (None, ("Forwarded", "for=192.0.2.1;Proto=\"https\""), None),
-        (Some("http://public.example/"), tls, None),
-        (Some("https://public.example/dns/"), tls, Some("https://public.example/dns")),
-        (Some("https://public.example/"), plain, Some("https://public.example")),
+    for (configured, uses_host, header, expected) in [
+        (None, true, plain, Some(BASE)),
+        (None, true, tls, None),
+        (None, true, ("Forwarded", "for=192.0.2.1;Proto=\"https\""), None),
+        (Some("http://public.example/"), false, tls, None),
+        (Some("https://public.example/"), true, tls, None),
+        (Some("https://public.example/"), true, plain, None),
+        (Some("https://public.example/dns/"), false, tls, Some("https://public.example/dns")),
     ] {
         run(async {
             let spec = Spec::held().configured(|config| {
+                config.api.enable_host_header = uses_host;
                 if let Some(url) = configured {
                     config.api.api_base_uri = url.into();
                 }
@@ -160,6 +164,7 @@ fn catalog_never_leads_from_https_to_http() {
             if let Some(url) = expected {
                 assert_eq!(version["version"]["links"][0]["href"], format!("{url}/identity/v3/"));
                 assert_eq!(token["token"]["catalog"][0]["endpoints"][0]["url"], url);
+                assert_eq!(api.get("/v2/zones").await["links"]["self"], format!("{url}/v2/zones"));
             } else {
                 assert_refused(version, 400, "trusted_proxies");
                 assert_refused(token, 400, "trusted_proxies");

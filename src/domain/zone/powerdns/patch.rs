@@ -102,8 +102,8 @@ pub(crate) enum PatchError {
     PoolOwned { ttl: Ttl, contents: Vec<String>, advice: &'static str },
 }
 
-const SOA_ADVICE: &str = "only its mailbox and timers may differ, and the serial is ignored; PATCH \
-                          /v2/zones/{zone_id} sets the TTL";
+const SOA_ADVICE: &str = "a tool that manages the whole zone must declare it; only its mailbox and timers may \
+                          differ, and the serial is ignored; PATCH /v2/zones/{zone_id} sets the TTL";
 const NS_ADVICE: &str = "PUT /v2/zones/{zone_id}/ns adds name servers to those of the pool";
 
 /// The parts of a recordset that a PATCH can change. Without records, it does not exist.

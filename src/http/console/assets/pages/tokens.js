@@ -24,7 +24,15 @@ function cloudsYaml(token) {
       application_credential_secret: ${JSON.stringify(token)}
 `;
   const element = h('details', {}, h('summary', {}, 'clouds.yaml for openstack, Ansible and Terraform'));
-  element.addEventListener('toggle', () => element.append(snippet('clouds.yaml', text)), { once: true });
+  const content = async () => {
+    const { version } = await request('GET', 'identity/v3');
+    if (location.protocol === 'https:' && !version.links[0].href.startsWith('https:')) {
+      throw new Error('The server would send clients from HTTPS to HTTP. Its proxy must be trusted, and send X-Forwarded-Proto.');
+    }
+    return snippet('clouds.yaml', text);
+  };
+  const show = async () => element.append(await content().catch((error) => notice('warn', error.message)));
+  element.addEventListener('toggle', show, { once: true });
   element.hidden = true;
   // The token is shown in any case, so a failure does no harm.
   request('GET', 'console/login').then(({ strategy }) => (element.hidden = strategy === 'keystone'), () => {});
