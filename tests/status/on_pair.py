@@ -240,7 +240,9 @@ def copy_beside_original(site: Pair) -> Steps:
     folder.mkdir()
     site.admin(f"ordain db backup {folder}/ordain.db")
     pools = Path(shutil.copy(POOLS, folder))
-    site.add("copy", Process(site.ETC / "ordain.toml", site.work / "copy.log", "127.0.0.1:9012", "https://127.0.0.1:9011"))
+    # With the original's own file, commands would also read the original's file `environment`.
+    config = Path(shutil.copy(site.ETC / "ordain.toml", folder))
+    site.add("copy", Process(config, site.work / "copy.log", "127.0.0.1:9012", "https://127.0.0.1:9011"))
     own: Settings = {
         "database.url": f"sqlite:{folder}/ordain.db",
         "coordinator.state_path": folder / "coordinator",

@@ -70,7 +70,7 @@ def disk_full(site: Cluster) -> Steps:
     def write_fails() -> bool:
         # Adding a member again changes nothing, but fills the last block of the log.
         attempt(f"ordain cluster add {address(site, name)}", site.env(name))
-        return "No space left" in site.processes[name].log.read_text()
+        return "disk is full" in site.processes[name].log.read_text()
 
     wait_until("Raft cannot write", write_fails)
     fix = yield

@@ -101,7 +101,7 @@ TABLE: list[Row] = [
     Broken("database-dead", Cluster, cluster.database_dead, "database", CRITICAL, "(?i)database|postgres"),
     Broken("pool-file-outdated", Cluster, cluster.pool_file_outdated, "pool file", WARNING, "central2|ns3"),
     Broken("stray-process", Cluster, cluster.stray_process, "coordinator", WARNING, "stray", "do not share",
-           also=("health", "instance"), during_repair="keeps failing: fenced"),
+           also=("health", "instance")),
     Broken("task-failing", Cluster, cluster.task_failing, "task", WARNING, "inbox.trim"),
     Broken("auth-missing", Cluster, cluster.auth_missing, "health", WARNING, "api2|ns3", "authentication"),
     Broken("auth-none", Cluster, cluster.auth_none, "open API", CRITICAL, "api2|ns3", is_single=True),
