@@ -63,7 +63,7 @@ impl Place<'_> {
         }
         let overlap = self.current.heartbeated_at.since(new.created_at);
         let time_before = new.created_at.since(self.first.created_at);
-        // Nobody starts a successor ahead of a crash.
+        // A crash is not planned, so only an instance that starts after it can be the successor.
         let allowed = if self.health == Health::Stopped { OVERLAP_HEARTBEATS } else { 0 };
         // The hosts of a new cluster start at about the same time, and do not replace each other.
         let is_much_newer = time_before > overlap.saturating_mul(2);
