@@ -292,6 +292,23 @@ fn pools_addresses_come_only_when_the_last_of_the_zones_own_is_gone() {
 }
 
 #[test]
+fn deleting_ones_own_address_of_a_name_server_warns_only_if_the_pool_has_none() {
+    for (server, expected) in [("ns1.example.org. 192.0.2.1", false), (NS1, true)] {
+        run(async {
+            let world = start(&[server]).await?;
+            let zone = &world.api().import_zone(&format!("{HEAD}ns1 A 198.51.100.1\n")).await?.id;
+            for dry_run in [true, false] {
+                let body = json!({"changes": [delete(NS1, "A")], "dry_run": dry_run});
+                let reply = world.api().in_zone(zone).post("/changesets", body).await.succeeds();
+                let text = reply.body.to_string();
+                assert_eq!(text.contains("[target_without_address]"), expected, "{server}: {text}");
+            }
+            Ok(())
+        });
+    }
+}
+
+#[test]
 fn only_the_closest_zone_gets_the_address() {
     run(async {
         let world = start(&["ns1.dns.example.org. 192.0.2.1"]).await?;

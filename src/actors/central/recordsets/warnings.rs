@@ -141,7 +141,9 @@ async fn of_changes(
         }
     }
     let mut excerpt = Excerpt::default();
-    changes.iter().for_each(|set| excerpt.change(&set.name, set.kind, &set.records));
+    for set in changes.iter().filter(|set| !site.restores_addresses(set)) {
+        excerpt.change(&set.name, set.kind, &set.records);
+    }
     let mut warnings = Vec::new();
     let found =
         in_zone(tx, zone, &site, &sets, excerpt).await?.into_iter().chain(std::iter::repeat(Vec::new()));

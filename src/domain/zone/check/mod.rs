@@ -36,6 +36,7 @@ use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::dns::zonefile::read_stored;
+use crate::domain::zone::alias::ADDRESS_TYPES;
 
 /// What the checks need to know of a zone as a whole.
 #[derive(Debug, Clone)]
@@ -52,6 +53,13 @@ pub(crate) struct Site {
 impl Site {
     pub(crate) const fn new(apex: Name, ttl: Option<Ttl>) -> Self {
         Self { apex, ttl, name_servers: BTreeMap::new(), neighbours: BTreeMap::new() }
+    }
+
+    /// True if `change` deletes addresses of a name server, which then gets those that the pool lists.
+    pub(crate) fn restores_addresses(&self, change: &Set) -> bool {
+        change.records.is_empty()
+            && ADDRESS_TYPES.contains(&change.kind)
+            && self.name_servers.contains_key(&change.name.key())
     }
 }
 
