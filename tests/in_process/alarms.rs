@@ -13,7 +13,7 @@ use crate::support::idle::with_fewer_ticks;
 const MINUTE: Duration = Duration::from_secs(60);
 const MASTER: &str = "192.0.2.10";
 
-async fn problems(world: &World, check: &str) -> Vec<String> {
+pub(crate) async fn problems(world: &World, check: &str) -> Vec<String> {
     let found = world.api().read("/v2/status/findings").await;
     let found = found["findings"].as_array().unwrap().iter().filter(|one| one["check"] == check);
     found.map(|one| one["problem"].as_str().unwrap().to_owned()).collect()

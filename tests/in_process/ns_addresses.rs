@@ -7,6 +7,7 @@ use ordain::domain::zone::update::Operation;
 use ordain::testing::{Failure, RecordType, Spec, Status, World, run};
 use serde_json::{Value, json};
 
+use crate::alarms::problems;
 use crate::support::changes::delete;
 use crate::support::client::{Client as _, Scope as _};
 use crate::support::zones::{addition, apply_pools, dynamic_update, export, transfer};
@@ -306,6 +307,42 @@ fn deleting_ones_own_address_of_a_name_server_warns_only_if_the_pool_has_none() 
             Ok(())
         });
     }
+}
+
+#[test]
+fn name_without_an_address_is_a_finding_if_its_domain_is_delegated_here() {
+    let folder = tempfile::tempdir().unwrap();
+    let database = folder.path().join("ordain.db");
+    let set_verdict = |state: &str| {
+        let sql = "REPLACE INTO parent_verdicts SELECT id, ?1, NULL, 1, 0, NULL FROM zones";
+        assert_eq!(rusqlite::Connection::open(&database).unwrap().execute(sql, [state]).unwrap(), 1);
+    };
+    run(async {
+        let url = format!("database.url = 'sqlite:{}'", database.display());
+        let world = World::start(Spec::all_in_one().nameservers(1).with_toml(&url)?).await?;
+        set_pool(&world, &[NS1]).await?;
+        let api = world.api();
+        let zone = &api.create_zone("example.org.").await?.id;
+        world.zone_reaches(zone, Status::Active).await?;
+        let found = async || problems(&world, "NS names").await.concat();
+        assert_eq!(found().await, "");
+        set_verdict("elsewhere");
+        assert_eq!(found().await, "");
+        set_verdict("here");
+        assert_eq!(
+            found().await,
+            format!("the name server {NS1} has no A or AAAA record in the zone example.org.")
+        );
+        api.create_recordset(zone, "*.example.org.", "A", &["192.0.2.1"]).await?;
+        assert_eq!(found().await, "");
+
+        api.delete_zone(zone).await?;
+        world.zone_reaches(zone, Status::Deleted).await?;
+        assert!(found().await.ends_with("the zone example.org. is deleted"));
+        api.post_empty(&format!("/v2/zones/{zone}/tasks/undelete")).await.succeeds();
+        assert_eq!(found().await, "");
+        Ok(())
+    });
 }
 
 #[test]

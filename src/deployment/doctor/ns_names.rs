@@ -1,20 +1,14 @@
 //! Checks that the names in each pool's NS records have addresses: in Ordain's own zones, or else for the resolver. Those
 //! in its own zones must be among the addresses that the pool lists.
 
-use std::collections::BTreeSet;
-use std::net::IpAddr;
-
 use super::{Process, Report, all, limited, resolve};
+use crate::actors::central::ns_addresses::in_own_zones;
 use crate::deployment::native_pool;
 use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
 use crate::domain::pool::survey::PoolSurvey;
 use crate::domain::pool::{Pool, ns_addresses};
 use crate::domain::service::check::Check;
 use crate::domain::suggestion::suggest;
-use crate::domain::zone::lookup::{self, Cut, Located};
-use crate::store::repo::{occlusion, recordsets, zones};
-use crate::store::{StoreError, Tx};
 
 const CHECK: Check = Check::NsNames;
 
@@ -66,49 +60,4 @@ async fn check_name(process: &Process<'_>, pool: &Pool, name: &Name) -> Report {
         },
         Err(error) => Report::unanswered(CHECK, format!("{place}: {error}")),
     }
-}
-
-/// The closest zone that contains `name` and the addresses that it has for it, unless it has delegated the name.
-async fn in_own_zones(
-    tx: &mut dyn Tx,
-    pool: &Pool,
-    name: &Name,
-) -> Result<Option<(Name, BTreeSet<IpAddr>)>, StoreError> {
-    let around = zones::enclosing(tx, name).await?;
-    let live = around.into_iter().filter(|zone| !zone.progress.is_deleting());
-    let Some(zone) = live.max_by_key(|zone| (zone.name.label_count(), zone.pool_id == pool.id)) else {
-        return Ok(None);
-    };
-    let path = occlusion::load_path(tx, zone.id, &zone.name, name).await?;
-    let owner = match lookup::locate(&zone.name, name, &path) {
-        Located::Owner(owner) => owner,
-        // A DNAME yields a CNAME, which resolvers do not follow for a name server.
-        Located::Nowhere | Located::Cut(Cut::Dname(_)) => return Ok(Some((zone.name, BTreeSet::new()))),
-        Located::Cut(Cut::Delegation(_) | Cut::ChildZone) => return Ok(None),
-    };
-    if owner != *name && has_closer_name(tx, zone.id, name, &owner).await? {
-        return Ok(Some((zone.name, BTreeSet::new())));
-    }
-    let mut served = BTreeSet::new();
-    for kind in ns_addresses::KINDS {
-        let set = recordsets::by_name_type(tx, zone.id, &owner, kind).await?;
-        served.extend(set.iter().flat_map(|set| &set.records).filter_map(|text| text.parse::<IpAddr>().ok()));
-    }
-    Ok(Some((zone.name, served)))
-}
-
-/// True if an empty non-terminal keeps `wildcard` from covering `name` (RFC 4592). [`lookup::locate`] does not see
-/// those, because finding one takes a scan of the zone.
-async fn has_closer_name(
-    tx: &mut dyn Tx,
-    zone: ZoneId,
-    name: &Name,
-    wildcard: &Name,
-) -> Result<bool, StoreError> {
-    let mut path = std::iter::successors(Some(name.clone()), Name::parent);
-    let Some(closer) = path.find(|one| one.parent() == wildcard.parent()) else { return Ok(false) };
-    let below =
-        occlusion::find_within(tx, zone, &[&closer], 1, |set| set.name.is_within(&closer).then_some(()))
-            .await?;
-    Ok(!below.is_empty())
 }

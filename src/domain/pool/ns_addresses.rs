@@ -113,6 +113,24 @@ pub(crate) fn not_joined(pool: &Pool) -> Vec<Finding> {
     found
 }
 
+pub(crate) fn lacks_address(zone: &Name, name: &Name) -> Finding {
+    let problem = format!("the name server {name} has no A or AAAA record in the zone {zone}");
+    let command = suggest("ordain record set {} {} A ADDRESS", &[zone, name]);
+    let fix = format!("have the zone's owner run `{command}`, or add `ns_addresses` to the pool");
+    Finding::new(Check::NsNames, problem, fix).about(format!("{zone} {name}"))
+}
+
+pub(crate) fn in_deleted_zone(zone: &Name, name: &Name) -> Finding {
+    let problem = format!("the name server {name} has no address, because the zone {zone} is deleted");
+    let undelete = suggest("ordain zone undelete {}", &[zone]);
+    let check = suggest("ordain zone delegation {}", &[zone]);
+    let fix = format!(
+        "have the zone's owner run `{undelete}`. If the domain has moved to other servers, then run `{check}`, and \
+         delete the zone again"
+    );
+    Finding::new(Check::NsNames, problem, fix).about(format!("{zone} {name}"))
+}
+
 /// Says how the addresses that a zone has for a name server differ from those that the pool lists, if it has others.
 pub(crate) fn mismatch(served: &BTreeSet<IpAddr>, listed: &BTreeSet<IpAddr>) -> Option<String> {
     let list = |all: &BTreeSet<IpAddr>| Vec::from_iter(all.iter().map(IpAddr::to_string)).join(", ");

@@ -101,7 +101,7 @@ checks! {
         Propagation "propagation" Warning
             "For a minute, a name server has lacked a change, or a target has not accepted a command.";
         NsNames "NS names" Warning
-            "A name server in the NS records has not joined the pool, or a zone gives it an address that the pool does not list.";
+            "A name server in the NS records has not joined the pool, or its zone gives it no address or an unlisted one.";
         Disk "disk" Warning
             "The disk of the SQLite database or of the coordinator has less than 10 % and less than 200 MiB free.";
         Certificates "certificates" Warning "A certificate has expired or soon will, or its file cannot be used.";

@@ -61,4 +61,11 @@ pub async fn parent_verdict_is_replaced(bench: Bench) {
             bench.read(|tx| Box::pin(parent_verdicts::with_warning(tx, &[Problem::Lost], at(2), 10))).await;
         assert_eq!(names.len(), warnings, "{problem:?} {warn_until:?}");
     }
+    let host = &zone("ns1.a.example.").name;
+    for (state, expected) in [("elsewhere", None), ("partly_here", Some(&child.name))] {
+        let last = &LastVerdict { state: state.to_owned(), problem: None, was_here: true, checked_at: at(1) };
+        bench.write(move |tx| Box::pin(parent_verdicts::put(tx, child.id, last, None))).await;
+        let found = bench.read(move |tx| Box::pin(parent_verdicts::delegated_around(tx, host))).await;
+        assert_eq!(found.as_ref(), expected, "{state}");
+    }
 }

@@ -87,6 +87,7 @@ async fn ns_names(tx: &mut dyn Tx, pool: &Pool) -> Result<Vec<Finding>, StoreErr
         found.clear();
     }
     found.extend(ns_addresses::outdated(tx, pool.id, &pool.attributes, &ns_addresses::ns_names(pool)).await?);
+    found.extend(ns_addresses::without_address(tx, pool).await?);
     Ok(found)
 }
 

@@ -2,17 +2,20 @@
 //!
 //! Invariant: a zone that contains none of the names costs no query of its records.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::net::IpAddr;
 
 use crate::domain::dns::name::Name;
-use crate::domain::ids::PoolId;
+use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::pool::Pool;
-use crate::domain::pool::ns_addresses::{Host, KINDS, listed, listed_in};
+use crate::domain::pool::ns_addresses::{Host, KINDS, in_deleted_zone, lacks_address, listed, listed_in};
 use crate::domain::service::finding::Finding;
 use crate::domain::time::Timestamp;
+use crate::domain::zone::lookup::{self, Cut, Located};
 use crate::domain::zone::managed::Write;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind};
+use crate::store::repo::zones::parent_verdicts;
 use crate::store::repo::{occlusion, pools, recordsets, zones};
 use crate::store::{StoreError, Tx};
 
@@ -76,6 +79,68 @@ pub(crate) async fn outdated(
         }
     }
     Ok(found)
+}
+
+/// Finds the pool's NS names that have no address, although their domain is delegated here. The addresses of a name in
+/// any other domain come from its own servers, so Ordain's copy of that zone does not matter.
+pub(crate) async fn without_address(tx: &mut dyn Tx, pool: &Pool) -> Result<Vec<Finding>, StoreError> {
+    let mut found = Vec::new();
+    for name in ns_names(pool) {
+        let Some(domain) = parent_verdicts::delegated_around(tx, &name).await? else { continue };
+        if zones::enclosing(tx, &name).await?.is_empty() {
+            found.push(in_deleted_zone(&domain, &name));
+        } else if let Some((zone, served)) = in_own_zones(tx, pool, &name).await?
+            && served.is_empty()
+        {
+            found.push(lacks_address(&zone, &name));
+        }
+    }
+    Ok(found)
+}
+
+/// The closest zone that contains `name` and the addresses that it has for it, unless it has delegated the name.
+pub(crate) async fn in_own_zones(
+    tx: &mut dyn Tx,
+    pool: &Pool,
+    name: &Name,
+) -> Result<Option<(Name, BTreeSet<IpAddr>)>, StoreError> {
+    let around = zones::enclosing(tx, name).await?;
+    let live = around.into_iter().filter(|zone| !zone.progress.is_deleting());
+    let Some(zone) = live.max_by_key(|zone| (zone.name.label_count(), zone.pool_id == pool.id)) else {
+        return Ok(None);
+    };
+    let path = occlusion::load_path(tx, zone.id, &zone.name, name).await?;
+    let owner = match lookup::locate(&zone.name, name, &path) {
+        Located::Owner(owner) => owner,
+        // A DNAME yields a CNAME, which resolvers do not follow for a name server.
+        Located::Nowhere | Located::Cut(Cut::Dname(_)) => return Ok(Some((zone.name, BTreeSet::new()))),
+        Located::Cut(Cut::Delegation(_) | Cut::ChildZone) => return Ok(None),
+    };
+    if owner != *name && has_closer_name(tx, zone.id, name, &owner).await? {
+        return Ok(Some((zone.name, BTreeSet::new())));
+    }
+    let mut served = BTreeSet::new();
+    for kind in KINDS {
+        let set = recordsets::by_name_type(tx, zone.id, &owner, kind).await?;
+        served.extend(set.iter().flat_map(|set| &set.records).filter_map(|text| text.parse::<IpAddr>().ok()));
+    }
+    Ok(Some((zone.name, served)))
+}
+
+/// True if an empty non-terminal keeps `wildcard` from covering `name` (RFC 4592). [`lookup::locate`] does not see
+/// those, because finding one takes a scan of the zone.
+async fn has_closer_name(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    name: &Name,
+    wildcard: &Name,
+) -> Result<bool, StoreError> {
+    let mut path = std::iter::successors(Some(name.clone()), Name::parent);
+    let Some(closer) = path.find(|one| one.parent() == wildcard.parent()) else { return Ok(false) };
+    let below =
+        occlusion::find_within(tx, zone, &[&closer], 1, |set| set.name.is_within(&closer).then_some(()))
+            .await?;
+    Ok(!below.is_empty())
 }
 
 pub(crate) fn ns_names(pool: &Pool) -> Vec<Name> {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
-use crate::domain::zone::parent::{LastVerdict, Problem};
+use crate::domain::zone::parent::{LastVerdict, Problem, State};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::sql::Query;
@@ -69,4 +69,17 @@ pub(crate) async fn with_warning(
     query.bind_list(problems.iter().copied().map(Problem::as_str));
     query.push(" AND v.warn_until > ").bind(now).push(&format!(" LIMIT {limit}"));
     tx.rows(query.sql, query.args).await?.into_iter().map(|mut row| row.name("name")).collect()
+}
+
+/// The closest zone that contains `name` and was last found delegated here. It may be deleted, but not purged.
+pub(crate) async fn delegated_around(tx: &mut dyn Tx, name: &Name) -> Result<Option<Name>, StoreError> {
+    let keys = name.ancestors().map(|above| above.key()).chain([name.key()]);
+    // CROSS JOIN makes SQLite start from the zones.
+    let mut query = Query::new(
+        "SELECT z.name FROM zones z CROSS JOIN parent_verdicts v WHERE v.zone_id = z.id AND z.name_key IN ",
+    );
+    query.bind_set(keys.map(Value::from).collect());
+    query.push(" AND v.state IN ").bind_list([State::Here, State::PartlyHere].map(State::as_str));
+    query.push(" ORDER BY length(z.name_key) DESC LIMIT 1");
+    tx.row(query.sql, query.args).await?.map(|mut row| row.name("name")).transpose()
 }
