@@ -64,14 +64,12 @@ pub(super) fn allow_transfer(
     Ok(Some(edited))
 }
 
-/// Returns the pool file with the server, or `None` if it has the server already. The server is polled at the join
-/// code's address, and at `also_polled`.
+/// Returns the pool file with the server, or `None` if it has the server already.
 pub(super) fn add_to_pool(
     text: &str,
     server: &NameServer,
     code: &JoinCode,
     certificate: &Path,
-    also_polled: Option<SocketAddr>,
 ) -> anyhow::Result<Option<String>> {
     let old = only_pool(text)?;
     let (endpoint, host) = (format!("https://{}", code.api), server.host());
@@ -82,8 +80,7 @@ pub(super) fn add_to_pool(
         ensure!(is_same, "it has {endpoint} with another token; if that server was rebuilt, pass --replace");
         return Ok(None);
     }
-    let polled = Vec::from_iter([code.dns].into_iter().chain(also_polled));
-    let mut additions = server_entries(&old, server, &polled)
+    let mut additions = server_entries(&old, server, code.dns)
         .map_err(|conflict| anyhow!("{conflict}; pass --replace, or use another name"))?;
     additions.push(("targets", target(server, code, certificate)));
     with_entries(text, &additions, host).map(Some)
@@ -110,11 +107,11 @@ pub(super) fn only_pool(text: &str) -> anyhow::Result<PoolSpec> {
     Ok(pool)
 }
 
-/// The lines that the pool lacks for a name server that is polled at these addresses, each with its key.
+/// The lines that the pool lacks for a name server that is polled at `dns`, each with its key.
 pub(super) fn server_entries(
     pool: &PoolSpec,
     server: &NameServer,
-    polled: &[SocketAddr],
+    dns: SocketAddr,
 ) -> anyhow::Result<Vec<(&'static str, String)>> {
     let mut found = Vec::new();
     let ns_records = pool.ns_records.as_deref().unwrap_or_default();
@@ -135,14 +132,9 @@ pub(super) fn server_entries(
             (1..=attributes.len()).find(|number| !attributes.contains_key(&format!("ns_addresses_{number}")));
         found.push(("attributes", templates::ns_addresses(server, unused.unwrap_or(attributes.len() + 1))));
     }
-    let is_listed = |dns: &&SocketAddr| {
-        let mut listed = pool.nameservers.iter().flatten();
-        listed.any(|one| one.at.host.parse::<IpAddr>().ok() == Some(dns.ip()) && one.at.port == dns.port())
-    };
-    let lines: String =
-        polled.iter().filter(|dns| !is_listed(dns)).map(|dns| templates::nameserver(*dns)).collect();
-    if !lines.is_empty() {
-        found.push(("nameservers", lines));
+    let is_polled = |host: &str, port| host.parse::<IpAddr>().ok() == Some(dns.ip()) && port == dns.port();
+    if !pool.nameservers.iter().flatten().any(|one| is_polled(&one.at.host, one.at.port)) {
+        found.push(("nameservers", templates::nameserver(dns)));
     }
     Ok(found)
 }

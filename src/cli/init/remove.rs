@@ -26,18 +26,9 @@ pub(super) fn predecessor(
         return Ok((text.to_owned(), Vec::new()));
     }
     let at: Option<HostPort> = target.map(|target| target.to_target().notify_at());
-    // The server may also be polled at its address in the other IP family.
-    let attributes = old.attributes.iter().flatten().map(|(_, value)| value);
-    let hosts = Vec::from_iter(
-        attributes.filter(|value| server.is_named_in(value)).flat_map(|value| value.split(' ')),
-    );
-    let is_polled_at = |polled: &HostPort| {
-        at.as_ref()
-            .is_some_and(|at| polled == at || polled.port == at.port && hosts.contains(&polled.host.as_str()))
-    };
     let edited = without_entries(text, server.host(), |pool| {
         pool.targets.iter_mut().for_each(|all| all.retain(|target| !is_named(target)));
-        pool.nameservers.iter_mut().for_each(|all| all.retain(|one| !is_polled_at(&one.at)));
+        pool.nameservers.iter_mut().for_each(|all| all.retain(|one| Some(&one.at) != at.as_ref()));
         pool.attributes.iter_mut().for_each(|all| all.retain(|_, value| !server.is_named_in(value)));
     })?;
     let in_use = addresses(&only_pool(&edited)?);

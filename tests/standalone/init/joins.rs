@@ -86,29 +86,3 @@ async fn join_command_with_an_earlier_port_still_works() {
     first.as_admin("zone create example.org --wait");
     assert!(!ask(&ns2, "example.org.", RecordType::SOA).await.is_empty());
 }
-
-#[tokio::test]
-async fn second_server_is_polled_in_each_ip_family_that_answers() {
-    let first = Host::new();
-    first.init(0, "--ns ns1.example.org=127.0.0.1");
-    let _ns1 = first.start();
-    // The second host replaces the first one, and does not listen on IPv6.
-    for listens_on_both in [true, false] {
-        let second = Host::new();
-        second.init(0, &format!("--ns ns2.example.org=127.0.0.1,::1 --secondary-of {}", first.dns));
-        if listens_on_both {
-            let listener = format!("\"{}\"", second.dns);
-            let both = format!("{listener}, \"[::1]:{}\"", second.dns.port());
-            std::fs::write(
-                second.path("etc/ordain.toml"),
-                second.read("etc/ordain.toml").replace(&listener, &both),
-            )
-            .unwrap();
-        }
-        let _ns2 = second.start();
-        let text = first.run(0, "pool add-server --replace", &second.read("etc/join-code"));
-        assert_eq!(text.contains("does not answer at [::1]"), !listens_on_both, "{text}");
-        let pools = first.read("etc/pools.yaml");
-        assert_eq!(pools.matches("- { host: \"::1\"").count(), usize::from(listens_on_both), "{pools}");
-    }
-}

@@ -16,7 +16,7 @@ use ordain::deployment::open_store;
 use ordain::domain::dns::host_port::HostPort;
 
 use self::copies::{await_zones, renew_copies, report_unknown_zones};
-use self::prepare::{create_children, probe, probe_other_family};
+use self::prepare::{create_children, probe};
 use super::join_code::JoinCode;
 use super::name_server::{LocalAddresses, NameServer};
 use super::{PACKAGE_CONFIG, absolute, edit, files, own_records, prompt, remove, summary, systemd};
@@ -62,12 +62,7 @@ impl AddServer {
             }
             false => (pool_text, Vec::new()),
         };
-        let mut also_polled = None;
-        run_in_system(async {
-            also_polled = probe_other_family(&server, &code).await;
-            Ok(())
-        })?;
-        let new_pools = edit::add_to_pool(&pool_text, &server, &code, &certificate, also_polled)
+        let new_pools = edit::add_to_pool(&pool_text, &server, &code, &certificate)
             .with_context(|| cannot_edit(&pool_file))?;
         let new_config = edit::allow_transfer(&config_text, &code.sources, &retired)
             .with_context(|| cannot_edit(&config_file))?;

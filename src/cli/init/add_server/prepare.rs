@@ -2,7 +2,6 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
 
 use anyhow::{Context as _, bail, ensure};
 use hyper::{Method, StatusCode};
@@ -53,23 +52,6 @@ pub(super) async fn probe(server: &NameServer, code: &JoinCode) -> anyhow::Resul
             bail!("{host} does not answer DNS at {dns}; open that port for UDP and TCP: {error}")
         }
         _ => Ok(list.pointer("/zones/0").is_some()),
-    }
-}
-
-/// The server's address in the other IP family than that of its join code, if it answers there. Polling an address
-/// that this host cannot reach would keep every change PENDING.
-pub(super) async fn probe_other_family(server: &NameServer, code: &JoinCode) -> Option<SocketAddr> {
-    let other = server.addresses.iter().find(|ip| ip.is_ipv4() != code.dns.is_ipv4())?;
-    let at = SocketAddr::new(*other, code.dns.port());
-    match poll_serial(&SocketExchange::default(), &host_port(at), &server.name, false, PROBE_TIMEOUT).await {
-        PollAnswer::NoAnswer(error) => {
-            warn(format_args!(
-                "{} does not answer at {at}, which is not added to `nameservers`: {error}",
-                server.host()
-            ));
-            None
-        }
-        _ => Some(at),
     }
 }
 

@@ -21,7 +21,7 @@ pub(super) fn with_host(text: &str, host: &Host, port: u16, former: &[SocketAddr
     retired.extend(former.iter().copied().map(host_port));
     retired.retain(|at| *at != host_port(polled));
 
-    let additions = edit::server_entries(&pool, &host.server, &[polled])?;
+    let additions = edit::server_entries(&pool, &host.server, polled)?;
     let text = edit::with_entries(text, &additions, host.name())?;
     remove::without_entries(&text, host.name(), |pool: &mut PoolSpec| {
         pool.targets.iter_mut().for_each(|all| all.retain(|target| !is_its_target(target)));
