@@ -113,14 +113,18 @@ fn ns_names_need_addresses_and_a_native_pool_the_port_of_mdns() {
 
     let mut listed: serde_json::Value =
         serde_json::from_str(&native_pool(&names, server.dns().port)).unwrap();
-    listed[0]["attributes"] = json!({"ns_addresses_1": "ns1.example.org. 192.0.2.53"});
-    std::fs::write(folder.join("listed.yaml"), listed.to_string()).unwrap();
-    Diagnosis::of(ordain(folder, "doctor --config ordain.toml").env("ORDAIN__POOLS__FILE", "listed.yaml"))
-        .finds(
-            "NS names",
-            "has the address 2001:db8::1 in this zone, but is at 192.0.2.53",
-            "ordain record delete",
-        );
+    for (address, remedy) in [
+        ("192.0.2.53", "ordain record delete example.org. ns1.example.org. AAAA"),
+        ("2001:db8::53", "ordain record set example.org. ns1.example.org. AAAA 2001:db8::53"),
+    ] {
+        listed[0]["attributes"] = json!({"ns_addresses_1": format!("ns1.example.org. {address}")});
+        std::fs::write(folder.join("listed.yaml"), listed.to_string()).unwrap();
+        let problem = format!("has the address 2001:db8::1 in this zone, but is at {address}");
+        Diagnosis::of(
+            ordain(folder, "doctor --config ordain.toml").env("ORDAIN__POOLS__FILE", "listed.yaml"),
+        )
+        .finds("NS names", &problem, remedy);
+    }
 
     // The pool file is checked before it is applied.
     std::fs::write(folder.join("moved.yaml"), native_pool(&names, free_port().port())).unwrap();

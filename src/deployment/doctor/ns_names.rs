@@ -1,10 +1,13 @@
 //! Checks that the names in each pool's NS records have addresses: in Ordain's own zones, or else for the resolver. Those
 //! in its own zones must be among the addresses that the pool lists.
 
+use std::net::IpAddr;
+
 use super::{Process, Report, all, limited, resolve};
 use crate::actors::central::ns_addresses::in_own_zones;
 use crate::deployment::native_pool;
 use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::pool::survey::PoolSurvey;
 use crate::domain::pool::{Pool, ns_addresses};
 use crate::domain::service::check::Check;
@@ -32,18 +35,17 @@ async fn check_name(process: &Process<'_>, pool: &Pool, name: &Name) -> Report {
     let rename = "change `ns_records` in the pool file";
     match limited(store.read(|tx| Box::pin(in_own_zones(tx, pool, name)))).await {
         Ok(Some((zone, served))) if !served.is_empty() => {
-            let listed = ns_addresses::listed(pool).remove(&name.key());
-            match listed.and_then(|listed| ns_addresses::mismatch(&served, &listed)) {
-                None => Report::passed(CHECK, format!("{place} has an address in the zone {zone}")),
-                Some(problem) => Report::problem(
-                    CHECK,
-                    format!("{place} is in the zone {zone}, and {problem}"),
-                    format!(
-                        "run `{}`, or AAAA, or correct `ns_addresses` of the pool",
-                        suggest("ordain record delete {} {} A", &[&zone, &name])
-                    ),
-                ),
-            }
+            let listed = ns_addresses::listed(pool).remove(&name.key()).unwrap_or_else(|| served.clone());
+            let Some(problem) = ns_addresses::mismatch(&served, &listed) else {
+                return Report::passed(CHECK, format!("{place} has an address in the zone {zone}"));
+            };
+            let has_wrong_ipv4 = served.difference(&listed).any(IpAddr::is_ipv4);
+            let kind = if has_wrong_ipv4 { RecordType::A } else { RecordType::Aaaa };
+            Report::problem(
+                CHECK,
+                format!("{place} is in the zone {zone}, and {problem}"),
+                ns_addresses::correction(&zone, name, kind, &listed),
+            )
         }
         Ok(Some((zone, _))) => Report::problem(
             CHECK,

@@ -116,7 +116,7 @@ pub(crate) fn not_joined(pool: &Pool) -> Vec<Finding> {
 pub(crate) fn lacks_address(zone: &Name, name: &Name) -> Finding {
     let problem = format!("the name server {name} has no A or AAAA record in the zone {zone}");
     let command = suggest("ordain record set {} {} A ADDRESS", &[zone, name]);
-    let fix = format!("have the zone's owner run `{command}`, or add `ns_addresses` to the pool");
+    let fix = format!("have the zone's owner run `{command}`, for an IPv6 address with AAAA");
     Finding::new(Check::NsNames, problem, fix).about(format!("{zone} {name}"))
 }
 
@@ -136,6 +136,20 @@ pub(crate) fn mismatch(served: &BTreeSet<IpAddr>, listed: &BTreeSet<IpAddr>) -> 
     let list = |all: &BTreeSet<IpAddr>| Vec::from_iter(all.iter().map(IpAddr::to_string)).join(", ");
     (!served.is_subset(listed))
         .then(|| format!("has the address {} in this zone, but is at {}", list(served), list(listed)))
+}
+
+/// The remedy for a name server's recordset of this `kind` that has other addresses than the pool's. It deletes the
+/// recordset only if the pool has no such address, because the pool adds none beside the owner's other recordset.
+pub(crate) fn correction(zone: &Name, name: &Name, kind: RecordType, listed: &BTreeSet<IpAddr>) -> String {
+    let of_kind = listed.iter().filter(|ip| ip.is_ipv4() == (kind == RecordType::A));
+    let subject: [&dyn Display; 3] = [zone, name, &kind];
+    let right = Vec::from_iter(of_kind.map(|ip| ip as &dyn Display));
+    let command = if right.is_empty() {
+        suggest("ordain record delete {} {} {}", &subject)
+    } else {
+        suggest("ordain record set {} {} {} {}", &[subject.as_slice(), right.as_slice()].concat())
+    };
+    format!("run `{command}`, or correct `ns_addresses` of the pool")
 }
 
 /// What a zone has at a name server's name.
@@ -205,19 +219,11 @@ impl Host {
         let finding = |set: &Recordset| {
             let served = set.records.iter().filter_map(|text| text.parse().ok()).collect();
             let (name, kind, problem) = (&self.name, set.kind, mismatch(&served, addresses)?);
-            let of_kind = addresses.iter().filter(|ip| ip.is_ipv4() == (kind == RecordType::A));
-            let subject: [&dyn Display; 3] = [zone, name, &kind];
-            let right = Vec::from_iter(of_kind.map(|ip| ip as &dyn Display));
-            let command = if right.is_empty() {
-                suggest("ordain record delete {} {} {}", &subject)
-            } else {
-                suggest("ordain record set {} {} {} {}", &[subject.as_slice(), right.as_slice()].concat())
-            };
             Some(
                 Finding::new(
                     Check::NsNames,
                     format!("the name server {name} is in the zone {zone}, and {problem}"),
-                    format!("run `{command}`, or correct `ns_addresses` of the pool"),
+                    correction(zone, name, kind, addresses),
                 )
                 .about(format!("{zone} {name} {kind}")),
             )
