@@ -101,7 +101,7 @@ fn ns_names_need_addresses_and_a_native_pool_the_port_of_mdns() {
     let recordsets = create_zone(&server, "example.org.") + "/recordsets";
     let diagnosis = doctor(folder, "--config ordain.toml");
     for name in names {
-        diagnosis.finds("NS names", &format!("{name} has no A or AAAA record"), "ordain record set");
+        diagnosis.finds("NS names", &format!("{name} has no A or AAAA record"), "A ADDRESS --replace");
     }
     for (name, kind, address) in [(names[0], "AAAA", "2001:db8::1"), ("*.example.org.", "A", "192.0.2.1")] {
         server.post(&recordsets, json!({"name": name, "type": kind, "records": [address]})).is(202);

@@ -11,7 +11,6 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::pool::survey::PoolSurvey;
 use crate::domain::pool::{Pool, ns_addresses};
 use crate::domain::service::check::Check;
-use crate::domain::suggestion::suggest;
 
 const CHECK: Check = Check::NsNames;
 
@@ -50,7 +49,7 @@ async fn check_name(process: &Process<'_>, pool: &Pool, name: &Name) -> Report {
         Ok(Some((zone, _))) => Report::problem(
             CHECK,
             format!("{place} has no A or AAAA record in the zone {zone}"),
-            format!("run `{}`, or {rename}", suggest("ordain record set {} {} A ADDRESS", &[&zone, &name])),
+            format!("run `{}`, or {rename}", ns_addresses::adding_address(&zone, name)),
         ),
         Ok(None) => match resolve(name.as_str()).await {
             Ok(_) => Report::passed(CHECK, format!("{place} has an address")),

@@ -113,9 +113,14 @@ pub(crate) fn not_joined(pool: &Pool) -> Vec<Finding> {
     found
 }
 
+/// The command that gives a name server an address. It replaces a CNAME, beside which the API would refuse one.
+pub(crate) fn adding_address(zone: &Name, name: &Name) -> String {
+    suggest("ordain record set {} {} A ADDRESS --replace", &[zone, name])
+}
+
 pub(crate) fn lacks_address(zone: &Name, name: &Name) -> Finding {
     let problem = format!("the name server {name} has no A or AAAA record in the zone {zone}");
-    let command = suggest("ordain record set {} {} A ADDRESS", &[zone, name]);
+    let command = adding_address(zone, name);
     let fix = format!("have the zone's owner run `{command}`, for an IPv6 address with AAAA");
     Finding::new(Check::NsNames, problem, fix).about(format!("{zone} {name}"))
 }
