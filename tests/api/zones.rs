@@ -148,7 +148,8 @@ fn zone_is_deleted_after_servers_confirm(wire: &Wire) {
         let recordsets = format!("{path}/recordsets");
         let body = json!({"name": "a.example.org.", "type": "A", "records": ["192.0.2.1"]});
         member.post(&recordsets, body).await.refused(400, "bad_request");
-        member.post("/v2/zones", zone_body("example.org.")).await.refused(409, "duplicate_zone");
+        let again = member.post("/v2/zones", zone_body("example.org.")).await;
+        again.refused(409, "duplicate_zone").says("Duplicate Zone: a deleted zone keeps its name until");
         rig.report(&id, Outcome::Propagated).await;
         member.get(&path).await.refused_saying(404, "zone_not_found", "Could not find Zone");
         member.zone("example.org.").await;

@@ -258,6 +258,11 @@ pub(super) fn duplicate_zone() -> Fault {
     Fault::conflict("duplicate_zone", "Duplicate Zone")
 }
 
+pub(super) fn duplicate_of_deleting_zone() -> Fault {
+    let cause = "a deleted zone keeps its name until the pool's name servers have removed it";
+    Fault::conflict("duplicate_zone", format!("Duplicate Zone: {cause}"))
+}
+
 pub(super) fn zone_of_another_project() -> Fault {
     Fault::conflict("duplicate_zone", "Zone already exists in another project")
 }

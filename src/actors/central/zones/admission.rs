@@ -323,7 +323,10 @@ fn no_conflict(project: &ProjectId, around: &Around) -> Result<(), CentralError>
 /// Returns the parent and direct children within `pool`.
 fn neighbours(pool: PoolId, around: Around) -> Result<(Option<ZoneId>, Vec<Zone>), CentralError> {
     let Around { same, above, below } = around;
-    if same.iter().any(|z| z.pool_id == pool) {
+    if let Some(existing) = same.iter().find(|z| z.pool_id == pool) {
+        if existing.progress.is_deleting() {
+            return Err(refusals::duplicate_of_deleting_zone().into());
+        }
         return Err(refusals::duplicate_zone().into());
     }
     let parent = above.into_iter().find(|z| z.pool_id == pool).map(|z| z.id);
