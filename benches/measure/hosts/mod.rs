@@ -12,11 +12,10 @@
 //! | `ORDAIN_MEASURE_SIZES` | `100000,1000000` | The zone counts. The ratio is of the last to the first |
 //! | `ORDAIN_MEASURE_KEEP` | None | A folder that keeps the seeded sites for later runs, with each run's changes and migrations |
 //! | `ORDAIN_MEASURE_FILL` | 1500 | The most seconds to wait for the caches. After that, their figures are NaN, and the others include the filling |
-//! | `ORDAIN_MEASURE_SETTLE` | 75 | The least seconds from the start to the idle figures. The delegation check begins after 60 |
 //! | `ORDAIN_MEASURE_DETAILS` | 0 | Also print this many statements of each step, those with the most buffer accesses |
 //!
-//! All figures include the periodic work. After a start, the hosts check the serials of all zones, at most 1500 a second.
-//! With a million zones, the idle figures include that round unless `ORDAIN_MEASURE_SETTLE` is 800 or more.
+//! After a start, the hosts check the serials of all zones, at most 1500 a second. Lone changes are timed during that
+//! round, and the other figures after it. They include the periodic work, except the serial check over RabbitMQ.
 
 mod database;
 mod parent;
@@ -54,6 +53,10 @@ const LOAD_SPAN: Duration = Duration::from_secs(5);
 /// Changes go to this many zones at every size, so that as many of them share a new serial.
 const CHANGED_ZONES: usize = 1000;
 const IDLE_SPAN: Duration = Duration::from_secs(30);
+/// The delegation check begins after 60 s, and the idle figures must include it.
+const SETTLING: Duration = Duration::from_secs(75);
+/// Serial checks per second: more than the hourly round needs for two million zones, and half the rate after a start.
+const CALM_CHECKS: f64 = 750.0;
 const MIB: f64 = 1024.0 * 1024.0;
 const SHARDS: &str = "ordain_producer_shards";
 const PENDING: &str = "SELECT count(*) FROM zones WHERE deleted = '0' AND status <> 'ACTIVE'";
@@ -121,16 +124,18 @@ impl Run {
             self.site.database.number("pg_database_size(current_database())").await / MIB,
         );
         let started = self.start().await;
+        self.first_round(started).await;
         self.changes("").await;
         self.reads().await;
-        sleep_until(started + Duration::from_secs(setting("ORDAIN_MEASURE_SETTLE", 75))).await;
         self.idle().await;
         self.take_over().await;
         self.site.stop();
 
-        // These are the keys that `ordain init --broker` sets for one node.
         let rabbit = Rabbit::start();
         self.site.start(&[
+            // A second wait for the round after the start would double the benchmark's time.
+            ("ORDAIN__PRODUCER__AUDIT__INTERVAL", "0s"),
+            // These are the keys that `ordain init --broker` sets for one node.
             ("ORDAIN__TRANSPORT__KIND", "amqp"),
             ("ORDAIN__TRANSPORT__AMQP__URLS", &rabbit.url()),
             ("ORDAIN__TRANSPORT__AMQP__QUORUM_QUEUES", "false"),
@@ -199,6 +204,27 @@ impl Run {
         let limit = Duration::from_secs(setting("ORDAIN_MEASURE_FILL", 1500));
         let lines = timeout(limit, join_all(lines)).await.ok()?;
         lines.iter().map(|line| field(line, "zones")).min()
+    }
+
+    /// The number of zones whose serials the hosts have checked since their start.
+    fn checked(&self) -> f64 {
+        self.site.metric("ordain_audit_checks_total").sum::<f64>() / HOSTS.len() as f64
+    }
+
+    /// Times changes during the serial check that follows a start, and waits for its end.
+    async fn first_round(&self, started: Instant) {
+        let client = &mut self.site.client(0, "tenant").await;
+        let what = "A lone change during the first serial check";
+        self.time(what, REQUESTS, async || self.lone_change(client).await).await;
+        let mut is_calm = false;
+        while !is_calm {
+            let before = self.checked();
+            sleep(IDLE_SPAN).await;
+            is_calm = self.checked() - before < CALM_CHECKS * IDLE_SPAN.as_secs_f64();
+        }
+        self.add("Zones that the first serial check covered", self.checked());
+        self.add("Start until that check has ended, s", (started.elapsed() - IDLE_SPAN).as_secs_f64());
+        sleep_until(started + SETTLING).await;
     }
 
     /// Creates a recordset in a random zone. Returns the zone's path and the new name.
@@ -279,11 +305,13 @@ impl Run {
     }
 
     async fn idle(&self) {
-        let checked = || self.site.metric("ordain_audit_checks_total").sum::<f64>() / HOSTS.len() as f64;
-        let before = checked();
+        let before = self.checked();
         let ((), usage) = self.site.usage("Idle", async { sleep(IDLE_SPAN).await }).await;
         self.add_usage("Idle, per second", usage.seconds, &usage);
-        self.add("Idle, per second: zones whose serials are checked", (checked() - before) / usage.seconds);
+        self.add(
+            "Idle, per second: zones whose serials are checked",
+            (self.checked() - before) / usage.seconds,
+        );
         for (what, figure) in [("Idle", "VmRSS"), ("Peak", "VmHWM")] {
             for (part, number) in self.site.parts.iter().zip(1..) {
                 self.add(
