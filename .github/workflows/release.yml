@@ -18,13 +18,14 @@ jobs:
       image: rust:1.95-bookworm
       # Buildah and the tests make mounts and namespaces.
       options: --privileged
-    timeout-minutes: 180
+    timeout-minutes: 300
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: scripts/lib/install.sh dpkg-shlibdeps buildah
+      - run: rustup component add llvm-tools
       - run: scripts/release --tag "$GITHUB_REF_NAME" target/files
       - run: tests/release/files.sh target/files
       - uses: actions/upload-artifact@v4
