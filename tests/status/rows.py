@@ -129,6 +129,8 @@ class Broken:
     absent: dict[str, str] = field(default_factory=dict)
     # The service for whose first process `doctor` runs, if not for the watched one.
     doctor_on: str = ""
+    # By check, a pattern for a true effect of the failure, which any reader may show beside it.
+    effects: dict[str, str] = field(default_factory=dict)
     # A pattern for a true effect of the failure, which only a probe of `doctor` can see.
     probed_effect: str = ""
     # A pattern for a true part of the failure, which a reader may show until it names the whole.
@@ -141,6 +143,8 @@ class Broken:
     tolerated: int = 0
 
     def is_right(self, reader: str, one: Entry) -> bool:
+        if one.check in self.effects:
+            return not one.problem or bool(re.search(self.effects[one.check], one.problem))
         if one.problem and not re.search(self.part, one.problem):
             return False
         if one.check == self.check:

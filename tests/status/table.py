@@ -116,7 +116,7 @@ TABLE: list[Row] = [
     Broken("raft-secret", Cluster, raft.secret, "coordinator", WARNING, MEMBER3, also=("health", "instance"),
            doctor_on="producer"),
     Broken("raft-two-clusters", Cluster, raft.two_clusters, "coordinator", WARNING, f"different clusters|{MEMBER3}",
-           "another cluster"),
+           "another cluster", effects={"task": "stale fencing token"}),
     Broken("raft-no-majority", Cluster, raft.no_majority, "coordinator", WARNING, MEMBERS, "no leader", also=("health",)),
     Broken("raft-majority-lost", Cluster, raft.majority_lost, "coordinator", WARNING, MEMBERS, "no leader", also=("health",)),
     Broken("raft-not-formed", Cluster, raft.not_formed, "coordinator", WARNING, f"not formed|{MEMBERS}", "not formed",
