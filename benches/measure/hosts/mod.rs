@@ -57,6 +57,7 @@ const IDLE_SPAN: Duration = Duration::from_secs(30);
 const SETTLING: Duration = Duration::from_secs(75);
 /// Serial checks per second: more than the hourly round needs for two million zones, and half the rate after a start.
 const CALM_CHECKS: f64 = 750.0;
+const FIRST_ROUND_LIMIT: Duration = Duration::from_secs(3600);
 const MIB: f64 = 1024.0 * 1024.0;
 const SHARDS: &str = "ordain_producer_shards";
 const PENDING: &str = "SELECT count(*) FROM zones WHERE deleted = '0' AND status <> 'ACTIVE'";
@@ -218,6 +219,7 @@ impl Run {
         self.time(what, REQUESTS, async || self.lone_change(client).await).await;
         let mut is_calm = false;
         while !is_calm {
+            assert!(started.elapsed() < FIRST_ROUND_LIMIT, "the first serial check did not end");
             let before = self.checked();
             sleep(IDLE_SPAN).await;
             is_calm = self.checked() - before < CALM_CHECKS * IDLE_SPAN.as_secs_f64();
