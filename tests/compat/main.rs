@@ -14,4 +14,5 @@ mod stored_data;
 mod superseded;
 #[path = "../support/mod.rs"]
 mod support;
+mod upgraded;
 mod wrapping_backend;
