@@ -5,7 +5,7 @@
 #   previous.sh folder           print the folder under target/ that caches what is built from it
 #   previous.sh cargo COMMAND…   run a cargo command on its source
 #
-# ORDAIN_RELEASE=0.2.0, 0.3.0, 0.4.0 or 0.5.0 selects that release instead; $ORDAIN_TEST_PREVIOUS does not apply to it.
+# ORDAIN_RELEASE=0.2.0, or any later release up to 0.6.0, selects it instead; $ORDAIN_TEST_PREVIOUS does not apply to it.
 # The release shares this checkout's target folder, so dependencies are compiled only once.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -17,6 +17,7 @@ case $release in
     0.3.0) commit=cb0a4f6c units=63 coordinator=ordain-coordinator ;;
     0.4.0) commit=81952c8d units=64 coordinator=ordain-coordinator ;;
     0.5.0) commit=4d491113 units=65 coordinator=ordain-coordinator ;;
+    0.6.0) commit=1e7c3f91 units=66 coordinator=ordain-coordinator ;;
     *) echo "There is no release $release." >&2; exit 2 ;;
 esac
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")

@@ -20,7 +20,8 @@ pub(crate) const V0_2: Release = Release("0.2.0");
 pub(crate) const V0_3: Release = Release("0.3.0");
 pub(crate) const V0_4: Release = Release("0.4.0");
 pub(crate) const V0_5: Release = Release("0.5.0");
-pub(crate) const RELEASES: [Release; 5] = [V0_1, V0_2, V0_3, V0_4, V0_5];
+pub(crate) const V0_6: Release = Release("0.6.0");
+pub(crate) const RELEASES: [Release; 6] = [V0_1, V0_2, V0_3, V0_4, V0_5, V0_6];
 
 impl Release {
     pub(crate) fn is_since_0_3(self) -> bool {
@@ -33,6 +34,10 @@ impl Release {
 
     pub(crate) fn is_since_0_5(self) -> bool {
         self.is_since_0_4() && self != V0_4
+    }
+
+    pub(crate) fn is_since_0_6(self) -> bool {
+        self.is_since_0_5() && self != V0_5
     }
 
     fn path(self, name: &str) -> PathBuf {

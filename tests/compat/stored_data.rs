@@ -5,7 +5,7 @@
 
 use serde_json::json;
 
-use crate::fixture::{Release, V0_1, V0_2, V0_3, V0_4, V0_5};
+use crate::fixture::{Release, V0_1, V0_2, V0_3, V0_4, V0_5, V0_6};
 use crate::raft_folder;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
@@ -20,6 +20,8 @@ const ABANDONED_ZONES: &str =
     "SELECT name FROM zones WHERE deleted <> '0' AND propagated_generation < generation";
 const ZONES_WITH_SELECTED_KEY: &str = "SELECT z.name FROM zone_master_keys m JOIN zones z ON z.id = m.zone_id \
                                        JOIN tsig_keys k ON k.id = m.tsigkey_id WHERE k.name = 'master-key'";
+/// No route shows that a zone was once delegated here, which keeps its problem through the next check.
+const LOST_ZONES: &str = "SELECT COUNT(*) FROM parent_verdicts WHERE was_here AND state = 'elsewhere'";
 
 #[tokio::test]
 async fn sqlite_folder_opens_with_all_its_content() {
@@ -44,6 +46,11 @@ async fn sqlite_folder_opens_with_all_its_content_from_0_4_0() {
 #[tokio::test]
 async fn sqlite_folder_opens_with_all_its_content_from_0_5_0() {
     assert_sqlite_folder_opens(V0_5).await;
+}
+
+#[tokio::test]
+async fn sqlite_folder_opens_with_all_its_content_from_0_6_0() {
+    assert_sqlite_folder_opens(V0_6).await;
 }
 
 async fn assert_sqlite_folder_opens(release: Release) {
@@ -71,6 +78,9 @@ async fn assert_sqlite_folder_opens(release: Release) {
             assert_eq!(names, [name]);
         }
     }
+    if release.is_since_0_6() {
+        assert_eq!(database.query_row(LOST_ZONES, [], |row| row.get(0)), Ok(1));
+    }
 }
 
 #[tokio::test]
@@ -96,6 +106,11 @@ async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_4_0() 
 #[tokio::test]
 async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_5_0() {
     assert_postgres_dump_opens(V0_5).await;
+}
+
+#[tokio::test]
+async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_6_0() {
+    assert_postgres_dump_opens(V0_6).await;
 }
 
 async fn assert_postgres_dump_opens(release: Release) {
@@ -134,6 +149,10 @@ async fn assert_postgres_dump_opens(release: Release) {
             let names: Vec<String> = rows.iter().map(|row| row.get(0)).collect();
             assert_eq!(names, [name]);
         }
+    }
+    if release.is_since_0_6() {
+        let count: i64 = database.query_one(LOST_ZONES, &[]).await.unwrap().get(0);
+        assert_eq!(count, 1);
     }
     // A cluster that had lost its log would also get above the database's tokens, but by a new incarnation.
     let (node, status) = raft_folder::open(release, folder.path()).await;

@@ -196,6 +196,10 @@ impl Upgraded {
             self.assert_stored_change_is_undone().await;
             self.assert_imported_key_authorizes_update().await;
         }
+        if self.release.is_since_0_6() {
+            self.assert_stored_verdicts_are_findings();
+            self.assert_stored_edit_is_undone().await;
+        }
         if self.release != V0_1 {
             self.assert_signing_and_updates_continue().await;
             self.assert_catalog_gets_new_member().await;
@@ -255,6 +259,30 @@ impl Upgraded {
         let update = "zone moved.example.net.\nupdate add host.moved.example.net. 60 A 192.0.2.42";
         self.send_update("imported_key", update);
         self.until_address_is("host.moved.example.net.", Ipv4Addr::new(192, 0, 2, 42)).await;
+    }
+
+    /// No resolvers are configured for delegations, so only the stored verdicts can give these findings.
+    fn assert_stored_verdicts_are_findings(&self) {
+        let mut findings = self.list("/v2/status/findings", "findings");
+        findings.retain(|finding| finding["check"] == "delegation");
+        let text = json!(findings).to_string();
+        assert_eq!(findings.len(), 2, "{text}");
+        assert!(text.contains("lost.example.net.") && text.contains("wrong-ds.example.net."), "{text}");
+    }
+
+    /// The edit is not the last change of its zones, so only its id finds it.
+    async fn assert_stored_edit_is_undone(&self) {
+        let edit = self.facts["edit_id"].as_str().unwrap();
+        let changes = self.list(&format!("/v2/changes?edit_id={edit}"), "changes");
+        assert_eq!(changes.len(), 3);
+        let undo = json!({"undo": {"edit_id": edit}}).to_string();
+        for change in changes {
+            let zone = format!("/v2/zones/{}", change["zone_id"].as_str().unwrap());
+            let plan = self.request("red", "POST", &format!("{zone}/plans"), &undo).is(200).body;
+            self.write("red", &format!("{zone}/changesets"), &plan["changeset"]);
+            let name = format!("www.{}", change["zone_name"].as_str().unwrap());
+            self.until_address_is(&name, Ipv4Addr::new(192, 0, 2, 50)).await;
+        }
     }
 
     /// Sends a dynamic update, signed with the key in the fact `key`.

@@ -27,3 +27,8 @@ async fn upgrading_one_producer_keeps_the_leases_of_the_others_from_0_4_0() {
 async fn upgrading_one_producer_keeps_the_leases_of_the_others_from_0_5_0() {
     replace_one_by_one(releases::binary("0.5.0")).await;
 }
+
+#[tokio::test]
+async fn upgrading_one_producer_keeps_the_leases_of_the_others_from_0_6_0() {
+    replace_one_by_one(releases::binary("0.6.0")).await;
+}

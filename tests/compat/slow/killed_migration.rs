@@ -56,3 +56,8 @@ fn database_of_schema_31_starts_after_every_kill() {
 fn database_of_schema_32_starts_after_every_kill() {
     assert_starts_after_kills(32);
 }
+
+#[test]
+fn database_of_schema_33_starts_after_every_kill() {
+    assert_starts_after_kills(33);
+}

@@ -11,7 +11,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use super::writer::{Acknowledged, WRITES_PER_ZONE, Writer};
-use crate::fixture::{Release, V0_1, V0_2, V0_3, V0_4, V0_5, dig};
+use crate::fixture::{Release, V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, dig};
 use crate::support::client::Client as _;
 use crate::support::part::{Part, Surroundings, program};
 use crate::support::ports::free_port;
@@ -170,6 +170,11 @@ async fn rolling_upgrade_under_writes_loses_nothing_from_0_4_0() {
 #[tokio::test]
 async fn rolling_upgrade_under_writes_loses_nothing_from_0_5_0() {
     upgrade_under_writes(V0_5).await;
+}
+
+#[tokio::test]
+async fn rolling_upgrade_under_writes_loses_nothing_from_0_6_0() {
+    upgrade_under_writes(V0_6).await;
 }
 
 async fn upgrade_under_writes(release: Release) {
