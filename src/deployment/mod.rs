@@ -16,7 +16,6 @@ mod connect;
 #[doc(hidden)]
 pub mod doctor;
 mod error;
-mod health_probe;
 #[doc(hidden)]
 pub mod host_setup;
 mod http;

@@ -7,16 +7,17 @@ use tokio::sync::watch;
 
 use super::{Address, Endpoint, Fault, Inbox, Parcel, Payload, Serving, Transport};
 use crate::domain::service::fault_kinds;
+use crate::domain::service::fitness::{Activity, Permissions};
 
 #[derive(Debug)]
 pub(crate) struct Gate {
     pub(crate) inner: Arc<dyn Transport>,
-    pub(crate) is_closed: watch::Receiver<bool>,
+    pub(crate) permissions: watch::Receiver<Permissions>,
 }
 
 impl Transport for Gate {
     fn send(&self, to: Address, parcel: Parcel) -> BoxFuture<'_, Result<Payload, Fault>> {
-        if *self.is_closed.borrow() {
+        if !self.permissions.borrow().allows(Activity::Messages) {
             let fault = Fault::unavailable(
                 fault_kinds::HELD_BACK,
                 "this process holds back; its health check says why",

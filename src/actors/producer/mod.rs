@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use coordinator::{Coordinator, Group, GroupName, Member};
 use tokio::runtime::Handle as Runtime;
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -34,7 +35,8 @@ use crate::clock::Clock;
 #[doc(hidden)]
 pub use crate::compat::names::{AmqpOutlet, Emission, LogOutlet, Outlet};
 use crate::config::{ProducerConfig, Settings, TaskName};
-use crate::health::{Condition, Health};
+use crate::domain::service::fitness::Permissions;
+use crate::health::Condition;
 use crate::telemetry::metrics::Samples;
 use crate::transport::{Cx, Fault, Handle, ServiceRef};
 
@@ -79,14 +81,14 @@ pub struct Running {
 }
 
 impl ProducerService {
-    /// Joins the producer group as `me` and runs the enabled tasks until `stop` is cancelled. `own_central` is the
-    /// health of this process, if the tasks can call no central of another.
+    /// Joins the producer group as `me` and runs the enabled tasks until `stop` is cancelled. `own_central` has the
+    /// permissions of this process, if the tasks can call no central of another.
     pub(crate) fn from_settings(
         settings: &Settings,
         coordinator: Arc<dyn Coordinator>,
         me: Member,
         peers: &Peers,
-        own_central: Option<Health>,
+        own_central: Option<watch::Receiver<Permissions>>,
         stop: &CancellationToken,
         runtime: &Runtime,
     ) -> Running {

@@ -14,18 +14,18 @@ use std::time::Duration;
 use coordinator::{CoordError, Coordinator, Group, GroupName, Member, Membership};
 use parking_lot::RwLock;
 use tokio::runtime::Handle;
-use tokio::sync::OwnedRwLockReadGuard;
+use tokio::sync::{OwnedRwLockReadGuard, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::actors::reconcile::Nudge;
 use crate::domain::rng;
-use crate::domain::service::conditions::{DATABASE, DEPLOYMENT};
+use crate::domain::service::fitness::{Activity, Permissions};
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::service::tick::Tick;
-use crate::health::{Condition, Health};
+use crate::health::Condition;
 use crate::sync::spawn::SpawnBoxed as _;
 
 pub(crate) const GROUP: Group = Group::sharded(GroupName::literal("producer"), Shard::COUNT);
@@ -41,8 +41,8 @@ pub(super) struct Ownership {
     work_lock: Arc<tokio::sync::RwLock<()>>,
     /// Counter that makes each run's idempotency key unique.
     ticks: Arc<AtomicU64>,
-    /// The health of this process, if its central is the only one that this producer can call.
-    own_central: Option<Health>,
+    /// The permissions of this process, if its central is the only one that this producer can call.
+    own_central: Option<watch::Receiver<Permissions>>,
 }
 
 /// Guard for work on the owned shards. Delays their handover by up to [`HANDOVER_TIMEOUT`].
@@ -52,6 +52,14 @@ pub(super) struct WorkGuard {
     epoch: u64,
     ticks: Arc<AtomicU64>,
     _work_lock: OwnedRwLockReadGuard<()>,
+}
+
+/// Why a producer has left its group.
+#[derive(Debug, PartialEq, Eq)]
+enum SessionEnd {
+    /// Its process may do no periodic work.
+    Unfit,
+    Other,
 }
 
 impl WorkGuard {
@@ -77,23 +85,27 @@ impl Default for Ownership {
 }
 
 impl Ownership {
-    pub(super) fn new(own_central: Option<Health>) -> Self {
+    pub(super) fn new(own_central: Option<watch::Receiver<Permissions>>) -> Self {
         Self { own_central, ..Self::default() }
     }
 
-    /// True if this producer's only central has lacked its database, or has held back, for at least `time`.
-    fn has_lost_central(&self, time: Duration) -> bool {
-        let mut failing = self.own_central.iter().flat_map(|health| health.failing_for(time));
-        failing.any(|(condition, _)| [DATABASE, DEPLOYMENT].contains(&condition))
+    /// Waits until periodic work is allowed or, with `is_allowed` false, forbidden.
+    async fn await_permission(&self, is_allowed: bool) {
+        if let Some(mut permissions) = self.own_central.clone()
+            && permissions.wait_for(|now| now.allows(Activity::PeriodicWork) == is_allowed).await.is_ok()
+        {
+            return;
+        }
+        std::future::pending::<()>().await;
     }
 
-    /// Waits until [`Self::has_lost_central`] returns `is_lost`.
-    async fn await_central(&self, is_lost: bool, time: Duration) {
-        while self.has_lost_central(time) != is_lost {
-            if self.own_central.is_none() {
-                return std::future::pending().await;
+    /// Waits until periodic work has been forbidden for `time`. A shorter fault is not worth moving the shards.
+    async fn await_unfit(&self, time: Duration) {
+        loop {
+            self.await_permission(false).await;
+            if tokio::time::timeout(time, self.await_permission(true)).await.is_err() {
+                return;
             }
-            tokio::time::sleep(REJOIN_DELAY).await;
         }
     }
 
@@ -114,10 +126,9 @@ impl Ownership {
                 match coordinator.join(&GROUP, me.clone()).await {
                     Ok(membership) => {
                         condition.set_healthy();
-                        this.run_session(membership, &wakers, &stop).await;
-                        if this.has_lost_central(me.ttl) {
+                        if this.run_session(membership, &wakers, &stop).await == SessionEnd::Unfit {
                             tracing::warn!("left the producer group until this host can use its database");
-                            stop.run_until_cancelled(this.await_central(false, me.ttl)).await;
+                            stop.run_until_cancelled(this.await_permission(true)).await;
                         } else if !stop.is_cancelled() {
                             condition.set_unhealthy("lost membership in the producer group");
                         }
@@ -178,10 +189,18 @@ impl Ownership {
     }
 
     /// Handles shard reassignments until the membership or the central is lost, or `stop` is cancelled.
-    async fn run_session(&self, membership: Membership, wakers: &[Nudge], stop: &CancellationToken) {
+    async fn run_session(
+        &self,
+        membership: Membership,
+        wakers: &[Nudge],
+        stop: &CancellationToken,
+    ) -> SessionEnd {
+        let unfit = self.await_unfit(membership.member().ttl);
+        tokio::pin!(unfit);
         let membership = Arc::new(membership);
         *self.membership.write() = Some(Arc::clone(&membership));
         let mut views = membership.watch();
+        let mut end = SessionEnd::Other;
         loop {
             let handed = self.hand_over(&membership).await;
             if let Err(error) = &handed {
@@ -200,7 +219,10 @@ impl Ownership {
                     }
                 }
                 () = stop.cancelled() => break,
-                () = self.await_central(true, membership.member().ttl) => break,
+                () = &mut unfit => {
+                    end = SessionEnd::Unfit;
+                    break;
+                }
                 // Retry, because the shards have no owner until the handover succeeds.
                 () = tokio::time::sleep(HANDOVER_TIMEOUT), if handed.is_err() => {}
             }
@@ -212,6 +234,7 @@ impl Ownership {
         {
             tracing::debug!(%error, "failed to leave the producer group; the lease will expire");
         }
+        end
     }
 
     /// Waits for work in progress, then releases the reassigned shards.

@@ -15,6 +15,7 @@ use crate::actors::central::api::outbox::{ForgetNotifications, Notification, Pri
 use crate::actors::central::api::services::SweepServiceStatuses;
 use crate::actors::central::api::zones::PurgeZones;
 use crate::actors::worker::api::{RecoverShards, Recovered};
+use crate::domain::service::fitness::Reason;
 use crate::domain::service::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::health::Condition;
@@ -95,7 +96,12 @@ impl Fixture {
         self.producer_beside(None, name, stop)
     }
 
-    fn producer_beside(&self, central: Option<Health>, name: &str, stop: &CancellationToken) -> Running {
+    fn producer_beside(
+        &self,
+        central: Option<watch::Receiver<Permissions>>,
+        name: &str,
+        stop: &CancellationToken,
+    ) -> Running {
         let peers = Peers {
             central: self.transport.service_ref(),
             worker: self.transport.service_ref(),
@@ -148,22 +154,22 @@ fn single_producer_covers_all_shards_after_joining() {
 
 #[test]
 fn host_without_a_usable_database_gives_up_its_shards_after_one_lease() {
-    for condition in ["database", "deployment"] {
+    for reason in [Reason::NoDatabase, Reason::FormerDatabase] {
         run_paused(async move {
             let fixture = Fixture::new().await;
             let stop = CancellationToken::new();
-            let health = Health::new();
-            let _failing = fixture.producer_beside(Some(health.clone()), "a", &stop);
+            let (permissions, followed) = watch::channel(Permissions::default());
+            let _failing = fixture.producer_beside(Some(followed), "a", &stop);
             let other = fixture.producer("b", &stop);
             let shards_of_other_after = async |seconds| {
                 tokio::time::sleep(Duration::from_secs(seconds)).await;
                 other.service.ownership.shard_count()
             };
-            health.condition(condition).set_unhealthy("refused");
+            permissions.send_replace(Permissions::decide([reason], false));
             assert_eq!(shards_of_other_after(8).await, 2048);
             assert_eq!(shards_of_other_after(3).await, 4096);
             assert_eq!(shards_of_other_after(30).await, 4096);
-            health.condition(condition).set_healthy();
+            permissions.send_replace(Permissions::default());
             assert_eq!(shards_of_other_after(3).await, 2048);
         });
     }

@@ -3,12 +3,13 @@
 //!
 //! Invariant: only a mismatch stops a service. DNS never waits for the broker or for central.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::Assembly;
+use super::fitness::{Fitness, Guard};
 use crate::actors::central::Membership;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::deployment::StartError;
@@ -17,9 +18,8 @@ use crate::deployment::original;
 use crate::deployment::peers::Peers;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::domain::service::beacon;
-use crate::domain::service::conditions::DEPLOYMENT;
-use crate::domain::service::database::{Mismatch, ProcessDatabase, Timeline};
-use crate::domain::service::finding::Finding;
+use crate::domain::service::database::{ProcessDatabase, Timeline};
+use crate::domain::service::fitness::{Reason, Unfit};
 use crate::domain::service::standing::{ComparisonResult, HeldBack, Standing};
 use crate::health::Condition;
 use crate::store::Store;
@@ -113,7 +113,7 @@ impl Assembly {
             let Ok(answers) = answers else { break };
             watch.standing = watch.standing.before_start(&answers);
             watch.is_proven = answers.proves_own_database();
-            self.show(&watch.standing);
+            self.fitness.report(Guard::Centrals, watch.standing.unfit());
             if watch.standing.may_start(&answers, peers.is_connected()) {
                 break;
             }
@@ -140,7 +140,8 @@ impl Assembly {
                 };
                 let Some((at, seen)) = retry_with_backoff(condition, find).await? else { break };
                 is_copy = seen.heartbeat > *first_seen.get_or_insert(seen.heartbeat);
-                self.hold_back(HeldBack::All, Some(beacon::finding(&at, is_copy)));
+                let unfit = Unfit::new(Reason::WrongDatabase, beacon::finding(&at, is_copy).to_string());
+                self.fitness.report(Guard::Copy, Some(unfit));
             }
             // `db detach` changes the id. A new heartbeat shows that another central runs on this database.
             let (id, heartbeat) = retry_with_backoff(condition, read).await?;
@@ -149,16 +150,17 @@ impl Assembly {
             }
             tokio::time::sleep(RETRY_DELAY).await;
         }
-        self.hold_back(HeldBack::Nothing, None);
+        self.fitness.report(Guard::Copy, None);
         Ok(())
     }
 
     /// Repeats the comparison, because centrals can start together or while the broker is down, and a fail-over can
     /// reach them at different times.
-    pub(super) fn watch_agreement(self: &Arc<Self>, agreement: Agreement, central: Option<Membership>) {
+    pub(super) fn watch_agreement(&self, agreement: Agreement, central: Option<Membership>) {
         let Agreement(Some(watch)) = agreement else { return };
         let monitor = Monitor {
-            assembly: Arc::downgrade(self),
+            fitness: self.fitness.clone(),
+            interval: self.config.heartbeat_interval,
             watch,
             own: central.as_ref().map_or_else(|| own_user(&self.config), |central| central.user.clone()),
             central,
@@ -169,43 +171,13 @@ impl Assembly {
             Box::pin(async move { Ok(monitor.compare().await) })
         }));
     }
-
-    fn show(&self, standing: &Standing) {
-        self.hold_back(standing.held_back, standing.mismatch.as_ref().map(Mismatch::finding));
-    }
-
-    pub(super) fn update_dns_suspension(&self) {
-        let state = self.state.lock();
-        if let Some(responder) = &state.responder {
-            responder.suspend(state.has_wrong_zones || state.has_outdated_zones);
-        }
-    }
-
-    /// Reports `finding` in the health check. A process on the wrong database also stops answering DNS requests and
-    /// sending messages.
-    pub(super) fn hold_back(&self, services: HeldBack, finding: Option<Finding>) {
-        // With a broker, the services beside a central that holds back go on with the other centrals.
-        let is_silent = services == HeldBack::All || services == HeldBack::Central && self.peers.is_none();
-        self.all_held_back
-            .send_if_modified(|was_silent| std::mem::replace(was_silent, is_silent) != is_silent);
-        self.state.lock().has_wrong_zones = services == HeldBack::All;
-        self.update_dns_suspension();
-        if let Some(finding) = finding {
-            self.health.condition(DEPLOYMENT).set_unhealthy(finding.to_string());
-        } else if self.health.is_missing(DEPLOYMENT) {
-            // Marking the condition as healthy logs the recovery. It is then removed, because the health report lists
-            // it only while there is a mismatch.
-            let condition = self.health.condition(DEPLOYMENT);
-            condition.set_healthy();
-            condition.remove();
-        }
-    }
 }
 
 /// The comparisons of a process whose services have started.
 struct Monitor {
-    /// A weak reference, so that a dropped deployment stops.
-    assembly: Weak<Assembly>,
+    fitness: Fitness,
+    /// The heartbeat interval.
+    interval: Duration,
     watch: Watch,
     own: ProcessDatabase,
     central: Option<Membership>,
@@ -215,20 +187,16 @@ struct Monitor {
 
 impl Monitor {
     async fn compare(&mut self) -> Next {
-        let Self { assembly, watch, own, central, delay } = self;
+        let Self { fitness, interval, watch, own, central, delay } = self;
         let serving_for = central.as_ref().map(|central| central.started.elapsed()).unwrap_or_default();
         let answers = watch.ask(&ProcessDatabase { serving_for, ..own.clone() }).await;
-        let Some(assembly) = assembly.upgrade() else { return Next::AtTick };
-        let interval = assembly.config.heartbeat_interval;
         watch.standing = watch.standing.clone().while_running(&answers);
-        assembly.show(&watch.standing);
-        assembly.hold_back_instances(watch.standing.held_back).await;
-        drop(assembly);
+        fitness.report(Guard::Centrals, watch.standing.unfit());
         if watch.standing.held_back != HeldBack::Nothing {
             *delay = RETRY_DELAY.min(*delay);
         }
         let next = Next::After(*delay);
-        *delay = interval.min(*delay * 2);
+        *delay = (*delay * 2).min(*interval);
         next
     }
 }

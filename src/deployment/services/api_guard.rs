@@ -3,19 +3,19 @@
 //! Invariant: such an api sends no client's message before central has listed the other apis.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::future::BoxFuture;
-use parking_lot::Mutex;
 
 use super::Assembly;
+use super::fitness::{Fitness, Guard};
 use crate::actors::api::api::Api;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::config::{AuthStrategy, DatabaseUrl, Settings};
 use crate::deployment::instances;
-use crate::domain::service::conditions::AUTHENTICATION;
 use crate::domain::service::fault_kinds;
+use crate::domain::service::fitness::{Activity, Reason, Unfit};
 use crate::domain::service::open_apis::{self, Access};
-use crate::health::Health;
 use crate::transport::{
     Address, Cx, Endpoint, Fault, Inbox, Parcel, Payload, RetryPolicy, Service as _, Serving, Transport,
     TransportExt as _,
@@ -42,16 +42,16 @@ impl Assembly {
         if access(&self.config) != Access::OpenByDefault || !may_have_others {
             return self.transport();
         }
-        let guard = Arc::new(Guard {
+        let guard = Arc::new(GuardedTransport {
             inner: self.transport(),
             host: self.config.node.host.clone(),
             is_cluster,
-            health: self.health.clone(),
-            may_serve: Mutex::new(None),
+            fitness: self.fitness.clone(),
+            has_compared: AtomicBool::new(false),
         });
         let cadence = Cadence::every(self.config.heartbeat_interval);
         let task = Periodic::new("api comparison", cadence, Arc::clone(&guard), |guard, cx| {
-            Box::pin(async move { guard.compare(cx).await.map(|_| Next::AtTick) })
+            Box::pin(async move { guard.compare(cx).await.map(|()| Next::AtTick) })
         });
         self.repeat_until_drain(task.delayed());
         guard
@@ -59,43 +59,45 @@ impl Assembly {
 }
 
 #[derive(Debug)]
-struct Guard {
+struct GuardedTransport {
     inner: Arc<dyn Transport>,
     host: String,
     is_cluster: bool,
-    health: Health,
-    /// The result of the last comparison that central has answered.
-    may_serve: Mutex<Option<bool>>,
+    fitness: Fitness,
+    /// Central has answered a comparison.
+    has_compared: AtomicBool,
 }
 
-impl Guard {
-    /// Compares this api with the others, and returns whether it may serve.
-    async fn compare(&self, cx: &Cx) -> Result<bool, Fault> {
+impl GuardedTransport {
+    /// Compares this api with the others.
+    async fn compare(&self, cx: &Cx) -> Result<(), Fault> {
         let central = self.inner.service_ref().retrying(RetryPolicy::NEVER);
         let apis = instances::of_service(&central, cx, Api::NAME).await?;
-        let other = open_apis::authenticating_host(&apis, &self.host, self.is_cluster);
-        *self.may_serve.lock() = Some(other.is_none());
-        if let Some(host) = other {
-            self.health.condition(AUTHENTICATION).set_unhealthy(format!(
+        let unfit = open_apis::authenticating_host(&apis, &self.host, self.is_cluster).map(|host| {
+            let message = format!(
                 "this api does not serve, because it has no [auth] strategy and an api on {host} has demanded authentication"
-            ));
-        } else if self.health.is_missing(AUTHENTICATION) {
-            self.health.condition(AUTHENTICATION).remove();
-        }
-        Ok(other.is_none())
+            );
+            Unfit::new(Reason::OpenApi, message)
+        });
+        self.fitness.report(Guard::OtherApis, unfit);
+        self.has_compared.store(true, Ordering::Release);
+        Ok(())
     }
 }
 
-impl Transport for Guard {
+impl Transport for GuardedTransport {
     fn send(&self, to: Address, parcel: Parcel) -> BoxFuture<'_, Result<Payload, Fault>> {
-        if *self.may_serve.lock() == Some(true) {
+        let has_compared = self.has_compared.load(Ordering::Acquire);
+        if has_compared && self.fitness.allows(Activity::ApiRequests) {
             return self.inner.send(to, parcel);
         }
         Box::pin(async move {
-            let is_undecided = self.may_serve.lock().is_none();
-            let cx = Cx::system(parcel.cx.remaining());
-            let not_sent = |fault| Fault { maybe_done: false, ..fault };
-            if is_undecided && self.compare(&cx).await.map_err(not_sent)? {
+            if !has_compared {
+                let cx = Cx::system(parcel.cx.remaining());
+                self.compare(&cx).await.map_err(|fault| Fault { maybe_done: false, ..fault })?;
+            }
+            // If no message may be sent, the gate refuses the request with its own text.
+            if self.fitness.allows(Activity::ApiRequests) || !self.fitness.allows(Activity::Messages) {
                 return self.inner.send(to, parcel).await;
             }
             Err(Fault::unavailable(fault_kinds::HELD_BACK, REFUSAL))

@@ -9,8 +9,10 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::Assembly;
+use super::fitness::Guard;
 use crate::deployment::StartError;
 use crate::deployment::startup_retry::retry_with_backoff;
+use crate::domain::service::fitness::{Reason, Unfit};
 use crate::health::Condition;
 use crate::store::Store;
 use crate::store::repo::pools;
@@ -33,10 +35,13 @@ impl Assembly {
         let has_none = || async { Ok(store.read(|tx| Box::pin(pools::ids(tx))).await?.is_empty()) };
         retry_with_backoff(condition, has_none).await
     }
-}
 
-pub(super) async fn wait_for(pools_applied: &CancellationToken) {
-    if tokio::time::timeout(MAX_WAIT, pools_applied.cancelled()).await.is_err() {
-        tracing::warn!("pools are not created yet; starting central without them");
+    pub(super) async fn await_first_pool(&self, pools_applied: &CancellationToken) {
+        let unfit = Unfit::new(Reason::NoPool, "the first pool is not created yet");
+        self.fitness.report(Guard::FirstPool, Some(unfit));
+        if tokio::time::timeout(MAX_WAIT, pools_applied.cancelled()).await.is_err() {
+            tracing::warn!("pools are not created yet; starting central without them");
+        }
+        self.fitness.report(Guard::FirstPool, None);
     }
 }

@@ -14,14 +14,15 @@ use coordinator::{Coordinator, Group, GroupMember, GroupName, Member, MemberId, 
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Assembly;
+use super::fitness::Guard;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::deployment::StartError;
 use crate::deployment::comparison::own_user;
 use crate::domain::service::conditions::{DATABASE, DEPLOYMENT};
 use crate::domain::service::database::Timeline;
+use crate::domain::service::fitness::{Activity, Reason, Unfit};
 use crate::domain::service::host_database::{Announcement, HostDatabase, HostStanding};
 use crate::domain::service::setup::digest;
-use crate::domain::service::standing::HeldBack;
 use crate::store::repo::admin::deployment;
 use crate::store::repo::identity;
 use crate::store::{Store, StoreError};
@@ -158,13 +159,12 @@ impl HostWatch {
         }
         let limit = assembly.config.coordinator.lease_ttl.saturating_mul(LEASES_BEFORE_OUTDATED);
         let is_outdated = self.left_behind_at.is_some_and(|at| at.elapsed() >= limit);
-        let was_outdated = std::mem::replace(&mut assembly.state.lock().has_outdated_zones, is_outdated);
-        if is_outdated && !was_outdated {
-            tracing::warn!(
-                "other hosts reach the database, so this one answers DNS with SERVFAIL until it does too"
-            );
+        let message =
+            "other hosts reach the database, so this one answers DNS with SERVFAIL until it does too";
+        if is_outdated && assembly.fitness.allows(Activity::Dns) {
+            tracing::warn!("{message}");
         }
-        assembly.update_dns_suspension();
+        assembly.fitness.report(Guard::Freshness, is_outdated.then(|| Unfit::new(Reason::Behind, message)));
     }
 
     fn hold_back_if_needed(&mut self, assembly: &Assembly, others: Vec<Announcement>) {
@@ -176,8 +176,8 @@ impl HostWatch {
         self.standing.compare(&own, others, &own_user(&assembly.config).location);
         let hold = self.standing.hold.clone();
         self.own.holds_back = hold.is_some();
-        let services = hold.as_ref().map_or(HeldBack::Nothing, |hold| hold.services);
-        assembly.hold_back(services, hold.map(|hold| hold.finding));
+        let unfit = hold.map(|hold| Unfit::new(hold.services.reason(), hold.finding.to_string()));
+        assembly.fitness.report(Guard::Hosts, unfit);
     }
 
     /// Joins the group again if the announcement has changed or its lease is lost.

@@ -43,7 +43,7 @@ impl Assembly {
         retry_with_backoff(condition, || async { Ok(service.begin().await?) }).await?;
         let limit_poller = Arc::new(self.update_limit_poller(store, &service.limiter, has_api));
         retry_with_backoff(condition, || async { Ok(limit_poller.poll().await?) }).await?;
-        self.state.lock().responder = Some(Arc::clone(service.responder()));
+        self.fitness.set_responder(Arc::clone(service.responder()));
         let responder = Arc::clone(service.responder());
         self.telemetry.metrics.add_collector(move |samples| {
             let zones = responder.authority().zone_table().listed();

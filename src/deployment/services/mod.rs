@@ -1,8 +1,6 @@
-//! Starts the services of a deployment.
+//! The state that the services of a process share. [`start`] has the order in which they start.
 //!
-//! Invariants:
-//! - A service is mounted on the transport only when it is ready for work. For central, see also [`first_pool`].
-//! - Every task is registered with the lifecycle, so none outlives a drain.
+//! Invariant: every task is registered with the lifecycle, so none outlives a drain.
 
 mod agreement;
 mod alarms;
@@ -10,8 +8,10 @@ mod api;
 mod api_guard;
 pub(super) mod central;
 mod cluster_status;
+mod database_probe;
 mod findings;
 mod first_pool;
+mod fitness;
 mod heartbeat;
 mod host_agreement;
 pub(super) mod mdns;
@@ -20,6 +20,7 @@ mod producer;
 pub(super) mod raft_refusals;
 mod secret_keys;
 pub(super) mod sink;
+mod start;
 mod tasks;
 mod update_limits;
 mod worker;
@@ -31,23 +32,22 @@ use std::time::Duration;
 use coordinator::{Coordinator, LockName, Replica};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
-use tokio::sync::{OnceCell, watch};
+use tokio::sync::OnceCell;
 use tokio_util::sync::CancellationToken;
 
+use self::fitness::Fitness;
 use self::heartbeat::{CoordinatorName, Setup};
 use super::peers::Peers;
 use super::startup_retry::retry_with_backoff;
-use super::{
-    Dependencies, ServiceName, StartError, connect, health_probe, pools, singleton, telemetry, token_floor,
-};
+use super::{Dependencies, StartError, connect, pools, singleton, telemetry, token_floor};
 use crate::actors::lifecycle::{Ended, Lifecycle, Tier};
-use crate::config::{CoordinatorKind, Settings};
+use crate::config::Settings;
 use crate::dns::server::Responder;
 use crate::dns::server::certificate::Certificate;
 use crate::domain::auth::policy::PolicyInForce;
 use crate::domain::service::conditions::{COORDINATOR, DATABASE};
 use crate::health::{Condition, Health};
-use crate::http::{Api, ServerHandle};
+use crate::http::ServerHandle;
 use crate::remote::policy::PolicyEnforcer;
 use crate::store::Store;
 use crate::telemetry::Telemetry;
@@ -61,8 +61,7 @@ pub(super) struct Assembly {
     pub(super) transport: Arc<dyn Transport>,
     /// The transport for heartbeats, which also a process that holds back sends.
     ungated: Arc<dyn Transport>,
-    /// True while the process holds back and sends no message.
-    all_held_back: watch::Sender<bool>,
+    fitness: Fitness,
     /// `None` without a broker.
     peers: Option<Peers>,
     setup: Arc<Mutex<Setup>>,
@@ -90,11 +89,6 @@ pub(super) struct State {
     store: Option<Store>,
     /// Reachability of central, if it runs in another process.
     central: Option<Condition>,
-    responder: Option<Arc<Responder>>,
-    /// The name server must not answer, because the database is another deployment's.
-    has_wrong_zones: bool,
-    /// The name server must not answer, because only this host lacks the database.
-    has_outdated_zones: bool,
     dns_addresses: Vec<SocketAddr>,
     /// The coordinator's replica, unless the coordinator was injected.
     replica: Option<Arc<dyn Replica>>,
@@ -121,10 +115,11 @@ impl Assembly {
         let policy = PolicyInForce::new(policy);
         let setup = Setup::new(digest, config.api.update_limits());
         let executor = Executor::current()?;
-        let (ungated, (all_held_back, is_closed)) = (Arc::clone(&transport), watch::channel(false));
+        let ungated = Arc::clone(&transport);
+        let fitness = Fitness::new(health.clone(), peers.is_some());
         // A process that is the whole deployment holds back only before its central has started.
         let transport = if peers.is_some() || !config.is_single_process() {
-            Arc::new(Gate { inner: transport, is_closed })
+            Arc::new(Gate { inner: transport, permissions: fitness.permissions() })
         } else {
             transport
         };
@@ -134,7 +129,7 @@ impl Assembly {
             config,
             transport,
             ungated,
-            all_held_back,
+            fitness,
             peers,
             setup: Arc::new(Mutex::new(setup)),
             dependencies,
@@ -165,147 +160,11 @@ impl Assembly {
     }
 
     pub(super) fn responder(&self) -> Option<Arc<Responder>> {
-        self.state.lock().responder.clone()
+        self.fitness.responder()
     }
 
     pub(super) fn dns_addresses(&self) -> Vec<SocketAddr> {
         self.state.lock().dns_addresses.clone()
-    }
-
-    /// Starts each service as soon as its dependencies are available.
-    pub(super) async fn start(
-        self: Arc<Self>,
-        services: Vec<ServiceName>,
-        front_end: Option<Arc<Api>>,
-    ) -> Result<(), StartError> {
-        let condition_for =
-            |kind: ServiceName| services.contains(&kind).then(|| self.health.condition(kind.as_str()));
-        let central = condition_for(ServiceName::Central);
-        let mdns = condition_for(ServiceName::Mdns);
-        let worker = condition_for(ServiceName::Worker);
-        let producer = condition_for(ServiceName::Producer);
-        let api = condition_for(ServiceName::Api);
-        if central.is_none() {
-            self.state.lock().central = Some(self.health.condition(ServiceName::Central.as_str()));
-            self.central_reachable.cancel();
-        }
-        let coordinator = &self.config.coordinator;
-        let durable = coordinator.state_path.is_some() || self.dependencies.coordinator.is_some();
-        let uses_locks = coordinator.kind == CoordinatorKind::Raft || (producer.is_some() && durable);
-        self.state.lock().uses_locks = uses_locks;
-        let has_all_services = ServiceName::WITHOUT_SINK.iter().all(|service| services.contains(service));
-        self.setup.lock().is_equal_host = has_all_services && coordinator.kind == CoordinatorKind::Raft;
-        self.watch_files(services.clone());
-        let findings_store = self.watch_findings();
-        let mdns_started = CancellationToken::new();
-        let database_services = async {
-            if central.is_none() && mdns.is_none() {
-                return Ok(());
-            }
-            let open = async {
-                let store = self.store(central.is_none()).await?;
-                let agreement = self.await_same_database(&store, central.is_some(), mdns.is_some()).await;
-                let mut hosts = None;
-                if central.is_some() {
-                    hosts = Box::pin(self.await_database_of_hosts(&store)).await?;
-                }
-                if let Some(condition) = central.as_ref().filter(|_| !agreement.is_proven()) {
-                    self.await_no_original(&store, condition).await?;
-                }
-                Ok::<_, StartError>((store, agreement, hosts))
-            };
-            let first = if central.is_some() { ServiceName::Central } else { ServiceName::Mdns };
-            let (store, agreement, hosts) = self.listed_while(first.as_str(), open).await?;
-            let pools = central.as_ref().map(|_| self.health.condition("pools"));
-            let is_first_start = match &pools {
-                Some(condition) => self.creates_first_pool(&store, mdns.is_some(), condition).await?,
-                None => false,
-            };
-            let listen = |condition| self.listen_for_dns(&store, condition, api.is_some());
-            // The default pool of a deployment without a pool file names the addresses that mdns has bound.
-            let listening = match mdns.as_ref().filter(|_| is_first_start) {
-                Some(condition) => Some(listen(condition).await?),
-                None => None,
-            };
-            let pools_applied = CancellationToken::new();
-            let mount = async {
-                if is_first_start {
-                    first_pool::wait_for(&pools_applied).await;
-                }
-                let mut membership = None;
-                if let Some(condition) = &central {
-                    membership = Some(self.central(&store, agreement.first_timeline(), condition).await?);
-                    self.watch_database(&store);
-                    self.watch_backups(&store);
-                    findings_store.get_or_init(|| store.clone());
-                    condition.set_healthy();
-                    self.central_reachable.cancel();
-                }
-                if let Some(condition) = &mdns {
-                    let listening = match listening {
-                        Some(listening) => listening,
-                        None => listen(condition).await?,
-                    };
-                    self.mount_mdns(listening).await?;
-                    condition.set_healthy();
-                }
-                self.watch_agreement(agreement, membership);
-                if let Some(hosts) = hosts {
-                    self.watch_database_of_hosts(hosts);
-                }
-                mdns_started.cancel();
-                Ok::<_, StartError>(())
-            };
-            let apply_pools = async {
-                let Some(condition) = &pools else { return Ok(()) };
-                if !is_first_start {
-                    mdns_started.cancelled().await;
-                }
-                retry_with_backoff(condition, || self.reconcile_pools()).await?;
-                condition.remove();
-                pools_applied.cancel();
-                Ok(())
-            };
-            // Boxed, because a debug build copies the enclosing future on the stack.
-            tokio::try_join!(biased; Box::pin(mount), Box::pin(apply_pools)).map(drop)
-        };
-        let worker_service = async {
-            let Some(condition) = &worker else { return Ok(()) };
-            // Name servers must find the services of this process when the worker sends them a zone.
-            if central.is_some() || mdns.is_some() {
-                mdns_started.cancelled().await;
-            }
-            if mdns.is_some() {
-                let addresses = self.config.mdns.listen.iter().map(SocketAddr::ip);
-                self.dependencies.exchange.set_notify_sources(addresses.collect());
-            }
-            self.worker().await?;
-            condition.set_healthy();
-            Ok(())
-        };
-        let producer_service = async {
-            let Some(condition) = &producer else { return Ok(()) };
-            self.producer(condition).await?;
-            condition.set_healthy();
-            Ok(())
-        };
-        let api_service = async {
-            if let (Some(condition), Some(front_end)) = (&api, &front_end) {
-                let heartbeat = self.api(front_end).await?;
-                condition.set_healthy();
-                self.central_reachable.cancelled().await;
-                self.start_heartbeat(heartbeat);
-            }
-            Ok(())
-        };
-        let needs_coordinator = producer.is_none() && self.config.coordinator.kind == CoordinatorKind::Raft;
-        let leases = async {
-            if needs_coordinator {
-                self.await_coordinator().await?;
-            }
-            Ok(())
-        };
-        tokio::try_join!(database_services, worker_service, producer_service, api_service, leases).map(drop)
     }
 
     /// Reloads the policy, provided that all configured files are valid.
@@ -383,7 +242,7 @@ impl Assembly {
         self.state.lock().store = Some(store.clone());
         let observed = store.clone();
         self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
-        self.repeat(Tier::Ground, health_probe::database(store.clone(), condition));
+        self.repeat(Tier::Ground, database_probe::task(store.clone(), self.fitness.clone()));
         Ok(store)
     }
 

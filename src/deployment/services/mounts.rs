@@ -4,17 +4,18 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::Assembly;
 use crate::actors::central::api::Central;
 use crate::actors::lifecycle::Tier;
 use crate::deployment::StartError;
-use crate::domain::service::standing::HeldBack;
+use crate::domain::service::fitness::{Activity, Permissions};
 use crate::transport::{Endpoint, Host, HostConfig, Inbox, QueueLimits, Routes, Service as _};
 
 /// The time for the requests of an instance that begins to hold back.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// An instance, with what it takes to mount it again.
 #[derive(Clone)]
@@ -74,12 +75,39 @@ impl Assembly {
         Ok(())
     }
 
-    /// Unmounts the instances that hold back, and mounts the others again. One that fails is left to the next call.
-    pub(super) async fn hold_back_instances(&self, held_back: HeldBack) {
+    /// Keeps the broker from handing requests to an instance that must not take them. Without a broker, only this
+    /// process can send it any, which the gate prevents.
+    pub(super) fn follow_permissions_with_mounts(self: &Arc<Self>) {
+        if self.peers.is_none() {
+            return;
+        }
+        // A weak reference, so that a dropped deployment stops.
+        let assembly = Arc::downgrade(self);
+        let mut changes = self.fitness.permissions();
+        self.spawn_until(self.draining.child_token(), Tier::Hearts, "mounts", async move {
+            while let Some(assembly) = assembly.upgrade() {
+                let permissions = *changes.borrow_and_update();
+                let is_settled = assembly.update_mounts(permissions).await;
+                drop(assembly);
+                // While the process is unfit, a service that is still starting may mount its instance.
+                if !is_settled || permissions != Permissions::default() {
+                    drop(timeout(RETRY_DELAY, changes.changed()).await);
+                } else if changes.changed().await.is_err() {
+                    return;
+                }
+            }
+        });
+    }
+
+    /// Unmounts the instances that hold back, and mounts the others again. Returns false if that has failed for one.
+    async fn update_mounts(&self, permissions: Permissions) -> bool {
         let mounts = self.state.lock().mounts.clone();
+        let mut is_settled = true;
         for mount in mounts {
             let name = mount.at.service;
-            if held_back == HeldBack::All || held_back == HeldBack::Central && name == Central::NAME {
+            let may_serve = permissions.allows(Activity::Messages)
+                && (name != Central::NAME || permissions.allows(Activity::Writes));
+            if !may_serve {
                 let serving = self.state.lock().lifecycle.take_serving(name);
                 if let Some(serving) = serving {
                     serving.drain(Instant::now() + DRAIN_TIMEOUT).await;
@@ -88,7 +116,9 @@ impl Assembly {
                 && let Err(error) = self.register(&mount).await
             {
                 tracing::warn!(%error, "failed to resume a service");
+                is_settled = false;
             }
         }
+        is_settled
     }
 }

@@ -46,7 +46,7 @@ impl Assembly {
         let stop = self.draining.child_token();
         let calls_own_central = self.peers.is_none() || self.config.transport.local;
         let own_central =
-            (calls_own_central && self.config.has_raft_and_postgres()).then(|| self.health.clone());
+            (calls_own_central && self.config.has_raft_and_postgres()).then(|| self.fitness.permissions());
         let running = ProducerService::from_settings(
             &self.config,
             Arc::clone(&coordinator),

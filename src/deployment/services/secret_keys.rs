@@ -7,12 +7,13 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::Assembly;
+use super::fitness::{Fitness, Guard};
 use crate::actors::lifecycle::Tier;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::deployment::StartError;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::domain::service::conditions;
-use crate::health::Condition;
+use crate::domain::service::fitness::{Reason, Unfit};
 use crate::store::Store;
 use crate::store::key_check::{self, Disagreement, Role};
 
@@ -26,12 +27,15 @@ impl Assembly {
         let condition = self.health.condition(conditions::SECRETS);
         let admit = || async { Ok(key_check::admit(store, role).await?) };
         while let Some(disagreement) = retry_with_backoff(&condition, admit).await? {
-            condition.set_unhealthy(disagreement.to_string());
+            self.fitness
+                .report(Guard::SecretKeys, Some(Unfit::new(Reason::WrongKeys, disagreement.to_string())));
             tokio::time::sleep(WAIT_INTERVAL).await;
         }
+        self.fitness.report(Guard::SecretKeys, None);
         condition.set_healthy();
         condition.remove();
-        let (store, task) = (store.clone(), watch(store.clone(), role, condition));
+        let store = store.clone();
+        let task = watch(store.clone(), role, self.fitness.clone());
         self.watch_task(task.watch.clone());
         self.spawn_until(CancellationToken::new(), Tier::Ground, task.watch.name, async move {
             warn_of_lesser_problems(&store, role).await;
@@ -42,20 +46,14 @@ impl Assembly {
 }
 
 /// Database errors are left to the health probe.
-fn watch(store: Store, role: Role, condition: Condition) -> Periodic {
-    let (cadence, state) = (Cadence::exact(WATCH_INTERVAL), (store, condition, false));
-    Periodic::new("secrets keys watch", cadence, state, move |(store, condition, disagrees), _| {
+fn watch(store: Store, role: Role, fitness: Fitness) -> Periodic {
+    let cadence = Cadence::exact(WATCH_INTERVAL);
+    Periodic::new("secrets keys watch", cadence, (store, fitness), move |(store, fitness), _| {
         Box::pin(async move {
-            let Ok(found) = key_check::recheck(store, role).await else { return Ok(Next::AtTick) };
-            match &found {
-                Some(disagreement) => condition.set_unhealthy(disagreement.to_string()),
-                None if *disagrees => {
-                    condition.set_healthy();
-                    condition.remove();
-                }
-                None => {}
+            if let Ok(found) = key_check::recheck(store, role).await {
+                let unfit = found.map(|found| Unfit::new(Reason::OutdatedKeys, found.to_string()));
+                fitness.report(Guard::SecretKeys, unfit);
             }
-            *disagrees = found.is_some();
             Ok(Next::AtTick)
         })
     })

@@ -12,6 +12,7 @@ use crate::actors::sink::api::Sink;
 use crate::actors::sink::{self, Handlers, Planner, SinkService};
 use crate::config::Settings;
 use crate::deployment::StartError;
+use crate::domain::service::fitness::{Activity, Permissions};
 use crate::health::Condition;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::amqp::listener::Listener;
@@ -77,10 +78,10 @@ impl Assembly {
             let listener = Listener { broker, config: config.clone(), condition, dead_letters };
             let stop = self.draining.child_token();
             let stopped = stop.clone();
-            let all_held_back = self.all_held_back.subscribe();
+            let permissions = self.fitness.permissions();
             let task = self
                 .runtime()
-                .spawn_boxed(async move { listen(&listener, &service, all_held_back, &stopped).await });
+                .spawn_boxed(async move { listen(&listener, &service, permissions, &stopped).await });
             self.state.lock().lifecycle.task(Tier::Producer, "sink queues", stop, task);
         }
         self.health.condition(Sink::NAME).set_healthy();
@@ -92,15 +93,16 @@ impl Assembly {
 async fn listen(
     listener: &Listener,
     service: &SinkService,
-    mut all_held_back: watch::Receiver<bool>,
+    mut permissions: watch::Receiver<Permissions>,
     stop: &CancellationToken,
 ) {
+    let may_send = |now: &Permissions| now.allows(Activity::Messages);
     while let Some(true) =
-        stop.run_until_cancelled(async { all_held_back.wait_for(|held| !held).await.is_ok() }).await
+        stop.run_until_cancelled(async { permissions.wait_for(may_send).await.is_ok() }).await
     {
         let pause = stop.child_token();
         let until_held = async {
-            pause.run_until_cancelled(async { drop(all_held_back.wait_for(|held| *held).await) }).await;
+            pause.run_until_cancelled(async { drop(permissions.wait_for(|now| !may_send(now)).await) }).await;
             pause.cancel();
         };
         tokio::join!(listener.run(service, &pause), until_held);

@@ -12,6 +12,7 @@ pub(crate) mod database;
 pub(crate) mod differences;
 pub(crate) mod fault_kinds;
 pub(crate) mod finding;
+pub(crate) mod fitness;
 pub(crate) mod host_database;
 pub(crate) mod lost_hosts;
 pub(crate) mod open_apis;

@@ -5,6 +5,7 @@
 //! - A name server whose database has been the deployment's goes on answering. Old data is better than none.
 
 use super::database::{Mismatch, Timeline};
+use super::fitness::{Reason, Unfit};
 
 /// What the running centrals answered.
 #[derive(Debug, Default)]
@@ -37,6 +38,17 @@ pub(crate) enum HeldBack {
     All,
 }
 
+impl HeldBack {
+    /// The reason to report beside a mismatch.
+    pub(crate) const fn reason(self) -> Reason {
+        match self {
+            Self::Nothing => Reason::OtherCentral,
+            Self::Central => Reason::FormerDatabase,
+            Self::All => Reason::WrongDatabase,
+        }
+    }
+}
+
 /// A process's place beside the running centrals.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Standing {
@@ -51,6 +63,10 @@ pub(crate) struct Standing {
 impl Standing {
     pub(crate) fn new(has_central: bool) -> Self {
         Self { has_central, ..Self::default() }
+    }
+
+    pub(crate) fn unfit(&self) -> Option<Unfit> {
+        Some(Unfit::new(self.held_back.reason(), self.mismatch.as_ref()?.finding().to_string()))
     }
 
     /// The standing of a process that has not started its services. [`Self::may_start`] decides when it does.
