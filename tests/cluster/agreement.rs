@@ -193,21 +193,19 @@ async fn processes_on_a_wrong_database_or_a_copy_wait_even_while_the_right_centr
 }
 
 #[tokio::test]
-async fn misconfigured_central_that_started_first_is_named_and_replaced_by_stopping_it() {
+async fn central_on_an_empty_database_is_named_and_gives_way_although_it_started_first() {
     let SplitServices { front: _front, mut central, mut mdns, plan } = SplitServices::start("").await;
     central.stop();
     let mut misconfigured = plan.start_on(&plan.wrong_database("a"), "stray", "central", "");
     misconfigured.until_ready();
-    central.start_again();
-    for part in [&mut central, &mut mdns] {
-        let health = part.until_health(|health| health.contains("stop the central on stray"));
-        assert!(health.contains(", 1 zone)") && health.contains("a.db"), "{health}");
-    }
+    let health = mdns.until_health(|health| health.contains("stop the central on stray"));
+    assert!(health.contains(", 1 zone)") && health.contains("a.db"), "{health}");
     assert!(ns_set(plan.dns).await.is_ok(), "a misconfigured central must not take DNS down");
     plan.until_finding("health", "stop the central on stray");
 
-    misconfigured.stop();
+    central.start_again();
     central.until_ready();
+    misconfigured.until_health(|health| health.contains("another database"));
     mdns.until_ready();
     until("the API to find central", || plan.api.get("/v2/zones")["zones"].is_array());
     plan.assert_lists_are_right();

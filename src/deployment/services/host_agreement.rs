@@ -22,6 +22,7 @@ use crate::domain::service::conditions::{DATABASE, DEPLOYMENT};
 use crate::domain::service::database::Timeline;
 use crate::domain::service::fitness::{Activity, Reason, Unfit};
 use crate::domain::service::host_database::{Announcement, HostDatabase, HostStanding};
+use crate::domain::service::identity::is_shared_url;
 use crate::domain::service::setup::digest;
 use crate::store::repo::admin::deployment;
 use crate::store::repo::identity;
@@ -59,14 +60,12 @@ impl Assembly {
             return Ok(None);
         }
         let node = config.coordinator.raft.address().unwrap_or_else(|| config.node.host.clone());
+        let location = own_user(config).location;
+        let url = if is_shared_url(&location) { location } else { format!("{location} on {node}") };
         let mut watch = HostWatch {
             coordinator: self.open_coordinator_for("raft").await?,
             store: store.clone(),
-            own: HostDatabase {
-                node: digest(&node),
-                url: digest(&own_user(config).location),
-                ..HostDatabase::default()
-            },
+            own: HostDatabase { node: digest(&node), url: digest(&url), ..HostDatabase::default() },
             first_timeline: None,
             membership: None,
             standing: HostStanding::default(),

@@ -1,4 +1,5 @@
-//! Decides whether two processes use the same database, and which of them stops serving if they do not.
+//! What a process learns through the broker about the database of a running central, and which of the two stops
+//! serving if they differ. [`super::identity`] has the rule.
 //!
 //! An id tells deployments apart. A copy has the same id, but lacks the latest heartbeat of the original.
 
@@ -8,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::check::Check;
 use super::finding::Finding;
+use super::identity::{DatabaseIdentity, Relation, is_shared_url};
 use crate::domain::ids::{InstanceId, ServiceStatusId};
 use crate::domain::time::Timestamp;
 
@@ -39,6 +41,15 @@ pub(crate) struct ProcessDatabase {
 }
 
 impl ProcessDatabase {
+    fn identity(&self) -> DatabaseIdentity {
+        DatabaseIdentity {
+            deployment: self.state.id.clone(),
+            timeline: None,
+            url: is_shared_url(&self.location).then(|| self.location.clone()),
+            has_zones: self.state.zones.map(|zones| zones > 0),
+        }
+    }
+
     /// Returns a clause that says which database the process uses. `subject` names the process, as in "this process".
     fn describe(&self, subject: &str) -> String {
         // A central of an earlier release reports neither its host nor its database.
@@ -89,55 +100,58 @@ impl Mismatch {
         central: &ProcessDatabase,
         heartbeat_at: Option<Timestamp>,
     ) -> Option<Self> {
-        let (ours, theirs) = (&own.state, &central.state);
-        let has_other_id = theirs.id.is_some() && ours.id != theirs.id;
-        let differs = if ours.is_standby {
-            // A standby may lag by any time, and may not have received the id yet.
-            has_other_id && ours.id.is_some()
-        } else {
-            has_other_id || theirs.heartbeat.is_some_and(|(_, at)| heartbeat_at < Some(at))
-        };
-        differs.then(|| Self { own: own.clone(), central: central.clone(), timelines: None })
+        // A standby may lag by any time, and may not have received the id yet.
+        if own.state.is_standby && own.state.id.is_none() {
+            return None;
+        }
+        let has_heartbeat = central.state.heartbeat.is_none_or(|(_, at)| heartbeat_at >= Some(at));
+        let relation =
+            own.identity().relation_to(&central.identity(), Some(has_heartbeat || own.state.is_standby));
+        (relation != Relation::Same).then(|| Self {
+            own: own.clone(),
+            central: central.clone(),
+            timelines: None,
+        })
     }
 
     pub(crate) fn with_timelines(self, own: Option<Timeline>, central: Option<Timeline>) -> Self {
         Self { timelines: own.zip(central), ..self }
     }
 
-    /// After a fail-over, whether this process is the one on the promoted server. `None` in all other cases.
-    ///
-    /// A newer timeline alone does not prove a fail-over, because a backup that was restored for a test has one too.
-    /// So the timeline must have changed while the process ran, or both processes must use the same database URL.
-    pub(crate) fn is_on_promoted(&self) -> Option<bool> {
-        let (own, central) = self.timelines.as_ref().filter(|_| self.is_copy())?;
-        let is_newer = own.number > central.number;
-        let newer = if is_newer { own } else { central };
-        let is_fail_over = newer.has_failed_over || self.has_one_remote_url();
-        (own.database == central.database && own.number != central.number && is_fail_over).then_some(is_newer)
+    /// The identities of this process's database and of the central's.
+    fn identities(&self) -> (DatabaseIdentity, DatabaseIdentity) {
+        let (own, central) = self.timelines.clone().unzip();
+        (
+            DatabaseIdentity { timeline: own, ..self.own.identity() },
+            DatabaseIdentity { timeline: central, ..self.central.identity() },
+        )
+    }
+
+    /// What this process's database is to the central's.
+    pub(crate) fn relation(&self) -> Relation {
+        let (own, central) = self.identities();
+        own.relation_to(&central, Some(false))
+    }
+
+    /// True if the central must give way, however long it has served.
+    pub(crate) fn outranks_central(&self) -> bool {
+        let (own, central) = self.identities();
+        own.outranks(&central, Some(false))
     }
 
     /// True if this process, whose timeline is `own` by now, has since followed the central to its database.
     pub(crate) fn has_caught_up(&self, own: Option<&Timeline>) -> bool {
         match &self.timelines {
             Some((_, central)) => {
-                self.is_on_promoted() == Some(false) && own.is_some_and(|own| own.is_at_least(central))
+                self.relation() == Relation::FormerPrimary && own.is_some_and(|own| own.is_at_least(central))
             }
             // Without timelines, one URL with two results can only have been a fail-over.
-            None => self.is_copy() && self.has_one_remote_url(),
+            None => self.is_copy() && self.own.identity().shares_url(&self.central.identity()),
         }
     }
 
-    /// True if both have the same URL, and it leads to the same servers from every host.
-    fn has_one_remote_url(&self) -> bool {
-        let Some((_, rest)) = self.own.location.split_once("://") else { return false };
-        let authority = rest.split('/').next().unwrap_or_default();
-        let hosts = authority.rsplit('@').next().unwrap_or_default();
-        let is_local = ["localhost", "127.", "[::1]", "%2", ":"].iter().any(|start| hosts.starts_with(start));
-        self.own.location == self.central.location && !hosts.is_empty() && !is_local
-    }
-
     pub(crate) fn is_copy(&self) -> bool {
-        self.own.state.id.is_some() && self.own.state.id == self.central.state.id
+        self.own.identity().shares_id(&self.central.identity())
     }
 
     /// True if the running central is probably the one in error: it has another deployment's database, with fewer zones.
@@ -158,8 +172,11 @@ impl Mismatch {
         if other.instance.is_none() {
             return true;
         }
-        if let Some(is_on_promoted) = self.is_on_promoted() {
-            return !is_on_promoted;
+        if self.outranks_central() {
+            return false;
+        }
+        if matches!(self.relation(), Relation::FormerPrimary | Relation::Empty) {
+            return true;
         }
         if own.serving_for.abs_diff(other.serving_for) > SAME_AGE {
             return own.serving_for < other.serving_for;
@@ -177,7 +194,7 @@ impl Mismatch {
                 "if this is the right one, stop the central on {} and correct its [database] url",
                 central.host
             )
-        } else if self.is_on_promoted() == Some(false) {
+        } else if self.relation() == Relation::FormerPrimary {
             String::from("a standby was promoted; stop the old primary, and this process follows by itself")
         } else {
             String::from(
@@ -258,7 +275,8 @@ mod tests {
         };
         for (stays, goes) in [
             (process(Some("a"), 9, 0), process(Some("b"), 0, 5)),
-            (process(Some("a"), 0, 60), process(Some("b"), 9, 0)),
+            (process(Some("a"), 1, 60), process(Some("b"), 9, 0)),
+            (process(Some("b"), 9, 0), process(Some("a"), 0, 60)),
             (process(Some("b"), 0, 0), process(Some("a"), 0, 0)),
         ] {
             assert!(stops_serving(&goes, &stays) && !stops_serving(&stays, &goes), "{stays:?}");

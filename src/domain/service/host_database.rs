@@ -3,8 +3,7 @@
 //! Without a broker, no message reaches another host's central, so [`super::standing`] has nothing to compare.
 //!
 //! Invariants:
-//! - After a fail-over, the later timeline wins, however few hosts have followed.
-//! - Between different databases, the majority wins.
+//! - Among the databases that no other outranks by [`super::identity`], the majority wins.
 //! - A host that holds back does not resume merely because the others have stopped.
 
 use std::cmp::Reverse;
@@ -13,7 +12,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::check::Check;
+use super::database::Timeline;
 use super::finding::Finding;
+use super::identity::{DatabaseIdentity, Relation};
 use super::standing::HeldBack;
 
 /// What a host announces. As JSON it is the id of a Raft group's member, so it must stay within 255 bytes.
@@ -26,7 +27,7 @@ pub(crate) struct HostDatabase {
     pub(crate) deployment: Option<String>,
     /// A digest that identifies the PostgreSQL database with its standbys.
     pub(crate) system: String,
-    /// A digest of the database's URL, without the password.
+    /// A digest of the database's URL, without the password. If the URL is not shared, it differs between hosts.
     pub(crate) url: String,
     pub(crate) timeline: u32,
     /// The host has used an earlier timeline.
@@ -39,20 +40,22 @@ pub(crate) struct HostDatabase {
 }
 
 impl HostDatabase {
-    fn is_same_system(&self, other: &Self) -> bool {
-        self.deployment == other.deployment && self.system == other.system
+    pub(crate) fn identity(&self) -> DatabaseIdentity {
+        let timeline = Timeline {
+            database: self.system.clone(),
+            number: self.timeline,
+            has_failed_over: self.has_failed_over,
+        };
+        DatabaseIdentity {
+            deployment: self.deployment.clone(),
+            timeline: Some(timeline),
+            url: Some(self.url.clone()),
+            has_zones: Some(self.has_zones),
+        }
     }
 
-    fn is_same_database(&self, other: &Self) -> bool {
-        self.is_same_system(other) && self.timeline == other.timeline
-    }
-
-    /// True if this is a promoted standby of `other`. A backup that was restored for a test also has a later timeline,
-    /// but it has another URL, and its host has never used the earlier timeline.
-    fn supersedes(&self, other: &Self) -> bool {
-        self.is_same_system(other)
-            && self.timeline > other.timeline
-            && (self.has_failed_over || self.url == other.url)
+    fn relation_to(&self, other: &Self) -> Relation {
+        self.identity().relation_to(&other.identity(), None)
     }
 }
 
@@ -88,26 +91,29 @@ impl HostStanding {
         }
         self.others.extend(others.into_iter().map(|one| (one.database.node.clone(), one)));
         let all = Vec::from_iter(self.others.values().chain([own]));
-        let is_superseded =
-            |one: &Announcement| all.iter().any(|other| other.database.supersedes(&one.database));
-        let rank = |one: &Announcement| {
-            let is_with_it =
-                |other: &HostDatabase| one.database.is_same_database(other) || one.database.supersedes(other);
-            let hosts = all.iter().filter(|other| is_with_it(&other.database)).count();
-            (hosts, one.database.has_zones, !one.database.holds_back, Reverse(one.since))
+        let is_outranked = |one: &Announcement| {
+            all.iter().any(|other| other.database.identity().outranks(&one.database.identity(), None))
         };
-        let winner = all.iter().filter(|one| !is_superseded(one)).max_by_key(|one| rank(one));
+        let rank = |one: &Announcement| {
+            let is_with_it = |other: &HostDatabase| {
+                matches!(one.database.relation_to(other), Relation::Same | Relation::Promoted)
+            };
+            let hosts = all.iter().filter(|other| is_with_it(&other.database)).count();
+            (hosts, !one.database.holds_back, Reverse(one.since))
+        };
+        let winner = all.iter().filter(|one| !is_outranked(one)).max_by_key(|one| rank(one));
         self.hold = winner.and_then(|winner| hold(&own.database, winner, location));
     }
 }
 
 fn hold(own: &HostDatabase, winner: &Announcement, location: &str) -> Option<Hold> {
     let Announcement { host, database: theirs, .. } = winner;
-    if own.is_same_database(theirs) {
+    let relation = own.relation_to(theirs);
+    if relation == Relation::Same {
         return None;
     }
     let is_copy = own.deployment == theirs.deployment;
-    let finding = if theirs.supersedes(own) {
+    let finding = if relation == Relation::FormerPrimary {
         Finding::new(
             Check::DatabaseIdentity,
             format!(
@@ -125,7 +131,7 @@ fn hold(own: &HostDatabase, winner: &Announcement, location: &str) -> Option<Hol
         )
     };
     // Old DNS answers are better than none, but those of another deployment are wrong.
-    let keeps_answering = is_copy || own.has_zones && !theirs.has_zones;
+    let keeps_answering = is_copy && relation != Relation::Empty;
     let services = if keeps_answering { HeldBack::Central } else { HeldBack::All };
     Some(Hold { services, finding })
 }
@@ -182,7 +188,9 @@ mod tests {
             ("held right -", 1, HeldBack::Nothing),
             ("empty right -", 0, HeldBack::All),
             ("empty right -", 1, HeldBack::Nothing),
-            ("empty empty right", 2, HeldBack::Central),
+            ("empty empty right", 2, HeldBack::Nothing),
+            ("empty empty right", 0, HeldBack::All),
+            ("empty empty empty", 0, HeldBack::Nothing),
         ] {
             let mut standing = HostStanding::default();
             for step in steps.split(", ") {

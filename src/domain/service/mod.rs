@@ -14,6 +14,7 @@ pub(crate) mod fault_kinds;
 pub(crate) mod finding;
 pub(crate) mod fitness;
 pub(crate) mod host_database;
+pub(crate) mod identity;
 pub(crate) mod lost_hosts;
 pub(crate) mod open_apis;
 pub(crate) mod places;

@@ -6,6 +6,7 @@
 
 use super::database::{Mismatch, Timeline};
 use super::fitness::{Reason, Unfit};
+use super::identity::Relation;
 
 /// What the running centrals answered.
 #[derive(Debug, Default)]
@@ -24,7 +25,7 @@ pub(crate) struct ComparisonResult {
 impl ComparisonResult {
     /// True if a central uses this process's database, or has been left behind on its old primary.
     pub(crate) fn proves_own_database(&self) -> bool {
-        self.agreement || self.mismatches.iter().any(|one| one.is_on_promoted() == Some(true))
+        self.agreement || self.mismatches.iter().any(|one| one.relation() == Relation::Promoted)
     }
 }
 
@@ -72,7 +73,7 @@ impl Standing {
     /// The standing of a process that has not started its services. [`Self::may_start`] decides when it does.
     pub(crate) fn before_start(self, answers: &ComparisonResult) -> Self {
         let bars = |one: &&Mismatch| {
-            one.is_on_promoted() != Some(true) && (self.has_central || !one.central_looks_misconfigured())
+            !one.outranks_central() && (self.has_central || !one.central_looks_misconfigured())
         };
         match answers.mismatches.iter().find(bars) {
             Some(mismatch) => Self { mismatch: Some(mismatch.clone()), held_back: HeldBack::All, ..self },
@@ -97,7 +98,9 @@ impl Standing {
     pub(crate) fn while_running(self, answers: &ComparisonResult) -> Self {
         let loses = |one: &&Mismatch| match (self.has_central, self.held_back) {
             (true, HeldBack::Nothing) => one.must_stop_serving(),
-            _ => one.is_on_promoted() != Some(true),
+            (true, _) => !one.outranks_central(),
+            // An mdns reports a central on an empty database, which may be the only one that runs.
+            (false, _) => one.relation() != Relation::Promoted,
         };
         // A process without a central, such as an mdns, ignores mismatches as long as some central uses its database.
         let lost = answers.mismatches.iter().find(loses).filter(|_| self.has_central || !answers.agreement);
@@ -129,7 +132,7 @@ impl Standing {
         let is_over = |last: &Mismatch| {
             last.may_take_over()
                 || last.has_caught_up(answers.timeline.as_ref())
-                || answers.is_long_alone && last.is_copy() && last.is_on_promoted() != Some(false)
+                || answers.is_long_alone && last.is_copy() && last.relation() != Relation::FormerPrimary
         };
         answers.proves_own_database()
             || answers.failure.is_none() && self.mismatch.as_ref().is_none_or(is_over)

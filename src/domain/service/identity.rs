@@ -1,0 +1,179 @@
+//! The one rule for how two databases are related, in every layout. The broker and Raft only carry the facts.
+//!
+//! Invariants:
+//! - After a fail-over, the promoted server outranks the former primary, however few processes have followed.
+//! - Otherwise an empty database never outranks one with zones.
+//!
+//! Between other databases, the layouts break the tie differently. Through Raft every host is known, so the majority
+//! wins ([`super::host_database`]). The broker hands a call to any central, so centrals cannot be counted, and the one
+//! that has served longer wins ([`super::database`]).
+
+use std::cmp::Ordering;
+
+use super::database::Timeline;
+
+/// What a process knows of a database.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct DatabaseIdentity {
+    /// The id in the database, which its backups and standbys have too. A new database has none, and a central of an
+    /// early release does not report it.
+    pub(crate) deployment: Option<String>,
+    pub(crate) timeline: Option<Timeline>,
+    /// Equal for two processes only if their URLs lead to the same servers; see [`is_shared_url`].
+    pub(crate) url: Option<String>,
+    /// `None` if it is unknown.
+    pub(crate) has_zones: Option<bool>,
+}
+
+/// What one database is to another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Relation {
+    Same,
+    /// It was the other's standby.
+    Promoted,
+    /// The other was its standby.
+    FormerPrimary,
+    /// It has the other's id, but is written separately.
+    Copy,
+    /// It belongs to another deployment.
+    Foreign,
+    /// It has no zones, and the other has some.
+    Empty,
+}
+
+impl DatabaseIdentity {
+    /// What this database is to `other`. `has_its_writes` says whether it has the other's latest heartbeat. If that is
+    /// unknown, the timelines decide whether the two are the same.
+    pub(crate) fn relation_to(&self, other: &Self, has_its_writes: Option<bool>) -> Relation {
+        let has_same_id = self.deployment == other.deployment;
+        let is_same = match has_its_writes {
+            Some(has_its_writes) => has_its_writes && (has_same_id || other.deployment.is_none()),
+            None => has_same_id && self.compare_timelines(other) == Some(Ordering::Equal),
+        };
+        if is_same {
+            Relation::Same
+        } else if self.is_promoted_from(other) {
+            Relation::Promoted
+        } else if other.is_promoted_from(self) {
+            Relation::FormerPrimary
+        } else if self.has_zones == Some(false) && other.has_zones == Some(true) {
+            Relation::Empty
+        } else if self.shares_id(other) {
+            Relation::Copy
+        } else {
+            Relation::Foreign
+        }
+    }
+
+    /// True if this database wins against a different one, whatever the layout's tie-break says.
+    pub(crate) fn outranks(&self, other: &Self, has_its_writes: Option<bool>) -> bool {
+        matches!(other.relation_to(self, has_its_writes), Relation::FormerPrimary | Relation::Empty)
+    }
+
+    pub(crate) fn shares_id(&self, other: &Self) -> bool {
+        self.deployment.is_some() && self.deployment == other.deployment
+    }
+
+    pub(crate) fn shares_url(&self, other: &Self) -> bool {
+        self.url.is_some() && self.url == other.url
+    }
+
+    /// A later timeline alone proves no fail-over, because a backup that was restored for a test has one too. So the
+    /// timeline must have changed while the process ran, or both processes must use the same servers.
+    fn is_promoted_from(&self, other: &Self) -> bool {
+        let has_failed_over = self.timeline.as_ref().is_some_and(|timeline| timeline.has_failed_over);
+        self.shares_id(other)
+            && self.compare_timelines(other) == Some(Ordering::Greater)
+            && (has_failed_over || self.shares_url(other))
+    }
+
+    /// `None` unless both are timelines of one PostgreSQL database.
+    fn compare_timelines(&self, other: &Self) -> Option<Ordering> {
+        let (own, theirs) = self.timeline.as_ref().zip(other.timeline.as_ref())?;
+        (own.database == theirs.database).then(|| own.number.cmp(&theirs.number))
+    }
+}
+
+/// True if a database URL leads to the same servers from every host. One with a loopback address or a socket does not.
+pub(crate) fn is_shared_url(url: &str) -> bool {
+    let Some((_, rest)) = url.split_once("://") else { return false };
+    let authority = rest.split('/').next().unwrap_or_default();
+    let hosts = authority.rsplit('@').next().unwrap_or_default();
+    let is_local = ["localhost", "127.", "[::1]", "%2", ":"].iter().any(|start| hosts.starts_with(start));
+    !hosts.is_empty() && !is_local
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Relation::{Copy, Empty, Foreign, FormerPrimary, Promoted, Same};
+    use super::*;
+
+    const SHARED: &str = "postgresql://ordain@db1,db2/ordain";
+    const PROXY: &str = "postgresql://ordain@127.0.0.1:6432/ordain";
+
+    /// The deployment's database, changed by each word of `kind`.
+    fn database(kind: &str) -> DatabaseIdentity {
+        let mut timeline = Timeline { database: String::from("system 1"), number: 1, has_failed_over: false };
+        let mut deployment = Some("a");
+        let mut url = SHARED;
+        let mut has_zones = Some(true);
+        for word in kind.split(' ') {
+            match word {
+                "right" => {}
+                "later" => timeline.number = 2,
+                "followed" => timeline.has_failed_over = true,
+                "dump" => timeline.database = String::from("system 2"),
+                "proxy" => url = PROXY,
+                "elsewhere" => url = "postgresql://ordain@test/ordain",
+                "stranger" => deployment = Some("b"),
+                "no-id" => deployment = None,
+                "no-zones" => has_zones = Some(false),
+                "uncounted" => has_zones = None,
+                _ => unreachable!("{word}"),
+            }
+        }
+        DatabaseIdentity {
+            deployment: deployment.map(String::from),
+            timeline: Some(timeline),
+            url: is_shared_url(url).then(|| url.to_owned()),
+            has_zones,
+        }
+    }
+
+    #[test]
+    fn every_layout_finds_the_same_relation() {
+        for (own, other, relation, reverse) in [
+            ("right", "right", Same, Same),
+            ("right", "elsewhere", Same, Same),
+            ("no-zones", "no-zones", Same, Same),
+            ("later", "right", Promoted, FormerPrimary),
+            ("later followed elsewhere", "right", Promoted, FormerPrimary),
+            ("later followed proxy", "proxy", Promoted, FormerPrimary),
+            // The last zone was deleted after the fail-over.
+            ("later no-zones", "right", Promoted, FormerPrimary),
+            // A restored test copy, also where each host has a proxy of its own.
+            ("later elsewhere", "right", Copy, Copy),
+            ("later proxy", "proxy", Copy, Copy),
+            ("dump", "right", Copy, Copy),
+            ("dump later followed", "right", Copy, Copy),
+            ("stranger dump", "right", Foreign, Foreign),
+            ("stranger later followed", "right", Foreign, Foreign),
+            ("stranger dump no-zones", "no-zones", Foreign, Foreign),
+            ("stranger dump no-zones", "uncounted", Foreign, Foreign),
+            ("stranger dump no-zones", "right", Empty, Foreign),
+            ("no-id dump no-zones", "right", Empty, Foreign),
+            ("dump no-zones", "right", Empty, Copy),
+        ] {
+            let case = format!("{own} beside {other}");
+            let own = database(own);
+            let other = database(other);
+            // Raft carries only the timelines. Through the broker, a process also looks for the other's heartbeat.
+            for has_its_writes in [None, Some(relation == Same)] {
+                assert_eq!(own.relation_to(&other, has_its_writes), relation, "{case}");
+                assert_eq!(other.relation_to(&own, has_its_writes), reverse, "{case}");
+                assert_eq!(own.outranks(&other, has_its_writes), relation == Promoted, "{case}");
+                assert_eq!(other.outranks(&own, has_its_writes), relation == Empty, "{case}");
+            }
+        }
+    }
+}
