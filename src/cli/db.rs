@@ -2,6 +2,7 @@
 
 use clap::{Args, Subcommand};
 use ordain::config::Config;
+use ordain::deployment::backups::accept_empty;
 use ordain::deployment::open_store;
 use ordain::migration::to_postgres;
 use ordain::store::Store;
@@ -28,6 +29,8 @@ pub(super) enum Db {
     Drill(backups::Drill),
     /// Make a copy of the database a deployment of its own, so that it runs beside the original.
     Detach(backups::Detach),
+    /// Give up all zones of a lost PostgreSQL database, and let the hosts that served them start on an empty one.
+    AcceptEmpty(Configured),
     /// Copy the SQLite database of a stopped deployment into an empty PostgreSQL database.
     Copy(CopyTo),
 }
@@ -76,6 +79,16 @@ impl Db {
             Self::Restore(restore) => restore.run(),
             Self::Drill(drill) => drill.run(),
             Self::Detach(detach) => detach.run(),
+            Self::AcceptEmpty(from) => {
+                let config = from.load()?;
+                super::run_in_system(async move {
+                    accept_empty(&config, &open_store(&config).await?).await?;
+                    super::print_stdout(
+                        "accepted; the hosts now drop the zones in their memory. Restart Ordain on each, so that it \
+                         applies its pool file\n",
+                    )
+                })
+            }
             Self::Copy(CopyTo { to, from }) => {
                 let config = from.load()?;
                 super::database_name::print_argument("target", &to);

@@ -29,6 +29,7 @@ pub mod policy;
 mod pool_history;
 mod pools;
 mod raft_findings;
+mod served_database;
 mod service_list;
 mod services;
 pub mod singleton;

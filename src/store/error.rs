@@ -86,6 +86,10 @@ pub enum StoreError {
 }
 
 impl StoreError {
+    pub(crate) fn empty_replacement() -> Self {
+        Self::Unavailable { reason: String::from("it is empty, but this host has served zones") }
+    }
+
     /// True if retrying the transaction can help.
     #[must_use]
     pub const fn is_retry(&self) -> bool {

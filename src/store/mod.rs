@@ -40,6 +40,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use rand::Rng as _;
+use tokio::sync::watch;
 use tokio::time::timeout_at;
 
 pub use self::backup::{backup_sqlite, backup_sqlite_with};
@@ -54,6 +55,7 @@ use self::tenant_reads::TenantReads;
 pub use self::value::Value;
 pub use self::vault::Vault;
 use crate::domain::rng;
+use crate::domain::service::fitness::{Activity, Permissions};
 use crate::sync::backoff::Backoff;
 use crate::telemetry::metrics::Samples;
 use crate::telemetry::operation;
@@ -70,6 +72,8 @@ pub struct Store {
     disk_full: Arc<DiskFull>,
     slow_writes: Arc<SlowWrites>,
     tenant_reads: TenantReads,
+    /// What the process may do. `None` outside a deployment.
+    permissions: Option<watch::Receiver<Permissions>>,
 }
 
 impl Store {
@@ -125,7 +129,17 @@ impl Store {
             vault: Vault::default(),
             disk_full: Arc::default(),
             slow_writes: Arc::default(),
+            permissions: None,
         }
+    }
+
+    /// Returns a handle that begins no transaction while the process may not use its database.
+    pub(crate) fn with_permissions(self, permissions: watch::Receiver<Permissions>) -> Self {
+        Self { permissions: Some(permissions), ..self }
+    }
+
+    pub(crate) fn allows(&self, activity: Activity) -> bool {
+        self.permissions.as_ref().is_none_or(|permissions| permissions.borrow().allows(activity))
     }
 
     /// Puts another driver in front of this store's.
@@ -217,6 +231,9 @@ impl Store {
     /// # Errors
     /// If acquiring a connection times out.
     pub async fn begin(&self, mode: Mode) -> Result<Box<dyn Tx>, StoreError> {
+        if !self.allows(Activity::Database) {
+            return Err(StoreError::empty_replacement());
+        }
         let mut tx = self.driver.begin(mode).await?;
         tx.entrust(self.vault.clone());
         Ok(tx)

@@ -64,6 +64,8 @@ struct Cursor {
     sweep: Option<Sweep>,
     /// The pools' rounds of checks at the last pass.
     rounds: Option<Vec<i64>>,
+    /// The database's id at the last pass.
+    deployment: Option<String>,
 }
 
 impl Cursor {
@@ -109,9 +111,10 @@ impl Follower {
     async fn advance(&self, pages: usize) -> Result<(), StoreError> {
         let cursor = &mut *self.cursor.lock().await;
         self.is_catching_up.store(false, Ordering::Relaxed);
+        let (id, heartbeat) = self.loader.store().read(|tx| Box::pin(deployment::beacon(tx))).await?;
+        self.refuse_empty_replacement(cursor, id.as_ref()).await?;
         self.keys.refresh().await?;
         self.notice_restore(cursor).await?;
-        let (id, heartbeat) = self.loader.store().read(|tx| Box::pin(deployment::beacon(tx))).await?;
         self.beacon.update(id.as_deref(), heartbeat);
         self.loader.refresh_pools().await?;
         self.follow(cursor).await?;
@@ -123,6 +126,25 @@ impl Follower {
             self.sweep_page(cursor).await?;
         }
         self.is_catching_up.store(cursor.swept.is_none(), Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Keeps the zones in memory if an empty database has replaced theirs. The process stops using such a database at
+    /// its next probe, but one pass before that would drop every zone.
+    async fn refuse_empty_replacement(
+        &self,
+        cursor: &mut Cursor,
+        id: Option<&String>,
+    ) -> Result<(), StoreError> {
+        let store = self.loader.store();
+        if let Some(served) = cursor.deployment.as_ref().filter(|served| Some(*served) != id)
+            && store.is_remote()
+            && self.loader.zone_table().listed() > 0
+            && store.read(|tx| Box::pin(deployment::contents(tx))).await?.is_empty_replacement_of(served)
+        {
+            return Err(StoreError::empty_replacement());
+        }
+        cursor.deployment = id.cloned();
         Ok(())
     }
 

@@ -1,5 +1,7 @@
-//! The commands for a backup or a copy of the database: `ordain db restore`, `db drill` and `db detach`.
+//! The commands for a backup or a copy of the database: `ordain db restore`, `db drill`, `db detach` and
+//! `db accept-empty`.
 
+mod accept_empty;
 mod detach;
 mod drill;
 mod record;
@@ -11,6 +13,7 @@ use std::path::Path;
 use tempfile::TempDir;
 use thiserror::Error;
 
+pub use self::accept_empty::accept_empty;
 pub use self::detach::detach;
 pub use self::drill::{Drill, drill};
 pub use self::record::record_backup;

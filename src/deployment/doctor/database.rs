@@ -5,6 +5,7 @@ use std::path::Path;
 
 use super::{Process, Report, fail_over, limited, with_causes};
 use crate::config::{DatabaseUrl, PostgresUrl, Settings};
+use crate::deployment::served_database::{self, ServedDatabase};
 use crate::deployment::{ServiceName, connect};
 use crate::domain::service::check::Check;
 use crate::store::driver::SqliteDriver;
@@ -65,6 +66,10 @@ async fn postgres(settings: &Settings, url: &PostgresUrl, writes: bool) -> Resul
     let store = connect::open_database(settings, !writes).await.map_err(with_causes).map_err(failed)?;
     let version = limited(store.schema_version()).await.map_err(failed)?;
     let rights = limited(Rights::of(&store)).await.map_err(failed)?;
+    let contents = limited(served_database::read(&store)).await.ok();
+    if let Some(finding) = contents.and_then(|found| ServedDatabase::load(settings).compare(&found)) {
+        return Err(finding.into());
+    }
     let fail_over = fail_over::check(&store, &rights.role).await;
     match expect_usable(settings, url, writes, version, &rights) {
         Ok(report) => Ok((Report::from_iter([report, fail_over]), store)),

@@ -1,28 +1,83 @@
-//! Probes the database periodically, so that the health report is accurate even while the process is idle.
+//! Probes the database before the start and then periodically, so that the process knows its state even while idle.
 //!
-//! Invariant: probes are cheap, run one at a time and have a timeout.
+//! Invariants:
+//! - Probes are cheap, run one at a time and have a timeout.
+//! - A probe that fails withdraws no reason that an earlier one has found.
 
 use std::time::Duration;
 
+use tokio::time::{sleep, timeout};
+
 use super::fitness::{Fitness, Guard};
 use crate::actors::reconcile::{Cadence, Next, Periodic};
-use crate::domain::service::fitness::{Reason, Unfit};
-use crate::store::Store;
+use crate::config::Config;
+use crate::deployment::StartError;
+use crate::deployment::served_database::{self, ServedDatabase};
+use crate::deployment::startup_retry::retry_with_backoff;
+use crate::domain::service::fitness::{Activity, Reason, Unfit};
+use crate::domain::service::identity::DatabaseIdentity;
+use crate::health::Condition;
+use crate::store::{Store, StoreError};
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
-pub(super) fn task(store: Store, fitness: Fitness) -> Periodic {
-    let cadence = Cadence::exact(PROBE_INTERVAL);
-    let task = Periodic::new("database watch", cadence, (store, fitness), |(store, fitness), _| {
-        Box::pin(async move {
-            let failure = match tokio::time::timeout(PROBE_TIMEOUT, store.check()).await {
-                Ok(checked) => checked.err().map(|error| error.to_string()),
-                Err(_elapsed) => Some(String::from("the database health probe timed out")),
-            };
-            fitness.report(Guard::Database, failure.map(|message| Unfit::new(Reason::NoDatabase, message)));
-            Ok(Next::AtTick)
-        })
-    });
-    task.delayed()
+pub(super) struct DatabaseProbe {
+    /// A handle that is not subject to the permissions, so that the probe sees a reason end.
+    store: Store,
+    fitness: Fitness,
+    served: ServedDatabase,
+}
+
+impl DatabaseProbe {
+    pub(super) fn new(config: &Config, store: Store, fitness: Fitness) -> Self {
+        Self { store, fitness, served: ServedDatabase::load(config) }
+    }
+
+    /// Waits until the process may use the database, and so migrate it.
+    pub(super) async fn admit(&mut self, condition: &Condition) -> Result<(), StartError> {
+        while self.store.is_remote() && self.served.id.is_some() {
+            let read = || async { Ok(served_database::read(&self.store).await?) };
+            let found = retry_with_backoff(condition, read).await?;
+            self.report_contents(&found);
+            if self.fitness.allows(Activity::Database) {
+                break;
+            }
+            condition.set_healthy();
+            sleep(PROBE_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    pub(super) fn into_task(self) -> Periodic {
+        let task = Periodic::new("database watch", Cadence::exact(PROBE_INTERVAL), self, |probe, _| {
+            Box::pin(async move {
+                let failure = match timeout(PROBE_TIMEOUT, probe.probe()).await {
+                    Ok(probed) => probed.err().map(|error| error.to_string()),
+                    Err(_elapsed) => Some(String::from("the database health probe timed out")),
+                };
+                let unfit = failure.map(|message| Unfit::new(Reason::NoDatabase, message));
+                probe.fitness.report(Guard::Database, unfit);
+                Ok(Next::AtTick)
+            })
+        });
+        task.delayed()
+    }
+
+    async fn probe(&mut self) -> Result<(), StoreError> {
+        self.store.check().await?;
+        // A local file cannot be replaced under a running process.
+        if self.store.is_remote() {
+            let found = served_database::read(&self.store).await?;
+            self.report_contents(&found);
+        }
+        Ok(())
+    }
+
+    fn report_contents(&mut self, found: &DatabaseIdentity) {
+        self.served.record(found);
+        let unfit =
+            self.served.compare(found).map(|finding| Unfit::new(Reason::EmptyDatabase, finding.to_string()));
+        self.fitness.report(Guard::Contents, unfit);
+    }
 }

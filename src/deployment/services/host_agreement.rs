@@ -134,8 +134,14 @@ impl HostWatch {
             })
         });
         let (state, identity) = read.await?;
-        self.own.deployment = state.id;
-        self.own.has_zones = state.zones > Some(0);
+        let found =
+            HostDatabase { deployment: state.id, has_zones: state.zones > Some(0), ..self.own.clone() };
+        // The probe reports this within seconds. Announcing it meanwhile would make this host lose against the others.
+        let served = self.own.deployment.as_ref().filter(|_| self.own.has_zones);
+        if served.is_some_and(|id| found.identity().is_empty_replacement_of(id)) {
+            return Err(StoreError::empty_replacement());
+        }
+        self.own = found;
         if let Some(timeline) = identity.timeline(self.first_timeline.as_ref()) {
             self.own.system = digest(&timeline.database);
             self.own.timeline = timeline.number;

@@ -35,6 +35,7 @@ use tokio::runtime::Handle;
 use tokio::sync::OnceCell;
 use tokio_util::sync::CancellationToken;
 
+use self::database_probe::DatabaseProbe;
 use self::fitness::Fitness;
 use self::heartbeat::{CoordinatorName, Setup};
 use super::peers::Peers;
@@ -226,6 +227,9 @@ impl Assembly {
             Some(store) => store,
             None => connect::open_database(&self.config, only_reads).await?,
         };
+        let mut probe = DatabaseProbe::new(&self.config, store.clone(), self.fitness.clone());
+        probe.admit(&condition).await?;
+        let store = store.with_permissions(self.fitness.permissions());
         let migrate = self.config.database.migrate;
         retry_with_backoff(&condition, || async {
             if !migrate || store.schema_version().await? >= Some(Store::latest_version()) {
@@ -242,7 +246,7 @@ impl Assembly {
         self.state.lock().store = Some(store.clone());
         let observed = store.clone();
         self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
-        self.repeat(Tier::Ground, database_probe::task(store.clone(), self.fitness.clone()));
+        self.repeat(Tier::Ground, probe.into_task());
         Ok(store)
     }
 

@@ -25,11 +25,15 @@ pub(crate) enum Activity {
     ApiRequests,
     /// The services send and receive messages other than heartbeats.
     Messages,
+    /// The services read and write the database. Otherwise it counts as unavailable, and mdns answers from memory.
+    Database,
 }
 
 /// Why a process is not fit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reason {
+    /// This host has served zones, and an empty database has taken the place of theirs.
+    EmptyDatabase,
     /// The database has never been this deployment's, as far as the process knows.
     WrongDatabase,
     /// The deployment has moved on from this database. Old DNS answers are better than none.
@@ -54,7 +58,9 @@ impl Reason {
     /// The health condition that shows the reason.
     pub(crate) const fn condition(self) -> Option<&'static str> {
         match self {
-            Self::WrongDatabase | Self::FormerDatabase | Self::OtherCentral => Some(DEPLOYMENT),
+            Self::EmptyDatabase | Self::WrongDatabase | Self::FormerDatabase | Self::OtherCentral => {
+                Some(DEPLOYMENT)
+            }
             Self::WrongKeys | Self::OutdatedKeys => Some(SECRETS),
             Self::OpenApi => Some(AUTHENTICATION),
             Self::NoDatabase => Some(DATABASE),
@@ -63,8 +69,9 @@ impl Reason {
     }
 
     const fn forbids(self, has_broker: bool) -> &'static [Activity] {
-        use Activity::{ApiRequests, Dns, Messages, PeriodicWork, PoolChanges, Signing, Writes};
+        use Activity::{ApiRequests, Database, Dns, Messages, PeriodicWork, PoolChanges, Signing, Writes};
         match self {
+            Self::EmptyDatabase => &[Writes, PeriodicWork, Signing, PoolChanges, Database],
             Self::WrongDatabase => &[Dns, Writes, PeriodicWork, Signing, ApiRequests, Messages],
             // With a broker, the other services go on with the other centrals.
             Self::FormerDatabase if has_broker => &[Writes, PeriodicWork, Signing],
@@ -118,23 +125,25 @@ const fn bit(activity: Activity) -> u8 {
 
 #[cfg(test)]
 mod tests {
-    use super::Activity::{ApiRequests, Dns, Messages, PeriodicWork, PoolChanges, Signing, Writes};
+    use super::Activity::{ApiRequests, Database, Dns, Messages, PeriodicWork, PoolChanges, Signing, Writes};
     use super::*;
 
-    const HEAD: &str = "| Reason | Health condition | DNS | Writes | Periodic work | Signing | Pool changes | API | Messages |\n\
-                        |---|---|---|---|---|---|---|---|---|\n";
-    const COLUMNS: [Activity; 7] = [Dns, Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages];
+    const HEAD: &str = "| Reason | Health condition | DNS | Writes | Periodic work | Signing | Pool changes | API | Messages | Database |\n\
+                        |---|---|---|---|---|---|---|---|---|---|\n";
+    const COLUMNS: [Activity; 8] =
+        [Dns, Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages, Database];
     /// "broker" means yes with a broker, and no without one.
-    const TABLE: [(Reason, &str); 9] = [
-        (Reason::WrongDatabase, "no no no no yes no no"),
-        (Reason::FormerDatabase, "yes no no no yes broker broker"),
-        (Reason::OtherCentral, "yes yes yes yes yes yes yes"),
-        (Reason::WrongKeys, "no no no no no yes yes"),
-        (Reason::OutdatedKeys, "yes yes yes yes yes yes yes"),
-        (Reason::OpenApi, "yes yes yes yes yes no yes"),
-        (Reason::NoPool, "yes no no no yes yes yes"),
-        (Reason::NoDatabase, "yes yes no yes yes yes yes"),
-        (Reason::Behind, "no yes yes yes yes yes yes"),
+    const TABLE: [(Reason, &str); 10] = [
+        (Reason::EmptyDatabase, "yes no no no no yes yes no"),
+        (Reason::WrongDatabase, "no no no no yes no no yes"),
+        (Reason::FormerDatabase, "yes no no no yes broker broker yes"),
+        (Reason::OtherCentral, "yes yes yes yes yes yes yes yes"),
+        (Reason::WrongKeys, "no no no no no yes yes yes"),
+        (Reason::OutdatedKeys, "yes yes yes yes yes yes yes yes"),
+        (Reason::OpenApi, "yes yes yes yes yes no yes yes"),
+        (Reason::NoPool, "yes no no no yes yes yes yes"),
+        (Reason::NoDatabase, "yes yes no yes yes yes yes yes"),
+        (Reason::Behind, "no yes yes yes yes yes yes yes"),
     ];
 
     fn cell(reason: Reason, activity: Activity) -> &'static str {

@@ -10,7 +10,9 @@
 
 use std::cmp::Ordering;
 
+use super::check::Check;
 use super::database::Timeline;
+use super::finding::Finding;
 
 /// What a process knows of a database.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -70,6 +72,13 @@ impl DatabaseIdentity {
         matches!(other.relation_to(self, has_its_writes), Relation::FormerPrimary | Relation::Empty)
     }
 
+    /// True if this is an empty replacement of the database with the id `served`, whose zones a host has served. The
+    /// same database is never one, because its users may delete all their zones.
+    pub(crate) fn is_empty_replacement_of(&self, served: &str) -> bool {
+        let served = Self { deployment: Some(served.to_owned()), has_zones: Some(true), ..Self::default() };
+        self.relation_to(&served, Some(true)) == Relation::Empty
+    }
+
     pub(crate) fn shares_id(&self, other: &Self) -> bool {
         self.deployment.is_some() && self.deployment == other.deployment
     }
@@ -101,6 +110,18 @@ pub(crate) fn is_shared_url(url: &str) -> bool {
     let hosts = authority.rsplit('@').next().unwrap_or_default();
     let is_local = ["localhost", "127.", "[::1]", "%2", ":"].iter().any(|start| hosts.starts_with(start));
     !hosts.is_empty() && !is_local
+}
+
+/// The finding of a host that has served zones, beside an empty database at `location`.
+pub(crate) fn empty_replacement_finding(location: &str) -> Finding {
+    Finding::new(
+        Check::DatabaseIdentity,
+        format!(
+            "another database: {location} is empty, but this host has served zones, so it leaves it alone"
+        ),
+        "restore a backup, and this host resumes by itself; until then restart no host that still answers DNS. If \
+         [database] url is wrong, correct it. To give up all zones, run `ordain db accept-empty` here",
+    )
 }
 
 #[cfg(test)]
@@ -174,6 +195,21 @@ mod tests {
                 assert_eq!(own.outranks(&other, has_its_writes), relation == Promoted, "{case}");
                 assert_eq!(other.outranks(&own, has_its_writes), relation == Empty, "{case}");
             }
+        }
+    }
+
+    #[test]
+    fn only_another_database_without_zones_is_an_empty_replacement() {
+        for (kind, expected) in [
+            ("right", false),
+            ("no-zones", false),
+            ("dump no-zones", false),
+            ("stranger", false),
+            ("no-id", false),
+            ("stranger no-zones", true),
+            ("no-id no-zones", true),
+        ] {
+            assert_eq!(database(kind).is_empty_replacement_of("a"), expected, "{kind}");
         }
     }
 }

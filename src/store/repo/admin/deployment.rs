@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::domain::ids::InstanceId;
 use crate::domain::pool::definition::Definition;
 use crate::domain::service::database::DatabaseState;
+use crate::domain::service::identity::DatabaseIdentity;
 use crate::domain::time::Timestamp;
 use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;
@@ -19,6 +20,27 @@ const MAX_DEFINITIONS: i64 = 1000;
 pub(crate) async fn ensure_id(tx: &mut dyn Tx) -> Result<(), StoreError> {
     let sql = "INSERT INTO deployment (id, database_id) VALUES (1, $1) ON CONFLICT (id) DO NOTHING";
     tx.run(sql, args![InstanceId::random().to_string()]).await.map(drop)
+}
+
+/// Replaces the database's id.
+pub(crate) async fn set_id(tx: &mut dyn Tx, id: &str) -> Result<(), StoreError> {
+    let sql = "INSERT INTO deployment (id, database_id) VALUES (1, $1) \
+               ON CONFLICT (id) DO UPDATE SET database_id = excluded.database_id";
+    tx.run(sql, args![id]).await.map(drop)
+}
+
+/// Reads the database's id and whether it has zones, in one cheap query. Zones that are not purged yet count.
+pub(crate) async fn contents(tx: &mut dyn Tx) -> Result<DatabaseIdentity, StoreError> {
+    let sql = "SELECT (SELECT database_id FROM deployment WHERE id = 1) AS id, \
+               (SELECT COUNT(*) FROM (SELECT 1 FROM zones LIMIT 1) one) AS n";
+    let mut row = tx.row(sql, args![]).await?.ok_or_else(|| StoreError::corrupt("id", "no row"))?;
+    let has_zones = Some(row.int("n")? > 0);
+    Ok(DatabaseIdentity { deployment: row.text_opt("id")?, has_zones, ..DatabaseIdentity::default() })
+}
+
+/// True if the database has a zone, with the schema of any release.
+pub(crate) async fn has_zones(tx: &mut dyn Tx) -> Result<bool, StoreError> {
+    Ok(tx.row("SELECT 1 AS n FROM zones LIMIT 1", args![]).await?.is_some())
 }
 
 /// True if a deployment has run on this database or has a pool in it. Without Ordain's schema, true if this PostgreSQL

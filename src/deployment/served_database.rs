@@ -1,0 +1,79 @@
+//! A host's record of the database whose zones it has served, so that it recognises an empty replacement.
+//!
+//! The record is the database's id, in a file in `[coordinator] state_path`. Without that folder, it lasts only while
+//! the process runs.
+
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+use tempfile::NamedTempFile;
+
+use super::comparison::own_user;
+use crate::config::Config;
+use crate::domain::service::finding::Finding;
+use crate::domain::service::identity::{self, DatabaseIdentity};
+use crate::store::repo::admin::deployment;
+use crate::store::{Store, StoreError};
+
+const FILE: &str = "database";
+/// The schema version that added the database's id.
+const ID_SINCE: u32 = 24;
+
+#[derive(Debug)]
+pub(super) struct ServedDatabase {
+    folder: Option<PathBuf>,
+    /// The database's URL, without the password.
+    location: String,
+    pub(super) id: Option<String>,
+}
+
+impl ServedDatabase {
+    pub(super) fn load(config: &Config) -> Self {
+        let folder = config.coordinator.state_path.clone();
+        let text = folder.as_ref().and_then(|folder| std::fs::read_to_string(folder.join(FILE)).ok());
+        let id = text.map(|text| text.trim().to_owned()).filter(|id| !id.is_empty());
+        Self { folder, location: own_user(config).location, id }
+    }
+
+    /// Returns the problem if `found` is an empty replacement.
+    pub(super) fn compare(&self, found: &DatabaseIdentity) -> Option<Finding> {
+        let is_replaced = self.id.as_ref().is_some_and(|id| found.is_empty_replacement_of(id));
+        is_replaced.then(|| identity::empty_replacement_finding(&self.location))
+    }
+
+    /// Records `found` if it has zones.
+    pub(super) fn record(&mut self, found: &DatabaseIdentity) {
+        let is_new = found.has_zones == Some(true) && found.deployment != self.id;
+        let Some(id) = found.deployment.as_ref().filter(|_| is_new) else { return };
+        self.id = Some(id.clone());
+        if let Some(folder) = &self.folder
+            && let Err(error) = write(folder, id)
+        {
+            tracing::warn!(%error, folder = %folder.display(), "failed to record the id of the database");
+        }
+    }
+}
+
+fn write(folder: &Path, id: &str) -> io::Result<()> {
+    std::fs::create_dir_all(folder)?;
+    let mut file = NamedTempFile::new_in(folder)?;
+    writeln!(file, "{id}")?;
+    file.as_file().sync_all()?;
+    file.persist(folder.join(FILE))?;
+    Ok(())
+}
+
+/// Reads the id of a database and whether it has zones, with any schema or none.
+pub(super) async fn read(store: &Store) -> Result<DatabaseIdentity, StoreError> {
+    let error = match store.read(|tx| Box::pin(deployment::contents(tx))).await {
+        Ok(found) => return Ok(found),
+        Err(error @ StoreError::Unavailable { .. }) => return Err(error),
+        Err(error) => error,
+    };
+    let has_zones = match store.schema_version().await? {
+        None => false,
+        Some(version) if version < ID_SINCE => store.read(|tx| Box::pin(deployment::has_zones(tx))).await?,
+        Some(_) => return Err(error),
+    };
+    Ok(DatabaseIdentity { has_zones: Some(has_zones), ..DatabaseIdentity::default() })
+}
