@@ -115,9 +115,9 @@ impl Follower {
         self.refuse_empty_replacement(cursor, id.as_ref()).await?;
         self.keys.refresh().await?;
         self.notice_restore(cursor).await?;
-        self.beacon.update(id.as_deref(), heartbeat);
         self.loader.refresh_pools().await?;
         self.follow(cursor).await?;
+        self.beacon.update(id, heartbeat);
         let is_sweeping = |cursor: &Cursor| cursor.sweep.is_some() || is_due(cursor.swept, SWEEP_INTERVAL);
         for _ in 0..pages {
             if !is_sweeping(cursor) {

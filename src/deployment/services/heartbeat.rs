@@ -159,7 +159,7 @@ fn group_of(settings: &Settings, service: &str) -> String {
 impl Assembly {
     pub(super) fn heartbeat(&self, at: Endpoint) -> Heartbeat {
         let host = self.config.node.host.clone();
-        let heartbeat = Heartbeat::new(self.ungated.service_ref(), at.service, host, at.instance)
+        let heartbeat = Heartbeat::new(self.heartbeat_transport.service_ref(), at.service, host, at.instance)
             .reporting(self.setup_of(at.service));
         match &self.state.lock().central {
             Some(central) => heartbeat.reaching(central.clone()),
@@ -193,7 +193,7 @@ impl Assembly {
     /// Runs the start-up of `service`. While that waits for a lasting reason, the service is listed as WARNING.
     pub(super) async fn listed_while<T>(&self, service: &'static str, start: impl Future<Output = T>) -> T {
         let heartbeat = Heartbeat::new(
-            self.ungated.service_ref(),
+            self.heartbeat_transport.service_ref(),
             service,
             self.config.node.host.clone(),
             InstanceId::random(),

@@ -3,9 +3,7 @@
 //! Every process with a central announces its database as a member of a Raft group. A process with a broker does so
 //! too, because hosts change their transport one at a time. But it holds back by [`super::agreement`] alone.
 //!
-//! Invariants:
-//! - Without a quorum, nothing new is learned, and so no process begins to hold back.
-//! - A name server that lacks its database stops answering only while that of another host is current.
+//! Invariant: without a quorum, nothing new is learned, and so no process begins to hold back.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,9 +16,8 @@ use super::fitness::Guard;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::deployment::StartError;
 use crate::deployment::comparison::own_user;
-use crate::domain::service::conditions::{DATABASE, DEPLOYMENT};
 use crate::domain::service::database::Timeline;
-use crate::domain::service::fitness::{Activity, Reason, Unfit};
+use crate::domain::service::fitness::Unfit;
 use crate::domain::service::host_database::{Announcement, HostDatabase, HostStanding};
 use crate::domain::service::identity::is_shared_url;
 use crate::domain::service::setup::digest;
@@ -33,9 +30,6 @@ const DATABASES: Group = Group::plain(GroupName::literal("databases"));
 const INTERVAL: Duration = Duration::from_millis(500);
 /// The limit for one request to Raft or the database. A start waits as long for a quorum.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// The leases for which a name server answers from memory beside a current one. In that time, all hosts notice an outage
-/// of the database itself.
-const LEASES_BEFORE_OUTDATED: u32 = 2;
 
 pub(super) struct HostWatch {
     coordinator: Arc<dyn Coordinator>,
@@ -45,8 +39,6 @@ pub(super) struct HostWatch {
     first_timeline: Option<Timeline>,
     membership: Option<Membership>,
     standing: HostStanding,
-    /// Since when this host lacks its database while another host's name server is current.
-    left_behind_at: Option<Instant>,
 }
 
 impl Assembly {
@@ -69,7 +61,6 @@ impl Assembly {
             first_timeline: None,
             membership: None,
             standing: HostStanding::default(),
-            left_behind_at: None,
         };
         let deadline = Instant::now() + TIMEOUT;
         while self.peers.is_none() {
@@ -106,7 +97,6 @@ impl HostWatch {
         let is_read = matches!(timeout(TIMEOUT, self.read_own(assembly)).await, Ok(Ok(())));
         let has_quorum = others.is_some();
         let others = others.unwrap_or_default();
-        self.suspend_outdated_dns(assembly, &others);
         if is_read && assembly.peers.is_none() {
             self.hold_back_if_needed(assembly, others);
         }
@@ -151,27 +141,6 @@ impl HostWatch {
         Ok(())
     }
 
-    /// A name server without its database denies names that the other hosts already serve as ACTIVE. SERVFAIL makes
-    /// resolvers ask those hosts instead.
-    fn suspend_outdated_dns(&mut self, assembly: &Assembly, others: &[Announcement]) {
-        let is_current = |other: &Announcement| {
-            other.database.has_current_dns && other.database.deployment == self.own.deployment
-        };
-        if assembly.health.has_failed(DATABASE) && others.iter().any(is_current) {
-            self.left_behind_at.get_or_insert_with(Instant::now);
-        } else {
-            self.left_behind_at = None;
-        }
-        let limit = assembly.config.coordinator.lease_ttl.saturating_mul(LEASES_BEFORE_OUTDATED);
-        let is_outdated = self.left_behind_at.is_some_and(|at| at.elapsed() >= limit);
-        let message =
-            "other hosts reach the database, so this one answers DNS with SERVFAIL until it does too";
-        if is_outdated && assembly.fitness.allows(Activity::Dns) {
-            tracing::warn!("{message}");
-        }
-        assembly.fitness.report(Guard::Freshness, is_outdated.then(|| Unfit::new(Reason::Behind, message)));
-    }
-
     fn hold_back_if_needed(&mut self, assembly: &Assembly, others: Vec<Announcement>) {
         let own = Announcement {
             host: assembly.config.node.host.clone(),
@@ -191,9 +160,6 @@ impl HostWatch {
         if self.own.deployment.is_none() {
             return;
         }
-        self.own.has_current_dns = assembly.responder().is_some()
-            && !assembly.health.has_failed(DATABASE)
-            && !assembly.health.has_failed(DEPLOYMENT);
         let Ok(id) = MemberId::new(serde_json::to_string(&self.own).unwrap_or_default()) else { return };
         let is_current = |old: &Membership| old.member().id == id && old.is_safe(Instant::now());
         if self.membership.as_ref().is_some_and(is_current) {

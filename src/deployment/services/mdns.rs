@@ -44,6 +44,7 @@ impl Assembly {
         let limit_poller = Arc::new(self.update_limit_poller(store, &service.limiter, has_api));
         retry_with_backoff(condition, || async { Ok(limit_poller.poll().await?) }).await?;
         self.fitness.set_responder(Arc::clone(service.responder()));
+        self.watch_freshness(store, Arc::clone(&service.responder().beacon));
         let responder = Arc::clone(service.responder());
         self.telemetry.metrics.add_collector(move |samples| {
             let zones = responder.authority().zone_table().listed();

@@ -12,6 +12,7 @@ mod database_probe;
 mod findings;
 mod first_pool;
 mod fitness;
+mod freshness;
 mod heartbeat;
 mod host_agreement;
 pub(super) mod mdns;
@@ -60,8 +61,9 @@ use crate::transport::{Executor, Transport};
 pub(super) struct Assembly {
     pub(super) config: Settings,
     pub(super) transport: Arc<dyn Transport>,
-    /// The transport for heartbeats, which also a process that holds back sends.
-    ungated: Arc<dyn Transport>,
+    /// With a broker, a process that holds back still sends heartbeats, so that the deployment lists it. Without one,
+    /// they would go into its own database, and make old data look current to [`freshness`].
+    heartbeat_transport: Arc<dyn Transport>,
     fitness: Fitness,
     /// `None` without a broker.
     peers: Option<Peers>,
@@ -124,12 +126,13 @@ impl Assembly {
         } else {
             transport
         };
+        let heartbeat_transport = if peers.is_some() { ungated } else { Arc::clone(&transport) };
         Ok(Self {
             enforcer: PolicyEnforcer::new(policy.clone(), &config.policy, executor.runtime().clone())?,
             policy,
             config,
             transport,
-            ungated,
+            heartbeat_transport,
             fitness,
             peers,
             setup: Arc::new(Mutex::new(setup)),

@@ -9,22 +9,45 @@ use super::exchange::{DnsRequest, Exchange};
 use super::wire_name;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
+use crate::domain::rng;
 use crate::domain::service::beacon::Beacon;
+use crate::domain::service::freshness;
+use crate::domain::time::Timestamp;
 
 /// Asks `server` for the beacon `name`, until it responds or the attempts are used up.
 pub(crate) async fn sight(
     exchange: &dyn Exchange,
     server: &HostPort,
     name: &Name,
-    (attempts, timeout): (u32, Duration),
+    effort: (u32, Duration),
 ) -> Option<Beacon> {
+    Beacon::from_text(&ask(exchange, server, name, effort).await?)
+}
+
+/// Returns the heartbeat that `server` has last read in the database with this id, if it proves that.
+pub(crate) async fn challenge(
+    exchange: &dyn Exchange,
+    server: &HostPort,
+    database_id: &str,
+    effort: (u32, Duration),
+) -> Option<Timestamp> {
+    let name = freshness::challenge(database_id, rng::random())?;
+    freshness::verify(database_id, &name, &ask(exchange, server, &name, effort).await?)
+}
+
+async fn ask(
+    exchange: &dyn Exchange,
+    server: &HostPort,
+    name: &Name,
+    (attempts, timeout): (u32, Duration),
+) -> Option<String> {
     let mut message = Message::query();
     message.add_query(Query::query(wire_name(name).ok()?, RecordType::TXT)).set_edns(Edns::new());
     let request = DnsRequest { message, tcp: false, signed_by: None, timeout };
     for _ in 0..attempts {
         let Ok(response) = exchange.exchange(server, &request).await else { continue };
         return response.answers.iter().find_map(|record| match &record.data {
-            RData::TXT(text) => Beacon::from_text(&text.to_string()),
+            RData::TXT(text) => Some(text.to_string()),
             _ => None,
         });
     }

@@ -124,7 +124,7 @@ impl Responder {
         Self { sources: Some(PerLane::new(|| Box::new(make()) as Box<dyn ZoneSource>)), ..self }
     }
 
-    /// While suspended, every request gets SERVFAIL, so that its sender asks another server.
+    /// While suspended, every request but the beacon's gets SERVFAIL, so that its sender asks another server.
     pub(crate) fn suspend(&self, suspended: bool) {
         self.suspended.store(suspended, Ordering::Relaxed);
     }
@@ -171,9 +171,7 @@ impl Responder {
         let (start, mut options) = (out.len(), &[][..]);
         let mut read = Request::read_with_options(message, &mut options);
         let request = match &mut read {
-            Ok(request) if request.signed || request.opcode == Opcode::Notify || self.is_suspended() => {
-                return None;
-            }
+            Ok(request) if request.signed || request.opcode == Opcode::Notify => return None,
             Ok(request) => request,
             Err(Unreadable::Silent) => return Some(Outcome::Silent),
             Err(Unreadable::Refuse(_)) if self.updates.is_some() && Request::is_update(message) => {
@@ -186,6 +184,9 @@ impl Responder {
         };
         if self.beacon.answer(request, out) {
             return Some(Outcome::Answered);
+        }
+        if self.is_suspended() {
+            return None;
         }
         if shows_serial(request) && !is_fresh && self.needs_refresh(request, peer, &[]).unwrap_or(true) {
             return None;

@@ -23,6 +23,11 @@ const MIN_SILENCE: Duration = Duration::from_secs(5);
 /// What an mdns announces while its database has no heartbeat.
 pub(crate) const NO_HEARTBEAT: Timestamp = Timestamp::from_micros(0);
 
+/// The time within which an mdns that follows a running deployment reads a new heartbeat.
+pub(crate) fn max_silence(heartbeat_interval: Duration) -> Duration {
+    heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS).max(MIN_SILENCE)
+}
+
 /// The name that an mdns on the database with this id answers for.
 pub(crate) fn name(database_id: &str) -> Option<Name> {
     Name::parse(&format!("{}.ordain.invalid.", digest(&format!("beacon {database_id}")))).ok()
@@ -41,7 +46,7 @@ impl Beacon {
     /// later beacon with a newer heartbeat proves it.
     pub(crate) fn is_other_deployment(self, own: Own) -> bool {
         (own.is_restored || self.heartbeat > own.heartbeat.unwrap_or(NO_HEARTBEAT))
-            && self.age < own.heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS).max(MIN_SILENCE)
+            && self.age < max_silence(own.heartbeat_interval)
     }
 
     pub(crate) fn to_text(self) -> String {

@@ -11,5 +11,7 @@ pub(crate) const COORDINATOR: &str = "coordinator";
 pub(crate) const DATABASE: &str = "database";
 /// Fails while the process has another database than its deployment.
 pub(crate) const DEPLOYMENT: &str = "deployment";
+/// Fails while the name server is behind the others.
+pub(crate) const DNS: &str = "dns";
 /// Fails while the process's secrets keys do not fit its database.
 pub(crate) const SECRETS: &str = "secrets";

@@ -56,7 +56,8 @@ impl ProcessDatabase {
         if self.host.is_empty() {
             return format!("{subject} of an earlier release uses another");
         }
-        let id = self.state.id.as_deref().unwrap_or("none");
+        // Health reports are public, and the whole id is the key of the beacon's MAC.
+        let id = self.state.id.as_deref().and_then(|id| id.split('-').next()).unwrap_or("none");
         let zones = match self.state.zones {
             Some(1) => String::from(", 1 zone"),
             Some(zones) => format!(", {zones} zones"),

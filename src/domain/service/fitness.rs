@@ -6,7 +6,7 @@
 //!
 //! `docs/internals/architecture.md` shows the table, and a test keeps that page current.
 
-use super::conditions::{AUTHENTICATION, DATABASE, DEPLOYMENT, SECRETS};
+use super::conditions::{AUTHENTICATION, DATABASE, DEPLOYMENT, DNS, SECRETS};
 
 /// Something that a fit process does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,7 +64,8 @@ impl Reason {
             Self::WrongKeys | Self::OutdatedKeys => Some(SECRETS),
             Self::OpenApi => Some(AUTHENTICATION),
             Self::NoDatabase => Some(DATABASE),
-            Self::NoPool | Self::Behind => None,
+            Self::Behind => Some(DNS),
+            Self::NoPool => None,
         }
     }
 

@@ -35,8 +35,6 @@ pub(crate) struct HostDatabase {
     pub(crate) has_zones: bool,
     /// The host has lost a comparison. It then loses a tie too, also after the winner has restarted.
     pub(crate) holds_back: bool,
-    /// The host runs a name server, and reaches its database.
-    pub(crate) has_current_dns: bool,
 }
 
 impl HostDatabase {

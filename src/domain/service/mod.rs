@@ -13,6 +13,7 @@ pub(crate) mod differences;
 pub(crate) mod fault_kinds;
 pub(crate) mod finding;
 pub(crate) mod fitness;
+pub(crate) mod freshness;
 pub(crate) mod host_database;
 pub(crate) mod identity;
 pub(crate) mod lost_hosts;

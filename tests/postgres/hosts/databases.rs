@@ -49,10 +49,16 @@ async fn host_without_the_clusters_database_takes_no_write_and_no_shard() {
     let ask = async || hosts[2].ask("ns1.example.org.", RecordType::A).await;
     until_async("the outdated host to fail queries", async || ask().await == Err(ResponseCode::ServFail))
         .await;
+    assert!(hosts[2].run("status").unwrap_err().contains("has newer data"));
     common_route.cut();
-    until_async("answers from memory, once no host is current", async || ask().await.is_ok()).await;
+    until("the outage to be noticed", || {
+        healthy.health_report().is_some_and(|report| report.contains("database: "))
+    });
+    assert!(hosts[0].ask("ns1.example.org.", RecordType::A).await.is_ok(), "the newest host must answer");
+    assert_eq!(ask().await, Err(ResponseCode::ServFail));
     common_route.mend();
     own_route.mend();
+    until_async("the host to catch up", async || ask().await.is_ok()).await;
     until_producers(3);
 
     let standby = primary.replica();

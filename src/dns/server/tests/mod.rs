@@ -13,7 +13,7 @@ use crate::dns::authority::Peer;
 use crate::dns::authority::tests::support::{TCP, authority, lines, name, question, zone};
 use crate::dns::client::{
     DnsRequest, Exchange as _, ExchangeError, PollAnswer, Signed, SocketExchange, TransferError,
-    TransferLimits, Transfers as _, poll_serial,
+    TransferLimits, Transfers as _, challenge, is_answering, poll_serial,
 };
 use crate::dns::fake_server::TransferSource as _;
 use crate::dns::tsig::{AnswerError, Key, Keyring, Scope, SignedBy, error};
@@ -22,6 +22,7 @@ use crate::dns::zone::{RrSet, ZoneData, ZoneEdit};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::tsig_key::TsigAlgorithm;
 use crate::domain::ids::{PoolId, ZoneId};
+use crate::domain::time::Timestamp;
 
 mod extended_errors;
 mod floods;
@@ -187,6 +188,24 @@ async fn binds_ipv4_and_ipv6_wildcards() {
     assert_eq!(Message::from_vec(&answer[..received.unwrap().unwrap()]).unwrap().answers.len(), 1);
     assert_eq!(over_udp(SocketAddr::from(([127, 0, 0, 1], port)), &query).await.answers.len(), 1);
     drop(server);
+}
+
+#[tokio::test]
+async fn suspended_server_still_proves_its_heartbeat() {
+    let heartbeat = Timestamp::from_micros(5);
+    let responder = responder([small()], InMemory);
+    responder.beacon.update(Some(String::from("id")), Some(heartbeat));
+    let listen = [SocketAddr::from(([127, 0, 0, 1], 0))];
+    let server = Server::bind(&listen, Arc::clone(&responder), LIMITS).await.unwrap();
+    let at = HostPort::new("127.0.0.1", server.addresses()[0].port());
+    let exchange = SocketExchange::default();
+    let effort = (3, Duration::from_secs(10));
+    for is_suspended in [false, true] {
+        responder.suspend(is_suspended);
+        assert_eq!(is_answering(&exchange, &at).await, !is_suspended);
+        assert_eq!(challenge(&exchange, &at, "id", effort).await, Some(heartbeat));
+        assert_eq!(challenge(&exchange, &at, "another id", effort).await, None);
+    }
 }
 
 #[tokio::test]

@@ -1,0 +1,96 @@
+//! Asks the other name servers whether they have newer data, while this one reads no new heartbeat. [`freshness`] has
+//! the rule.
+//!
+//! Invariant: each round replaces the report, so a server answers again as soon as no newer one is reachable.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::time::{Instant, timeout};
+
+use super::Assembly;
+use super::fitness::{Fitness, Guard};
+use crate::actors::reconcile::{Cadence, Next, Periodic};
+use crate::dns::client::{Exchange, challenge};
+use crate::dns::server::beacon::BeaconState;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::service::fitness::Unfit;
+use crate::domain::service::freshness;
+use crate::store::Store;
+use crate::store::repo::pools;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The queries for each address, and the timeout of each. One lost datagram must not end a suspension.
+const EFFORT: (u32, Duration) = (3, Duration::from_secs(1));
+const READ_TIMEOUT: Duration = Duration::from_secs(3);
+
+struct Watch {
+    beacon: Arc<BeaconState>,
+    store: Store,
+    exchange: Arc<dyn Exchange>,
+    fitness: Fitness,
+    heartbeat_interval: Duration,
+    /// The addresses from the last read of the pools, which are needed when the database is away.
+    servers: BTreeSet<HostPort>,
+    read_at: Option<Instant>,
+}
+
+impl Assembly {
+    pub(super) fn watch_freshness(&self, store: &Store, beacon: Arc<BeaconState>) {
+        if self.config.is_single_process() {
+            return;
+        }
+        let watch = Watch {
+            beacon,
+            store: store.clone(),
+            exchange: Arc::clone(&self.dependencies.exchange),
+            fitness: self.fitness.clone(),
+            heartbeat_interval: self.config.heartbeat_interval,
+            servers: BTreeSet::new(),
+            read_at: None,
+        };
+        self.repeat_until_drain(Periodic::new(
+            "freshness check",
+            Cadence::exact(INTERVAL),
+            watch,
+            |watch, _| {
+                Box::pin(async move {
+                    let unfit = watch.check().await;
+                    watch.fitness.report(Guard::Freshness, unfit);
+                    Ok(Next::AtTick)
+                })
+            },
+        ));
+    }
+}
+
+impl Watch {
+    async fn check(&mut self) -> Option<Unfit> {
+        let (id, own) = self.beacon.own()?;
+        if !freshness::is_in_doubt(own, self.heartbeat_interval) {
+            self.read_servers().await;
+            return None;
+        }
+        let asked = self
+            .servers
+            .iter()
+            .map(|at| async { Some((at.clone(), challenge(&*self.exchange, at, &id, EFFORT).await?)) });
+        let answers = join_all(asked).await;
+        // The database may have returned meanwhile.
+        let (_, own) = self.beacon.own()?;
+        freshness::compare(own.heartbeat, answers.into_iter().flatten(), self.heartbeat_interval)
+    }
+
+    /// Reads the addresses once in a heartbeat interval, and more often while a new deployment has no pool.
+    async fn read_servers(&mut self) {
+        if self.read_at.is_some_and(|at| at.elapsed() < self.heartbeat_interval) {
+            return;
+        }
+        if let Ok(Ok(pools)) = timeout(READ_TIMEOUT, self.store.read(|tx| Box::pin(pools::list(tx)))).await {
+            self.servers = freshness::servers(&pools);
+            self.read_at = (!pools.is_empty()).then(Instant::now);
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! Decides whether a name server is behind the others of its pool, from the heartbeats that each has last read.
+//!
+//! The database dates the heartbeats, so no host's clock matters. The rule needs neither the database nor a quorum.
+//!
+//! Invariants:
+//! - A server yields only to a later heartbeat, so the newest reachable server always answers.
+//! - An answer counts only with a MAC over the query's random label, keyed by the database's id. The beacon's name
+//!   travels in the clear, but does not reveal that id. So a forged or replayed answer silences no server.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use data_encoding::HEXLOWER;
+use hmac::{Hmac, Mac as _};
+use sha2::Sha256;
+
+use super::beacon::{self, Beacon};
+use super::fitness::{Reason, Unfit};
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
+use crate::domain::pool::{Pool, ns_addresses};
+use crate::domain::time::Timestamp;
+
+/// The name of a query whose answer must be signed: a random label below the beacon's name.
+pub(crate) fn challenge(database_id: &str, nonce: [u8; 16]) -> Option<Name> {
+    Name::parse(&format!("{}.{}", HEXLOWER.encode(&nonce), beacon::name(database_id)?.as_str())).ok()
+}
+
+/// The answer to a challenge, whose name is given in wire format and lower case.
+pub(crate) fn sign(database_id: &str, challenge: &[u8], heartbeat: Timestamp) -> Option<String> {
+    let tag = mac(database_id, challenge, heartbeat)?.finalize().into_bytes();
+    Some(format!("{} {}", heartbeat.micros(), HEXLOWER.encode(&tag)))
+}
+
+/// Returns the heartbeat of a genuine answer. Ignores further words, which later releases may add.
+pub(crate) fn verify(database_id: &str, challenge: &Name, answer: &str) -> Option<Timestamp> {
+    let mut words = answer.split(' ');
+    let heartbeat = Timestamp::from_micros(words.next()?.parse().ok()?);
+    let tag = HEXLOWER.decode(words.next()?.as_bytes()).ok()?;
+    mac(database_id, &challenge.to_wire(), heartbeat)?.verify_slice(&tag).ok()?;
+    Some(heartbeat)
+}
+
+fn mac(database_id: &str, challenge: &[u8], heartbeat: Timestamp) -> Option<Hmac<Sha256>> {
+    let mac = Hmac::new_from_slice(database_id.as_bytes()).ok()?;
+    Some(mac.chain_update(challenge).chain_update(heartbeat.micros().to_be_bytes()))
+}
+
+/// The addresses of the built-in name servers: those that the pools poll, which are often private, and the public ones.
+pub(crate) fn servers(pools: &[Pool]) -> BTreeSet<HostPort> {
+    let mut found = BTreeSet::new();
+    for pool in pools.iter().filter(|pool| pool.targets.iter().any(|target| target.driver == "native")) {
+        let public = Vec::from_iter(ns_addresses::listed(pool).into_values().flatten());
+        for server in &pool.nameservers {
+            found.insert(server.at.clone());
+            found.extend(public.iter().map(|address| HostPort::new(address.to_string(), server.at.port)));
+        }
+    }
+    found
+}
+
+/// True if this server has read no new heartbeat for so long that it must ask the others. A server that follows its
+/// database never asks.
+pub(crate) fn is_in_doubt(own: Beacon, heartbeat_interval: Duration) -> bool {
+    own.age >= beacon::max_silence(heartbeat_interval) / 2
+}
+
+/// The report of a server that has read the heartbeat `own`, if one of the `others` has read a much later one.
+pub(crate) fn compare(
+    own: Timestamp,
+    others: impl IntoIterator<Item = (HostPort, Timestamp)>,
+    heartbeat_interval: Duration,
+) -> Option<Unfit> {
+    let limit = own.plus(beacon::max_silence(heartbeat_interval));
+    let (at, _) = others.into_iter().find(|(_, heartbeat)| *heartbeat > limit)?;
+    let message = format!(
+        "this host answers no DNS queries but with SERVFAIL, because the name server at {at} has newer data"
+    );
+    Some(Unfit::new(Reason::Behind, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::domain::pool::ns_addresses::tests::pool;
+
+    const INTERVAL: Duration = Duration::from_secs(10);
+
+    fn seconds(seconds: i64) -> Timestamp {
+        Timestamp::from_micros(seconds * 1_000_000)
+    }
+
+    #[test]
+    fn server_yields_only_to_a_much_later_heartbeat() {
+        for (own, others, is_behind) in [
+            (100, &[][..], false),
+            (100, &[100, 100], false),
+            (100, &[110, 130], false),
+            (100, &[100, 131], true),
+            (100, &[9000], true),
+            // The newest server, after all have lost the database.
+            (9000, &[100, 131], false),
+        ] {
+            let answers = others.iter().map(|at| (HostPort::new("ns", 53), seconds(*at)));
+            assert_eq!(compare(seconds(own), answers, INTERVAL).is_some(), is_behind, "{own} {others:?}");
+        }
+    }
+
+    #[test]
+    fn server_asks_only_after_it_has_missed_a_heartbeat() {
+        for (age, expected) in [(0, false), (12, false), (15, true)] {
+            let own = Beacon { heartbeat: seconds(100), age: Duration::from_secs(age) };
+            assert_eq!(is_in_doubt(own, INTERVAL), expected, "{age}");
+        }
+    }
+
+    #[test]
+    fn forged_or_replayed_answer_does_not_count() {
+        let asked = challenge("id", [1; 16]).unwrap();
+        let earlier = challenge("id", [2; 16]).unwrap();
+        let answer = |id, name: &Name| sign(id, &name.to_wire(), seconds(100)).unwrap();
+        let genuine = answer("id", &asked);
+        for (case, text, counts) in [
+            ("genuine", genuine.clone(), true),
+            ("from a later release", format!("{genuine} more"), true),
+            ("replayed", answer("id", &earlier), false),
+            ("another key", answer("other", &asked), false),
+            ("keyed by the public name", answer(beacon::name("id").unwrap().as_str(), &asked), false),
+            ("another heartbeat", format!("9{genuine}"), false),
+            ("shortened", genuine[..genuine.len() - 2].to_owned(), false),
+            ("without a MAC", String::from("100000000 "), false),
+            ("the plain beacon", String::from("100000000 10"), false),
+        ] {
+            assert_eq!(verify("id", &asked, &text), counts.then_some(seconds(100)), "{case}");
+        }
+    }
+
+    #[test]
+    fn built_in_servers_are_asked_at_private_and_public_addresses() {
+        assert_eq!(servers(&[pool("bind9", &["10.0.0.1"])]), BTreeSet::new());
+        let native = pool("native", &["10.0.0.1"]);
+        let public = ns_addresses::listed(&native).into_values().flatten().map(|address| address.to_string());
+        let expected = BTreeSet::from_iter(public.chain([String::from("10.0.0.1")]));
+        assert!(expected.len() > 1);
+        assert_eq!(BTreeSet::from_iter(servers(&[native]).into_iter().map(|at| at.host)), expected);
+    }
+}
