@@ -62,6 +62,10 @@ impl Clock {
         (Self(Source::Manual(current)), Hand(current))
     }
 
+    pub(crate) const fn is_system(&self) -> bool {
+        matches!(self.0, Source::System)
+    }
+
     /// Returns the current time.
     #[must_use]
     pub fn now(&self) -> Timestamp {

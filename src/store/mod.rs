@@ -54,8 +54,10 @@ use self::slow_writes::{SlowWrites, Timer};
 use self::tenant_reads::TenantReads;
 pub use self::value::Value;
 pub use self::vault::Vault;
+use crate::clock::Clock;
 use crate::domain::rng;
 use crate::domain::service::fitness::{Activity, Permissions};
+use crate::domain::time::Timestamp;
 use crate::sync::backoff::Backoff;
 use crate::telemetry::metrics::Samples;
 use crate::telemetry::operation;
@@ -74,6 +76,8 @@ pub struct Store {
     tenant_reads: TenantReads,
     /// What the process may do. `None` outside a deployment.
     permissions: Option<watch::Receiver<Permissions>>,
+    /// The clock of a simulated database server.
+    simulated_clock: Option<Clock>,
 }
 
 impl Store {
@@ -130,6 +134,7 @@ impl Store {
             disk_full: Arc::default(),
             slow_writes: Arc::default(),
             permissions: None,
+            simulated_clock: None,
         }
     }
 
@@ -140,6 +145,20 @@ impl Store {
 
     pub(crate) fn allows(&self, activity: Activity) -> bool {
         self.permissions.as_ref().is_none_or(|permissions| permissions.borrow().allows(activity))
+    }
+
+    #[cfg(feature = "testing")]
+    pub(crate) fn with_simulated_clock(self, clock: Clock) -> Self {
+        Self { simulated_clock: Some(clock), ..self }
+    }
+
+    /// The time by the database's clock. That is `own` for a local file, and if a test has replaced the system's clock.
+    pub(crate) async fn time(&self, tx: &mut dyn Tx, own: Clock) -> Result<Timestamp, StoreError> {
+        match self.simulated_clock {
+            Some(clock) => Ok(clock.now()),
+            None if own.is_system() => repo::admin::statuses::now(tx, own.now()).await,
+            None => Ok(own.now()),
+        }
     }
 
     /// Puts another driver in front of this store's.

@@ -127,7 +127,9 @@ impl Ownership {
                     Ok(membership) => {
                         condition.set_healthy();
                         if this.run_session(membership, &wakers, &stop).await == SessionEnd::Unfit {
-                            tracing::warn!("left the producer group until this host can use its database");
+                            tracing::warn!(
+                                "left the producer group until this host is fit; its health check says why"
+                            );
                             stop.run_until_cancelled(this.await_permission(true)).await;
                         } else if !stop.is_cancelled() {
                             condition.set_unhealthy("lost membership in the producer group");

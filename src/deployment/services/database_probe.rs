@@ -10,10 +10,12 @@ use tokio::time::{sleep, timeout};
 
 use super::fitness::{Fitness, Guard};
 use crate::actors::reconcile::{Cadence, Next, Periodic};
+use crate::clock::Clock;
 use crate::config::Config;
 use crate::deployment::StartError;
 use crate::deployment::served_database::{self, ServedDatabase};
 use crate::deployment::startup_retry::retry_with_backoff;
+use crate::domain::service::clock;
 use crate::domain::service::fitness::{Activity, Reason, Unfit};
 use crate::domain::service::identity::DatabaseIdentity;
 use crate::health::Condition;
@@ -27,14 +29,15 @@ pub(super) struct DatabaseProbe {
     store: Store,
     fitness: Fitness,
     served: ServedDatabase,
+    clock: Clock,
 }
 
 impl DatabaseProbe {
-    pub(super) fn new(config: &Config, store: Store, fitness: Fitness) -> Self {
-        Self { store, fitness, served: ServedDatabase::load(config) }
+    pub(super) fn new(config: &Config, store: Store, fitness: Fitness, clock: Clock) -> Self {
+        Self { store, fitness, served: ServedDatabase::load(config), clock }
     }
 
-    /// Waits until the process may use the database, and so migrate it.
+    /// Waits until the process may use the database, and so migrate it. The clock is compared before anything is signed.
     pub(super) async fn admit(&mut self, condition: &Condition) -> Result<(), StartError> {
         while self.store.is_remote() && self.served.id.is_some() {
             let read = || async { Ok(served_database::read(&self.store).await?) };
@@ -46,7 +49,7 @@ impl DatabaseProbe {
             condition.set_healthy();
             sleep(PROBE_INTERVAL).await;
         }
-        Ok(())
+        retry_with_backoff(condition, || async { Ok(self.compare_clock().await?) }).await
     }
 
     pub(super) fn into_task(self) -> Periodic {
@@ -70,6 +73,14 @@ impl DatabaseProbe {
         if self.store.is_remote() {
             let found = served_database::read(&self.store).await?;
             self.report_contents(&found);
+        }
+        self.compare_clock().await
+    }
+
+    async fn compare_clock(&self) -> Result<(), StoreError> {
+        if self.store.is_remote() {
+            let reference = self.store.read(|tx| Box::pin(self.store.time(tx, self.clock))).await?;
+            self.fitness.report(Guard::Clock, clock::compare(self.clock.now(), reference));
         }
         Ok(())
     }

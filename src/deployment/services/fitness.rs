@@ -27,6 +27,7 @@ pub(super) enum Guard {
     OtherApis,
     FirstPool,
     Freshness,
+    Clock,
 }
 
 /// The fitness of one process. Cheap to clone.

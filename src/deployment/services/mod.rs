@@ -230,7 +230,8 @@ impl Assembly {
             Some(store) => store,
             None => connect::open_database(&self.config, only_reads).await?,
         };
-        let mut probe = DatabaseProbe::new(&self.config, store.clone(), self.fitness.clone());
+        let mut probe =
+            DatabaseProbe::new(&self.config, store.clone(), self.fitness.clone(), self.dependencies.clock);
         probe.admit(&condition).await?;
         let store = store.with_permissions(self.fitness.permissions());
         let migrate = self.config.database.migrate;

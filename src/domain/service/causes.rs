@@ -4,13 +4,15 @@
 //! store that. It only looks stopped there, and so does every process whose heartbeats take the same way.
 
 use super::check::Check;
-use super::conditions::{AUTHENTICATION, BROKER, DATABASE, DEPLOYMENT, SECRETS};
+use super::conditions::{AUTHENTICATION, BROKER, CLOCK, DATABASE, DEPLOYMENT, SECRETS};
 use super::finding::Finding;
 use super::{fault_kinds, open_apis};
 
 const DATABASE_FIX: &str = "start or repair the database, or free space on its disk, and Ordain resumes by itself; \
     if it runs, check that its name resolves; if it refuses the login, correct the password in [database] url, which \
     `ordain doctor` tests, and restart the process";
+const CLOCK_FIX: &str =
+    "synchronize both clocks with NTP (`timedatectl set-ntp true`), and Ordain resumes by itself";
 const BROKER_FIX: &str = "start RabbitMQ, or end the alarm that `rabbitmq-diagnostics alarms` shows, and Ordain resumes \
     by itself; `ordain doctor` tests [transport.amqp] urls";
 
@@ -32,6 +34,7 @@ pub(crate) fn condition_finding(process: &str, host: &str, condition: &str, reas
     let fix = match known {
         Some((.., fix)) => *fix,
         None if condition == AUTHENTICATION => open_apis::FIX,
+        None if condition == CLOCK => CLOCK_FIX,
         None => "run `ordain doctor` with its configuration",
     };
     Finding::new(Check::Health, format!("{process} on {host} reports \"{condition}: {reason}\""), fix)

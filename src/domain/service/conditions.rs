@@ -5,6 +5,8 @@
 pub(crate) const AUTHENTICATION: &str = "authentication";
 /// The process's connection to RabbitMQ.
 pub(crate) const BROKER: &str = "broker";
+/// Fails while the host's clock is too wrong to sign.
+pub(crate) const CLOCK: &str = "clock";
 /// A producer's membership in its group.
 pub(crate) const COORDINATOR: &str = "coordinator";
 /// The process's database.

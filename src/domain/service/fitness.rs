@@ -6,7 +6,7 @@
 //!
 //! `docs/internals/architecture.md` shows the table, and a test keeps that page current.
 
-use super::conditions::{AUTHENTICATION, DATABASE, DEPLOYMENT, DNS, SECRETS};
+use super::conditions::{AUTHENTICATION, CLOCK, DATABASE, DEPLOYMENT, DNS, SECRETS};
 
 /// Something that a fit process does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,6 +52,8 @@ pub(crate) enum Reason {
     NoDatabase,
     /// Another name server has newer data, so this one would deny names that are ACTIVE.
     Behind,
+    /// The host's clock differs from the database's by more than signatures tolerate.
+    WrongClock,
 }
 
 impl Reason {
@@ -65,6 +67,7 @@ impl Reason {
             Self::OpenApi => Some(AUTHENTICATION),
             Self::NoDatabase => Some(DATABASE),
             Self::Behind => Some(DNS),
+            Self::WrongClock => Some(CLOCK),
             Self::NoPool => None,
         }
     }
@@ -83,6 +86,7 @@ impl Reason {
             Self::NoPool => &[Writes, PeriodicWork, Signing],
             Self::NoDatabase => &[PeriodicWork],
             Self::Behind => &[Dns],
+            Self::WrongClock => &[PeriodicWork, Signing],
         }
     }
 }
@@ -134,7 +138,7 @@ mod tests {
     const COLUMNS: [Activity; 8] =
         [Dns, Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages, Database];
     /// "broker" means yes with a broker, and no without one.
-    const TABLE: [(Reason, &str); 10] = [
+    const TABLE: [(Reason, &str); 11] = [
         (Reason::EmptyDatabase, "yes no no no no yes yes no"),
         (Reason::WrongDatabase, "no no no no yes no no yes"),
         (Reason::FormerDatabase, "yes no no no yes broker broker yes"),
@@ -145,6 +149,7 @@ mod tests {
         (Reason::NoPool, "yes no no no yes yes yes yes"),
         (Reason::NoDatabase, "yes yes no yes yes yes yes yes"),
         (Reason::Behind, "no yes yes yes yes yes yes yes"),
+        (Reason::WrongClock, "yes yes no no yes yes yes yes"),
     ];
 
     fn cell(reason: Reason, activity: Activity) -> &'static str {

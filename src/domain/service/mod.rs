@@ -7,6 +7,7 @@ pub(crate) mod audit_cursor;
 pub(crate) mod beacon;
 pub(crate) mod causes;
 pub(crate) mod check;
+pub(crate) mod clock;
 pub(crate) mod conditions;
 pub(crate) mod database;
 pub(crate) mod differences;

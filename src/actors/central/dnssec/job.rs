@@ -67,6 +67,8 @@ pub(super) struct Version {
     /// `None` if the version is unsigned.
     pub(super) signed: Option<Signed>,
     pub(super) schedule: Schedule,
+    /// The inception and expiration of the new signatures. `None` if the version is unsigned.
+    pub(super) validity: Option<(Timestamp, Timestamp)>,
 }
 
 impl Snapshot {
@@ -147,6 +149,7 @@ pub(super) async fn sign(mut transaction: Box<dyn Tx>, snapshot: Snapshot) -> Re
             renews: false,
             signed: None,
             schedule,
+            validity: None,
         });
     }
     let secrets = dnssec::secrets(tx, zone.id).await?;
@@ -189,7 +192,8 @@ pub(super) async fn sign(mut transaction: Box<dyn Tx>, snapshot: Snapshot) -> Re
     let changes = blocking(move || sign_all(draft.tasks(&parameters, predecessors), &parameters)).await?;
     let renew_at = schedule.renewal(zone.id, expires_at);
     let signed = Some(Signed { basis, greatest_ttl, expires_at, renew_at, signed_at });
-    Ok(Version { zone, serial, soa, changes, is_whole, renews, signed, schedule })
+    let validity = Some(schedule.validity(now));
+    Ok(Version { zone, serial, soa, changes, is_whole, renews, signed, schedule, validity })
 }
 
 /// Reads what [`Draft::new`] needs for the changed names, and for a slice of those that expire before `renew_before`.

@@ -31,12 +31,13 @@ use crate::domain::dnssec::start::Start;
 use crate::domain::dnssec::{Denial, POOL_ATTRIBUTE};
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::Pool;
+use crate::domain::service::fitness::Activity;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::history::Author;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::dnssec::{self, State};
 use crate::store::repo::zones;
-use crate::store::{StoreError, Tx};
+use crate::store::{Store, StoreError, Tx};
 use crate::transport::Fault;
 
 use super::delegations;
@@ -47,6 +48,16 @@ impl From<SigningError> for CentralError {
     fn from(error: SigningError) -> Self {
         Fault::internal("signing_failed", error.to_string()).into()
     }
+}
+
+/// Fails while this central may not sign. Steps are timed by its clock, so it may not take those either.
+fn expect_permission(store: &Store) -> Result<(), StoreError> {
+    if store.allows(Activity::Signing) {
+        return Ok(());
+    }
+    Err(StoreError::Unavailable {
+        reason: String::from("this central may not sign; its health check says why"),
+    })
 }
 
 /// The circumstances of a step that the zone's next generation publishes.

@@ -4,6 +4,8 @@
 //! - Signatures, serial and published generation commit together, and only on top of the version that was read. Several
 //!   centrals may sign one zone; the first to commit wins.
 //! - If signing fails, the previous version stays published and the zone goes to ERROR.
+//! - A central that may not sign leaves the zone PENDING, and recovery has another central sign it.
+//! - No new signature is committed that is expired or not yet valid by the database's clock.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -110,6 +112,7 @@ impl Signer {
     }
 
     async fn sign_and_publish(&self, id: ZoneId) -> Result<(), Failure> {
+        super::expect_permission(&self.store)?;
         let mut lane = &self.small;
         let (_permit, version) = loop {
             let permit = lane.acquire().await;
@@ -129,7 +132,22 @@ impl Signer {
             break (permit, job::sign(tx, snapshot).await?);
         };
         let version = &version;
-        Ok(self.store.transact(|tx| Box::pin(commit(tx, version, self.clock.now()))).await?)
+        let committed = self.store.transact(|tx| {
+            Box::pin(async move {
+                self.expect_valid(tx, version).await?;
+                commit(tx, version, self.clock.now()).await
+            })
+        });
+        Ok(committed.await?)
+    }
+
+    /// The host's clock may have jumped since the last probe has compared it.
+    async fn expect_valid(&self, tx: &mut dyn Tx, version: &Version) -> Result<(), StoreError> {
+        let Some((inception, expiration)) = version.validity else { return Ok(()) };
+        if (inception..expiration).contains(&self.store.time(tx, self.clock).await?) {
+            return Ok(());
+        }
+        Err(StoreError::Unavailable { reason: String::from("the new signatures are not valid by its clock") })
     }
 }
 
@@ -211,4 +229,37 @@ async fn record_failure(
         zones::advance(tx, &mut zone, now).await?;
     }
     Ok(())
+}
+
+#[cfg(all(test, feature = "testing"))]
+mod tests {
+    use super::*;
+    use crate::domain::dnssec::schedule::Schedule;
+    use crate::store::suite::fixtures::{at, zone};
+
+    #[tokio::test]
+    async fn signatures_are_committed_only_if_valid_by_the_database_clock() {
+        const HOUR: i64 = 3_600_000_000;
+        const DAY: i64 = 24 * HOUR;
+        let store = Store::open("sqlite::memory:").await.unwrap();
+        let store = store.with_simulated_clock(Clock::by_hand(at(100 * DAY)).0);
+        let signer = Signer::new(store.clone(), Clock::system());
+        for (offset, is_valid) in [(0, true), (-DAY, true), (-30 * DAY, false), (2 * HOUR, false)] {
+            let zone = zone("example.org.");
+            let schedule = Schedule::new(86_400, 3600);
+            let version = Version {
+                serial: zone.serial,
+                zone,
+                soa: None,
+                changes: Vec::new(),
+                is_whole: true,
+                renews: false,
+                signed: None,
+                schedule,
+                validity: Some(schedule.validity(at(100 * DAY + offset))),
+            };
+            let checked = store.read(|tx| Box::pin(signer.expect_valid(tx, &version))).await;
+            assert_eq!(checked.is_ok(), is_valid, "{offset}");
+        }
+    }
 }

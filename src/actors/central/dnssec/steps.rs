@@ -60,6 +60,7 @@ impl CentralService {
         leases: &[ShardLease],
         checked: &Checked,
     ) -> Result<bool, CentralError> {
+        super::expect_permission(&self.store)?;
         let id = checked.id;
         fences::claim_shards(tx, leases, [Shard::of(id)].into()).await?;
         let (zone, state) = (zones::lock(tx, id).await?, dnssec::get(tx, id).await?);
