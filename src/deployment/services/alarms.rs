@@ -8,6 +8,7 @@ use nix::sys::statvfs::statvfs;
 use tokio::time::Instant;
 
 use super::Assembly;
+use super::fitness::Guard;
 use super::heartbeat::CoordinatorName;
 use crate::actors::central::{CentralService, check_backup};
 use crate::actors::reconcile::{Cadence, Next, Periodic};
@@ -19,6 +20,7 @@ use crate::domain::error_chain::format_chain;
 use crate::domain::service::alarm::{self, GRACE_HEARTBEATS};
 use crate::domain::service::check::Check;
 use crate::domain::service::finding::{Finding, Streaks};
+use crate::domain::service::fitness::{Reason, Unfit};
 use crate::domain::service::setup::on_host;
 use crate::store::Store;
 
@@ -90,34 +92,40 @@ impl Assembly {
             Some(CoordinatorName::Raft(node)) => node.clone(),
             _ => Weak::new(),
         };
-        let membership = self.health.condition("raft membership");
-        membership.remove();
         let peers = cluster::peers(&self.config.coordinator.raft);
         let interval = self.config.heartbeat_interval;
-        let state = (operator, peers, node, membership, Streaks::default(), Arc::clone(&self.setup));
+        let state =
+            (operator, peers, node, self.fitness.clone(), Streaks::default(), Arc::clone(&self.setup));
         let task = Periodic::new("raft check", Cadence::exact(interval), state, move |state, _| {
             Box::pin(async move {
-                let (operator, peers, node, membership, streaks, setup) = state;
+                let (operator, peers, node, fitness, streaks, setup) = state;
                 let begun = Instant::now();
+                // A node that joins while the others are asked must not count as removed.
+                let was_member = node.upgrade().is_some_and(|node| node.is_member());
                 // If no node answers, the health condition `coordinator` says so.
                 let overview = operator.overview().await.ok();
                 let mut found: Vec<_> =
                     overview.iter().flat_map(|one| raft_findings::of(one, peers)).collect();
                 if let Some(own) = node.upgrade().map(|node| node.status()) {
                     found.extend(own.trouble.map(|trouble| node_finding(&own.peer.name, &trouble)));
-                    let led = overview.map(|one| one.status).filter(|status| status.leader.is_some());
-                    let is_out =
-                        led.is_some_and(|led| led.members.iter().all(|member| member.node != own.node));
-                    match is_out && own.cluster.is_some() {
-                        true => membership.set_unhealthy(REMOVED),
-                        false => membership.remove(),
+                    // Only the leader's list is current. Without it, the last report stands.
+                    let led =
+                        overview.map(|one| one.status).filter(|status| status.leader == Some(status.node));
+                    if let Some(led) = led {
+                        let is_removed =
+                            was_member && led.members.iter().all(|member| member.node != own.node);
+                        fitness.report(
+                            Guard::Membership,
+                            is_removed.then(|| Unfit::new(Reason::Removed, REMOVED)),
+                        );
                     }
                 }
                 setup.lock().raft_findings = streaks.lasting(found, |_| GRACE_HEARTBEATS);
                 Ok(Next::After(interval.saturating_sub(begun.elapsed())))
             })
         });
-        self.repeat_until_drain(task.delayed());
+        // Not delayed: a removed member must know that before it gives up waiting for the lock of the pools.
+        self.repeat_until_drain(task);
     }
 
     fn check_interval(&self) -> Duration {

@@ -28,6 +28,7 @@ pub(super) enum Guard {
     FirstPool,
     Freshness,
     Clock,
+    Membership,
 }
 
 /// The fitness of one process. Cheap to clone.

@@ -26,6 +26,7 @@ mod tasks;
 mod update_limits;
 mod worker;
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,6 +49,7 @@ use crate::dns::server::Responder;
 use crate::dns::server::certificate::Certificate;
 use crate::domain::auth::policy::PolicyInForce;
 use crate::domain::service::conditions::{COORDINATOR, DATABASE};
+use crate::domain::service::fitness::Activity;
 use crate::health::{Condition, Health};
 use crate::http::ServerHandle;
 use crate::remote::policy::PolicyEnforcer;
@@ -187,7 +189,17 @@ impl Assembly {
             (state.store.clone(), state.dns_addresses.clone())
         };
         let Some(store) = store else { return Ok(()) };
-        let reconcile = |token| pools::reconcile(&store, &self.dependencies, &self.config, &listening, token);
+        let store = &store;
+        let listening = &listening;
+        let reconcile = |token| async move {
+            if !self.fitness.allows(Activity::PoolChanges) {
+                tracing::warn!(
+                    "pools left unchanged, because this process is not fit; its health check says why"
+                );
+                return Ok(BTreeMap::new());
+            }
+            pools::reconcile(store, &self.dependencies, &self.config, listening, token).await
+        };
         // The first hosts of a new cluster start before Raft has formed, and would wait for the lock in vain.
         let digests = if self.is_before_raft() {
             reconcile(None).await?

@@ -15,5 +15,7 @@ pub(crate) const DATABASE: &str = "database";
 pub(crate) const DEPLOYMENT: &str = "deployment";
 /// Fails while the name server is behind the others.
 pub(crate) const DNS: &str = "dns";
+/// Fails while the process's Raft node is removed from the cluster.
+pub(crate) const MEMBERSHIP: &str = "raft membership";
 /// Fails while the process's secrets keys do not fit its database.
 pub(crate) const SECRETS: &str = "secrets";

@@ -6,7 +6,7 @@
 //!
 //! `docs/internals/architecture.md` shows the table, and a test keeps that page current.
 
-use super::conditions::{AUTHENTICATION, CLOCK, DATABASE, DEPLOYMENT, DNS, SECRETS};
+use super::conditions::{AUTHENTICATION, CLOCK, DATABASE, DEPLOYMENT, DNS, MEMBERSHIP, SECRETS};
 
 /// Something that a fit process does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,6 +54,8 @@ pub(crate) enum Reason {
     Behind,
     /// The host's clock differs from the database's by more than signatures tolerate.
     WrongClock,
+    /// The Raft cluster no longer lists this process's node, so its files may be outdated.
+    Removed,
 }
 
 impl Reason {
@@ -68,6 +70,7 @@ impl Reason {
             Self::NoDatabase => Some(DATABASE),
             Self::Behind => Some(DNS),
             Self::WrongClock => Some(CLOCK),
+            Self::Removed => Some(MEMBERSHIP),
             Self::NoPool => None,
         }
     }
@@ -76,10 +79,14 @@ impl Reason {
         use Activity::{ApiRequests, Database, Dns, Messages, PeriodicWork, PoolChanges, Signing, Writes};
         match self {
             Self::EmptyDatabase => &[Writes, PeriodicWork, Signing, PoolChanges, Database],
-            Self::WrongDatabase => &[Dns, Writes, PeriodicWork, Signing, ApiRequests, Messages],
+            Self::WrongDatabase => &[Dns, Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages],
             // With a broker, the other services go on with the other centrals.
-            Self::FormerDatabase if has_broker => &[Writes, PeriodicWork, Signing],
-            Self::FormerDatabase => &[Writes, PeriodicWork, Signing, ApiRequests, Messages],
+            Self::FormerDatabase | Self::Removed if has_broker => {
+                &[Writes, PeriodicWork, Signing, PoolChanges]
+            }
+            Self::FormerDatabase | Self::Removed => {
+                &[Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages]
+            }
             Self::OtherCentral | Self::OutdatedKeys => &[],
             Self::WrongKeys => &[Dns, Writes, PeriodicWork, Signing, PoolChanges],
             Self::OpenApi => &[ApiRequests],
@@ -138,10 +145,10 @@ mod tests {
     const COLUMNS: [Activity; 8] =
         [Dns, Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages, Database];
     /// "broker" means yes with a broker, and no without one.
-    const TABLE: [(Reason, &str); 11] = [
+    const TABLE: [(Reason, &str); 12] = [
         (Reason::EmptyDatabase, "yes no no no no yes yes no"),
-        (Reason::WrongDatabase, "no no no no yes no no yes"),
-        (Reason::FormerDatabase, "yes no no no yes broker broker yes"),
+        (Reason::WrongDatabase, "no no no no no no no yes"),
+        (Reason::FormerDatabase, "yes no no no no broker broker yes"),
         (Reason::OtherCentral, "yes yes yes yes yes yes yes yes"),
         (Reason::WrongKeys, "no no no no no yes yes yes"),
         (Reason::OutdatedKeys, "yes yes yes yes yes yes yes yes"),
@@ -150,6 +157,7 @@ mod tests {
         (Reason::NoDatabase, "yes yes no yes yes yes yes yes"),
         (Reason::Behind, "no yes yes yes yes yes yes yes"),
         (Reason::WrongClock, "yes yes no no yes yes yes yes"),
+        (Reason::Removed, "yes no no no no broker broker yes"),
     ];
 
     fn cell(reason: Reason, activity: Activity) -> &'static str {
