@@ -13,6 +13,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use crate::domain::service::own_host::DnsState;
+
 /// The reason of a condition that has not been checked yet.
 pub(crate) const STARTING: &str = "starting";
 /// Interval at which a persisting failure is logged again.
@@ -29,6 +31,15 @@ struct Shared {
     parts: Mutex<BTreeMap<&'static str, Part>>,
     withdrawn: AtomicBool,
     draining: AtomicBool,
+    dns: Mutex<Option<Dns>>,
+}
+
+/// The name server of the process.
+#[derive(Debug, Clone, Copy)]
+struct Dns {
+    answers: bool,
+    /// When it last read the changes in its database.
+    read_at: Instant,
 }
 
 #[derive(Debug, Default)]
@@ -107,6 +118,24 @@ impl Health {
             .filter(|(_, part)| lasts(part))
             .filter_map(|(name, part)| Some((*name, part.failure.clone()?)))
             .collect()
+    }
+
+    /// Records that the name server has just read the changes in its database.
+    pub(crate) fn confirm_dns_data(&self) {
+        let mut dns = self.0.dns.lock();
+        *dns = Some(Dns { answers: dns.is_some_and(|dns| dns.answers), read_at: Instant::now() });
+    }
+
+    pub(crate) fn set_dns_answers(&self, answers: bool) {
+        if let Some(dns) = self.0.dns.lock().as_mut() {
+            dns.answers = answers;
+        }
+    }
+
+    /// The state of the name server, unless the process has none, or it has not read its database yet.
+    pub(crate) fn dns(&self) -> Option<DnsState> {
+        let Dns { answers, read_at } = (*self.0.dns.lock())?;
+        Some(DnsState { answers, data_age_seconds: Some(read_at.elapsed().as_secs()) })
     }
 
     /// Returns a snapshot of all conditions.

@@ -22,6 +22,7 @@ use super::extract::accept::{JSON, TEXT, accepts};
 use super::openapi::Operation;
 use super::root::not_allowed;
 use super::routes::Routes;
+use crate::domain::service::own_host::DnsState;
 use crate::health::{Health, Report};
 
 /// State and options of the `/healthcheck` endpoints.
@@ -51,6 +52,8 @@ struct CheckResult {
 struct HealthBody<T> {
     detailed: bool,
     reasons: T,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    dns: Option<DnsState>,
 }
 
 pub(super) fn configure(config: &mut web::ServiceConfig) {
@@ -93,6 +96,9 @@ struct Reasons {
     detailed: bool,
     /// "OK" or the failure reasons. In detailed mode, one object per check.
     reasons: Vec<Reason>,
+    /// Only in detailed mode, if the process has a name server that has read its database.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    dns: Option<DnsState>,
 }
 
 #[derive(JsonSchema)]
@@ -155,11 +161,12 @@ impl HealthCheck {
                 response.content_type("text/plain; charset=UTF-8").body(self.reasons(&results).join("\n"))
             }
             Method::GET if self.detailed => {
-                json(&mut response, &HealthBody { detailed: true, reasons: results })
+                json(&mut response, &HealthBody { detailed: true, reasons: results, dns: self.health.dns() })
             }
-            Method::GET => {
-                json(&mut response, &HealthBody { detailed: false, reasons: self.reasons(&results) })
-            }
+            Method::GET => json(
+                &mut response,
+                &HealthBody { detailed: false, reasons: self.reasons(&results), dns: None },
+            ),
             _ => not_allowed("GET, HEAD"),
         }
     }

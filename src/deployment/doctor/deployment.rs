@@ -6,7 +6,7 @@ use crate::actors::central::api::Central;
 use crate::actors::central::api::deployment::GetFindings;
 use crate::actors::central::api::services::FindServiceStatuses;
 use crate::clock::Clock;
-use crate::deployment::status::{LocalHealth, within_time_limit};
+use crate::deployment::status::{Listed, LocalHealth, within_time_limit};
 use crate::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
 use crate::domain::service::causes;
 use crate::domain::service::check::Check;
@@ -20,7 +20,10 @@ const CHECK: Check = Check::Deployment;
 pub(super) async fn check(process: &Process<'_>) -> Report {
     let read = read(process).await;
     // The process is asked afterwards, because it may only just have noticed why the read has timed out.
-    let local = LocalHealth::ask(process.settings).await;
+    let asked = LocalHealth::ask(process.settings).await;
+    // The command's options name the services, so the heartbeats are not needed for that.
+    let listed = Listed::of(process.services.iter().map(|service| (service.as_str(), true)));
+    let local = LocalHealth::conclude(asked, listed, process.settings).await;
     let mut report = Report::default();
     let (stored, was_started) = match read {
         Ok(Some((stored, instances))) => (stored, was_started(process, &instances)),
@@ -32,7 +35,8 @@ pub(super) async fn check(process: &Process<'_>) -> Report {
     };
     for finding in local.combine(stored, process.settings) {
         // The command is also run before a start, when it is no problem that services do not run.
-        let is_expected = !was_started && matches!(finding.check, Check::Service | Check::Instance);
+        let is_expected =
+            !was_started && matches!(finding.check, Check::Service | Check::Instance | Check::Dns);
         report.add(match is_expected {
             true => Report::skipped(CHECK, format!("this process has not been started; {}", finding.problem)),
             false => finding.into(),

@@ -95,6 +95,7 @@ impl Fitness {
         let new = Permissions::decide(reasons, self.0.has_broker);
         if let Some(responder) = &state.responder {
             responder.suspend(!new.allows(Activity::Dns));
+            self.0.health.set_dns_answers(new.allows(Activity::Dns));
         }
         self.0.permissions.send_if_modified(|old| std::mem::replace(old, new) != new);
     }

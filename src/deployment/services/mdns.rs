@@ -8,8 +8,8 @@ use super::Assembly;
 use super::update_limits::UpdateLimitPoller;
 use crate::actors::lifecycle::Tier;
 use crate::actors::mdns::api::Mdns;
-use crate::actors::mdns::{self, MdnsService};
-use crate::actors::reconcile::{Cadence, Next, Periodic, Reconciler};
+use crate::actors::mdns::{self, Follower, MdnsService};
+use crate::actors::reconcile::{Cadence, Next, Periodic, Reconcile as _, Reconciler};
 use crate::config::Settings;
 use crate::deployment::StartError;
 use crate::deployment::startup_retry::retry_with_backoff;
@@ -41,6 +41,7 @@ impl Assembly {
             Some(self.transport.service_ref()),
         ));
         retry_with_backoff(condition, || async { Ok(service.begin().await?) }).await?;
+        self.health.confirm_dns_data();
         let limit_poller = Arc::new(self.update_limit_poller(store, &service.limiter, has_api));
         retry_with_backoff(condition, || async { Ok(limit_poller.poll().await?) }).await?;
         self.fitness.set_responder(Arc::clone(service.responder()));
@@ -71,8 +72,19 @@ impl Assembly {
         self.repeat(Tier::Mdns, service.sample_queries());
         self.mount(Tier::Mdns, Mdns::endpoint(), service, mdns::api::all_routes).await?;
         let cadence = Cadence::every(self.config.mdns.follow_interval);
-        let following = Reconciler::start(follower, cadence, &self.draining, self.runtime());
-        self.keep_running(Tier::Mdns, following);
+        let following = Periodic::new(
+            Follower::NAME,
+            cadence,
+            (follower, self.health.clone()),
+            |(follower, health), cx| {
+                Box::pin(async move {
+                    follower.pass(cx).await?;
+                    health.confirm_dns_data();
+                    Ok(Next::at_once_if(follower.has_more()))
+                })
+            },
+        );
+        self.keep_running(Tier::Mdns, following.start(&self.draining, self.runtime()));
         let polling = Reconciler::start(limit_poller, cadence, &self.draining, self.runtime());
         self.keep_running(Tier::Mdns, polling);
         Ok(())

@@ -1,4 +1,4 @@
-//! Asks the process on this host for its health, because it may be unable to store what is wrong with it.
+//! Asks the process on this host for its state, because it may be unable to store what is wrong with it.
 
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -10,26 +10,53 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::config::{DatabaseUrl, Settings, TransportKind};
+use crate::deployment::ServiceName;
+use crate::dns::client::{SocketExchange, is_answering};
+use crate::domain::dns::host_port::HostPort;
 use crate::domain::service::check::Check;
 use crate::domain::service::finding::Finding;
+use crate::domain::service::own_host::{self, DnsState, ProcessState};
 use crate::domain::service::{causes, verdict};
 use crate::health::STARTING;
 use crate::remote::http::{HttpClient, HttpRequest};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What `[health] listen` shows of the process.
-pub(in crate::deployment) enum LocalHealth {
-    /// Its failing conditions, with their reasons. Empty also if there is no process to ask.
-    Failing(Vec<(String, String)>),
-    /// It is the whole deployment, and refuses connections. Its heartbeats would show a crash only later.
-    Gone,
-    NoAnswer(Finding),
+/// What this host shows of its process.
+pub(in crate::deployment) struct LocalHealth {
+    process: ProcessState,
+    /// The failing conditions, with their reasons.
+    failing: Vec<(String, String)>,
+    /// `None` if the process has no name server, or that is unknown.
+    pub(super) dns: Option<DnsState>,
+}
+
+/// What the heartbeats in the database say of this host.
+#[derive(Debug, Clone, Copy, Default)]
+pub(in crate::deployment) struct Listed {
+    has_services: bool,
+    has_mdns: bool,
+    /// It has services, and none of them runs.
+    is_stopped: bool,
+}
+
+impl Listed {
+    /// Takes the name of each service on this host, and whether that runs.
+    pub(in crate::deployment) fn of<'a>(services: impl Iterator<Item = (&'a str, bool)>) -> Self {
+        let services = Vec::from_iter(services);
+        Self {
+            has_services: !services.is_empty(),
+            has_mdns: services.iter().any(|(name, _)| *name == ServiceName::Mdns.as_str()),
+            is_stopped: !services.is_empty() && services.iter().all(|(_, runs)| !runs),
+        }
+    }
 }
 
 #[derive(Deserialize)]
 struct Reply {
     reasons: Vec<Condition>,
+    /// Releases up to 0.6.0 do not send it.
+    dns: Option<DnsState>,
 }
 
 #[derive(Deserialize)]
@@ -40,59 +67,105 @@ struct Condition {
 }
 
 impl LocalHealth {
-    pub(in crate::deployment) async fn ask(settings: &Settings) -> Self {
-        let Some(mut at) = settings.health.listen.first().copied().filter(|at| at.port() != 0) else {
-            return Self::Failing(Vec::new());
-        };
-        if at.ip().is_unspecified() {
-            at.set_ip(if at.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() });
-        }
+    /// Asks at `[health] listen`. `None` if the configuration has no such address.
+    pub(in crate::deployment) async fn ask(settings: &Settings) -> Option<Self> {
+        let at = reachable(&settings.health.listen)?;
         let connected = timeout(TIMEOUT, TcpStream::connect(at)).await;
-        if matches!(connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused) {
-            let is_alone = matches!(settings.database.url, DatabaseUrl::SqliteFile(_))
-                && settings.transport.kind != TransportKind::Amqp;
-            return if is_alone { Self::Gone } else { Self::Failing(Vec::new()) };
+        let process = match connected {
+            Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => ProcessState::Stopped,
+            Err(_elapsed) => ProcessState::Silent(format!("at {at}: the connection has timed out")),
+            Ok(_) => match get_health(at).await {
+                Ok(reply) => return Some(Self::running(reply)),
+                Err(error) => ProcessState::Silent(format!("at {at}: {error}")),
+            },
+        };
+        Some(Self::without_reply(process))
+    }
+
+    fn running(Reply { reasons, dns }: Reply) -> Self {
+        let mdns = reasons.iter().find(|one| one.class == ServiceName::Mdns.as_str());
+        let has_started = mdns.map(|mdns| mdns.details.is_empty());
+        let dns = dns.or(has_started.map(|answers| DnsState { answers, data_age_seconds: None }));
+        let failing = reasons.into_iter().filter(|one| !["", STARTING].contains(&one.details.as_str()));
+        Self {
+            process: ProcessState::Running,
+            failing: failing.map(|one| (one.class, one.details)).collect(),
+            dns,
         }
-        match failing_conditions(at).await {
-            Ok(failing) => Self::Failing(failing),
-            Err(error) => Self::NoAnswer(Finding::new(
-                Check::Instance,
-                format!(
-                    "the process on {} does not answer its health check at {at}: {error}",
-                    settings.node.host
-                ),
-                "restart it (`systemctl restart`), or correct [health] listen",
-            )),
+    }
+
+    const fn without_reply(process: ProcessState) -> Self {
+        Self { process, failing: Vec::new(), dns: None }
+    }
+
+    /// Completes what the health port has shown, by the heartbeats and, if the process did not reply, by a DNS query.
+    pub(in crate::deployment) async fn conclude(
+        asked: Option<Self>,
+        listed: Listed,
+        settings: &Settings,
+    ) -> Self {
+        let has_broker = settings.transport.kind == TransportKind::Amqp;
+        let mut local = match asked {
+            // A split deployment's configuration may be used on a machine that runs none of its services.
+            Some(local) if local.process == ProcessState::Stopped && has_broker && !listed.has_services => {
+                Self::without_reply(ProcessState::Running)
+            }
+            Some(local) => local,
+            None if listed.is_stopped && !settings.is_single_process() => {
+                Self::without_reply(ProcessState::Stopped)
+            }
+            None => Self::without_reply(ProcessState::Running),
+        };
+        if local.process != ProcessState::Running
+            && (listed.has_mdns || !has_broker)
+            && let Some(at) = reachable(&settings.mdns.listen)
+        {
+            let at = HostPort::new(at.ip().to_string(), at.port());
+            let answers = is_answering(&SocketExchange::default(), &at).await;
+            local.dns = Some(DnsState { answers, data_age_seconds: None });
         }
+        local
+    }
+
+    /// True if the process is the whole deployment on SQLite, and is stopped. Its heartbeats show a crash only later.
+    pub(super) fn is_deployment_stopped(&self, settings: &Settings) -> bool {
+        self.process == ProcessState::Stopped
+            && matches!(settings.database.url, DatabaseUrl::SqliteFile(_))
+            && settings.transport.kind != TransportKind::Amqp
     }
 
     /// Completes the problems that the database or central has given.
     pub(in crate::deployment) fn combine(
-        self,
+        &self,
         mut stored: Vec<Finding>,
         settings: &Settings,
     ) -> Vec<Finding> {
-        let mut failing = Vec::new();
-        match self {
-            Self::Failing(conditions) => failing = conditions,
-            Self::Gone => {
-                stored.retain(|one| !matches!(one.check, Check::Service | Check::Instance));
-                stored.extend(verdict::service_findings(&[], false));
-            }
-            Self::NoAnswer(finding) => stored.push(finding),
+        let host = &settings.node.host;
+        if self.is_deployment_stopped(settings) {
+            stored.retain(|one| !matches!(one.check, Check::Service | Check::Instance));
+            stored.extend(verdict::service_findings(&[], false));
+        } else {
+            stored.extend(own_host::finding(host, &self.process, self.dns));
         }
-        causes::combine(Some(stored), &settings.node.host, &failing)
+        causes::combine(Some(stored), host, &self.failing)
     }
 }
 
-async fn failing_conditions(at: SocketAddr) -> anyhow::Result<Vec<(String, String)>> {
+/// The first of these listen addresses, with loopback in place of a wildcard.
+fn reachable(listen: &[SocketAddr]) -> Option<SocketAddr> {
+    let mut at = listen.first().copied().filter(|at| at.port() != 0)?;
+    if at.ip().is_unspecified() {
+        at.set_ip(if at.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() });
+    }
+    Some(at)
+}
+
+async fn get_health(at: SocketAddr) -> anyhow::Result<Reply> {
     let request = HttpRequest {
         url: format!("http://{at}/healthcheck"),
         headers: vec![(ACCEPT, HeaderValue::from_static("application/json"))],
         ..HttpRequest::default()
     };
     let response = HttpClient::new(None, TIMEOUT)?.send(request).await?;
-    let Reply { reasons } = serde_json::from_slice(&response.body)?;
-    let failing = reasons.into_iter().filter(|one| !["", STARTING].contains(&one.details.as_str()));
-    Ok(failing.map(|one| (one.class, one.details)).collect())
+    Ok(serde_json::from_slice(&response.body)?)
 }

@@ -14,7 +14,7 @@ use anyhow::Context as _;
 use futures::future::LocalBoxFuture;
 use tokio::time::timeout;
 
-pub(super) use self::health_port::LocalHealth;
+pub(super) use self::health_port::{Listed, LocalHealth};
 use self::report::Details;
 pub use self::report::Status;
 use super::connect::open_database;
@@ -37,17 +37,23 @@ const TIME_LIMIT: Duration = Duration::from_secs(20);
 #[inline(never)]
 pub fn read(settings: &Settings) -> LocalBoxFuture<'_, Status> {
     Box::pin(async move {
-        let (read, local) = tokio::join!(within_time_limit(gather(settings)), LocalHealth::ask(settings));
+        let (read, asked) = tokio::join!(within_time_limit(gather(settings)), LocalHealth::ask(settings));
         let (stored, mut details) = match read {
             Ok((stored, details)) => (stored, Some(details)),
             Err(unreadable) => (vec![unreadable], None),
         };
-        if let (LocalHealth::Gone, Some(Details { services: Some(services), .. })) = (&local, &mut details) {
+        let services =
+            details.as_mut().and_then(|details| details.services.as_deref_mut()).unwrap_or_default();
+        let own = services.iter().filter(|one| one.host == settings.node.host);
+        let listed =
+            Listed::of(own.map(|one| (one.service.as_str(), one.is(Health::Up) || one.is(Health::Warning))));
+        let local = LocalHealth::conclude(asked, listed, settings).await;
+        if local.is_deployment_stopped(settings) {
             for one in services.iter_mut().filter(|one| !one.is(Health::Stopped)) {
                 one.status = Health::Down.as_str();
             }
         }
-        Status::of(local.combine(stored, settings), details)
+        Status::of(local.combine(stored, settings), details).with_dns(local.dns)
     })
 }
 

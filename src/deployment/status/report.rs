@@ -9,6 +9,7 @@ use crate::actors::central::api::propagation::PropagationOverview;
 use crate::domain::service::alarm::LastBackup;
 use crate::domain::service::check::{Check, Level};
 use crate::domain::service::finding::{Finding, ShownFinding};
+use crate::domain::service::own_host::DnsState;
 use crate::domain::service::status::Health;
 use crate::domain::service::verdict::HostService;
 
@@ -23,6 +24,9 @@ pub struct Status {
     /// The gravest first.
     problems: Vec<String>,
     findings: Vec<ShownFinding>,
+    /// `None` over the API, and if this host's process has no name server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    dns: Option<DnsState>,
     /// `None` if the database was not read.
     #[serde(flatten)]
     details: Option<Details>,
@@ -67,7 +71,13 @@ impl Status {
     /// The status of a deployment that could not be examined.
     #[must_use]
     pub fn unknown(reason: String) -> Self {
-        Self { status: Level::Unknown, problems: vec![reason], findings: Vec::new(), details: None }
+        Self {
+            status: Level::Unknown,
+            problems: vec![reason],
+            findings: Vec::new(),
+            dns: None,
+            details: None,
+        }
     }
 
     /// 0 for fine, 1 for a warning, 2 for critical and 3 for unknown.
@@ -89,8 +99,13 @@ impl Status {
             status: findings.iter().map(|one| one.level).max().unwrap_or(Level::Ok),
             problems: findings.iter().map(|one| one.problem.clone()).collect(),
             findings,
+            dns: None,
             details,
         }
+    }
+
+    pub(super) fn with_dns(self, dns: Option<DnsState>) -> Self {
+        Self { dns, ..self }
     }
 }
 
@@ -172,6 +187,7 @@ impl fmt::Display for Status {
         for one in &self.findings {
             lines.extend([format!("  {}: {}", one.check, one.problem), format!("    fix: {}", one.fix)]);
         }
+        lines.extend(self.dns.map(|dns| format!("DNS on this host: {dns}")));
         lines.extend(self.details.iter().flat_map(Details::lines));
         for line in lines {
             // A reason can quote another server. Nagios takes what follows a bar for performance data.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hickory_proto::op::{Edns, Message, Query};
+use hickory_proto::op::{Edns, Message, Query, ResponseCode};
 use hickory_proto::rr::{RData, RecordType};
 
 use super::exchange::{DnsRequest, Exchange};
@@ -35,21 +35,38 @@ pub(crate) async fn challenge(
     freshness::verify(database_id, &name, &ask(exchange, server, &name, effort).await?)
 }
 
+/// True if a name server responds at this address, other than with SERVFAIL. The query is for no zone.
+pub(crate) async fn is_answering(exchange: &dyn Exchange, server: &HostPort) -> bool {
+    let Ok(name) = Name::parse("ordain.invalid.") else { return false };
+    let response = query(exchange, server, &name, (2, Duration::from_secs(1))).await;
+    response.is_some_and(|response| response.metadata.response_code != ResponseCode::ServFail)
+}
+
 async fn ask(
     exchange: &dyn Exchange,
     server: &HostPort,
     name: &Name,
-    (attempts, timeout): (u32, Duration),
+    effort: (u32, Duration),
 ) -> Option<String> {
+    query(exchange, server, name, effort).await?.answers.iter().find_map(|record| match &record.data {
+        RData::TXT(text) => Some(text.to_string()),
+        _ => None,
+    })
+}
+
+async fn query(
+    exchange: &dyn Exchange,
+    server: &HostPort,
+    name: &Name,
+    (attempts, timeout): (u32, Duration),
+) -> Option<Message> {
     let mut message = Message::query();
     message.add_query(Query::query(wire_name(name).ok()?, RecordType::TXT)).set_edns(Edns::new());
     let request = DnsRequest { message, tcp: false, signed_by: None, timeout };
     for _ in 0..attempts {
-        let Ok(response) = exchange.exchange(server, &request).await else { continue };
-        return response.answers.iter().find_map(|record| match &record.data {
-            RData::TXT(text) => Some(text.to_string()),
-            _ => None,
-        });
+        if let Ok(response) = exchange.exchange(server, &request).await {
+            return Some(response);
+        }
     }
     None
 }

@@ -18,7 +18,7 @@ use hickory_proto::rr;
 use hickory_proto::serialize::binary::BinDecodable as _;
 
 pub(crate) use self::addresses::AddressClient;
-pub(crate) use self::beacon::{challenge, sight};
+pub(crate) use self::beacon::{challenge, is_answering, sight};
 #[cfg(feature = "testing")]
 pub(crate) use self::exchange::written;
 pub use self::exchange::{DnsRequest, Exchange, ExchangeError, Signed};

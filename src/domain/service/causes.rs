@@ -4,25 +4,22 @@
 //! store that. It only looks stopped there, and so does every process whose heartbeats take the same way.
 
 use super::check::Check;
-use super::conditions::{AUTHENTICATION, BROKER, CLOCK, DATABASE, DEPLOYMENT, SECRETS};
+use super::conditions::{AUTHENTICATION, BROKER, CLOCK, DATABASE, DEPLOYMENT, DNS, SECRETS};
 use super::finding::Finding;
 use super::{fault_kinds, open_apis};
 
 const DATABASE_FIX: &str = "start or repair the database, or free space on its disk, and Ordain resumes by itself; \
-    if it runs, check that its name resolves; if it refuses the login, correct the password in [database] url, which \
-    `ordain doctor` tests, and restart the process";
+    if it runs, check that its name resolves; if it refuses the login, correct the password in [database] url, and \
+    restart the process only once `ordain doctor` reaches the database, because a start without it ends DNS on this host";
 const CLOCK_FIX: &str =
     "synchronize both clocks with NTP (`timedatectl set-ntp true`), and Ordain resumes by itself";
 const BROKER_FIX: &str = "start RabbitMQ, or end the alarm that `rabbitmq-diagnostics alarms` shows, and Ordain resumes \
     by itself; `ordain doctor` tests [transport.amqp] urls";
 
 /// The health conditions whose failure stops a whole process, with their checks and remedies.
-const CAUSES: [(&str, Check, &str); 4] = [
-    (
-        DEPLOYMENT,
-        Check::Waiting,
-        "do what that message says, and then restart the process (`systemctl restart`)",
-    ),
+const CAUSES: [(&str, Check, &str); 5] = [
+    (DEPLOYMENT, Check::Waiting, "do what that message says"),
+    (DNS, Check::Dns, "connect this host to the deployment's database again, and it resumes by itself"),
     (SECRETS, Check::Waiting, "correct [secrets] keys, and restart the process (`systemctl restart`)"),
     (DATABASE, Check::Database, DATABASE_FIX),
     (BROKER, Check::Broker, BROKER_FIX),
@@ -53,7 +50,7 @@ pub(crate) fn empty_database() -> Finding {
         Check::Database,
         String::from("cannot read the database: it is empty"),
         "correct [database] url; if it replaces a lost database, restore a backup before you restart or migrate \
-         anything; in a new deployment, start Ordain",
+         anything, or give up its zones with `ordain db accept-empty`; in a new deployment, start Ordain",
     )
 }
 
@@ -117,11 +114,14 @@ pub(crate) fn combine(
 
 /// True if problems of the check `effect` are to be expected while there is one of `cause`.
 const fn explains(cause: Check, effect: Check) -> bool {
-    use Check::{Broker, Database, Health, Host, Instance, Overdue, Propagation, Service, Task, Waiting};
+    use Check::{
+        Broker, Database, Dns, Health, Host, Instance, Overdue, Propagation, Service, Task, Waiting,
+    };
     matches!(
         (cause, effect),
         (Waiting | Database | Broker, Service | Host | Instance | Health | Task | Propagation | Overdue)
             | (Service, Task | Propagation | Overdue)
+            | (Waiting, Dns)
     )
 }
 
@@ -145,6 +145,8 @@ mod tests {
             (Some(vec![]), vec!["coordinator"], vec![]),
             (Some(vec![Service]), vec!["coordinator"], vec![Service, Health]),
             (None, vec!["central"], vec![Health]),
+            (Some(vec![Database]), vec![DATABASE, DNS], vec![Check::Dns, Database]),
+            (Some(vec![Check::Dns]), vec![DEPLOYMENT], vec![Waiting]),
         ] {
             let findings =
                 stored.as_ref().map(|all| all.iter().map(|check| Finding::new(*check, "", "")).collect());

@@ -19,6 +19,7 @@ pub(crate) mod host_database;
 pub(crate) mod identity;
 pub(crate) mod lost_hosts;
 pub(crate) mod open_apis;
+pub(crate) mod own_host;
 pub(crate) mod places;
 pub(crate) mod query_history;
 pub(crate) mod replication;

@@ -1,0 +1,98 @@
+//! Decides what `ordain status` and `ordain doctor` say about the host on which they run.
+//!
+//! The heartbeats in the database show a stop only after a minute, and nothing while the database is away.
+//!
+//! Invariant: a remedy advises a restart only if this host answers no DNS anyway.
+
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::check::Check;
+use super::finding::Finding;
+
+/// The state of a process's name server.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct DnsState {
+    /// False while it is starting, or answers only with SERVFAIL.
+    pub(crate) answers: bool,
+    /// The seconds since it has last read the changes in its database.
+    pub(crate) data_age_seconds: Option<u64>,
+}
+
+impl fmt::Display for DnsState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.answers, self.data_age_seconds) {
+            (true, Some(age)) => write!(f, "answers, with data that is {age} s old"),
+            (true, None) => write!(f, "answers"),
+            (false, Some(age)) => write!(f, "gives only SERVFAIL; its data is {age} s old"),
+            (false, None) => write!(f, "no answers"),
+        }
+    }
+}
+
+/// What is known of the process that the configuration describes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum ProcessState {
+    /// It answers its health check, or nothing speaks against it.
+    Running,
+    Stopped,
+    /// Its health check fails in this way. It may hang, or may have failed to start.
+    Silent(String),
+}
+
+/// The problem of this host, if it has one. `dns` is `None` if the process has no name server.
+pub(crate) fn finding(host: &str, process: &ProcessState, dns: Option<DnsState>) -> Option<Finding> {
+    const RESTART: &str = "start or restart it (`systemctl restart`); if that fails, `journalctl -p warning` and \
+                           `ordain doctor` show the cause, such as a wrong [health] listen";
+    let state = match process {
+        ProcessState::Running => {
+            let problem =
+                format!("{host} answers no DNS queries: its name server is starting, or holds back");
+            let fix = "remove the cause that the other findings name, and it resumes by itself";
+            return dns.is_some_and(|dns| !dns.answers).then(|| Finding::new(Check::Dns, problem, fix));
+        }
+        ProcessState::Stopped => format!("Ordain is not running on {host}"),
+        ProcessState::Silent(error) => {
+            format!("the process on {host} does not answer its health check {error}")
+        }
+    };
+    Some(match dns {
+        None => Finding::new(Check::Instance, state, RESTART),
+        Some(dns) if dns.answers => Finding::new(
+            Check::Instance,
+            format!("{state}, although something answers at [mdns] listen"),
+            "correct [health] listen, or stop the program that has taken the DNS port",
+        ),
+        Some(_) => Finding::new(Check::Dns, format!("{host} answers no DNS queries: {state}"), RESTART),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ProcessState::{Running, Silent, Stopped};
+    use super::*;
+
+    #[test]
+    fn host_without_dns_is_critical_and_one_with_dns_is_never_told_to_restart() {
+        let silent = || Silent(String::from("at port 9002"));
+        for (process, answers, expected) in [
+            (Running, None, None),
+            (Running, Some(true), None),
+            (Running, Some(false), Some(Check::Dns)),
+            (Stopped, None, Some(Check::Instance)),
+            (Stopped, Some(true), Some(Check::Instance)),
+            (Stopped, Some(false), Some(Check::Dns)),
+            (silent(), None, Some(Check::Instance)),
+            (silent(), Some(true), Some(Check::Instance)),
+            (silent(), Some(false), Some(Check::Dns)),
+        ] {
+            let found =
+                finding("a", &process, answers.map(|answers| DnsState { answers, data_age_seconds: None }));
+            assert_eq!(found.as_ref().map(|found| found.check), expected, "{process:?} {answers:?}");
+            let advises_restart = found.is_some_and(|found| found.fix.contains("restart"));
+            assert!(!(advises_restart && answers == Some(true)), "{process:?}");
+        }
+    }
+}
