@@ -24,6 +24,12 @@ pub(super) struct Writer {
     pub(super) clock: Clock,
 }
 
+impl Writer {
+    pub(super) fn new(name: &str, clock: Clock) -> Arc<Self> {
+        Arc::new(Self { name: name.to_owned(), instances: Mutex::default(), clock })
+    }
+}
+
 /// A zone row and its claim.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct ZoneRow {
@@ -159,7 +165,7 @@ impl CommitOracle {
                 zone_claims.contains(&Value::from(worker)) && Timestamp::from_micros(until) > time
             });
             // Any central may sign a zone and publish it. The first to commit wins.
-            if !holds && name != super::signed_zone::ZONE {
+            if !holds && ![super::signed_zone::ZONE, super::unfit::ZONE].contains(&name.as_str()) {
                 trace.violation("W1", format_args!("{by} published {name}, claimed by {:?}", now.claim));
             }
         }

@@ -1,9 +1,11 @@
-//! How the services of a run are divided among processes.
+//! How the services of a run are divided among processes, and their settings.
+
+use std::time::Duration;
 
 use serde_json::json;
 
 use super::schedule_rng::ScheduleRng;
-use crate::config::{CoordinatorKind, Settings};
+use crate::config::{Config, CoordinatorKind, Settings};
 use crate::deployment::ServiceName;
 use crate::testing::Failure;
 
@@ -48,4 +50,18 @@ pub(super) fn host_settings(common: &Settings, name: &str) -> Result<Settings, F
     settings.coordinator.kind = CoordinatorKind::Raft;
     settings.node.host = name.to_owned();
     Ok(settings)
+}
+
+/// Shortens timeouts, so that a run exercises more expiries and retries.
+pub(super) fn shorten_timeouts(config: &mut Config) {
+    let seconds = Duration::from_secs;
+    config.coordinator.lease_ttl = seconds(2);
+    config.worker.propagation_timeout = seconds(8);
+    config.worker.poll_timeout = seconds(1);
+    config.worker.notify_timeout = seconds(1);
+    config.worker.target_timeout = seconds(2);
+    config.worker.target_retry_max = seconds(3);
+    config.worker.poll_backoff_max = seconds(2);
+    config.producer.recovery.retry_first = seconds(2);
+    config.producer.recovery.retry_max = seconds(10);
 }

@@ -4,8 +4,9 @@
 //! change zones, processes are killed or stopped; messages are dropped, delayed, duplicated or interrupted; the
 //! database is slow or loses COMMIT responses; and name servers fail, lose zones or miss changes of the catalog. Then
 //! all faults are healed and the system must converge. It must do so again after a second part, in which the database
-//! goes back in time or fails over, keys are replaced, and a second deployment runs on a backup. These
-//! properties are checked on every commit, transfer and response ([`Report::violations`]):
+//! goes back in time or fails over, keys are replaced, and a second deployment runs on a backup. In half of the runs,
+//! the database is then emptied, or one host gets a wrong clock. These properties
+//! are checked on every commit, transfer and response ([`Report::violations`]):
 //!
 //! | Code | Property |
 //! |---|---|
@@ -19,6 +20,7 @@
 //! | D | A zone that validates does not stop, unless its owner confirms that. |
 //! | H | No process stops serving in favour of an old primary, and none holds back after healing. |
 //! | T | Of three equal hosts, one on an old primary takes no write, and one without its database has no shards. |
+//! | U | An empty database is left alone and ends no DNS. A wrong clock makes no invalid signature, and stops no change. |
 //!
 //! Clocks differ by up to 1.5 s, and after a fail-over some hosts keep the old primary for up to 30 s. After the
 //! faults, no process may hold back for more than 30 s, and every zone must be ACTIVE or deleted within 60 s. After
@@ -57,6 +59,7 @@ mod second_deployment;
 pub(super) mod servers;
 mod signed_zone;
 mod trace;
+mod unfit;
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -214,6 +217,10 @@ async fn simulate(
             let left_behind = &rollback::run(&region, &signed, &mut rng).await?;
             let _owner = AbortOnDropHandle::new(actix_rt::spawn(signed.give_up_lost_keys()));
             FinalChecks { region: &region, known: &[], left_behind }.check_all().await?;
+            if without.is_none() && rng.percent(50) {
+                unfit::run(&region, &mut rng).await?;
+                FinalChecks { region: &region, known: &[], left_behind }.check_all().await?;
+            }
         }
         Ok(())
     };

@@ -4,6 +4,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,6 +14,7 @@ use actix_web::http::Method;
 use coordinator::{Client, Replica, Solo};
 use parking_lot::Mutex;
 use serde_json::Value;
+use tempfile::TempDir;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
@@ -21,7 +23,7 @@ use super::commit_oracle::{CommitOracle, Writer};
 use super::database::{Database, DbFaults, run_sync};
 use super::database_server::{self, DatabaseServer, Route};
 use super::foreign_zone::{self, ForeignZone};
-use super::layout::{Layout, host_settings};
+use super::layout::{Layout, host_settings, shorten_timeouts};
 use super::links::{CoordinatorLink, Network, TransportLink};
 use super::liveness::Liveness;
 use super::mutants::{Mutant, Repair};
@@ -32,7 +34,7 @@ use crate::actors::central::pools::apply::{self, Options};
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
 use crate::config::files::pool_file::CatalogSpec;
-use crate::config::{Config, DatabaseUrl, PostgresUrl, Settings, TaskName};
+use crate::config::{DatabaseUrl, PostgresUrl, Settings, TaskName};
 use crate::deployment::{Dependencies, Deployment, ServiceName, Services};
 use crate::dns::fake_server::{FakeNet, FakeServer};
 use crate::dns::server::Responder;
@@ -40,7 +42,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::service::conditions::DEPLOYMENT;
 use crate::domain::time::Timestamp;
 use crate::http::LocalApi;
-use crate::store::Store;
+use crate::store::{Store, backup_sqlite};
 use crate::testing::client::ApiClient;
 use crate::testing::net::{MdnsHandle, WorldNet};
 use crate::testing::world::{nameserver_at, pool};
@@ -62,6 +64,10 @@ pub(super) struct Region {
     pub(super) standby: Arc<DatabaseServer>,
     /// The database of a second deployment.
     pub(super) copy: Arc<DatabaseServer>,
+    /// A database without a schema.
+    pub(super) empty: Arc<DatabaseServer>,
+    /// Has the state folder of each node.
+    folder: TempDir,
     pub(super) foreign: Arc<ForeignZone>,
     pub(super) layout: Layout,
     pub(super) nodes: Vec<Node>,
@@ -95,6 +101,8 @@ pub(super) struct Node {
     /// Carries its messages in the layout without a broker.
     own_transport: InProcess,
     skew: Duration,
+    /// The seconds by which the clock of its next process is ahead, beyond the skew.
+    pub(super) clock_error: Cell<i64>,
     running: RefCell<Option<Process>>,
     up: watch::Sender<bool>,
 }
@@ -147,6 +155,8 @@ impl Region {
             primary,
             standby,
             copy,
+            empty: database(1).await?,
+            folder: tempfile::tempdir()?,
             foreign,
             net: WorldNet { own, fakes, ..WorldNet::new() },
             log: solo.replica(),
@@ -167,8 +177,14 @@ impl Region {
         }
         let store = region.operator_store();
         store.migrate().await?;
+        backup_sqlite(&region.primary.file, &region.blank_file())?;
         apply::apply(&store, region.clock(Duration::ZERO), &[pool], Options::default()).await?;
         Ok(Rc::new(region))
+    }
+
+    /// A SQLite file with the schema and nothing else.
+    pub(super) fn blank_file(&self) -> PathBuf {
+        self.folder.path().join("blank.db")
     }
 
     /// A connection to the primary without faults.
@@ -178,16 +194,17 @@ impl Region {
 
     pub(super) fn store_on(&self, server: &Arc<DatabaseServer>, user: &str, life: &Liveness) -> Store {
         let route = Arc::new(Mutex::new(Arc::clone(server)));
-        Store::new(self.database(&route, life, &self.writer(user, Duration::ZERO), &Arc::default()))
+        Store::new(self.database(
+            &route,
+            life,
+            &Writer::new(user, self.clock(Duration::ZERO)),
+            &Arc::default(),
+        ))
     }
 
     pub(super) fn clock(&self, skew: Duration) -> Clock {
         const START_TIME: Timestamp = Timestamp::from_micros(1_767_225_600_000_000);
         Clock::following_tokio(START_TIME.plus(self.trace.elapsed()).plus(skew))
-    }
-
-    fn writer(&self, name: &str, skew: Duration) -> Arc<Writer> {
-        Arc::new(Writer { name: name.to_owned(), instances: Mutex::default(), clock: self.clock(skew) })
     }
 
     fn database(
@@ -208,7 +225,8 @@ impl Region {
             return;
         }
         let life = Liveness::default();
-        let writer = self.writer(&node.name, node.skew);
+        let now = self.clock(node.skew).now().micros() + node.clock_error.get() * 1_000_000;
+        let writer = Writer::new(&node.name, Clock::following_tokio(Timestamp::from_micros(now)));
         let link = TransportLink {
             network: Arc::clone(&self.network),
             inner: self.transport_of(at).clone(),
@@ -224,11 +242,13 @@ impl Region {
         actix_rt::spawn(async move {
             let started = async {
                 let services = Services::of(&region.nodes[at].services);
+                let mut settings = region.config.clone();
+                settings.coordinator.state_path = Some(region.folder.path().join(&region.nodes[at].name));
                 let mut deployment = if region.layout == Layout::Hosts {
-                    let settings = host_settings(&region.config, &region.nodes[at].name)?;
+                    let settings = host_settings(&settings, &region.nodes[at].name)?;
                     Deployment::launch_with(settings, &services, dependencies).await?
                 } else {
-                    Deployment::launch_among_peers(region.config.clone(), &services, dependencies).await?
+                    Deployment::launch_among_peers(settings, &services, dependencies).await?
                 };
                 deployment.ready().await?;
                 let api = match deployment.api() {
@@ -271,17 +291,17 @@ impl Region {
                 guard,
             }) as _)
         };
+        let store = || {
+            let database = self.database(&node.route, life, writer, &node.db_faults);
+            Store::new(database).with_simulated_clock(self.clock(Duration::ZERO))
+        };
         Dependencies {
             clock: writer.clock,
             exchange: Arc::new(exchange),
             transfers: Arc::new(self.net.clone()),
             backends: Backends::standard(writer.clock).with("fake", fake),
             coordinator: Some(Arc::new(Client::new(Arc::new(coordinator_link)))),
-            store: node
-                .services
-                .iter()
-                .any(|service| service.needs_database())
-                .then(|| Store::new(self.database(&node.route, life, writer, &node.db_faults))),
+            store: node.services.iter().any(|service| service.needs_database()).then(store),
             transport: Some(Arc::clone(chaos) as _),
         }
     }
@@ -304,8 +324,11 @@ impl Region {
 
     /// Returns the running mdns instances.
     pub(super) fn responders(&self) -> Vec<Arc<Responder>> {
-        let responder = |node: &Node| node.running.borrow().as_ref()?.deployment.as_ref()?.responder();
-        self.nodes.iter().filter_map(responder).collect()
+        (0..self.nodes.len()).filter_map(|at| self.responder_of(at)).collect()
+    }
+
+    pub(super) fn responder_of(&self, at: usize) -> Option<Arc<Responder>> {
+        self.nodes[at].running.borrow().as_ref()?.deployment.as_ref()?.responder()
     }
 
     /// Kills the node's process, like `kill -9`.
@@ -462,22 +485,9 @@ fn nodes(layout: Layout, rng: &mut ScheduleRng, primary: &Arc<DatabaseServer>) -
         cut: Arc::default(),
         own_transport: InProcess::through_codec(),
         skew: rng.millis(0..=MAX_SKEW_MS),
+        clock_error: Cell::default(),
         running: RefCell::default(),
         up: watch::Sender::new(false),
     };
     services.into_iter().map(node).collect()
-}
-
-/// Shortens timeouts, so that a run exercises more expiries and retries.
-fn shorten_timeouts(config: &mut Config) {
-    let seconds = Duration::from_secs;
-    config.coordinator.lease_ttl = seconds(2);
-    config.worker.propagation_timeout = seconds(8);
-    config.worker.poll_timeout = seconds(1);
-    config.worker.notify_timeout = seconds(1);
-    config.worker.target_timeout = seconds(2);
-    config.worker.target_retry_max = seconds(3);
-    config.worker.poll_backoff_max = seconds(2);
-    config.producer.recovery.retry_first = seconds(2);
-    config.producer.recovery.retry_max = seconds(10);
 }
