@@ -11,7 +11,17 @@
 //! # Adding a periodic task
 //!
 //! Give `Periodic::new` a state and a function for one pass. Unlike a bare loop, such a task runs again after a
-//! panic. `src/actors/producer/mod.rs` lists the producer's tasks.
+//! panic. Work that every process does for itself is then started by `Assembly::repeat`.
+//!
+//! Work that is done once for the deployment, or once for each zone, belongs to the producer:
+//!
+//! 1. Add the message that does the work to central or the worker; `docs/internals/extending.md` names the recipe.
+//! 2. Write the pass that sends it for the owned shards, like those in `src/actors/producer/tasks.rs`.
+//! 3. Add a row to `TASKS` in `src/actors/producer/table.rs`, with the switch of an existing task. Name the new task in
+//!    the description of `enabled_tasks` in `src/config/producer/mod.rs`, where its own settings go too.
+//! 4. Run the tests with `ORDAIN_BLESS=1` to update `docs/reference/configuration.md`.
+//! 5. If it polls every few seconds, add it to `idle_until` in `src/testing/idle/mod.rs`, or tests that skip days become
+//!    slow.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;

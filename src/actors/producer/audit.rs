@@ -23,6 +23,14 @@ const TICK_RANGE: (Duration, Duration) = (Duration::from_millis(100), Duration::
 /// A producer that starts this soon after a restore assumes that its round has not been completed.
 const RECENT_RESTORE: Duration = Duration::from_secs(3600);
 
+/// The time between passes when no shard is due.
+pub(super) fn tick(config: AuditConfig) -> Duration {
+    match config.interval {
+        Duration::ZERO => TICK_RANGE.1,
+        interval => (interval / TICKS_PER_INTERVAL).clamp(TICK_RANGE.0, TICK_RANGE.1),
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Audit {
     ownership: Ownership,
@@ -50,14 +58,6 @@ impl Audit {
             cursor.hurry();
         }
         Self { ownership, worker, clock, config, cursor, restored_at: None, hurried: Vec::new() }
-    }
-
-    /// The time between passes when no shard is due.
-    pub(super) fn tick(&self) -> Duration {
-        match self.config.interval {
-            Duration::ZERO => TICK_RANGE.1,
-            interval => (interval / TICKS_PER_INTERVAL).clamp(TICK_RANGE.0, TICK_RANGE.1),
-        }
     }
 
     pub(super) async fn pass(&mut self, cx: &Cx) -> Result<Next, Fault> {

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use super::SERVICES;
 use super::ownership::{Ownership, WorkGuard};
+use super::table::LIVENESS;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::inbox::ForgetOutcomes;
 use crate::actors::central::api::outbox::{EmitExists, OUTBOX_BUSY};
@@ -134,8 +135,6 @@ pub(super) struct Liveness {
 }
 
 impl Liveness {
-    pub(super) const NAME: &'static str = "liveness";
-
     pub(super) async fn pass(&mut self, cx: &Cx) -> Result<Next, Fault> {
         let work = self.ownership.begin().await;
         let Some(token) = singleton_token(&work) else { return Ok(Next::AtTick) };
@@ -152,7 +151,7 @@ impl Liveness {
         }
         let instance = |entry: &GroupMember| entry.member.id.as_str().rsplit_once(':')?.1.parse().ok();
         let leased = Some(view.members.iter().filter_map(instance).collect());
-        let tick = work.tick(Self::NAME);
+        let tick = work.tick(LIVENESS);
         let message = SweepServiceStatuses { down_after: None, remove_after: None, leased, token, tick };
         self.central.call(cx, message).await?;
         self.seen = Some((view.epoch, Instant::now()));

@@ -16,8 +16,9 @@ use tokio::time::{sleep, timeout};
 
 use self::changes::WatchedDriver;
 use super::{Spec, World};
+use crate::actors::producer::table::{ALIASES, DNSSEC, LIVENESS};
 use crate::actors::reconcile::TaskWatch;
-use crate::config::{CoordinatorKind, DatabaseUrl, TransportKind};
+use crate::config::{CoordinatorKind, DatabaseUrl, TaskName, TransportKind};
 use crate::deployment::ServiceName;
 use crate::domain::time::Timestamp;
 use crate::store::repo::due_times::{self, DueTimes};
@@ -80,15 +81,20 @@ async fn suspend_idle_tasks(world: &World, mut changes: Changes) -> Result<(), S
 
 /// The time before which a task finds nothing new in an unchanged database. `None` if it depends on more than that.
 fn idle_until(task: &str, due: &DueTimes) -> Option<Timestamp> {
+    const RECOVERY: &str = TaskName::Recovery.word();
+    const SECONDARY_REFRESH: &str = TaskName::SecondaryRefresh.word();
+    const POOL_WORK: &str = TaskName::PoolWork.word();
+    const ZONE_TASKS: &str = TaskName::ZoneTasks.word();
     let due = match task {
-        "recovery" => due.lagging_zone,
-        "secondary_refresh" => due.refresh,
-        "dnssec" => due.signed_zone,
-        "aliases" => due.alias,
-        "pool_work" => due.pool_work,
-        "zone_tasks" => due.job,
-        // Without Raft, "liveness" has no leases to check.
-        "mdns" | "update_brakes" | "database watch" | "secrets keys watch" | "liveness" => None,
+        RECOVERY => due.lagging_zone,
+        SECONDARY_REFRESH => due.refresh,
+        DNSSEC => due.signed_zone,
+        ALIASES => due.alias,
+        POOL_WORK => due.pool_work,
+        ZONE_TASKS => due.job,
+        // Without Raft, there are no leases to check.
+        LIVENESS => None,
+        "mdns" | "update_brakes" | "database watch" | "secrets keys watch" => None,
         _ => return None,
     };
     Some(due.unwrap_or(NEVER))
