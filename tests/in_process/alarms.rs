@@ -168,6 +168,20 @@ fn refresh_that_no_producer_starts_is_overdue() {
 }
 
 #[test]
+fn producer_without_recovery_is_a_finding() {
+    run(async {
+        let spec = with_fewer_ticks().configured(|config| {
+            config.producer.enabled_tasks.retain(|task| *task != TaskName::Recovery);
+        });
+        let world = World::start(spec).await?;
+        world.advance(MINUTE).await;
+        let found = problems(&world, "task").await;
+        assert!(found.len() == 1 && found[0].contains("the renewal of DNSSEC signatures"), "{found:?}");
+        Ok(())
+    });
+}
+
+#[test]
 fn alias_is_a_finding_while_its_lookups_fail() {
     run(async {
         let site = AliasZone::start().await;

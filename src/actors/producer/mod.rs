@@ -87,6 +87,9 @@ impl ProducerService {
         stop: &CancellationToken,
         runtime: &Runtime,
     ) -> Running {
+        if let Some(warning) = table::recovery_warning(&settings.producer) {
+            tracing::warn!(problem = warning.problem, fix = warning.fix, "periodic tasks are turned off");
+        }
         let ownership = Ownership::new(own_central);
         let enabled = table::enabled_tasks(settings, &ownership, &coordinator, peers);
         let tasks: Vec<_> = enabled.into_iter().map(|task| task.start(stop, runtime)).collect();

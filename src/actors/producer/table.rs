@@ -11,6 +11,8 @@ use super::tasks::{self, Task};
 use super::{Peers, aliases, audit, jobs, notifier};
 use crate::actors::reconcile::{Cadence, Pass, Periodic};
 use crate::config::{AuditConfig, ProducerConfig, Settings, TaskName};
+use crate::domain::service::check::Check;
+use crate::domain::service::finding::Finding;
 use crate::transport::Cx;
 
 pub(crate) const ALIASES: &str = "aliases";
@@ -26,6 +28,8 @@ const EXISTS_POLL_INTERVAL: Duration = Duration::from_secs(60);
 struct Row {
     /// The name in logs, in findings and in `run_task`.
     name: &'static str,
+    /// What stops without the task, for a warning.
+    purpose: &'static str,
     /// The entry of `[producer] enabled_tasks` that the task needs, if any.
     switch: Option<TaskName>,
     interval: fn(&Context<'_>) -> Duration,
@@ -43,42 +47,49 @@ enum Work {
 const TASKS: &[Row] = &[
     Row {
         name: TaskName::Recovery.word(),
+        purpose: "the retry of lagging zones",
         switch: Some(TaskName::Recovery),
         interval: |context| context.config.recovery.interval,
         pass: Work::Function(|task, cx| Box::pin(tasks::recover(task, cx))),
     },
     Row {
         name: TaskName::ZonePurge.word(),
+        purpose: "the purge of deleted zones",
         switch: Some(TaskName::ZonePurge),
         interval: |context| context.config.zone_purge.interval,
         pass: Work::Function(|task, cx| Box::pin(tasks::purge_zones(task, cx))),
     },
     Row {
         name: TaskName::ServiceStatus.word(),
+        purpose: "the check for silent services",
         switch: Some(TaskName::ServiceStatus),
         interval: |context| context.config.service_status.interval,
         pass: Work::Function(|task, cx| Box::pin(tasks::mark_services_down(task, cx))),
     },
     Row {
         name: TaskName::ServiceCleanup.word(),
+        purpose: "the removal of old service statuses",
         switch: Some(TaskName::ServiceCleanup),
         interval: |context| context.config.service_cleanup.interval,
         pass: Work::Function(|task, cx| Box::pin(tasks::remove_services(task, cx))),
     },
     Row {
         name: TaskName::JournalTrim.word(),
+        purpose: "the trimming of zone journals",
         switch: Some(TaskName::JournalTrim),
         interval: |context| context.config.journal_trim.interval,
         pass: Work::Function(|task, cx| Box::pin(tasks::trim_journals(task, cx))),
     },
     Row {
         name: TaskName::InboxTrim.word(),
+        purpose: "the removal of old request outcomes",
         switch: Some(TaskName::InboxTrim),
         interval: |context| context.config.inbox_trim.interval,
         pass: Work::Function(|task, cx| Box::pin(tasks::trim_inbox(task, cx))),
     },
     Row {
         name: TaskName::PeriodicExists.word(),
+        purpose: "the `exists` notifications",
         switch: Some(TaskName::PeriodicExists),
         // Periods follow the wall clock, and one pass may not cover all zones, so poll more often.
         interval: |context| context.config.periodic_exists.interval.min(EXISTS_POLL_INTERVAL),
@@ -86,48 +97,56 @@ const TASKS: &[Row] = &[
     },
     Row {
         name: TaskName::ZoneTasks.word(),
+        purpose: "the resumption of imports and exports",
         switch: Some(TaskName::ZoneTasks),
         interval: |context| context.config.zone_tasks.interval,
         pass: Work::Function(|task, cx| Box::pin(jobs::resume_zone_tasks(task, cx))),
     },
     Row {
         name: TaskName::PoolWork.word(),
+        purpose: "the resumption of pool updates",
         switch: Some(TaskName::PoolWork),
         interval: |context| context.config.pool_work.interval,
         pass: Work::Function(|task, cx| Box::pin(jobs::resume_pools(task, cx))),
     },
     Row {
         name: TaskName::SecondaryRefresh.word(),
+        purpose: "the refresh of secondary zones",
         switch: Some(TaskName::SecondaryRefresh),
         interval: |context| context.config.secondary_refresh.interval,
         pass: Work::Function(|task, cx| Box::pin(jobs::refresh_secondaries(task, cx))),
     },
     Row {
         name: LIVENESS,
+        purpose: "the check for lost leases",
         switch: Some(TaskName::ServiceStatus),
         interval: |_| LIVENESS_INTERVAL,
         pass: Work::Stateful(liveness),
     },
     Row {
         name: "audit",
+        purpose: "the serial check",
         switch: Some(TaskName::Recovery),
         interval: |context| audit::tick(context.audit).max(context.config.recovery.interval),
         pass: Work::Stateful(audit),
     },
     Row {
         name: DNSSEC,
+        purpose: "the renewal of DNSSEC signatures",
         switch: Some(TaskName::Recovery),
         interval: |context| context.config.recovery.interval,
         pass: Work::Function(|task, cx| Box::pin(jobs::check_dnssec(task, cx))),
     },
     Row {
         name: ALIASES,
+        purpose: "the lookup of ALIAS targets",
         switch: Some(TaskName::Recovery),
         interval: |context| context.config.recovery.interval,
         pass: Work::Stateful(aliases),
     },
     Row {
         name: "outbox",
+        purpose: "the sending of notifications",
         switch: None,
         interval: |context| {
             context.peers.emission.as_ref().map_or(Duration::MAX, |emission| emission.interval)
@@ -178,6 +197,18 @@ pub(super) fn enabled_tasks(
     let context =
         Context { config: task_config(settings), audit: settings.audit, ownership, coordinator, peers };
     TASKS.iter().filter(|row| row.is_on(&context.config)).filter_map(|row| row.build(&context)).collect()
+}
+
+/// The warning for a list of tasks without `recovery`, whose name does not show what else depends on it.
+pub(crate) fn recovery_warning(config: &ProducerConfig) -> Option<Finding> {
+    let stopped = TASKS.iter().filter(|row| row.switch == Some(TaskName::Recovery) && !row.is_on(config));
+    let purposes = Vec::from_iter(stopped.map(|row| row.purpose));
+    let (last, others) = purposes.split_last()?;
+    let problem =
+        format!("[producer] enabled_tasks omits \"recovery\", which stops {} and {last}", others.join(", "));
+    let fix = "add \"recovery\" to that list and restart the producer, or signed zones will fail validation when \
+               their signatures expire";
+    Some(Finding::new(Check::Task, problem, fix).about("enabled_tasks"))
 }
 
 /// Returns the `[producer]` settings, with time for three heartbeats before an instance counts as DOWN.
@@ -241,6 +272,19 @@ mod tests {
     fn names(enabled_tasks: &[TaskName]) -> Vec<&'static str> {
         let config = ProducerConfig { enabled_tasks: enabled_tasks.to_vec(), ..Settings::default().producer };
         TASKS.iter().filter(|row| row.is_on(&config)).map(|row| row.name).collect()
+    }
+
+    #[test]
+    fn list_without_recovery_gets_a_warning_that_names_what_stops() {
+        let mut config = Settings::default().producer.clone();
+        config.enabled_tasks = vec![TaskName::Recovery];
+        assert_eq!(recovery_warning(&config), None);
+        config.enabled_tasks = vec![TaskName::ZonePurge];
+        assert_eq!(
+            recovery_warning(&config).unwrap().problem,
+            "[producer] enabled_tasks omits \"recovery\", which stops the retry of lagging zones, the serial check, \
+             the renewal of DNSSEC signatures and the lookup of ALIAS targets"
+        );
     }
 
     #[test]

@@ -18,7 +18,8 @@ const UNUSED: &str = "Accepted but not used by this task.";
 choices! {
     /// A periodic task of the producer.
     TaskName {
-        /// Wakes workers for zones whose published or propagated generation is behind.
+        /// Wakes workers for zones whose published or propagated generation is behind. It also turns on the
+        /// renewal of DNSSEC signatures, ALIAS lookups and the serial check.
         Recovery = "recovery",
         /// Permanently removes deleted zones.
         ZonePurge = "zone_purge",
@@ -45,7 +46,8 @@ section! {
     /// `[producer]`
     #[derive(Debug, Clone, PartialEq, Eq)]
     pub struct ProducerConfig {
-        /// Periodic tasks to run; all by default.
+        /// Periodic tasks to run; all by default. Keep recovery, which also runs the renewal of DNSSEC signatures,
+        /// ALIAS lookups and the serial check.
         pub enabled_tasks: Vec<TaskName> = get(TaskName::ALL.to_vec());
         /// Retries zones whose changes are not yet published or propagated, for example after a lost message.
         pub recovery: RecoveryConfig = subsection(RecoveryConfig::read);

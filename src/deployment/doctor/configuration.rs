@@ -1,6 +1,7 @@
 //! The checks that need only the configuration and the files that it names.
 
 use super::{Report, transfers, with_causes};
+use crate::actors::producer::table::recovery_warning;
 use crate::actors::sink::Handlers;
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
@@ -9,6 +10,7 @@ use crate::deployment::{
     ServiceName, SinkOptions, StartError, file_warnings, open_api_finding, open_api_warning, pools,
 };
 use crate::domain::service::check::Check;
+use crate::domain::service::setup::on_host;
 
 const FILES: Check = Check::Files;
 const AUTHENTICATION: Check = Check::Authentication;
@@ -16,7 +18,15 @@ const LAYOUT: Check = Check::Layout;
 
 pub(super) fn check(settings: &Settings, services: &[ServiceName]) -> Report {
     let authentication = services.contains(&ServiceName::Api).then(|| authentication(settings));
-    [files(settings, services), layout(settings, services)].into_iter().chain(authentication).collect()
+    // A running producer reports the same with its host's name, and equal problems are listed once.
+    let tasks = recovery_warning(&settings.producer)
+        .filter(|_| services.contains(&ServiceName::Producer))
+        .map(|warning| on_host(warning, &settings.node.host).into());
+    [files(settings, services), layout(settings, services)]
+        .into_iter()
+        .chain(authentication)
+        .chain(tasks)
+        .collect()
 }
 
 /// What `ordain config check` warns of. `services` is `None` if the file may be meant for any process.
@@ -27,6 +37,8 @@ pub fn warnings(settings: &Settings, services: Option<&[ServiceName]>) -> Result
     let may_run = |service| services.is_none_or(|services| services.contains(&service));
     let mut warnings = file_warnings(settings)?;
     warnings.extend(open_api_warning(settings).filter(|_| may_run(ServiceName::Api)));
+    let tasks = recovery_warning(&settings.producer).filter(|_| may_run(ServiceName::Producer));
+    warnings.extend(tasks.map(|warning| warning.to_string()));
     let mut report = services.map(|services| layout(settings, services)).unwrap_or_default();
     // Without `services`, a file for AMQP may be central's alone, whose `[mdns]` means nothing.
     if services.map_or(settings.transport.kind != TransportKind::Amqp, |_| may_run(ServiceName::Mdns)) {
@@ -107,4 +119,25 @@ fn layout(settings: &Settings, services: &[ServiceName]) -> Report {
         }
     }
     report.or_passed(LAYOUT, "the transport, the database and the coordinator suit the services")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::TaskName;
+
+    #[test]
+    fn list_of_tasks_without_recovery_is_reported_where_a_producer_may_run() {
+        const STOPS: &str = "the renewal of DNSSEC signatures";
+        let mut settings = Settings::default();
+        settings.producer.enabled_tasks = vec![TaskName::ZonePurge];
+        let is_warned_of = |services: Option<&[ServiceName]>| {
+            warnings(&settings, services).unwrap().iter().any(|warning| warning.contains(STOPS))
+        };
+        assert!(is_warned_of(None));
+        for (service, expected) in [(ServiceName::Producer, true), (ServiceName::Worker, false)] {
+            assert_eq!(is_warned_of(Some(&[service])), expected);
+            assert_eq!(check(&settings, &[service]).to_string().contains(STOPS), expected);
+        }
+    }
 }

@@ -19,6 +19,7 @@ use crate::actors::lifecycle::Tier;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::producer::SERVICES;
 use crate::actors::producer::api::Producer;
+use crate::actors::producer::table::recovery_warning;
 use crate::actors::sink::api::Sink;
 use crate::config::{AuthStrategy, CoordinatorKind, Settings};
 use crate::domain::ids::InstanceId;
@@ -29,7 +30,8 @@ use crate::domain::service::finding::Finding;
 use crate::domain::service::places::CLUSTERED;
 use crate::domain::service::query_history::COUNTS_QUERIES;
 use crate::domain::service::setup::{
-    CLOCK, COORDINATOR, DNS_ADDRESSES, EQUAL_HOST, POOL, PROBLEM, RAFT_ADDRESS, SOLO, digest, to_capability,
+    CLOCK, COORDINATOR, DNS_ADDRESSES, EQUAL_HOST, POOL, PROBLEM, RAFT_ADDRESS, SOLO, digest, on_host,
+    to_capability,
 };
 use crate::domain::service::status::Health;
 use crate::domain::service::update_limits::{APPLIES_UPDATE_LIMITS, UpdateLimits};
@@ -128,6 +130,10 @@ fn configured_capabilities(settings: &Settings, service: &str) -> BTreeMap<Strin
     }
     if service == Producer::NAME && settings.coordinator.kind == CoordinatorKind::Raft {
         told.extend(settings.coordinator.raft.address().map(|address| (RAFT_ADDRESS.to_owned(), address)));
+    }
+    if service == Producer::NAME {
+        let warning = recovery_warning(&settings.producer);
+        told.extend(warning.map(|warning| to_capability(&on_host(warning, &settings.node.host))));
     }
     if !settings.is_single_process() {
         told.insert(CLUSTERED.to_owned(), true.to_string());

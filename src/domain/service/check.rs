@@ -98,7 +98,8 @@ checks! {
         Coordinator "coordinator" Warning
             "For a minute, a Raft member has not answered, has not been a voter or has had a disk error, or there has been \
              no leader. Or the producers are not in one Raft cluster.";
-        Task "task" Warning "A periodic task has failed for a minute, although its process is healthy.";
+        Task "task" Warning
+            "A periodic task has failed for a minute, although its process is healthy. Or `[producer] enabled_tasks` omits `recovery`.";
         Propagation "propagation" Warning
             "For a minute, a name server has lacked a change, or a target has not accepted a command.";
         NsNames "NS names" Warning
