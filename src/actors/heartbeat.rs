@@ -20,9 +20,9 @@ use super::central::api::Central;
 use super::central::api::services::Heartbeat as Beat;
 use super::reconcile::{Cadence, Reconcile, Reconciler};
 use crate::domain::ids::InstanceId;
+use crate::domain::service::capabilities::Capabilities;
 use crate::domain::service::conditions::DEPLOYMENT;
-use crate::domain::service::setup::PROBLEM;
-use crate::domain::service::status::{Health, LEASE};
+use crate::domain::service::status::Health;
 use crate::health::Condition;
 use crate::transport::{Cx, Fault, RetryPolicy, ServiceRef};
 
@@ -39,7 +39,7 @@ pub struct Heartbeat {
     api: Option<ServiceRef<Api>>,
     leased: Arc<AtomicBool>,
     stats_source: Option<Tell>,
-    setup_source: Option<Tell>,
+    setup_source: Option<CapabilitySource>,
     reached: Option<Condition>,
 }
 
@@ -56,6 +56,16 @@ impl Tell {
 impl fmt::Debug for Tell {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Tell")
+    }
+}
+
+/// A callback that supplies the capabilities for each heartbeat.
+#[derive(Clone)]
+pub(crate) struct CapabilitySource(pub(crate) Arc<dyn Fn() -> Capabilities + Send + Sync>);
+
+impl fmt::Debug for CapabilitySource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("CapabilitySource")
     }
 }
 
@@ -95,7 +105,7 @@ impl Heartbeat {
     }
 
     /// Includes the settings that must agree between processes in each heartbeat, as capabilities.
-    pub(crate) fn reporting(self, setup_source: Tell) -> Self {
+    pub(crate) fn reporting(self, setup_source: CapabilitySource) -> Self {
         Self { setup_source: Some(setup_source), ..self }
     }
 
@@ -138,10 +148,8 @@ impl Heartbeat {
         stats: BTreeMap<String, String>,
     ) -> Result<(), Fault> {
         let mut capabilities = self.setup_source.as_ref().map(|source| (source.0)()).unwrap_or_default();
-        if self.leased.load(Ordering::Relaxed) {
-            capabilities.insert(LEASE.to_owned(), String::from("held"));
-        }
-        let disagrees = capabilities.keys().any(|key| key.strip_prefix(PROBLEM) == Some(DEPLOYMENT));
+        capabilities.has_lease = self.leased.load(Ordering::Relaxed);
+        let disagrees = capabilities.problems.contains_key(DEPLOYMENT);
         let health = if disagrees && health == Health::Up { Health::Warning } else { health };
         let beat = Beat {
             service_name: self.service.to_owned(),
@@ -149,7 +157,7 @@ impl Heartbeat {
             instance: self.instance,
             health,
             stats,
-            capabilities,
+            capabilities: capabilities.to_map(),
         };
         let result = self.central.call(cx, beat).await;
         match (&self.reached, &result) {

@@ -86,10 +86,7 @@ async fn same_policy(process: &Process<'_>, central: Option<&ServiceRef<Central>
         Ok(found) => found.items,
         Err(fault) => return Report::unanswered(POLICY, fault.to_string()),
     };
-    match running
-        .iter()
-        .find(|one| one.capabilities.get(differences::POLICY).is_some_and(|theirs| *theirs != own))
-    {
+    match running.iter().find(|one| one.reported().policy.is_some_and(|theirs| theirs != own)) {
         Some(other) => Report::problem(
             POLICY,
             format!("this policy differs from that of the {} on {}", other.service_name, other.hostname),

@@ -14,7 +14,7 @@ use super::tasks::Tasks;
 use super::{Assembly, api_guard};
 use crate::actors::api::api::Api;
 use crate::actors::central::api::Central;
-use crate::actors::heartbeat::{Heartbeat, Tell};
+use crate::actors::heartbeat::{CapabilitySource, Heartbeat};
 use crate::actors::lifecycle::Tier;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::producer::SERVICES;
@@ -23,18 +23,13 @@ use crate::actors::producer::table::recovery_warning;
 use crate::actors::sink::api::Sink;
 use crate::config::{AuthStrategy, CoordinatorKind, Settings};
 use crate::domain::ids::InstanceId;
-use crate::domain::service::announcements::READS_LISTS;
+use crate::domain::service::capabilities::Capabilities;
 use crate::domain::service::conditions;
-use crate::domain::service::differences::{self, POLICY, RECENTLY_CHANGED, ROLLING_HEARTBEATS};
+use crate::domain::service::differences::ROLLING_HEARTBEATS;
 use crate::domain::service::finding::Finding;
-use crate::domain::service::places::CLUSTERED;
-use crate::domain::service::query_history::COUNTS_QUERIES;
-use crate::domain::service::setup::{
-    CLOCK, COORDINATOR, DNS_ADDRESSES, EQUAL_HOST, POOL, PROBLEM, RAFT_ADDRESS, SOLO, digest, on_host,
-    to_capability,
-};
+use crate::domain::service::setup::{SOLO, digest, on_host};
 use crate::domain::service::status::Health;
-use crate::domain::service::update_limits::{APPLIES_UPDATE_LIMITS, UpdateLimits};
+use crate::domain::service::update_limits::UpdateLimits;
 use crate::transport::{Cx, Endpoint, Service as _, TransportExt};
 
 const SHUTDOWN_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -87,62 +82,54 @@ impl Setup {
         }
     }
 
-    fn of(&self, service: &str) -> BTreeMap<String, String> {
-        let mut told = BTreeMap::new();
+    /// Adds what `service` reports of this setup to its capabilities.
+    fn report(&self, service: &str, told: &mut Capabilities) {
+        told.is_equal_host = self.is_equal_host;
         if [Api::NAME, Central::NAME].contains(&service) {
-            told.insert(POLICY.to_owned(), self.policy.clone());
-        }
-        if self.is_equal_host {
-            told.insert(EQUAL_HOST.to_owned(), true.to_string());
+            told.policy = Some(self.policy.clone());
         }
         if service == Api::NAME {
-            told.extend(self.update_limits.capabilities());
-        }
-        if service == Mdns::NAME {
-            told.insert(APPLIES_UPDATE_LIMITS.to_owned(), true.to_string());
-            told.insert(COUNTS_QUERIES.to_owned(), true.to_string());
-            told.insert(READS_LISTS.to_owned(), true.to_string());
+            self.update_limits.report(told);
         }
         if service == Central::NAME {
-            told.extend(self.pools.iter().map(|(pool, digest)| (format!("{POOL}{pool}"), digest.clone())));
+            told.pools = self.pools.clone();
         }
-        let findings = self.file_findings.iter().chain(&self.failed_reload).chain(&self.raft_findings);
-        told.extend(findings.chain(&self.tasks.findings).map(to_capability));
-        let coordinator =
-            self.coordinator.as_ref().filter(|_| service == Producer::NAME).and_then(|name| match name {
+        if service == Producer::NAME {
+            told.coordinator = self.coordinator.as_ref().and_then(|name| match name {
                 CoordinatorName::Solo => Some(SOLO.to_owned()),
                 CoordinatorName::Raft(node) => Some(format!("raft {}", node.upgrade()?.status().cluster?)),
             });
-        told.extend(coordinator.map(|name| (COORDINATOR.to_owned(), name)));
-        told
+        }
+        let findings = self.file_findings.iter().chain(&self.failed_reload).chain(&self.raft_findings);
+        for finding in findings.chain(&self.tasks.findings) {
+            told.add_finding(finding.clone());
+        }
     }
 }
 
 /// The capabilities of `service` that only a restart changes.
-fn configured_capabilities(settings: &Settings, service: &str) -> BTreeMap<String, String> {
-    let mut told = BTreeMap::new();
+fn configured_capabilities(settings: &Settings, service: &str) -> Capabilities {
+    let mut told = Capabilities { is_clustered: !settings.is_single_process(), ..Capabilities::default() };
     if service == Api::NAME {
-        told.extend([api_guard::access(settings).to_capability()]);
+        told.access = Some(api_guard::access(settings));
     }
     if service == Mdns::NAME {
-        let addresses = Vec::from_iter(settings.mdns.listen.iter().map(ToString::to_string));
-        told.insert(DNS_ADDRESSES.to_owned(), addresses.join(" "));
-    }
-    if service == Producer::NAME && settings.coordinator.kind == CoordinatorKind::Raft {
-        told.extend(settings.coordinator.raft.address().map(|address| (RAFT_ADDRESS.to_owned(), address)));
+        told.dns_addresses = Some(settings.mdns.listen.clone());
+        told.applies_update_limits = true;
+        told.counts_queries = true;
+        told.reads_lists = true;
     }
     if service == Producer::NAME {
-        let warning = recovery_warning(&settings.producer);
-        told.extend(warning.map(|warning| to_capability(&on_host(warning, &settings.node.host))));
-    }
-    if !settings.is_single_process() {
-        told.insert(CLUSTERED.to_owned(), true.to_string());
+        if settings.coordinator.kind == CoordinatorKind::Raft {
+            told.raft_address = settings.coordinator.raft.address();
+        }
+        if let Some(warning) = recovery_warning(&settings.producer) {
+            told.add_finding(on_host(warning, &settings.node.host));
+        }
     }
     if let Some(values) = settings.written.of_service(service) {
-        told.extend([differences::to_capability(&group_of(settings, service), &values)]);
-        told.extend(
-            settings.written.of_all_services().map(|values| differences::to_capability("all", &values)),
-        );
+        told.settings.insert(group_of(settings, service), values);
+        told.settings.extend(settings.written.of_all_services().map(|values| (String::from("all"), values)));
     }
     told
 }
@@ -174,26 +161,24 @@ impl Assembly {
     }
 
     /// The source of the settings that `service` reports.
-    fn setup_of(&self, service: &'static str) -> Tell {
+    fn setup_of(&self, service: &'static str) -> CapabilitySource {
         let (setup, health, clock) = (Arc::clone(&self.setup), self.health.clone(), self.dependencies.clock);
         let grace = self.config.heartbeat_interval.saturating_mul(HEARTBEATS_BEFORE_PROBLEM);
         let rolling_time = self.config.heartbeat_interval.saturating_mul(ROLLING_HEARTBEATS);
         let configured = configured_capabilities(&self.config, service);
-        Tell::new(move || {
-            let mut told = setup.lock().of(service);
-            told.extend(configured.clone());
-            if setup.lock().changed_at.is_some_and(|at| at.elapsed() < rolling_time) {
-                told.insert(RECENTLY_CHANGED.to_owned(), true.to_string());
-            }
-            told.insert(CLOCK.to_owned(), clock.now().micros().to_string());
+        CapabilitySource(Arc::new(move || {
+            let mut told = configured.clone();
+            setup.lock().report(service, &mut told);
+            told.has_recently_changed = setup.lock().changed_at.is_some_and(|at| at.elapsed() < rolling_time);
+            told.clock = Some(clock.now().micros());
             // A heartbeat that arrives disproves these two.
             let failing = health
                 .failing_for(grace)
                 .into_iter()
                 .filter(|(name, _)| ![conditions::BROKER, Central::NAME].contains(name));
-            told.extend(failing.map(|(name, reason)| (format!("{PROBLEM}{name}"), reason)));
+            told.problems = failing.map(|(name, reason)| (name.to_owned(), reason)).collect();
             told
-        })
+        }))
     }
 
     /// Runs the start-up of `service`. While that waits for a lasting reason, the service is listed as WARNING.

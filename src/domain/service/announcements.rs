@@ -2,37 +2,20 @@
 
 use super::status::{Health, ServiceStatus};
 
-/// The capability of an mdns that reads such a message.
-pub(crate) const READS_LISTS: &str = "reads_lists";
-
-/// True if some of these mdns instances run, and all that run have reported [`READS_LISTS`].
+/// True if some of these mdns instances run, and all that run read such a message.
 pub(crate) fn all_read_lists(instances: &[ServiceStatus]) -> bool {
     let mut running =
         instances.iter().filter(|one| matches!(one.health, Health::Up | Health::Warning)).peekable();
-    running.peek().is_some() && running.all(|one| one.capabilities.contains_key(READS_LISTS))
+    running.peek().is_some() && running.all(|one| one.reported().reads_lists)
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
-    use crate::domain::ids::{InstanceId, ServiceStatusId};
-    use crate::domain::time::Timestamp;
 
     fn mdns(health: Health, is_new: bool) -> ServiceStatus {
-        ServiceStatus {
-            id: ServiceStatusId::random(),
-            service_name: "mdns".into(),
-            hostname: "host".into(),
-            instance: InstanceId::random(),
-            health,
-            stats: BTreeMap::new(),
-            capabilities: is_new.then(|| (READS_LISTS.to_owned(), true.to_string())).into_iter().collect(),
-            heartbeated_at: Timestamp::from_micros(1),
-            created_at: Timestamp::from_micros(1),
-            updated_at: None,
-        }
+        let old = ServiceStatus::example("mdns", "host", health, (1, 1));
+        if is_new { old.with("reads_lists", "true") } else { old }
     }
 
     #[test]

@@ -7,38 +7,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::capabilities::Capabilities;
 use super::check::Check;
 use super::finding::Finding;
 use super::status::ServiceStatus;
 
-/// A digest of the policy files.
-pub(crate) const POLICY: &str = "policy";
 pub(crate) const POLICY_FIX: &str =
     "give every api and central the same [policy] section and files, and reload them";
-/// The prefix of a group of instances that must agree. The value has their keys that are not at the default, as JSON.
-const SETTINGS: &str = "settings.";
-/// Present for [`ROLLING_HEARTBEATS`] after a process has started, or has loaded another policy.
-pub(crate) const RECENTLY_CHANGED: &str = "recently_changed";
 /// The heartbeat intervals that a rolling change may take from one host to the next.
 pub(crate) const ROLLING_HEARTBEATS: u32 = 30;
 
 type Values = BTreeMap<String, String>;
 
-/// The capability by which a member of `group` reports its values.
-pub(crate) fn to_capability(group: &str, values: &Values) -> (String, String) {
-    (format!("{SETTINGS}{group}"), serde_json::to_string(values).unwrap_or_default())
-}
-
 /// Returns a problem for each key that differs, and one for the policy.
-pub(super) fn findings(running: &[&ServiceStatus]) -> Vec<Finding> {
-    let names = running.iter().flat_map(|one| one.capabilities.keys());
+pub(super) fn findings(running: &[(&ServiceStatus, Capabilities)]) -> Vec<Finding> {
     // Some keys belong to several groups, and each counts once.
     let mut found = BTreeMap::new();
-    for group in BTreeSet::from_iter(names.filter(|name| name.starts_with(SETTINGS))) {
-        let members: Vec<(&ServiceStatus, Values)> = settled(running, group)
-            .into_iter()
-            .filter_map(|(one, text)| Some((one, serde_json::from_str(text).ok()?)))
-            .collect();
+    for group in BTreeSet::from_iter(running.iter().flat_map(|(_, reported)| reported.settings.keys())) {
+        let members = settled(running, |reported| reported.settings.get(group));
         for path in BTreeSet::from_iter(members.iter().flat_map(|(_, values)| values.keys())) {
             let values = members
                 .iter()
@@ -48,13 +34,14 @@ pub(super) fn findings(running: &[&ServiceStatus]) -> Vec<Finding> {
             }
         }
     }
-    let policy = conflict(&settled(running, POLICY), |a, b| a != b).map(|hosts| {
-        Finding::new(Check::Policy, format!("the policy differs between processes: {hosts}"), POLICY_FIX)
-    });
+    let policy =
+        conflict(&settled(running, |reported| reported.policy.as_deref()), |a, b| a != b).map(|hosts| {
+            Finding::new(Check::Policy, format!("the policy differs between processes: {hosts}"), POLICY_FIX)
+        });
     found.into_values().chain(policy).collect()
 }
 
-fn key_finding(path: &str, hosts: &str, members: &[(&ServiceStatus, Values)]) -> Finding {
+fn key_finding(path: &str, hosts: &str, members: &[(&ServiceStatus, &Values)]) -> Finding {
     let (section, key) = path.rsplit_once('.').unwrap_or_default();
     let services = BTreeSet::from_iter(members.iter().map(|(one, _)| one.service_name.as_str()));
     let services = Vec::from_iter(services).join(", ");
@@ -68,19 +55,15 @@ fn key_finding(path: &str, hosts: &str, members: &[(&ServiceStatus, Values)]) ->
     .about(path)
 }
 
-/// The instances that report `capability`, each with its value.
-pub(super) fn reported<'a>(
-    running: &[&'a ServiceStatus],
-    capability: &str,
-) -> Vec<(&'a ServiceStatus, &'a str)> {
-    running.iter().filter_map(|one| Some((*one, one.capabilities.get(capability)?.as_str()))).collect()
-}
-
-/// Like [`reported`], but empty during a rolling change of those instances.
-fn settled<'a>(running: &[&'a ServiceStatus], capability: &str) -> Vec<(&'a ServiceStatus, &'a str)> {
-    let values = reported(running, capability);
-    let is_rolling = values.iter().any(|(one, _)| one.capabilities.contains_key(RECENTLY_CHANGED));
-    if is_rolling { Vec::new() } else { values }
+/// The instances that report a value, each with it. The list is empty during a rolling change of those instances.
+fn settled<'a, T>(
+    running: &'a [(&'a ServiceStatus, Capabilities)],
+    value_of: impl Fn(&'a Capabilities) -> Option<T>,
+) -> Vec<(&'a ServiceStatus, T)> {
+    if running.iter().any(|(_, reported)| reported.has_recently_changed && value_of(reported).is_some()) {
+        return Vec::new();
+    }
+    running.iter().filter_map(|(one, reported)| Some((*one, value_of(reported)?))).collect()
 }
 
 /// If the values of any instances conflict, lists their hosts by value.
@@ -106,19 +89,21 @@ mod tests {
 
     #[test]
     fn key_differs_only_within_a_group_that_has_settled() {
+        const POLICY: &str = "policy";
         const GROUP: &str = "settings.central";
         const FIVE: &str = r#"{"central.quotas.zones": "5"}"#;
         const NINE: &str = r#"{"central.quotas.zones": "9"}"#;
         let on = |host| ServiceStatus::example("central", host, Health::Up, (0, 9));
+        let first = on("a").with(GROUP, FIVE).with(POLICY, "1");
         for (other, expected) in [
             (on("b").with(GROUP, FIVE), None),
             (on("b").with(GROUP, NINE), Some("5 on a and 9 on b")),
             (on("b").with(GROUP, "{}"), Some("5 on a and the default on b")),
-            (on("b").with(GROUP, NINE).with(POLICY, "2").with(RECENTLY_CHANGED, "true"), None),
+            (on("b").with(GROUP, NINE).with(POLICY, "2").with("recently_changed", "true"), None),
             (on("b").with("settings.other", NINE), None),
             (on("earlier release"), None),
         ] {
-            let found = findings(&[&on("a").with(GROUP, FIVE).with(POLICY, "1"), &other]);
+            let found = findings(&[&first, &other].map(|one| (one, one.reported())));
             let expected =
                 expected.map(|hosts| format!("[central.quotas] zones differs between hosts: {hosts}"));
             assert_eq!(Vec::from_iter(found.into_iter().map(|one| one.problem)), Vec::from_iter(expected));

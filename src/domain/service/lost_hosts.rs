@@ -1,11 +1,8 @@
 //! Reports the loss of a host as one problem, in place of its many effects.
 
-use std::net::SocketAddr;
-
 use super::check::Check;
 use super::finding::Finding;
 use super::servers;
-use super::setup::{DNS_ADDRESSES, RAFT_ADDRESS};
 use super::status::Health;
 use super::verdict::{HostService, REPLACE_VOTER};
 use crate::domain::dns::host_port::HostPort;
@@ -19,12 +16,12 @@ pub(crate) fn summarize(found: &mut Vec<Finding>, services: &[HostService], pool
     }
     // The effects outlast the return of an instance by one check, and must not become new problems then.
     let away = services.iter().filter(|one| one.is_missing || one.is_new);
-    for address in away.filter_map(|one| one.capabilities.get(RAFT_ADDRESS)) {
+    for address in away.filter_map(|one| one.capabilities.raft_address.as_ref()) {
         let member = format!("{}.{address}", Check::Coordinator.name());
         found.retain(|one| one.subject != member);
     }
     for on_host in services.chunk_by(|one, next| one.host == next.host) {
-        if on_host.iter().any(|one| one.is_new && one.capabilities.contains_key(DNS_ADDRESSES)) {
+        if on_host.iter().any(|one| one.is_new && one.capabilities.dns_addresses.is_some()) {
             let returning = name_servers(on_host, pools);
             found.retain(|one| !returning.contains(&one.subject));
         }
@@ -45,10 +42,10 @@ pub(crate) fn summarize(found: &mut Vec<Finding>, services: &[HostService], pool
 
 /// Returns the subjects of the problems of the built-in name servers on a host.
 fn name_servers(on_host: &[HostService], pools: &[Pool]) -> Vec<String> {
-    let reported = |capability: &str| on_host.iter().find_map(|one| one.capabilities.get(capability));
-    let raft = reported(RAFT_ADDRESS).and_then(|address| address.parse::<HostPort>().ok());
-    let listening = reported(DNS_ADDRESSES).into_iter().flat_map(|list| list.split(' '));
-    let listening = Vec::from_iter(listening.filter_map(|address| address.parse::<SocketAddr>().ok()));
+    let raft =
+        on_host.iter().find_map(|one| one.capabilities.raft_address.as_ref()?.parse::<HostPort>().ok());
+    let listening =
+        on_host.iter().find_map(|one| one.capabilities.dns_addresses.as_deref()).unwrap_or_default();
     let is_here = |at: &HostPort| {
         let names_host = raft.as_ref().is_some_and(|raft| raft.host == at.host)
             || on_host.iter().any(|one| one.host == at.host);
@@ -77,7 +74,7 @@ fn finding(check: Check, missing: &HostService, on_host: &[HostService]) -> Find
         )
     } else {
         let units = Vec::from_iter(on_host.iter().map(|one| format!("ordain@{}", one.service))).join(" ");
-        let has_voter = on_host.iter().any(|one| one.capabilities.contains_key(RAFT_ADDRESS));
+        let has_voter = on_host.iter().any(|one| one.capabilities.raft_address.is_some());
         let voter = if has_voter { REPLACE_VOTER } else { "" };
         format!(
             "start {host} and its services (`systemctl restart {units}`); if it is gone for good, or was started by \
@@ -95,6 +92,7 @@ mod tests {
     use super::Health::{Down, Stopped, Up};
     use super::*;
     use crate::domain::pool::ns_addresses::tests::pool;
+    use crate::domain::service::capabilities::Capabilities;
 
     #[test]
     fn only_a_wholly_missing_host_replaces_its_effects() {
@@ -112,9 +110,9 @@ mod tests {
             (Down, Down, Down, port, vec![NameServer, NameServer, Instance, Instance, Coordinator]),
         ] {
             let services = [
-                ("a", "producer", other_host, RAFT_ADDRESS, String::from("192.0.2.1:9005")),
-                ("b", "mdns", mdns, DNS_ADDRESSES, format!("0.0.0.0:{mdns_port}")),
-                ("b", "producer", producer, RAFT_ADDRESS, String::from("192.0.2.2:9005")),
+                ("a", "producer", other_host, "raft_address", String::from("192.0.2.1:9005")),
+                ("b", "mdns", mdns, "dns_addresses", format!("0.0.0.0:{mdns_port}")),
+                ("b", "producer", producer, "raft_address", String::from("192.0.2.2:9005")),
             ]
             .map(|(host, service, health, capability, value)| HostService {
                 service: service.into(),
@@ -122,7 +120,7 @@ mod tests {
                 status: health.as_str(),
                 is_missing: health != Up,
                 is_new: host == "b" && producer == Up && mdns == Up,
-                capabilities: BTreeMap::from([(capability.into(), value)]),
+                capabilities: Capabilities::from_map(&BTreeMap::from([(capability.into(), value)])),
             });
             let mut found = vec![
                 Finding::new(NameServer, "", "").about(server(0)),

@@ -5,6 +5,7 @@ pub(crate) mod alarm;
 pub(crate) mod announcements;
 pub(crate) mod audit_cursor;
 pub(crate) mod beacon;
+pub(crate) mod capabilities;
 pub(crate) mod causes;
 pub(crate) mod check;
 pub(crate) mod clock;

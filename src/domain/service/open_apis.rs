@@ -5,12 +5,9 @@ use std::collections::BTreeSet;
 use super::check::Check;
 use super::conditions::AUTHENTICATION;
 use super::finding::Finding;
-use super::setup::PROBLEM;
 use super::status::{Health, ServiceStatus};
 use crate::domain::ids::ServiceStatusId;
 
-/// The capability by which an api reports its [`Access`].
-const ACCESS: &str = "access";
 pub(super) const FIX: &str = "write the deployment's [auth] strategy into that api's configuration and restart it, or stop it if it was started by mistake";
 
 /// Whom an api lets in.
@@ -24,7 +21,9 @@ pub(crate) enum Access {
 }
 
 impl Access {
-    const fn as_str(self) -> &'static str {
+    pub(super) const ALL: [Self; 3] = [Self::Authenticated, Self::Open, Self::OpenByDefault];
+
+    pub(super) const fn as_str(self) -> &'static str {
         match self {
             Self::Authenticated => "authenticated",
             Self::Open => "open",
@@ -32,12 +31,8 @@ impl Access {
         }
     }
 
-    pub(crate) fn to_capability(self) -> (String, String) {
-        (ACCESS.to_owned(), self.as_str().to_owned())
-    }
-
     fn is_of(self, api: &ServiceStatus) -> bool {
-        api.capabilities.get(ACCESS).is_some_and(|access| access == self.as_str())
+        api.reported().access == Some(self)
     }
 }
 
@@ -75,8 +70,7 @@ pub(crate) fn rows_to_keep(statuses: &[ServiceStatus]) -> Vec<ServiceStatusId> {
 /// The problem of a deployment whose apis all refuse to serve. Their heartbeats show them as UP.
 pub(super) fn all_closed(running: &[&ServiceStatus]) -> Option<Finding> {
     let apis = Vec::from_iter(running.iter().filter(|one| one.service_name == "api"));
-    let refusal = format!("{PROBLEM}{AUTHENTICATION}");
-    if apis.is_empty() || !apis.iter().all(|api| api.capabilities.contains_key(&refusal)) {
+    if apis.is_empty() || !apis.iter().all(|api| api.reported().problems.contains_key(AUTHENTICATION)) {
         return None;
     }
     let fix = "write [auth] strategy into the configuration of each api, and restart it";
@@ -108,7 +102,7 @@ mod tests {
     use super::*;
 
     fn api(host: &str, access: Access, health: Health, times: (i64, i64)) -> ServiceStatus {
-        ServiceStatus::example("api", host, health, times).with(ACCESS, access.as_str())
+        ServiceStatus::example("api", host, health, times).with("access", access.as_str())
     }
 
     #[test]

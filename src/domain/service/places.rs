@@ -7,13 +7,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::alarm::GRACE_HEARTBEATS;
-use super::setup::EQUAL_HOST;
+use super::capabilities::Capabilities;
 use super::status::{Health, ServiceStatus};
 use crate::domain::ids::ServiceStatusId;
 use crate::domain::time::Timestamp;
 
-/// The capability of an instance that is part of a cluster, and so is expected back after an orderly stop.
-pub(crate) const CLUSTERED: &str = "clustered";
 /// The heartbeat intervals for which a successor may run before its predecessor is stopped, as in a rolling update.
 const OVERLAP_HEARTBEATS: u32 = 12;
 
@@ -23,6 +21,8 @@ pub(super) struct Place<'a> {
     first: &'a ServiceStatus,
     /// A running instance, or else the last one.
     pub(super) current: &'a ServiceStatus,
+    /// Those of `current`.
+    pub(super) capabilities: Capabilities,
     /// The health of `current`. A silent instance is DOWN, also if no producer is left to mark it so.
     pub(super) health: Health,
     pub(super) is_replaced: bool,
@@ -34,7 +34,7 @@ impl Place<'_> {
     }
 
     fn is_expected(&self) -> bool {
-        self.current.capabilities.contains_key(CLUSTERED) && !self.is_replaced
+        self.capabilities.is_clustered && !self.is_replaced
     }
 
     /// True if the instance has crashed, or has been stopped for longer than a restart takes.
@@ -58,7 +58,7 @@ impl Place<'_> {
     /// True if the place that began with the instance `new` can be this one's successor.
     fn is_followed_by(&self, new: &ServiceStatus, interval: Duration) -> bool {
         // An equal host keeps its name when it is rebuilt.
-        if self.current.capabilities.contains_key(EQUAL_HOST) {
+        if self.capabilities.is_equal_host {
             return false;
         }
         let overlap = self.current.heartbeated_at.since(new.created_at);
@@ -81,13 +81,20 @@ pub(super) fn of(statuses: &[ServiceStatus], since: Timestamp, interval: Duratio
     for one in statuses {
         let is_silent = one.health != Health::Stopped && one.heartbeated_at < since;
         let health = if is_silent { Health::Down } else { one.health };
-        let new = Place { first: one, current: one, health, is_replaced: false };
+        let new = Place {
+            first: one,
+            current: one,
+            capabilities: Capabilities::default(),
+            health,
+            is_replaced: false,
+        };
         let place = found.entry((&one.hostname, &one.service_name)).or_insert(new);
         if one.created_at < place.first.created_at {
             place.first = one;
         }
         if rank(one, health) >= rank(place.current, place.health) {
             place.current = one;
+            place.capabilities = one.reported();
             place.health = health;
         }
     }
@@ -166,7 +173,7 @@ mod tests {
             ),
         ] {
             let mut rows = Vec::from_iter(rows.into_iter().map(|(host, health, from, to)| {
-                ServiceStatus::example("worker", host, health, (from, to)).with(CLUSTERED, "true")
+                ServiceStatus::example("worker", host, health, (from, to)).with("clustered", "true")
             }));
             assert_eq!(missing(&rows), expected, "{case}");
             let kept = rows_to_keep(&rows, now(), INTERVAL);
@@ -185,7 +192,7 @@ mod tests {
 
     #[test]
     fn new_host_does_not_replace_an_equal_host() {
-        let lost = ServiceStatus::example("worker", "a", Down, (0, 50)).with(EQUAL_HOST, "true");
+        let lost = ServiceStatus::example("worker", "a", Down, (0, 50)).with("equal_host", "true");
         assert_eq!(missing(&[lost, ServiceStatus::example("worker", "b", Up, (60, 100))]), "a");
     }
 }

@@ -5,8 +5,6 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-/// The capability of an mdns that answers `get_query_counts`. An earlier release does not know that message.
-pub(crate) const COUNTS_QUERIES: &str = "counts_queries";
 pub(crate) const STEP: Duration = Duration::from_secs(60);
 pub(crate) const STEPS: u32 = 60;
 pub(crate) const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);

@@ -6,6 +6,7 @@ use std::time::Duration;
 use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
+use super::capabilities::{CLOCK, CLOCK_OFFSET};
 use super::check::Check;
 use super::finding::Finding;
 use super::status::{Health, ServiceStatus};
@@ -13,29 +14,10 @@ use super::verdict::MAX_MISSED_HEARTBEATS;
 use super::{causes, differences, open_apis, update_limits};
 use crate::domain::time::Timestamp;
 
-/// The sender's time in microseconds. Central replaces it by [`CLOCK_OFFSET`].
-pub(crate) const CLOCK: &str = "clock";
-/// The seconds by which the sender's clock is ahead. Absent within [`CLOCK_TOLERANCE`].
-const CLOCK_OFFSET: &str = "clock_offset";
-/// A producer's coordinator: [`SOLO`], or the id of its Raft cluster.
-pub(crate) const COORDINATOR: &str = "coordinator";
+/// The name of a coordinator that serves only its own process.
 pub(crate) const SOLO: &str = "solo";
-/// The prefix of a pool's name. The value is the digest of its definition in the pool file.
-pub(crate) const POOL: &str = "pool.";
-/// The value for a definition that was not applied because it is outdated.
+/// Stands for the digest of a pool's definition that was not applied because it is outdated.
 pub(crate) const OUTDATED: &str = "outdated";
-/// The prefix of a health condition that has failed for some time. The value is the reason.
-pub(crate) const PROBLEM: &str = "problem.";
-/// The prefix of a problem that the process has found by its own checks. The value is the [`Finding`] as JSON.
-const FINDING: &str = "finding.";
-/// How release 0.4.0 reports a certificate: the prefix of its configuration key. The value says when it expires.
-const CERTIFICATE: &str = "certificate.";
-/// Present if a process runs all services and a Raft node, as one of a cluster's equal hosts.
-pub(crate) const EQUAL_HOST: &str = "equal_host";
-/// The addresses on which an mdns listens, separated by spaces.
-pub(crate) const DNS_ADDRESSES: &str = "dns_addresses";
-/// The address of a producer's Raft node.
-pub(crate) const RAFT_ADDRESS: &str = "raft_address";
 
 /// Above the longest time that a heartbeat normally takes.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(10);
@@ -48,6 +30,7 @@ pub(crate) fn digest(text: &str) -> String {
 }
 
 /// Replaces the sender's time by its offset from `now`. Reading `now` took the time `waited`, which is no offset.
+/// The map is edited in place, so that the keys of a later release are stored too.
 pub(crate) fn compare_clock(capabilities: &mut BTreeMap<String, String>, now: Timestamp, waited: Duration) {
     let sent = capabilities.remove(CLOCK).and_then(|micros| micros.parse().ok()).map(Timestamp::from_micros);
     if let Some(seconds) = sent.and_then(|sent| clock_offset(sent, sent.clamp(now.minus(waited), now))) {
@@ -85,12 +68,6 @@ pub(crate) fn on_host(finding: Finding, host: &str) -> Finding {
         .about(format!("{host} {}", finding.subject))
 }
 
-/// The capability by which a heartbeat carries a finding.
-pub(crate) fn to_capability(finding: &Finding) -> (String, String) {
-    let key = format!("{FINDING}{}.{}", finding.check.name(), finding.subject);
-    (key, serde_json::to_string(finding).unwrap_or_default())
-}
-
 /// Checks the instances that have sent a heartbeat since `since`. `pools` has the digest in force for each pool.
 pub(crate) fn findings(
     statuses: &[ServiceStatus],
@@ -102,41 +79,43 @@ pub(crate) fn findings(
     };
     let mut running: Vec<&ServiceStatus> = statuses.iter().filter(is_running).collect();
     running.sort_by_key(|one| (&one.service_name, one.heartbeated_at));
+    let reports = Vec::from_iter(running.iter().map(|one| (*one, one.reported())));
     // The services of one process report the same, and so may several processes. Each problem counts once.
     let mut found = BTreeMap::new();
-    for one in &running {
+    let mut add = |finding: Finding| found.insert((finding.check, finding.subject.clone()), finding);
+    for (one, reported) in &reports {
         let host = one.hostname.as_str();
-        for (key, value) in &one.capabilities {
-            let finding = if key == CLOCK_OFFSET {
-                value.parse().ok().map(|offset| clock_finding(host, offset))
-            } else if let Some(pool) = key.strip_prefix(POOL) {
-                let is_outdated =
-                    value == OUTDATED || pools.get(pool).is_some_and(|current| current != value);
-                is_outdated.then(|| pool_finding(host, pool))
-            } else if let Some(setting) = key.strip_prefix(CERTIFICATE) {
-                let finding =
-                    Finding::new(Check::Certificates, format!("{setting} {value}"), "renew the certificate");
-                Some(on_host(finding.about(setting), host))
-            } else if let Some(subject) = key.strip_prefix(FINDING) {
-                serde_json::from_str::<Finding>(value).ok().map(|finding| finding.about(subject))
-            } else {
-                key.strip_prefix(PROBLEM).map(|condition| {
-                    let reporting = running
-                        .iter()
-                        .filter(|other| other.hostname == host && other.capabilities.contains_key(key));
-                    let process =
-                        if reporting.count() > 1 { "the process" } else { one.service_name.as_str() };
-                    causes::condition_finding(process, host, condition, value)
-                })
-            };
-            found.extend(finding.map(|finding| ((finding.check, finding.subject.clone()), finding)));
+        for (setting, expiry) in &reported.certificates {
+            let finding =
+                Finding::new(Check::Certificates, format!("{setting} {expiry}"), "renew the certificate");
+            add(on_host(finding.about(setting), host));
+        }
+        if let Some(offset) = reported.clock_offset {
+            add(clock_finding(host, offset));
+        }
+        for (subject, finding) in &reported.findings {
+            add(finding.clone().about(subject));
+        }
+        for (pool, digest) in &reported.pools {
+            if digest == OUTDATED || pools.get(pool).is_some_and(|current| current != digest) {
+                add(pool_finding(host, pool));
+            }
+        }
+        for (condition, reason) in &reported.problems {
+            let reporting = reports
+                .iter()
+                .filter(|(other, theirs)| other.hostname == host && theirs.problems.contains_key(condition));
+            let process = if reporting.count() > 1 { "the process" } else { one.service_name.as_str() };
+            add(causes::condition_finding(process, host, condition, reason));
         }
     }
     let mut found: Vec<Finding> = found.into_values().collect();
-    found.extend(differences::findings(&running));
+    found.extend(differences::findings(&reports));
     found.extend(open_apis::finding(&running));
     found.extend(open_apis::all_closed(&running));
-    if let Some(hosts) = differences::conflict(&differences::reported(&running, COORDINATOR), are_separate) {
+    let coordinators =
+        reports.iter().filter_map(|(one, reported)| Some((*one, reported.coordinator.as_deref()?)));
+    if let Some(hosts) = differences::conflict(&Vec::from_iter(coordinators), are_separate) {
         // The tasks of the producers with the lower fencing tokens fail because of this.
         found.retain(|one| one.check != Check::Task);
         found.push(Finding::new(
@@ -157,8 +136,8 @@ pub(crate) fn has_several_coordinators(producers: &[ServiceStatus], interval: Du
     let since = newest.minus(interval.saturating_mul(MAX_MISSED_HEARTBEATS));
     // A producer that is marked DOWN counts, because each Raft cluster marks the members of another that way.
     let running = producers.iter().filter(|one| one.health != Health::Stopped && one.heartbeated_at >= since);
-    let mut names = running.filter_map(|one| one.capabilities.get(COORDINATOR));
-    names.next().is_some_and(|first| names.any(|other| are_separate(first, other)))
+    let mut names = running.filter_map(|one| one.reported().coordinator);
+    names.next().is_some_and(|first| names.any(|other| are_separate(&first, &other)))
 }
 
 fn are_separate(coordinator: &str, other: &str) -> bool {
@@ -168,7 +147,10 @@ fn are_separate(coordinator: &str, other: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::service::differences::POLICY;
+    use crate::domain::service::capabilities::Capabilities;
+
+    const COORDINATOR: &str = "coordinator";
+    const POLICY: &str = "policy";
 
     fn instance(host: &str, times: (i64, i64), key: &str, value: &str) -> ServiceStatus {
         ServiceStatus::example("producer", host, Health::Up, times).with(key, value)
@@ -189,7 +171,9 @@ mod tests {
 
     #[test]
     fn problem_that_several_processes_report_is_listed_once() {
-        let (key, value) = to_capability(&Finding::new(Check::Coordinator, "no leader", "").about("leader"));
+        let mut reported = Capabilities::default();
+        reported.add_finding(Finding::new(Check::Coordinator, "no leader", "").about("leader"));
+        let (key, value) = reported.to_map().pop_first().unwrap();
         assert_eq!(problems(&["a", "b"].map(|host| instance(host, (0, 9), &key, &value))), ["no leader"]);
     }
 

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::capabilities::Capabilities;
 use crate::domain::ids::{InstanceId, ServiceStatusId};
 use crate::domain::time::Timestamp;
 
@@ -64,6 +65,11 @@ pub struct ServiceStatus {
 }
 
 impl ServiceStatus {
+    /// The capabilities of the last heartbeat.
+    pub(crate) fn reported(&self) -> Capabilities {
+        Capabilities::from_map(&self.capabilities)
+    }
+
     /// True if both instances have run at the same time, unlike a crashed instance and its successor.
     pub(crate) fn has_run_beside(&self, other: &Self) -> bool {
         self.id != other.id

@@ -6,15 +6,10 @@
 
 use std::time::Duration;
 
+use super::capabilities::Capabilities;
 use super::check::Check;
 use super::finding::Finding;
 use super::status::{Health, ServiceStatus};
-
-const MAINTENANCE_MODE: &str = "maintenance_mode";
-const RATE_LIMIT: &str = "rate_limit";
-const RATE_BURST: &str = "rate_burst";
-/// The capability of an mdns that applies the limits to updates.
-pub(crate) const APPLIES_UPDATE_LIMITS: &str = "brakes_updates";
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct UpdateLimits {
@@ -35,22 +30,16 @@ impl UpdateLimits {
         Self { maintenance, rate: (per_second > 0).then_some(Rate { per_second, burst }) }
     }
 
-    /// The capabilities that report the limits that are set.
-    pub(crate) fn capabilities(self) -> Vec<(String, String)> {
-        let mut all = Vec::new();
-        if self.maintenance {
-            all.push((MAINTENANCE_MODE.to_owned(), true.to_string()));
-        }
-        if let Some(Rate { per_second, burst }) = self.rate {
-            all.push((RATE_LIMIT.to_owned(), per_second.to_string()));
-            all.push((RATE_BURST.to_owned(), burst.to_string()));
-        }
-        all
+    /// Adds the limits that are set to an api's capabilities.
+    pub(crate) fn report(self, capabilities: &mut Capabilities) {
+        capabilities.is_in_maintenance = self.maintenance;
+        capabilities.rate_limit = self.rate.map(|rate| rate.per_second);
+        capabilities.rate_burst = self.rate.map(|rate| rate.burst);
     }
 
     fn reported_by(status: &ServiceStatus) -> Self {
-        let number = |key: &str| status.capabilities.get(key).and_then(|text| text.parse().ok()).unwrap_or(0);
-        Self::new(status.capabilities.contains_key(MAINTENANCE_MODE), number(RATE_LIMIT), number(RATE_BURST))
+        let Capabilities { is_in_maintenance, rate_limit, rate_burst, .. } = status.reported();
+        Self::new(is_in_maintenance, rate_limit.unwrap_or(0), rate_burst.unwrap_or(0))
     }
 
     fn strictest(self, other: Self) -> Self {
@@ -79,9 +68,7 @@ impl UpdateLimits {
 pub(super) fn finding(running: &[&ServiceStatus]) -> Option<Finding> {
     // An mdns that still waits to start is WARNING, and reports no settings.
     let ignores_limits = |one: &&&ServiceStatus| {
-        one.service_name == "mdns"
-            && one.health == Health::Up
-            && !one.capabilities.contains_key(APPLIES_UPDATE_LIMITS)
+        one.service_name == "mdns" && one.health == Health::Up && !one.reported().applies_update_limits
     };
     let mut hosts: Vec<&str> =
         running.iter().filter(ignores_limits).map(|one| one.hostname.as_str()).collect();
@@ -111,6 +98,8 @@ mod tests {
 
     /// An API that has run between two seconds.
     fn api(host: &str, (from, to): (i64, i64), health: Health, limits: UpdateLimits) -> ServiceStatus {
+        let mut capabilities = Capabilities::default();
+        limits.report(&mut capabilities);
         ServiceStatus {
             id: ServiceStatusId::random(),
             service_name: String::from("api"),
@@ -118,7 +107,7 @@ mod tests {
             instance: InstanceId::random(),
             health,
             stats: BTreeMap::new(),
-            capabilities: limits.capabilities().into_iter().collect(),
+            capabilities: capabilities.to_map(),
             heartbeated_at: Timestamp::from_micros(to * 1_000_000),
             created_at: Timestamp::from_micros(from * 1_000_000),
             updated_at: None,
@@ -157,7 +146,7 @@ mod tests {
     #[test]
     fn earlier_mdns_is_a_finding_while_a_limit_is_set() {
         let old = ServiceStatus { service_name: "mdns".into(), ..api("old", (0, 1), Health::Up, OFF) };
-        let capabilities = BTreeMap::from([(APPLIES_UPDATE_LIMITS.to_owned(), true.to_string())]);
+        let capabilities = Capabilities { applies_update_limits: true, ..Capabilities::default() }.to_map();
         let new = ServiceStatus { hostname: "new".into(), capabilities, ..old.clone() };
         let [open, paused] = [OFF, PAUSED].map(|limits| api("a", (0, 1), Health::Up, limits));
         assert!(finding(&[&old, &new, &paused]).unwrap().problem.starts_with("mdns on old accepts"));

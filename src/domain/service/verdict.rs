@@ -1,14 +1,13 @@
 //! Decides from the heartbeats which services run.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::Serialize;
 
+use super::capabilities::Capabilities;
 use super::check::Check;
 use super::finding::Finding;
 use super::places;
-use super::setup::EQUAL_HOST;
 use super::status::{Health, ServiceStatus};
 use crate::domain::time::Timestamp;
 
@@ -34,7 +33,7 @@ pub(crate) struct HostService {
     pub(super) is_new: bool,
     /// Those of the instance's last heartbeat.
     #[serde(skip)]
-    pub(super) capabilities: BTreeMap<String, String>,
+    pub(super) capabilities: Capabilities,
 }
 
 impl HostService {
@@ -43,7 +42,7 @@ impl HostService {
     }
 
     pub(super) fn is_on_equal_host(&self) -> bool {
-        self.capabilities.contains_key(EQUAL_HOST)
+        self.capabilities.is_equal_host
     }
 
     pub(crate) fn is(&self, health: Health) -> bool {
@@ -67,7 +66,7 @@ pub(crate) fn services(statuses: &[ServiceStatus], now: Timestamp, interval: Dur
         status: place.health.as_str(),
         is_missing: place.is_missing(now, interval),
         is_new: place.is_new(now, interval),
-        capabilities: place.current.capabilities.clone(),
+        capabilities: place.capabilities.clone(),
     });
     listed.collect()
 }

@@ -13,7 +13,7 @@ use crate::actors::central::api::services::FindServiceStatuses;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::mdns::api::queries::GetQueryCounts;
 use crate::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::query_history::{COUNTS_QUERIES, Counts, STEP, summed};
+use crate::domain::service::query_history::{Counts, STEP, summed};
 use crate::domain::service::status::{Health, ServiceStatus};
 use crate::http::context::Ctx;
 use crate::http::error::json;
@@ -57,7 +57,7 @@ struct StepView {
 }
 
 async fn counts_of(ctx: &Ctx, status: &ServiceStatus) -> Option<Vec<Counts>> {
-    let mdns = ctx.api.mdns.as_ref().filter(|_| status.capabilities.contains_key(COUNTS_QUERIES))?;
+    let mdns = ctx.api.mdns.as_ref().filter(|_| status.reported().counts_queries)?;
     let cx = Cx::system(MDNS_TIMEOUT.min(ctx.api.settings.call_timeout));
     Some(mdns.at(status.instance).call(&cx, GetQueryCounts).await.ok()?.into_inner().steps)
 }

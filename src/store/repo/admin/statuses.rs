@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::domain::ids::{InstanceId, ServiceStatusId};
 use crate::domain::page::{Page, PageRequest, ServiceFilter, ServiceSortKey};
 use crate::domain::service::open_apis;
-use crate::domain::service::status::{Health, LEASE, ServiceStatus};
+use crate::domain::service::status::{Health, ServiceStatus};
 use crate::domain::time::Timestamp;
 use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;
@@ -127,10 +127,7 @@ pub async fn mark_lost(
 ) -> Result<u64, StoreError> {
     let mut lost = 0;
     for row in running(tx).await? {
-        if row.heartbeated_at < before
-            && row.capabilities.contains_key(LEASE)
-            && !leased.contains(&row.instance)
-        {
+        if row.heartbeated_at < before && row.reported().has_lease && !leased.contains(&row.instance) {
             let sql = "UPDATE service_statuses SET status = 'DOWN', updated_at = $1 WHERE id = $2 \
                        AND heartbeated_at < $3 AND status IN ('UP', 'WARNING')";
             lost += tx.run(sql, args![now, row.id, before]).await?;
