@@ -29,7 +29,8 @@ pub(crate) struct Backlog {
     /// With what these zones have a problem, if they have one.
     pub(crate) source: Option<Source>,
     pub(crate) zones: u64,
-    /// When the oldest missing serial was published.
+    /// When the oldest missing serial was published. A server without any serial may have joined the pool after that,
+    /// so its backlog dates from the pool's last change at the earliest.
     pub(crate) since: Timestamp,
 }
 
@@ -39,6 +40,8 @@ pub(crate) async fn backlogs(tx: &mut dyn Tx) -> Result<Vec<Backlog>, StoreError
     let sql = format!(
         "SELECT s.nameserver_id, p.source, count(*) AS zones, MIN(COALESCE(\
                  (SELECT MIN(v.published_at) FROM zone_versions v WHERE v.zone_id = z.id AND v.serial > s.serial), \
+                 (SELECT g.updated_at FROM pools g \
+                  WHERE g.id = z.pool_id AND s.serial IS NULL AND g.updated_at > z.published_at), \
                  z.published_at, z.created_at)) AS since \
                FROM (SELECT id FROM zones WHERE deleted = '0' AND status <> 'ACTIVE' \
                      UNION SELECT zone_id FROM zone_problems) c \
@@ -131,4 +134,41 @@ pub(crate) async fn confirmations(
         }
     }
     Ok(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::domain::dns::serial::Serial;
+    use crate::domain::pool::threshold::Answer;
+    use crate::domain::zone::Zone;
+    use crate::store::Store;
+    use crate::store::repo::nameserver_states::{self, NameserverState};
+    use crate::store::repo::{pools, zones};
+    use crate::store::suite::fixtures::{at, pool, zone};
+
+    #[tokio::test]
+    async fn server_that_has_just_joined_is_behind_only_since_then() {
+        let store = Store::open("sqlite::memory:").await.unwrap();
+        store.migrate().await.unwrap();
+        let grown = &pool("one");
+        let mut first = grown.clone();
+        first.nameservers.truncate(1);
+        let zone = &Zone { pool_id: grown.id, ..zone("example.org.") };
+        let state = |index: usize, answer| {
+            (
+                zone.id,
+                NameserverState { nameserver_id: grown.nameservers[index].id, answer, seen_at: at(600) },
+            )
+        };
+        let states = &[state(0, Answer::Serial(Serial::new(99))), state(1, Answer::Unknown)];
+        store.transact(|tx| Box::pin(pools::put(tx, &first, at(1)))).await.unwrap();
+        store.transact(|tx| Box::pin(zones::insert(tx, zone, at(1)))).await.unwrap();
+        store.transact(|tx| Box::pin(pools::put(tx, grown, at(500)))).await.unwrap();
+        store.transact(|tx| Box::pin(nameserver_states::put(tx, states))).await.unwrap();
+        let found = store.read(|tx| Box::pin(backlogs(tx))).await.unwrap();
+        for (server, since) in grown.nameservers.iter().zip([at(1), at(500)]) {
+            assert_eq!(found.iter().find(|one| one.nameserver == server.id).unwrap().since, since);
+        }
+    }
 }
