@@ -9,7 +9,7 @@ use ordain::config::CoordinatorKind;
 use ordain::config::designate::Needs;
 use ordain::deployment::ServiceName;
 use ordain::deployment::operator::{GroupLine, Operation, OperationOutcome, Operator, Overview};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::Configured;
 use super::init::HostCommand;
@@ -302,6 +302,24 @@ fn format_overview(overview: &Overview) -> String {
     text
 }
 
+/// The database that a host announces. A member of the group `databases` has it, as JSON, for its id.
+#[derive(Deserialize)]
+struct AnnouncedDatabase {
+    deployment: Option<String>,
+    system: String,
+    timeline: u32,
+}
+
+fn describe_member(id: &str) -> String {
+    let Ok(AnnouncedDatabase { deployment, system, timeline }) = serde_json::from_str(id) else {
+        return id.to_owned();
+    };
+    format!(
+        "database {system} (timeline {timeline}, deployment {})",
+        deployment.as_deref().unwrap_or("none yet")
+    )
+}
+
 fn write_group(text: &mut String, group: &GroupLine) {
     let _ = writeln!(text, "\ngroup {}, epoch {}", group.group, group.epoch);
     for member in &group.members {
@@ -310,6 +328,19 @@ fn write_group(text: &mut String, group: &GroupLine) {
             0 => String::new(),
             count => format!("{count} shards: {}", spans.join(" ")),
         };
-        let _ = writeln!(text, "  {} on {} {shards}", member.member, member.node);
+        let _ = writeln!(text, "  {} on {} {shards}", describe_member(member.member.as_str()), member.node);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn announced_database_is_described_in_words() {
+        let announced =
+            r#"{"node":"1f","deployment":"d7","system":"5e","url":"9c","timeline":2,"has_zones":true}"#;
+        assert_eq!(describe_member(announced), "database 5e (timeline 2, deployment d7)");
+        assert_eq!(describe_member("ns1:42"), "ns1:42");
     }
 }
