@@ -27,7 +27,7 @@ use crate::domain::service::finding::Finding;
 use crate::domain::service::status::Health;
 use crate::domain::service::{causes, verdict};
 use crate::store::driver::SqliteDriver;
-use crate::store::repo::admin::{backups, statuses};
+use crate::store::repo::admin::{alarms, backups, statuses};
 use crate::store::repo::pools;
 use crate::store::{Store, StoreError, Tx, Vault};
 
@@ -130,8 +130,14 @@ async fn read_all(tx: &mut dyn Tx, reader: FindingsReader) -> Result<(Vec<Findin
     let now = statuses::now(tx, Clock::system().now()).await?;
     let services = verdict::services(&statuses::all(tx).await?, now, reader.heartbeat_interval);
     let not_watched = pools::list(tx).await?.iter().flat_map(Pool::not_watched).collect();
-    let details =
-        Details::new(services, read_overview(tx, now).await?, not_watched, backups::last(tx).await?);
+    let empty_pools = alarms::empty_pools(tx).await?;
+    let details = Details::new(
+        services,
+        read_overview(tx, now).await?,
+        not_watched,
+        empty_pools,
+        backups::last(tx).await?,
+    );
     Ok((reader.read(tx, now).await?, details))
 }
 

@@ -1,5 +1,7 @@
 //! Makes the status from the API's responses, for `ordain status --url`.
 
+use std::collections::BTreeSet;
+
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -76,8 +78,15 @@ impl Status {
             let level = level.unwrap_or_else(|| Check::from(check.clone()).level());
             ShownFinding { check, level, problem, fix }
         });
-        let details =
-            Details { services: None, nameservers, not_watched, error_count, error_zones, last_backup };
+        let details = Details {
+            services: None,
+            nameservers,
+            not_watched,
+            empty_pools: BTreeSet::new(),
+            error_count,
+            error_zones,
+            last_backup,
+        };
         Ok(Self::new(shown.collect(), Some(details)))
     }
 

@@ -41,6 +41,9 @@ pub(super) struct Details {
     pub(super) nameservers: Vec<Server>,
     /// The addresses that a pool has only under `also_notifies`.
     pub(super) not_watched: BTreeSet<String>,
+    /// The names of the pools without a zone. Empty over the API.
+    #[serde(skip)]
+    pub(super) empty_pools: BTreeSet<String>,
     pub(super) error_count: u64,
     pub(super) error_zones: Vec<Zone>,
     pub(super) last_backup: Option<Backup>,
@@ -114,6 +117,7 @@ impl Details {
         services: Vec<HostService>,
         overview: PropagationOverview,
         not_watched: BTreeSet<String>,
+        empty_pools: BTreeSet<String>,
         backup: Option<LastBackup>,
     ) -> Self {
         let mut nameservers = Vec::new();
@@ -131,6 +135,7 @@ impl Details {
             services: Some(services),
             nameservers,
             not_watched,
+            empty_pools,
             error_count: overview.error_count,
             error_zones: zones.map(|one| Zone { name: one.name.to_string(), reason: one.reason }).collect(),
             last_backup: backup.map(|last| Backup { at: last.at.to_text(), place: last.place }),
@@ -150,8 +155,13 @@ impl Details {
         }
         lines.push(String::from("Name servers"));
         for server in &self.nameservers {
-            let state =
-                server.error.as_deref().unwrap_or(if is_checked { "no problem" } else { "not checked" });
+            let state = match &server.error {
+                Some(error) => error.as_str(),
+                None if !is_checked => "not checked",
+                // A probe asks a server for some of its pool's zones.
+                None if self.empty_pools.contains(&server.pool) => "not checked until the pool has a zone",
+                None => "no problem",
+            };
             let lag = match server.zones_behind {
                 0 => String::new(),
                 zones => format!("; zones behind: {zones}, for {} s", server.lag_seconds),
@@ -194,5 +204,33 @@ impl fmt::Display for Status {
             writeln!(f, "{}", line.replace(|c: char| c.is_control() || c == '|', " "))?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn server_of_a_pool_without_zones_is_not_checked() {
+        let server = |pool: &str| Server {
+            pool: pool.to_owned(),
+            address: String::from("192.0.2.1:53"),
+            zones_behind: 0,
+            lag_seconds: 0,
+            error: None,
+        };
+        let details = Details {
+            services: None,
+            nameservers: vec![server("empty"), server("used")],
+            not_watched: BTreeSet::new(),
+            empty_pools: BTreeSet::from([String::from("empty")]),
+            error_count: 0,
+            error_zones: Vec::new(),
+            last_backup: None,
+        };
+        let text = details.lines().join("\n");
+        assert!(text.contains("(pool empty): not checked until the pool has a zone"), "{text}");
+        assert!(text.contains("(pool used): no problem"), "{text}");
     }
 }

@@ -1,6 +1,6 @@
 //! The failures that periodic checks have seen.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::domain::dns::host_port::HostPort;
@@ -83,6 +83,13 @@ pub(crate) async fn servers(tx: &mut dyn Tx) -> Result<Vec<PoolServer>, StoreErr
         Ok(PoolServer { pool_id: row.id("pool_id")?, server })
     };
     tx.rows(sql, args![]).await?.into_iter().map(read).collect()
+}
+
+/// Returns the names of the pools whose [`sample`] is empty, so that their servers are not probed.
+pub(crate) async fn empty_pools(tx: &mut dyn Tx) -> Result<BTreeSet<String>, StoreError> {
+    let sql = "SELECT p.name FROM pools p WHERE NOT EXISTS \
+               (SELECT 1 FROM zones z WHERE z.pool_id = p.id AND z.deleted = '0' AND z.kind <> 'CATALOG')";
+    tx.rows(sql, args![]).await?.into_iter().map(|mut row| row.text("name")).collect()
 }
 
 /// Returns up to `limit` zones of a pool, ACTIVE ones first, and for each whether it is ACTIVE.
