@@ -21,14 +21,14 @@ groups:
       - alert: OrdainMisconfigured
         expr: >-
           max by (job, check)
-          (ordain_findings{check=~"waiting|database|broker|service|open API|host|name server|TSIG key|lost keys|signatures"}) > 0
+          (ordain_findings{check=~"waiting|DNS|database|broker|service|open API|host|name server|TSIG key|lost keys|signatures"}) > 0
         for: 2m
         labels: {severity: critical}
         annotations: {summary: "There is a finding: {{ $labels.check }}. `ordain status` shows it."}
       - alert: OrdainMisconfigured
         expr: >-
           max by (job, check)
-          (ordain_findings{check!~"waiting|database|broker|service|open API|host|name server|TSIG key|lost keys|signatures"}) > 0
+          (ordain_findings{check!~"waiting|DNS|database|broker|service|open API|host|name server|TSIG key|lost keys|signatures"}) > 0
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "There is a finding: {{ $labels.check }}. `ordain status` shows it."}
