@@ -2,3 +2,4 @@
 
 mod databases;
 mod setup;
+mod unfit;

@@ -1,0 +1,80 @@
+//! The database is emptied, a host has a wrong clock, or its process is stopped.
+
+use hickory_proto::rr::RecordType;
+
+use crate::support::hosts::{empty_hosts, start_cluster};
+use crate::support::netns::other_time;
+use crate::support::part::Part;
+use crate::support::postgres::Postgres;
+use crate::support::producers;
+use crate::support::wait::{until, until_async};
+
+#[tokio::test]
+async fn emptied_database_is_left_alone_until_the_operator_accepts_it() {
+    let server = Postgres::shared();
+    let url = server.database().await;
+    let name = url.rsplit('/').next().unwrap().split('?').next().unwrap();
+    let hosts = empty_hosts::<3>();
+    let mut processes = start_cluster(&hosts, &url);
+    hosts[0].as_admin("zone create example.org --wait").unwrap();
+    for host in &hosts {
+        until("the host to record its database", || host.path("data/coordinator/database").exists());
+    }
+    assert!(hosts[0].run("db accept-empty").unwrap_err().contains("has zones"));
+
+    processes[0].stop();
+    let status = hosts[0].run("status").unwrap_err();
+    assert!(status.starts_with("CRITICAL: ns1.example.org answers no DNS"), "{status}");
+    let admin = server.client("postgres").await;
+    admin.batch_execute(&format!("DROP DATABASE {name} WITH (FORCE)")).await.unwrap();
+    admin.batch_execute(&format!("CREATE DATABASE {name}")).await.unwrap();
+    processes[0].start_again();
+    for process in &mut processes {
+        process.until_health(|report| report.contains("ordain db accept-empty"));
+    }
+    assert!(hosts[0].run("db status").unwrap().contains("schema: none"));
+    hosts[0].run("db migrate").unwrap();
+    assert!(hosts[0].run("doctor").unwrap_err().contains("ordain db accept-empty"));
+    for host in &hosts[1..] {
+        assert!(host.as_admin("zone create lost.example.com").is_err());
+        let status = host.run("status").unwrap_err();
+        assert!(status.contains("DNS on this host: answers, with data that is"), "{status}");
+        assert!(host.ask("example.org.", RecordType::SOA).await.is_ok());
+        assert!(host.ask("ns1.example.org.", RecordType::A).await.is_ok());
+    }
+
+    hosts[1].run("db accept-empty").unwrap();
+    processes.iter_mut().for_each(Part::until_ready);
+    until_async("the zones to be dropped", async || {
+        hosts[2].ask("ns1.example.org.", RecordType::A).await.is_err()
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn host_with_a_wrong_clock_has_no_shards_and_leaves_the_signing_to_the_others() {
+    let hosts = empty_hosts::<3>();
+    let mut processes = start_cluster(&hosts, &Postgres::shared().database().await);
+    let [healthy, _, odd] = &mut processes[..] else { unreachable!() };
+    hosts[0].as_admin("zone create example.org --wait").unwrap();
+    hosts[0].as_admin("zone dnssec enable example.org").unwrap();
+
+    let clock = hosts[2].path("clock");
+    std::fs::write(&clock, "+2h\n").unwrap();
+    odd.stop();
+    odd.set_variables(other_time(&clock));
+    odd.start_again();
+    odd.until_health(|report| report.contains("this host signs no zone"));
+    until("a write", || hosts[2].as_admin("record set example.org www A 192.0.2.1").is_ok());
+    until("the change to be ACTIVE", || hosts[0].as_admin("zone list").unwrap().contains("ACTIVE"));
+    assert!(hosts[0].ask("www.example.org.", RecordType::A).await.is_ok());
+    assert!(odd.log().contains("this central may not sign"), "{}", odd.log());
+    let status = hosts[0].run("status").unwrap_or_else(|text| text);
+    assert!(!status.contains("dated in the future"), "{status}");
+    until("the shards to move", || odd.log().contains("left the producer group"));
+    producers::until(healthy, "two producers", |all| all.len() == 2);
+
+    std::fs::write(&clock, "+0\n").unwrap();
+    odd.until_ready();
+    producers::until(healthy, "the shards to return", |all| all.len() == 3);
+}
