@@ -13,11 +13,13 @@ use crate::domain::service::fitness::{Activity, Permissions};
 pub(crate) struct Gate {
     pub(crate) inner: Arc<dyn Transport>,
     pub(crate) permissions: watch::Receiver<Permissions>,
+    /// What sending through this gate counts as.
+    pub(crate) activity: Activity,
 }
 
 impl Transport for Gate {
     fn send(&self, to: Address, parcel: Parcel) -> BoxFuture<'_, Result<Payload, Fault>> {
-        if !self.permissions.borrow().allows(Activity::Messages) {
+        if !self.permissions.borrow().allows(self.activity) {
             let fault = Fault::unavailable(
                 fault_kinds::HELD_BACK,
                 "this process holds back; its health check says why",

@@ -63,8 +63,7 @@ use crate::transport::{Executor, Transport};
 pub(super) struct Assembly {
     pub(super) config: Settings,
     pub(super) transport: Arc<dyn Transport>,
-    /// With a broker, a process that holds back still sends heartbeats, so that the deployment lists it. Without one,
-    /// they would go into its own database, and make old data look current to [`freshness`].
+    /// Has a gate of its own, so that the deployment can list a process that holds back.
     heartbeat_transport: Arc<dyn Transport>,
     fitness: Fitness,
     /// `None` without a broker.
@@ -120,21 +119,23 @@ impl Assembly {
         let policy = PolicyInForce::new(policy);
         let setup = Setup::new(digest, config.api.update_limits());
         let executor = Executor::current()?;
-        let ungated = Arc::clone(&transport);
         let fitness = Fitness::new(health.clone(), peers.is_some());
         // A process that is the whole deployment holds back only before its central has started.
-        let transport = if peers.is_some() || !config.is_single_process() {
-            Arc::new(Gate { inner: transport, permissions: fitness.permissions() })
-        } else {
-            transport
+        let has_gates = peers.is_some() || !config.is_single_process();
+        let gated = |activity| -> Arc<dyn Transport> {
+            let inner = Arc::clone(&transport);
+            if has_gates {
+                Arc::new(Gate { inner, permissions: fitness.permissions(), activity })
+            } else {
+                inner
+            }
         };
-        let heartbeat_transport = if peers.is_some() { ungated } else { Arc::clone(&transport) };
         Ok(Self {
             enforcer: PolicyEnforcer::new(policy.clone(), &config.policy, executor.runtime().clone())?,
             policy,
             config,
-            transport,
-            heartbeat_transport,
+            transport: gated(Activity::Messages),
+            heartbeat_transport: gated(Activity::Heartbeats),
             fitness,
             peers,
             setup: Arc::new(Mutex::new(setup)),

@@ -27,6 +27,9 @@ pub(crate) enum Activity {
     Messages,
     /// The services read and write the database. Otherwise it counts as unavailable, and mdns answers from memory.
     Database,
+    /// The services send heartbeats. Without a broker, those go into the process's own database, where they would
+    /// make old data look current to [`super::freshness`].
+    Heartbeats,
 }
 
 /// Why a process is not fit.
@@ -76,17 +79,25 @@ impl Reason {
     }
 
     const fn forbids(self, has_broker: bool) -> &'static [Activity] {
-        use Activity::{ApiRequests, Database, Dns, Messages, PeriodicWork, PoolChanges, Signing, Writes};
+        use Activity::{
+            ApiRequests, Database, Dns, Heartbeats, Messages, PeriodicWork, PoolChanges, Signing, Writes,
+        };
         match self {
             Self::EmptyDatabase => &[Writes, PeriodicWork, Signing, PoolChanges, Database],
-            Self::WrongDatabase => &[Dns, Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages],
+            Self::WrongDatabase if has_broker => {
+                &[Dns, Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages]
+            }
+            Self::WrongDatabase => {
+                &[Dns, Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages, Heartbeats]
+            }
             // With a broker, the other services go on with the other centrals.
             Self::FormerDatabase | Self::Removed if has_broker => {
                 &[Writes, PeriodicWork, Signing, PoolChanges]
             }
-            Self::FormerDatabase | Self::Removed => {
-                &[Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages]
+            Self::FormerDatabase => {
+                &[Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages, Heartbeats]
             }
+            Self::Removed => &[Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages],
             Self::OtherCentral | Self::OutdatedKeys => &[],
             Self::WrongKeys => &[Dns, Writes, PeriodicWork, Signing, PoolChanges],
             Self::OpenApi => &[ApiRequests],
@@ -116,7 +127,7 @@ impl Unfit {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Permissions {
     /// One bit for each [`Activity`].
-    forbidden: u8,
+    forbidden: u16,
 }
 
 impl Permissions {
@@ -131,33 +142,35 @@ impl Permissions {
     }
 }
 
-const fn bit(activity: Activity) -> u8 {
-    1 << activity as u8
+const fn bit(activity: Activity) -> u16 {
+    1 << activity as u16
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Activity::{ApiRequests, Database, Dns, Messages, PeriodicWork, PoolChanges, Signing, Writes};
+    use super::Activity::{
+        ApiRequests, Database, Dns, Heartbeats, Messages, PeriodicWork, PoolChanges, Signing, Writes,
+    };
     use super::*;
 
-    const HEAD: &str = "| Reason | Health condition | DNS | Writes | Periodic work | Signing | Pool changes | API | Messages | Database |\n\
-                        |---|---|---|---|---|---|---|---|---|---|\n";
-    const COLUMNS: [Activity; 8] =
-        [Dns, Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages, Database];
+    const HEAD: &str = "| Reason | Health condition | DNS | Writes | Periodic work | Signing | Pool changes | API | Messages | Database | Heartbeats |\n\
+                        |---|---|---|---|---|---|---|---|---|---|---|\n";
+    const COLUMNS: [Activity; 9] =
+        [Dns, Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages, Database, Heartbeats];
     /// "broker" means yes with a broker, and no without one.
     const TABLE: [(Reason, &str); 12] = [
-        (Reason::EmptyDatabase, "yes no no no no yes yes no"),
-        (Reason::WrongDatabase, "no no no no no no no yes"),
-        (Reason::FormerDatabase, "yes no no no no broker broker yes"),
-        (Reason::OtherCentral, "yes yes yes yes yes yes yes yes"),
-        (Reason::WrongKeys, "no no no no no yes yes yes"),
-        (Reason::OutdatedKeys, "yes yes yes yes yes yes yes yes"),
-        (Reason::OpenApi, "yes yes yes yes yes no yes yes"),
-        (Reason::NoPool, "yes no no no yes yes yes yes"),
-        (Reason::NoDatabase, "yes yes no yes yes yes yes yes"),
-        (Reason::Behind, "no yes yes yes yes yes yes yes"),
-        (Reason::WrongClock, "yes yes no no yes yes yes yes"),
-        (Reason::Removed, "yes no no no no broker broker yes"),
+        (Reason::EmptyDatabase, "yes no no no no yes yes no yes"),
+        (Reason::WrongDatabase, "no no no no no no no yes broker"),
+        (Reason::FormerDatabase, "yes no no no no broker broker yes broker"),
+        (Reason::OtherCentral, "yes yes yes yes yes yes yes yes yes"),
+        (Reason::WrongKeys, "no no no no no yes yes yes yes"),
+        (Reason::OutdatedKeys, "yes yes yes yes yes yes yes yes yes"),
+        (Reason::OpenApi, "yes yes yes yes yes no yes yes yes"),
+        (Reason::NoPool, "yes no no no yes yes yes yes yes"),
+        (Reason::NoDatabase, "yes yes no yes yes yes yes yes yes"),
+        (Reason::Behind, "no yes yes yes yes yes yes yes yes"),
+        (Reason::WrongClock, "yes yes no no yes yes yes yes yes"),
+        (Reason::Removed, "yes no no no no broker broker yes yes"),
     ];
 
     fn cell(reason: Reason, activity: Activity) -> &'static str {
