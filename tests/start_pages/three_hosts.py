@@ -8,7 +8,7 @@ FILE is the package, or a binary to make one from. Each scenario has its own clu
 PID namespaces. Its output and its hosts' logs are in target/hosts/SCENARIO.
 
   ORDAIN_HOSTS_JOBS       how many scenarios run together; the default is 2
-  ORDAIN_HOSTS_PREVIOUS   the package or binary of release 0.5.0, instead of one from scripts/lib/previous.sh
+  ORDAIN_HOSTS_PREVIOUS   the package or binary of release 0.6.0, instead of one from scripts/lib/previous.sh
 
 - `set_up`, `open_api`: The guide, its commands a second time, and the API with TLS.
 - `routine`: An import, a drill, a database whose name the cluster serves, and a pool file edited on one host.
@@ -21,7 +21,7 @@ PID namespaces. Its output and its hosts' logs are in target/hosts/SCENARIO.
 - `former_primary`: The same with an asynchronous standby, and a restart of that host. Writes pause during the
   promotion.
 - `no_database`: PostgreSQL crashes, and one host restarts without it.
-- `five_and_back`, `transport`, `from_sqlite`, `upgrade`: The procedures; the upgrade starts from 0.5.0. Hosts in
+- `five_and_back`, `transport`, `from_sqlite`, `upgrade`: The procedures; the upgrade starts from 0.6.0. Hosts in
   service must take every write.
 
 During faults and procedures, each host gets one write and ten queries a second, and none is retried. Hosts in
@@ -63,7 +63,7 @@ def put_package(file: str, folder: Path) -> None:
 
 def previous_release() -> str:
     given = os.environ.get("ORDAIN_HOSTS_PREVIOUS")
-    return given or output_of("env", "ORDAIN_RELEASE=0.5.0", ROOT / "scripts/lib/previous.sh").strip()
+    return given or output_of("env", "ORDAIN_RELEASE=0.6.0", ROOT / "scripts/lib/previous.sh").strip()
 
 
 def passes(name: str, packages: str) -> bool:

@@ -27,9 +27,9 @@ def join_other_hosts(site: Site, options: str = "") -> None:
         site.enter(host, with_options(site.text(CLUSTER, "Join the other hosts"), options))
 
 
-def set_up(site: Site, database: str, broker: str = "", options: str = "") -> None:
+def set_up(site: Site, database: str, broker: str = "", options: str = "", release: str = "current") -> None:
     """Takes one command on each host and one copied file, and edits nothing."""
-    site.install(*THREE)
+    site.install(*THREE, release=release)
     start_first_host(site, database, broker, options)
     join_other_hosts(site, options)
     site.follow("ns2", CLUSTER, "Create the first zone", prints=f"^{ADDRESS}$")

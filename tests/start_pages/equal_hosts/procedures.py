@@ -5,7 +5,6 @@ import time
 import pages
 from cluster.example import PASSWORD
 from cluster.hosts import require, until
-from host import output_of
 from pages import CLUSTER, FIRST_SERVER, HOSTS
 
 from equal_hosts import guide, servers
@@ -17,42 +16,6 @@ UPGRADE = "docs/rolling-upgrade.md"
 THRESHOLD_WAIT = 3
 # A section of the configuration, up to the next one.
 TRANSPORT_SECTIONS = r"(?m)(^\[transport.*\n(?:(?!\[).*\n)*)+"
-# Release 0.5.0 runs this layout, but its `ordain init` cannot write it.
-PREVIOUS_CONFIG = """
-auth.strategy = "token"
-api = {{ listen = ["127.0.0.1:9001"], drain_delay = "0s" }}
-health.listen = ["127.0.0.1:9002"]
-node.host = "{host}.example.org"
-mdns = {{ listen = ["{address}:53"], allow_transfer = ["192.0.2.0/29"] }}
-central.quotas = {{ zones = -1, zone_recordsets = -1, zone_records = -1 }}
-worker.threshold_percentage = 66
-database.url = "{database}"
-secrets.keys = ["first:{key}"]
-pools.file = "/etc/ordain/pools.yaml"
-
-[coordinator]
-kind = "raft"
-state_path = "/var/lib/ordain/coordinator"
-
-[coordinator.raft]
-listen = "{address}:9005"
-advertise = "{address}:9005"
-peers = ["192.0.2.1:9005", "192.0.2.2:9005", "192.0.2.3:9005"]
-secret = "{key}"
-"""
-PREVIOUS_POOLS = """
-- name: default
-  ns_records:
-    - { hostname: ns1.example.org., priority: 1 }
-    - { hostname: ns2.example.org., priority: 2 }
-    - { hostname: ns3.example.org., priority: 3 }
-  attributes:
-    ns_addresses_1: ns1.example.org. 192.0.2.1
-    ns_addresses_2: ns2.example.org. 192.0.2.2
-    ns_addresses_3: ns3.example.org. 192.0.2.3
-  nameservers: [{ host: 192.0.2.1, port: 53 }, { host: 192.0.2.2, port: 53 }, { host: 192.0.2.3, port: 53 }]
-  targets: [{ type: native }]
-"""
 
 
 def in_turn(clients: Clients, hosts: tuple[str, ...], heading: str, number: int) -> None:
@@ -194,25 +157,10 @@ def from_sqlite(site: Site) -> None:
     site.run("ns1", timers, r"\A\Z")
 
 
-def set_up_previous_release(site: Site) -> None:
-    database = servers.start_database(site)
-    key = output_of("openssl", "rand", "-base64", "32").strip()
-    site.install(*THREE, release="previous")
-    for host in THREE:
-        config = PREVIOUS_CONFIG.format(host=host, address=ADDRESSES[host], database=database, key=key)
-        site.file(host, CONFIG).write_text(config)
-        site.file(host, "/etc/ordain/pools.yaml").write_text(PREVIOUS_POOLS)
-        site.run(host, "chgrp ordain /etc/ordain/*; chmod 640 /etc/ordain/*; systemctl enable --now ordain")
-        site.run(host, f"umask 077; ordain token create {host} --project admin --roles admin >/etc/ordain/admin.token")
-    guide.await_ok(site)
-    site.follow("ns1", CLUSTER, "Create the first zone")
-    until(lambda: require_served(THREE, "A", [f"www.{ZONE}"], ADDRESS))
-
-
 def upgrade(site: Site) -> None:
     heading = "Upgrade equal hosts"
     checksum = f"cksum </proc/{SERVICE_PID}/exe"
-    set_up_previous_release(site)
+    guide.set_up(site, servers.start_database(site), release="previous")
     clients = Clients(site)
     master = add_secondary_zones(clients)
     with clients.running():
