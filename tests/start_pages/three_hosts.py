@@ -17,7 +17,7 @@ PID namespaces. Its output and its hosts' logs are in target/hosts/SCENARIO.
   name the host.
 - `broker`: The guide with one RabbitMQ node, and each of those faults once.
 - `fail_over`: A synchronous standby is promoted, while one host reaches only the former primary. That host must
-  take no write.
+  take no write, and must come to answer SERVFAIL.
 - `former_primary`: The same with an asynchronous standby, and a restart of that host. Writes pause during the
   promotion.
 - `no_database`: PostgreSQL crashes, and one host restarts without it.

@@ -37,12 +37,16 @@ def cut_off(site: Site, host: str) -> Iterator[None]:
     site.connect(host)
 
 
+def await_servfail(site: Site, host: str) -> None:
+    """A host that finds a name server with much newer data sends resolvers there."""
+    until(lambda: site.run(others(host)[0], f"dig @{ADDRESSES[host]} www.example.org", "status: SERVFAIL"))
+
+
 @contextmanager
 def cut_from_database(site: Site, host: str) -> Iterator[None]:
     with site.cut(host, "db1"):
         yield
-        # Its data is outdated, so it sends resolvers to the other hosts.
-        until(lambda: site.run(others(host)[0], f"dig @{ADDRESSES[host]} www.example.org", "status: SERVFAIL"))
+        await_servfail(site, host)
 
 
 @contextmanager
@@ -161,6 +165,7 @@ def fail_over(site: Site) -> None:
             await_refresh(master, others("ns3"))
             with clients.taking_every_write(*others("ns3")):
                 clients.await_refusals("ns3", 3)
+                await_servfail(site, "ns3")
             require(clients.accepted["ns3"] == accepted, "ns3 took a write on the former primary")
         clients.await_writes(*THREE)
     clients.compare()
@@ -197,6 +202,7 @@ def former_primary(site: Site) -> None:
             await_refresh(master, others("ns3"))
             with clients.taking_every_write(*others("ns3")):
                 clients.await_refusals("ns3", 10)
+                await_servfail(site, "ns3")
             require(clients.accepted["ns3"] == accepted, "ns3 took a write on the former primary")
             # The start may wait for the right database.
             site.run("ns3", "systemctl stop ordain; setsid --fork systemctl start ordain &>/dev/null")
@@ -221,8 +227,8 @@ def no_database(site: Site) -> None:
         with clients.without("ns3"):
             site.run("ns3", "systemctl stop ordain; setsid --fork systemctl start ordain &>/dev/null")
             until(lambda: clients.require_health("ns3", 503))
-            # After 30 s, a host that alone lacked the database would have stopped answering.
-            end = time.monotonic() + 40
+            # After 50 s, a host that alone lacked the database would have stopped answering.
+            end = time.monotonic() + 60
             while time.monotonic() < end:
                 clients.await_refusals("ns1", 1)
             require(not answers("ns3"), "the guide says that a host serves no DNS if it starts without PostgreSQL")
