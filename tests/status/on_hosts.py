@@ -3,12 +3,13 @@
 import shutil
 
 from clusters import Hosts
-from rows import Remedy, Steps
+from rows import Remedy, Steps, expect_no_dns
 from sites import run
 
 
 def all_killed(site: Hosts) -> Steps:
     site.kill(*site.processes)
+    expect_no_dns(site)
     fix = yield
     fix.says("`systemctl restart ordain`")
     site.start(*site.processes)
@@ -43,6 +44,7 @@ def lost(site: Hosts) -> Steps:
 
 def stopped(site: Hosts) -> Steps:
     site.stop("ns3")
+    expect_no_dns(site, "ns3")
     fix = yield
     fix.says("start ns3")
     site.start("ns3")

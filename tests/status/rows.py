@@ -12,8 +12,8 @@ from functools import partial
 from typing import Any
 
 from clusters import Cluster
-from readers import READERS, Entry, doctor, log_of, status
-from sites import DEFAULT_HEARTBEAT, Failure, Pair, Site
+from readers import EXIT_CODES, READERS, Entry, doctor, log_of, status
+from sites import DEFAULT_HEARTBEAT, Failure, Pair, Site, attempt
 
 # Two minutes by default. A failure lasts at least this long, so that late blame of another part shows.
 LIMIT_HEARTBEATS = 12
@@ -74,6 +74,13 @@ def next_remedy(site: Site, words: str) -> Remedy:
         time.sleep(1)
     fix.says(words)
     return fix
+
+
+def expect_no_dns(site: Site, on: str = "") -> None:
+    """On a host whose Ordain has ended, `ordain status` must not wait for missed heartbeats."""
+    done = attempt("ordain status", site.env(on))
+    if done.returncode != EXIT_CODES["CRITICAL"] or "answers no DNS" not in done.stdout.partition("\n")[0]:
+        raise Failure(f"status on the stopped host gave {done.returncode}: {done.stdout}{done.stderr}")
 
 
 def await_ok(site: Site, readers: dict[str, Callable[[Site], list[Entry]]] = READERS) -> None:

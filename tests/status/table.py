@@ -88,7 +88,8 @@ TABLE: list[Row] = [
     Harmless("bind-restart", Split, split.restart_bind),
 
     Broken("no-host", Hosts, hosts.all_killed, "service", CRITICAL, r"Ordain is not running|127\.0\.0\.[123]:2000[346]",
-           absent=dict.fromkeys(("api", "metric", "log"), "every process is dead"), probed_effect=SILENT),
+           absent=dict.fromkeys(("api", "metric", "log"), "every process is dead"), probed_effect=SILENT,
+           also=("DNS",)),
     Broken("host-lost", Hosts, hosts.lost, "host", CRITICAL, NS3, probed_effect=SILENT, at_first=PART_OF_NS3,
            during_repair="ns3.* has lost its state_path", is_single=True),
     Broken("host-stopped", Hosts, hosts.stopped, "host", CRITICAL, NS3, probed_effect=SILENT, is_single=True),
