@@ -28,6 +28,15 @@ During faults and procedures, each host gets one write and ten queries a second,
 service must answer every query. Afterwards each host must serve every acknowledged change, with valid signatures,
 and `ordain status` must be OK. The suite prints the time until ACTIVE, but requires no speed.
 
+In the following scenarios one host is unfit, and must say so in `ordain status` or its health check. Instead of those
+clients, a validating Unbound that knows only the hosts' public addresses must resolve every name.
+
+- `no_private_network`: A host loses PostgreSQL and Raft. It must answer SERVFAIL while it reaches a newer host.
+- `wrong_clock`: A host is 30 days behind, and then two hours ahead. Every signature must stay valid.
+- `emptied_database`: A host restarts beside an empty database. A dump is restored, and then an empty one accepted.
+- `bad_setting`: A host fails to start, and later is stopped.
+- `removed_member`: A host that was replaced at another address boots again. It must change nothing.
+
 Each host has its own namespaces and disk. A script stands in for systemd, and restarts no crashed process.
 """
 
@@ -42,14 +51,14 @@ from pathlib import Path
 
 import pages
 from cluster.hosts import require
-from equal_hosts import faults, procedures, routine
+from equal_hosts import faults, procedures, routine, unfit
 from equal_hosts.site import Site
 from host import output_of
 from pages import ROOT, Failure
 
 TIMEOUT = 1500
 LOGS = ROOT / "target/hosts"
-SCENARIOS = faults.SCENARIOS | procedures.SCENARIOS | routine.SCENARIOS
+SCENARIOS = faults.SCENARIOS | procedures.SCENARIOS | unfit.SCENARIOS | routine.SCENARIOS
 
 
 def put_package(file: str, folder: Path) -> None:

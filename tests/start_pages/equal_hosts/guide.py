@@ -27,13 +27,17 @@ def join_other_hosts(site: Site, options: str = "") -> None:
         site.enter(host, with_options(site.text(CLUSTER, "Join the other hosts"), options))
 
 
+def create_first_zone(site: Site) -> None:
+    site.follow("ns2", CLUSTER, "Create the first zone", prints=f"^{ADDRESS}$")
+    await_name_servers(THREE)
+
+
 def set_up(site: Site, database: str, broker: str = "", options: str = "", release: str = "current") -> None:
     """Takes one command on each host and one copied file, and edits nothing."""
     site.install(*THREE, release=release)
     start_first_host(site, database, broker, options)
     join_other_hosts(site, options)
-    site.follow("ns2", CLUSTER, "Create the first zone", prints=f"^{ADDRESS}$")
-    await_name_servers(THREE)
+    create_first_zone(site)
     check(site)
 
 

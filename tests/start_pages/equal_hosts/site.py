@@ -27,6 +27,7 @@ ADDRESSES = {
     "db2": "192.0.2.32",
     "mq1": "192.0.2.41",
 }
+PRIVATE_ADDRESSES = {host: f"198.51.100.{host[-1]}" for host in THREE}
 HOME = "/var/tmp"
 CONFIG = "/etc/ordain/ordain.toml"
 SERVICE_PID = "$(cat /var/log/pid)"
@@ -101,16 +102,20 @@ class Site(Network):
     def signal(self, host: str, name: str) -> None:
         self.run(host, f"kill -{name} {SERVICE_PID}")
 
+    def add_private_address(self, host: str) -> None:
+        address = PRIVATE_ADDRESSES[host]
+        self.run(host, f"ip address add {address} dev eth0; ip route replace 198.51.100.0/24 dev eth0 src {address}")
+
     @contextmanager
-    def cut(self, host: str, *peers: str) -> Iterator[None]:
-        """Silently drops all packets between the host and these peers."""
+    def cut(self, host: str, *peers: str, addresses: dict[str, str] = ADDRESSES) -> Iterator[None]:
+        """Silently drops all packets between the host and these peers, at these addresses."""
         directions = [(host, peer) for peer in peers] + [(peer, host) for peer in peers]
         for sender, receiver in directions:
-            self.run(sender, f"ip neighbour replace {ADDRESSES[receiver]} dev eth0 lladdr {UNUSED_HARDWARE_ADDRESS}")
+            self.run(sender, f"ip neighbour replace {addresses[receiver]} dev eth0 lladdr {UNUSED_HARDWARE_ADDRESS}")
         yield
         for sender, receiver in directions:
             if sender in self.pids:
-                self.run(sender, f"ip neighbour delete {ADDRESSES[receiver]} dev eth0")
+                self.run(sender, f"ip neighbour delete {addresses[receiver]} dev eth0")
 
     def socket_on(self, host: str) -> socket.socket:
         """Returns a TCP socket in the host's network, where the API listens on loopback."""
