@@ -85,7 +85,7 @@ impl Db {
                     accept_empty(&config, &open_store(&config).await?).await?;
                     super::print_stdout(
                         "accepted; the hosts now drop the zones in their memory. Restart Ordain on each, so that it \
-                         applies its pool file\n",
+                         applies its pool file, and make new API tokens with `ordain token create`\n",
                     )
                 })
             }

@@ -16,8 +16,6 @@ use crate::store::repo::admin::deployment;
 use crate::store::{Store, StoreError};
 
 const FILE: &str = "database";
-/// The schema version that added the database's id.
-const ID_SINCE: u32 = 24;
 
 #[derive(Debug)]
 pub(super) struct ServedDatabase {
@@ -63,17 +61,6 @@ fn write(folder: &Path, id: &str) -> io::Result<()> {
     Ok(())
 }
 
-/// Reads the id of a database and whether it has zones, with any schema or none.
 pub(super) async fn read(store: &Store) -> Result<DatabaseIdentity, StoreError> {
-    let error = match store.read(|tx| Box::pin(deployment::contents(tx))).await {
-        Ok(found) => return Ok(found),
-        Err(error @ StoreError::Unavailable { .. }) => return Err(error),
-        Err(error) => error,
-    };
-    let has_zones = match store.schema_version().await? {
-        None => false,
-        Some(version) if version < ID_SINCE => store.read(|tx| Box::pin(deployment::has_zones(tx))).await?,
-        Some(_) => return Err(error),
-    };
-    Ok(DatabaseIdentity { has_zones: Some(has_zones), ..DatabaseIdentity::default() })
+    store.read(|tx| Box::pin(deployment::contents(tx))).await
 }

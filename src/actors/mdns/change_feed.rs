@@ -129,7 +129,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Keeps the zones in memory if an empty database has replaced theirs. The process stops using such a database at
+    /// Keeps the zones in memory if an empty or half-restored database has replaced theirs. The process stops using it at
     /// its next probe, but one pass before that would drop every zone.
     async fn refuse_empty_replacement(
         &self,
@@ -137,7 +137,7 @@ impl Follower {
         id: Option<&String>,
     ) -> Result<(), StoreError> {
         let store = self.loader.store();
-        if let Some(served) = cursor.deployment.as_ref().filter(|served| Some(*served) != id)
+        if let Some(served) = &cursor.deployment
             && store.is_remote()
             && self.loader.zone_table().listed() > 0
             && store.read(|tx| Box::pin(deployment::contents(tx))).await?.is_empty_replacement_of(served)

@@ -1,33 +1,79 @@
 //! The database is emptied, a host has a wrong clock, or its process is stopped.
 
+use std::process::Command;
+
 use hickory_proto::rr::RecordType;
 
-use crate::support::hosts::{empty_hosts, start_cluster};
+use crate::support::hosts::{Host, empty_hosts, start_cluster};
 use crate::support::netns::other_time;
 use crate::support::part::Part;
 use crate::support::postgres::Postgres;
 use crate::support::producers;
 use crate::support::wait::{until, until_async};
 
-#[tokio::test]
-async fn emptied_database_is_left_alone_until_the_operator_accepts_it() {
-    let server = Postgres::shared();
-    let url = server.database().await;
-    let name = url.rsplit('/').next().unwrap().split('?').next().unwrap();
-    let hosts = empty_hosts::<3>();
-    let mut processes = start_cluster(&hosts, &url);
+fn create_first_zone(hosts: &[Host]) {
     hosts[0].as_admin("zone create example.org --wait").unwrap();
-    for host in &hosts {
+    for host in hosts {
         until("the host to record its database", || host.path("data/coordinator/database").exists());
     }
+}
+
+async fn empty(url: &str) {
+    let name = url.rsplit('/').next().unwrap().split('?').next().unwrap();
+    let admin = Postgres::shared().client("postgres").await;
+    admin.batch_execute(&format!("DROP DATABASE {name} WITH (FORCE)")).await.unwrap();
+    admin.batch_execute(&format!("CREATE DATABASE {name}")).await.unwrap();
+}
+
+#[tokio::test]
+async fn hosts_answer_from_memory_until_a_restore_has_finished() {
+    let url = Postgres::shared().database().await;
+    let hosts = empty_hosts::<3>();
+    let mut processes = start_cluster(&hosts, &url);
+    create_first_zone(&hosts);
+    let dump = hosts[0].path("dump");
+    let run = |program: &str, options: &[&str]| {
+        assert!(
+            Command::new(program)
+                .args(["--dbname", &url])
+                .args(options)
+                .arg(&dump)
+                .status()
+                .unwrap()
+                .success()
+        );
+    };
+    run("pg_dump", &["--format=custom", "--file"]);
+    let list = Command::new("pg_restore").arg("--list").arg(&dump).output().unwrap().stdout;
+    let list = String::from_utf8(list).unwrap();
+    assert!(list.lines().last().unwrap().contains("FK CONSTRAINT public zone_versions"), "{list}");
+
+    empty(&url).await;
+    run("pg_restore", &["--section=pre-data", "--section=data"]);
+    // A process that starts now reads the database afresh.
+    processes[0].stop();
+    processes[0].start_again();
+    for process in &mut processes {
+        process.until_health(|report| report.contains("pg_restore"));
+    }
+    assert!(hosts[1].ask("ns1.example.org.", RecordType::A).await.is_ok());
+    run("pg_restore", &["--section=post-data"]);
+    processes.iter_mut().for_each(Part::until_ready);
+    hosts[0].as_admin("record set example.org www A 192.0.2.1 --wait").unwrap();
+}
+
+#[tokio::test]
+async fn emptied_database_is_left_alone_until_the_operator_accepts_it() {
+    let url = Postgres::shared().database().await;
+    let hosts = empty_hosts::<3>();
+    let mut processes = start_cluster(&hosts, &url);
+    create_first_zone(&hosts);
     assert!(hosts[0].run("db accept-empty").unwrap_err().contains("has zones"));
 
     processes[0].stop();
     let status = hosts[0].run("status").unwrap_err();
     assert!(status.starts_with("CRITICAL: ns1.example.org answers no DNS"), "{status}");
-    let admin = server.client("postgres").await;
-    admin.batch_execute(&format!("DROP DATABASE {name} WITH (FORCE)")).await.unwrap();
-    admin.batch_execute(&format!("CREATE DATABASE {name}")).await.unwrap();
+    empty(&url).await;
     processes[0].start_again();
     for process in &mut processes {
         process.until_health(|report| report.contains("ordain db accept-empty"));

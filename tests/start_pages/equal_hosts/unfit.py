@@ -374,7 +374,12 @@ def restore_under_running_hosts(zones: Zones, dump: str) -> None:
 
     before = processes()
     empty_database(site)
-    site.run("db1", f"runuser -u postgres -- pg_restore --single-transaction --dbname=ordain {dump}")
+    restore = f"runuser -u postgres -- pg_restore --exit-on-error --dbname=ordain --no-owner --role=ordain {dump}"
+    # A large restore spends a long time between these steps.
+    for section in ("pre-data", "data"):
+        site.run("db1", f"{restore} --section={section}")
+        throughout(SECONDS, lambda: zones.resolver.judge(unfit=(UNFIT,)))
+    site.run("db1", f"{restore} --section=post-data")
     zones.require_recovery()
     require(processes() == before, "a host has restarted")
 

@@ -29,18 +29,34 @@ pub(crate) async fn set_id(tx: &mut dyn Tx, id: &str) -> Result<(), StoreError> 
     tx.run(sql, args![id]).await.map(drop)
 }
 
-/// Reads the database's id and whether it has zones, in one cheap query. Zones that are not purged yet count.
+/// Reads the database's id and whether it has zones, with the schema of any release or none. Zones that are not purged
+/// yet count.
+///
+/// A database into which a dump is being restored counts as empty. Such a restore commits table by table, and creates
+/// the foreign keys last, by their names. `zone_versions` has the last of those.
 pub(crate) async fn contents(tx: &mut dyn Tx) -> Result<DatabaseIdentity, StoreError> {
-    let sql = "SELECT (SELECT database_id FROM deployment WHERE id = 1) AS id, \
-               (SELECT COUNT(*) FROM (SELECT 1 FROM zones LIMIT 1) one) AS n";
+    let sql = match tx.dialect() {
+        Dialect::Postgres => {
+            "SELECT (SELECT COUNT(*) FROM pg_class WHERE oid = to_regclass('deployment')) AS ids \
+             FROM pg_constraint WHERE conrelid = to_regclass('zone_versions') AND contype = 'f'"
+        }
+        Dialect::Sqlite => {
+            "SELECT (SELECT COUNT(*) FROM sqlite_master WHERE name = 'deployment') AS ids \
+             FROM sqlite_master WHERE name = 'zone_versions'"
+        }
+    };
+    let Some(mut schema) = tx.row(sql, args![]).await? else {
+        return Ok(DatabaseIdentity { has_zones: Some(false), ..DatabaseIdentity::default() });
+    };
+    let id = if schema.int("ids")? > 0 {
+        "(SELECT database_id FROM deployment WHERE id = 1)"
+    } else {
+        "CAST(NULL AS TEXT)"
+    };
+    let sql = format!("SELECT {id} AS id, (SELECT COUNT(*) FROM (SELECT 1 FROM zones LIMIT 1) one) AS n");
     let mut row = tx.row(sql, args![]).await?.ok_or_else(|| StoreError::corrupt("id", "no row"))?;
     let has_zones = Some(row.int("n")? > 0);
     Ok(DatabaseIdentity { deployment: row.text_opt("id")?, has_zones, ..DatabaseIdentity::default() })
-}
-
-/// True if the database has a zone, with the schema of any release.
-pub(crate) async fn has_zones(tx: &mut dyn Tx) -> Result<bool, StoreError> {
-    Ok(tx.row("SELECT 1 AS n FROM zones LIMIT 1", args![]).await?.is_some())
 }
 
 /// True if a deployment has run on this database or has a pool in it. Without Ordain's schema, true if this PostgreSQL
