@@ -112,7 +112,7 @@ TABLE: list[Row] = [
            also=("instance",), doctor_on="producer"),
     Broken("raft-disk-full", Cluster, raft.disk_full, "coordinator", WARNING, MEMBER3, "reports", also=("disk", "health")),
     Broken("producer-removed", Cluster, raft.removed, "coordinator", WARNING, MEMBER3, "removed",
-           also=("health",), doctor_on="producer"),
+           also=("health", "waiting"), doctor_on="producer"),
     Broken("raft-learner", Cluster, raft.learner, "coordinator", WARNING, MEMBER3, "learner", doctor_on="producer"),
     Broken("raft-secret", Cluster, raft.secret, "coordinator", WARNING, MEMBER3, also=("health", "instance"),
            doctor_on="producer"),

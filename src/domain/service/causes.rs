@@ -4,7 +4,7 @@
 //! store that. It only looks stopped there, and so does every process whose heartbeats take the same way.
 
 use super::check::Check;
-use super::conditions::{AUTHENTICATION, BROKER, CLOCK, DATABASE, DEPLOYMENT, DNS, SECRETS};
+use super::conditions::{AUTHENTICATION, BROKER, CLOCK, DATABASE, DEPLOYMENT, DNS, MEMBERSHIP, SECRETS};
 use super::finding::Finding;
 use super::{fault_kinds, open_apis};
 
@@ -17,7 +17,8 @@ const BROKER_FIX: &str = "start RabbitMQ, or end the alarm that `rabbitmq-diagno
     by itself; `ordain doctor` tests [transport.amqp] urls";
 
 /// The health conditions whose failure stops a whole process, with their checks and remedies.
-const CAUSES: [(&str, Check, &str); 5] = [
+const CAUSES: [(&str, Check, &str); 6] = [
+    (MEMBERSHIP, Check::Waiting, "do what that message says"),
     (DEPLOYMENT, Check::Waiting, "do what that message says"),
     (DNS, Check::Dns, "connect this host to the deployment's database again, and it resumes by itself"),
     (SECRETS, Check::Waiting, "correct [secrets] keys, and restart the process (`systemctl restart`)"),
@@ -146,6 +147,7 @@ mod tests {
             (Some(vec![Service]), vec!["coordinator"], vec![Service, Health]),
             (None, vec!["central"], vec![Health]),
             (Some(vec![Database]), vec![DATABASE, DNS], vec![Check::Dns, Database]),
+            (Some(vec![Check::Host, Instance]), vec![MEMBERSHIP], vec![Waiting]),
             (Some(vec![Check::Dns]), vec![DEPLOYMENT], vec![Waiting]),
         ] {
             let findings =

@@ -77,7 +77,7 @@ checks! {
     // In the order in which problems are listed. Nothing that a tenant can cause is critical.
     watched {
         Waiting "waiting" Critical
-            "The process refuses to serve, because its database is empty, a copy or the wrong one, or its secrets key does not fit.";
+            "The process refuses to serve, because its database is empty, a copy or the wrong one, its secrets key does not fit, or it was removed from the cluster.";
         Dns "DNS" Critical "This host answers no DNS queries: Ordain is stopped or starting, or is behind the other hosts.";
         Database "database" Critical "The database cannot be reached or written, or its disk is full.";
         Broker "broker" Critical "RabbitMQ cannot be reached, refuses the login, or has a memory or disk alarm.";
