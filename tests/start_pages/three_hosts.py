@@ -34,7 +34,7 @@ clients, a validating Unbound that knows only the hosts' public addresses must r
 - `no_private_network`: A host loses PostgreSQL and Raft. It must answer SERVFAIL while it reaches a newer host.
 - `wrong_clock`: A host is 30 days behind, and then two hours ahead. Every signature must stay valid.
 - `emptied_database`: A host restarts beside an empty database. A dump is restored, and then an empty one accepted.
-- `bad_setting`: A host fails to start, and later is stopped.
+- `bad_setting`: A host fails to start, starts with a wrong DNS address or Raft secret, and is stopped.
 - `removed_member`: A host that was replaced at another address boots again. It must change nothing.
 
 Each host has its own namespaces and disk. A script stands in for systemd, and restarts no crashed process.

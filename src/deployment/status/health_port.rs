@@ -1,10 +1,11 @@
 //! Asks the process on this host for its state, because it may be unable to store what is wrong with it.
 
 use std::io::ErrorKind;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use hyper::header::{ACCEPT, HeaderValue};
+use nix::ifaddrs::{InterfaceAddress, getifaddrs};
 use serde::Deserialize;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -29,15 +30,20 @@ pub(in crate::deployment) struct LocalHealth {
     failing: Vec<(String, String)>,
     /// `None` if the process has no name server, or that is unknown.
     pub(super) dns: Option<DnsState>,
+    is_new: bool,
 }
 
-/// What the heartbeats in the database say of this host.
-#[derive(Debug, Clone, Copy, Default)]
+/// What the database says of this host.
+#[derive(Debug, Default)]
 pub(in crate::deployment) struct Listed {
     has_services: bool,
     has_mdns: bool,
     /// It has services, and none of them runs.
     is_stopped: bool,
+    /// One of its services has started within the last minute.
+    pub(super) is_new: bool,
+    /// The addresses of the pools' built-in name servers, on any host.
+    pub(super) name_servers: Vec<HostPort>,
 }
 
 impl Listed {
@@ -48,6 +54,7 @@ impl Listed {
             has_services: !services.is_empty(),
             has_mdns: services.iter().any(|(name, _)| *name == ServiceName::Mdns.as_str()),
             is_stopped: !services.is_empty() && services.iter().all(|(_, runs)| !runs),
+            ..Self::default()
         }
     }
 }
@@ -91,11 +98,12 @@ impl LocalHealth {
             process: ProcessState::Running,
             failing: failing.map(|one| (one.class, one.details)).collect(),
             dns,
+            is_new: false,
         }
     }
 
     const fn without_reply(process: ProcessState) -> Self {
-        Self { process, failing: Vec::new(), dns: None }
+        Self { process, failing: Vec::new(), dns: None, is_new: false }
     }
 
     /// Completes what the health port has shown, by the heartbeats and, if the process did not reply, by a DNS query.
@@ -123,8 +131,13 @@ impl LocalHealth {
             let at = HostPort::new(at.ip().to_string(), at.port());
             let answers = is_answering(&SocketExchange::default(), &at).await;
             local.dns = Some(DnsState { answers, data_age_seconds: None });
+        } else if local.dns.is_some_and(|dns| dns.answers)
+            && let Some(at) = silent_own_address(&listed.name_servers).await
+        {
+            local.process = ProcessState::NotListening(at.to_string());
+            local.dns = Some(DnsState::default());
         }
-        local
+        Self { is_new: listed.is_new, ..local }
     }
 
     /// True if the process is the whole deployment on SQLite, and is stopped. Its heartbeats show a crash only later.
@@ -147,8 +160,28 @@ impl LocalHealth {
         } else {
             stored.extend(own_host::finding(host, &self.process, self.dns));
         }
+        if self.is_new {
+            stored.extend(causes::after_start(&stored, host, &self.failing));
+        }
         causes::combine(Some(stored), host, &self.failing)
     }
+}
+
+/// Queries those of the name servers whose address this machine has, and returns one that does not answer. Loopback
+/// addresses are left out, because several hosts of a test cluster can share them.
+async fn silent_own_address(name_servers: &[HostPort]) -> Option<&HostPort> {
+    let ip_of = |interface: InterfaceAddress| {
+        let address = interface.address?;
+        let v4 = address.as_sockaddr_in().map(|address| IpAddr::from(address.ip()));
+        v4.or_else(|| address.as_sockaddr_in6().map(|address| IpAddr::from(address.ip())))
+    };
+    let own = Vec::from_iter(getifaddrs().ok()?.filter_map(ip_of).filter(|ip| !ip.is_loopback()));
+    for at in name_servers.iter().filter(|at| at.host.parse().is_ok_and(|ip| own.contains(&ip))) {
+        if !is_answering(&SocketExchange::default(), at).await {
+            return Some(at);
+        }
+    }
+    None
 }
 
 /// The first of these listen addresses, with loopback in place of a wildcard.

@@ -25,6 +25,7 @@ use crate::config::{DatabaseUrl, Settings};
 use crate::domain::pool::Pool;
 use crate::domain::service::finding::Finding;
 use crate::domain::service::status::Health;
+use crate::domain::service::verdict::HostService;
 use crate::domain::service::{causes, verdict};
 use crate::store::driver::SqliteDriver;
 use crate::store::repo::admin::{alarms, backups, statuses};
@@ -42,11 +43,14 @@ pub fn read(settings: &Settings) -> LocalBoxFuture<'_, Status> {
             Ok((stored, details)) => (stored, Some(details)),
             Err(unreadable) => (vec![unreadable], None),
         };
+        let name_servers = details.as_ref().map(|details| details.built_in.clone()).unwrap_or_default();
         let services =
             details.as_mut().and_then(|details| details.services.as_deref_mut()).unwrap_or_default();
         let own = services.iter().filter(|one| one.host == settings.node.host);
-        let listed =
-            Listed::of(own.map(|one| (one.service.as_str(), one.is(Health::Up) || one.is(Health::Warning))));
+        let runs = |one: &HostService| one.is(Health::Up) || one.is(Health::Warning);
+        let mut listed = Listed::of(own.clone().map(|one| (one.service.as_str(), runs(one))));
+        listed.is_new = own.clone().any(|one| one.is_new);
+        listed.name_servers = name_servers;
         let local = LocalHealth::conclude(asked, listed, settings).await;
         if local.is_deployment_stopped(settings) {
             for one in services.iter_mut().filter(|one| !one.is(Health::Stopped)) {
@@ -129,7 +133,8 @@ pub(super) async fn open(settings: &Settings) -> anyhow::Result<Store> {
 async fn read_all(tx: &mut dyn Tx, reader: FindingsReader) -> Result<(Vec<Finding>, Details), StoreError> {
     let now = statuses::now(tx, Clock::system().now()).await?;
     let services = verdict::services(&statuses::all(tx).await?, now, reader.heartbeat_interval);
-    let not_watched = pools::list(tx).await?.iter().flat_map(Pool::not_watched).collect();
+    let pools = pools::list(tx).await?;
+    let not_watched = pools.iter().flat_map(Pool::not_watched).collect();
     let empty_pools = alarms::empty_pools(tx).await?;
     let details = Details::new(
         services,
@@ -138,6 +143,9 @@ async fn read_all(tx: &mut dyn Tx, reader: FindingsReader) -> Result<(Vec<Findin
         empty_pools,
         backups::last(tx).await?,
     );
+    let is_built_in = |pool: &&Pool| pool.targets.iter().any(|target| target.driver == "native");
+    let built_in = pools.iter().filter(is_built_in).flat_map(|pool| &pool.nameservers);
+    let details = Details { built_in: built_in.map(|server| server.at.clone()).collect(), ..details };
     Ok((reader.read(tx, now).await?, details))
 }
 

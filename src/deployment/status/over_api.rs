@@ -83,6 +83,7 @@ impl Status {
             nameservers,
             not_watched,
             empty_pools: BTreeSet::new(),
+            built_in: Vec::new(),
             error_count,
             error_zones,
             last_backup,

@@ -6,6 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::actors::central::api::propagation::PropagationOverview;
+use crate::domain::dns::host_port::HostPort;
 use crate::domain::service::alarm::LastBackup;
 use crate::domain::service::check::{Check, Level};
 use crate::domain::service::finding::{Finding, ShownFinding};
@@ -44,6 +45,9 @@ pub(super) struct Details {
     /// The names of the pools without a zone. Empty over the API.
     #[serde(skip)]
     pub(super) empty_pools: BTreeSet<String>,
+    /// The addresses of the built-in name servers. Empty over the API.
+    #[serde(skip)]
+    pub(super) built_in: Vec<HostPort>,
     pub(super) error_count: u64,
     pub(super) error_zones: Vec<Zone>,
     pub(super) last_backup: Option<Backup>,
@@ -136,6 +140,7 @@ impl Details {
             nameservers,
             not_watched,
             empty_pools,
+            built_in: Vec::new(),
             error_count: overview.error_count,
             error_zones: zones.map(|one| Zone { name: one.name.to_string(), reason: one.reason }).collect(),
             last_backup: backup.map(|last| Backup { at: last.at.to_text(), place: last.place }),
@@ -225,6 +230,7 @@ mod tests {
             nameservers: vec![server("empty"), server("used")],
             not_watched: BTreeSet::new(),
             empty_pools: BTreeSet::from([String::from("empty")]),
+            built_in: Vec::new(),
             error_count: 0,
             error_zones: Vec::new(),
             last_backup: None,

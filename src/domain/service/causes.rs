@@ -81,6 +81,15 @@ pub(crate) fn failed_request(kind: &str, problem: String) -> Finding {
     }
 }
 
+/// The findings for the lesser conditions of a process that has just started. [`combine`] leaves those to the
+/// heartbeats, which report only a lasting one. But right after a start, a wrong setting is the likely cause, and the
+/// operator is about to restart the next host.
+pub(crate) fn after_start(stored: &[Finding], host: &str, failing: &[(String, String)]) -> Vec<Finding> {
+    let lesser = failing.iter().filter(|(condition, _)| CAUSES.iter().all(|(name, ..)| name != condition));
+    let found = lesser.map(|(condition, reason)| condition_finding("the process", host, condition, reason));
+    found.filter(|own| !stored.iter().any(|one| one.is_same_problem(own))).collect()
+}
+
 /// Returns the whole list, the gravest first. `stored` is `None` for a process that does not read the database.
 /// `failing` has the health conditions that fail in the process on `host`, with their reasons.
 pub(crate) fn combine(
@@ -130,6 +139,14 @@ const fn explains(cause: Check, effect: Check) -> bool {
 mod tests {
     use super::Check::{Backup, Broker, Database, Health, Instance, Overdue, Propagation, Service, Waiting};
     use super::*;
+
+    #[test]
+    fn lesser_condition_counts_at_once_after_a_start_and_only_once() {
+        let failing = ["raft peers", DATABASE].map(|name| (name.to_owned(), String::from("refused")));
+        let found = after_start(&[], "a", &failing);
+        assert!(matches!(&found[..], [only] if only.problem.contains("raft peers: refused")), "{found:?}");
+        assert_eq!(after_start(&found, "a", &failing), []);
+    }
 
     #[test]
     fn cause_replaces_its_effects() {

@@ -40,18 +40,28 @@ pub(crate) enum ProcessState {
     Stopped,
     /// Its health check fails in this way. It may hang, or may have failed to start.
     Silent(String),
+    /// It runs, but its name server does not answer at this address, which the pool lists and the host has.
+    NotListening(String),
 }
 
 /// The problem of this host, if it has one. `dns` is `None` if the process has no name server.
 pub(crate) fn finding(host: &str, process: &ProcessState, dns: Option<DnsState>) -> Option<Finding> {
-    const RESTART: &str = "start or restart it (`systemctl restart`); if that fails, `journalctl -p warning` and \
+    const RESTART: &str = "start or restart it (`systemctl restart ordain`, or its own unit); if that fails, `journalctl -p warning` and \
                            `ordain doctor` show the cause, such as a wrong [health] listen";
     let state = match process {
         ProcessState::Running => {
             let problem =
                 format!("{host} answers no DNS queries: its name server is starting, or holds back");
-            let fix = "remove the cause that the other findings name, and it resumes by itself";
+            let fix = "wait for the start to end, or remove the cause that another finding names";
             return dns.is_some_and(|dns| !dns.answers).then(|| Finding::new(Check::Dns, problem, fix));
+        }
+        ProcessState::NotListening(at) => {
+            let problem = format!("{host} answers no DNS queries at {at}, its address in the pool");
+            return Some(Finding::new(
+                Check::Dns,
+                problem,
+                "correct [mdns] listen or the pool file, and restart it",
+            ));
         }
         ProcessState::Stopped => format!("Ordain is not running on {host}"),
         ProcessState::Silent(error) => {
@@ -71,7 +81,7 @@ pub(crate) fn finding(host: &str, process: &ProcessState, dns: Option<DnsState>)
 
 #[cfg(test)]
 mod tests {
-    use super::ProcessState::{Running, Silent, Stopped};
+    use super::ProcessState::{NotListening, Running, Silent, Stopped};
     use super::*;
 
     #[test]
@@ -81,6 +91,7 @@ mod tests {
             (Running, None, None),
             (Running, Some(true), None),
             (Running, Some(false), Some(Check::Dns)),
+            (NotListening(String::new()), Some(false), Some(Check::Dns)),
             (Stopped, None, Some(Check::Instance)),
             (Stopped, Some(true), Some(Check::Instance)),
             (Stopped, Some(false), Some(Check::Dns)),

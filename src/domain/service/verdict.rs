@@ -30,7 +30,7 @@ pub(crate) struct HostService {
     pub(super) is_missing: bool,
     /// The instance of a cluster has started so recently that the others may not have checked it again.
     #[serde(skip)]
-    pub(super) is_new: bool,
+    pub(crate) is_new: bool,
     /// Those of the instance's last heartbeat.
     #[serde(skip)]
     pub(super) capabilities: Capabilities,

@@ -425,8 +425,20 @@ def bad_setting(site: Site) -> None:
     # The other hosts have not yet missed a heartbeat, and no second attempt may wait for that.
     require_no_dns_reported(site, UNFIT)
     zones.resolver.judge(unfit=(UNFIT,))
+
+    # With these settings the process starts.
     config.write_text(correct)
-    start(site, UNFIT)
+    site.edit((UNFIT,), CONFIG, rf'"{re.escape(ADDRESSES[UNFIT])}:53"', '"127.0.0.1:53"')
+    site.run(UNFIT, "systemctl start ordain")
+    require_no_dns_reported(site, UNFIT)
+    config.write_text(correct)
+    site.edit((UNFIT,), CONFIG, r'(?m)^secret = "', r"\g<0>other")
+    restart(site, UNFIT)
+    until(lambda: require_unhealthy(site, UNFIT, "raft peers"))
+    code, printed = status(site, UNFIT)
+    require(code != 0 and "raft peers" in printed, f"with a wrong Raft secret, the status exits with {code}:\n{printed}")
+    config.write_text(correct)
+    restart(site, UNFIT)
     await_healthy(site)
     guide.await_ok(site)
 
