@@ -33,7 +33,7 @@ struct Watch {
     fitness: Fitness,
     heartbeat_interval: Duration,
     /// The addresses from the last read of the pools, which are needed when the database is away.
-    servers: BTreeSet<HostPort>,
+    servers: Vec<BTreeSet<HostPort>>,
     read_at: Option<Instant>,
 }
 
@@ -48,7 +48,7 @@ impl Assembly {
             exchange: Arc::clone(&self.dependencies.exchange),
             fitness: self.fitness.clone(),
             heartbeat_interval: self.config.heartbeat_interval,
-            servers: BTreeSet::new(),
+            servers: Vec::new(),
             read_at: None,
         };
         self.repeat_until_drain(Periodic::new(
@@ -73,14 +73,17 @@ impl Watch {
             self.read_servers().await;
             return None;
         }
-        let asked = self
-            .servers
-            .iter()
-            .map(|at| async { Some((at.clone(), challenge(&*self.exchange, at, &id, EFFORT).await?)) });
-        let answers = join_all(asked).await;
+        let addresses = BTreeSet::from_iter(self.servers.iter().flatten().cloned());
+        let exchange = &*self.exchange;
+        let id = id.as_str();
+        let asked = addresses.into_iter().map(|at| async move {
+            let heartbeat = challenge(exchange, &at, id, EFFORT).await?;
+            Some((at, heartbeat))
+        });
+        let heartbeats = join_all(asked).await.into_iter().flatten().collect();
         // The database may have returned meanwhile.
         let (_, own) = self.beacon.own()?;
-        freshness::compare(own.heartbeat, answers.into_iter().flatten(), self.heartbeat_interval)
+        freshness::compare(own.heartbeat, &self.servers, &heartbeats, self.heartbeat_interval)
     }
 
     /// Reads the addresses once in a heartbeat interval, and more often while a new deployment has no pool.

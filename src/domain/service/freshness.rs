@@ -7,7 +7,7 @@
 //! - An answer counts only with a MAC over the query's random label, keyed by the database's id. The beacon's name
 //!   travels in the clear, but does not reveal that id. So a forged or replayed answer silences no server.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
@@ -46,17 +46,19 @@ fn mac(database_id: &str, challenge: &[u8], heartbeat: Timestamp) -> Option<Hmac
     Some(mac.chain_update(challenge).chain_update(heartbeat.micros().to_be_bytes()))
 }
 
-/// The addresses of the built-in name servers: those that the pools poll, which are often private, and the public ones.
-pub(crate) fn servers(pools: &[Pool]) -> BTreeSet<HostPort> {
-    let mut found = BTreeSet::new();
-    for pool in pools.iter().filter(|pool| pool.targets.iter().any(|target| target.driver == "native")) {
+/// The addresses of each pool of built-in name servers: those that it polls, which are often private, and the public ones.
+pub(crate) fn servers(pools: &[Pool]) -> Vec<BTreeSet<HostPort>> {
+    let addresses = |pool: &Pool| {
         let public = Vec::from_iter(ns_addresses::listed(pool).into_values().flatten());
+        let mut found = BTreeSet::new();
         for server in &pool.nameservers {
             found.insert(server.at.clone());
             found.extend(public.iter().map(|address| HostPort::new(address.to_string(), server.at.port)));
         }
-    }
-    found
+        found
+    };
+    let built_in = pools.iter().filter(|pool| pool.targets.iter().any(|target| target.driver == "native"));
+    built_in.map(addresses).filter(|found| !found.is_empty()).collect()
 }
 
 /// True if this server has read no new heartbeat for so long that it must ask the others. A server that follows its
@@ -65,14 +67,18 @@ pub(crate) fn is_in_doubt(own: Beacon, heartbeat_interval: Duration) -> bool {
     own.age >= beacon::max_silence(heartbeat_interval) / 2
 }
 
-/// The report of a server that has read the heartbeat `own`, if one of the `others` has read a much later one.
+/// The report of a server that has read the heartbeat `own`, if others have read a much later one. A server does not
+/// know which of the `pools` it is in, so each must have such a server. Otherwise a whole pool could fall silent.
 pub(crate) fn compare(
     own: Timestamp,
-    others: impl IntoIterator<Item = (HostPort, Timestamp)>,
+    pools: &[BTreeSet<HostPort>],
+    heartbeats: &BTreeMap<HostPort, Timestamp>,
     heartbeat_interval: Duration,
 ) -> Option<Unfit> {
     let limit = own.plus(beacon::max_silence(heartbeat_interval));
-    let (at, _) = others.into_iter().find(|(_, heartbeat)| *heartbeat > limit)?;
+    let is_newer = |at: &&HostPort| heartbeats.get(*at).is_some_and(|heartbeat| *heartbeat > limit);
+    let newer: Vec<&HostPort> = pools.iter().map(|pool| pool.iter().find(is_newer)).collect::<Option<_>>()?;
+    let at = newer.first()?;
     let message = format!(
         "this host answers no DNS queries but with SERVFAIL, because the name server at {at} has newer data"
     );
@@ -92,17 +98,30 @@ mod tests {
 
     #[test]
     fn server_yields_only_to_a_much_later_heartbeat() {
+        // Each inner list has the heartbeats of one pool's servers.
         for (own, others, is_behind) in [
-            (100, &[][..], false),
-            (100, &[100, 100], false),
-            (100, &[110, 130], false),
-            (100, &[100, 131], true),
-            (100, &[9000], true),
+            (100, vec![], false),
+            (100, vec![vec![100, 100]], false),
+            (100, vec![vec![110, 130]], false),
+            (100, vec![vec![100, 131]], true),
             // The newest server, after all have lost the database.
-            (9000, &[100, 131], false),
+            (9000, vec![vec![100, 131]], false),
+            // A whole pool has lost the database.
+            (100, vec![vec![100, 100], vec![9000]], false),
+            (100, vec![vec![100, 9000], vec![9000]], true),
         ] {
-            let answers = others.iter().map(|at| (HostPort::new("ns", 53), seconds(*at)));
-            assert_eq!(compare(seconds(own), answers, INTERVAL).is_some(), is_behind, "{own} {others:?}");
+            let mut pools = Vec::new();
+            let mut heartbeats = BTreeMap::new();
+            for (number, pool) in others.iter().enumerate() {
+                let address = |at: &i64| HostPort::new(format!("pool{number}-{at}"), 53);
+                pools.push(pool.iter().map(address).collect());
+                heartbeats.extend(pool.iter().map(|at| (address(at), seconds(*at))));
+            }
+            assert_eq!(
+                compare(seconds(own), &pools, &heartbeats, INTERVAL).is_some(),
+                is_behind,
+                "{own} {others:?}"
+            );
         }
     }
 
@@ -137,11 +156,11 @@ mod tests {
 
     #[test]
     fn built_in_servers_are_asked_at_private_and_public_addresses() {
-        assert_eq!(servers(&[pool("bind9", &["10.0.0.1"])]), BTreeSet::new());
+        assert_eq!(servers(&[pool("bind9", &["10.0.0.1"])]), []);
         let native = pool("native", &["10.0.0.1"]);
         let public = ns_addresses::listed(&native).into_values().flatten().map(|address| address.to_string());
         let expected = BTreeSet::from_iter(public.chain([String::from("10.0.0.1")]));
         assert!(expected.len() > 1);
-        assert_eq!(BTreeSet::from_iter(servers(&[native]).into_iter().map(|at| at.host)), expected);
+        assert_eq!(BTreeSet::from_iter(servers(&[native]).into_iter().flatten().map(|at| at.host)), expected);
     }
 }
