@@ -84,8 +84,8 @@ impl Db {
                 super::run_in_system(async move {
                     accept_empty(&config, &open_store(&config).await?).await?;
                     super::print_stdout(
-                        "accepted; the hosts now drop the zones in their memory. Restart Ordain on each, so that it \
-                         applies its pool file, and make new API tokens with `ordain token create`\n",
+                        "accepted; now restart Ordain on each host, which drops the zones in its memory and applies its \
+                         pool file. Then make new API tokens with `ordain token create`\n",
                     )
                 })
             }

@@ -29,6 +29,12 @@ pub fn accept_empty<'a>(config: &'a Config, store: &'a Store) -> LocalBoxFuture<
             )));
         };
         store.migrate().await?;
-        Ok(store.transact(|tx| Box::pin(deployment::set_id(tx, &id))).await?)
+        store.transact(|tx| Box::pin(deployment::set_id(tx, &id))).await?;
+        if served_database::read(store).await?.deployment != Some(id) {
+            return Err(BackupError::Refused(String::from(
+                "this database holds an unfinished restore; finish that, or drop and create the database",
+            )));
+        }
+        Ok(())
     })
 }

@@ -9,7 +9,7 @@ use crate::support::netns::other_time;
 use crate::support::part::Part;
 use crate::support::postgres::Postgres;
 use crate::support::producers;
-use crate::support::wait::{until, until_async};
+use crate::support::wait::until;
 
 fn create_first_zone(hosts: &[Host]) {
     hosts[0].as_admin("zone create example.org --wait").unwrap();
@@ -91,10 +91,10 @@ async fn emptied_database_is_left_alone_until_the_operator_accepts_it() {
 
     hosts[1].run("db accept-empty").unwrap();
     processes.iter_mut().for_each(Part::until_ready);
-    until_async("the zones to be dropped", async || {
-        hosts[2].ask("ns1.example.org.", RecordType::A).await.is_err()
-    })
-    .await;
+    processes[2].stop();
+    processes[2].start_again();
+    processes[2].until_ready();
+    assert!(hosts[2].ask("ns1.example.org.", RecordType::A).await.is_err());
 }
 
 #[tokio::test]
