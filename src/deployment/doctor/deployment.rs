@@ -21,9 +21,7 @@ pub(super) async fn check(process: &Process<'_>) -> Report {
     let read = read(process).await;
     // The process is asked afterwards, because it may only just have noticed why the read has timed out.
     let asked = LocalHealth::ask(process.settings).await;
-    // The command's options name the services, so the heartbeats are not needed for that.
-    let listed = Listed::of(process.services.iter().map(|service| (service.as_str(), true)));
-    let local = LocalHealth::conclude(asked, listed, process.settings).await;
+    let local = LocalHealth::conclude(asked, Listed::default(), process.settings).await;
     let mut report = Report::default();
     let (stored, was_started) = match read {
         Ok(Some((stored, instances))) => (stored, was_started(process, &instances)),

@@ -17,6 +17,8 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::service::check::Check;
 use crate::domain::service::finding::Finding;
 use crate::domain::service::own_host::{self, DnsState, ProcessState};
+use crate::domain::service::status::Health;
+use crate::domain::service::verdict::HostService;
 use crate::domain::service::{causes, verdict};
 use crate::health::STARTING;
 use crate::remote::http::{HttpClient, HttpRequest};
@@ -36,27 +38,10 @@ pub(in crate::deployment) struct LocalHealth {
 /// What the database says of this host.
 #[derive(Debug, Default)]
 pub(in crate::deployment) struct Listed {
-    has_services: bool,
-    has_mdns: bool,
-    /// It has services, and none of them runs.
-    is_stopped: bool,
-    /// One of its services has started within the last minute.
-    pub(super) is_new: bool,
+    /// The services on this host.
+    pub(super) services: Vec<HostService>,
     /// The addresses of the pools' built-in name servers, on any host.
     pub(super) name_servers: Vec<HostPort>,
-}
-
-impl Listed {
-    /// Takes the name of each service on this host, and whether that runs.
-    pub(in crate::deployment) fn of<'a>(services: impl Iterator<Item = (&'a str, bool)>) -> Self {
-        let services = Vec::from_iter(services);
-        Self {
-            has_services: !services.is_empty(),
-            has_mdns: services.iter().any(|(name, _)| *name == ServiceName::Mdns.as_str()),
-            is_stopped: !services.is_empty() && services.iter().all(|(_, runs)| !runs),
-            ..Self::default()
-        }
-    }
 }
 
 #[derive(Deserialize)]
@@ -106,38 +91,47 @@ impl LocalHealth {
         Self { process, failing: Vec::new(), dns: None, is_new: false }
     }
 
-    /// Completes what the health port has shown, by the heartbeats and, if the process did not reply, by a DNS query.
+    /// Completes what the health port has shown, by the heartbeats and by DNS queries.
     pub(in crate::deployment) async fn conclude(
         asked: Option<Self>,
         listed: Listed,
         settings: &Settings,
     ) -> Self {
-        let has_broker = settings.transport.kind == TransportKind::Amqp;
-        let mut local = match asked {
-            // A split deployment's configuration may be used on a machine that runs none of its services.
-            Some(local) if local.process == ProcessState::Stopped && has_broker && !listed.has_services => {
-                Self::without_reply(ProcessState::Running)
-            }
-            Some(local) => local,
-            None if listed.is_stopped && !settings.is_single_process() => {
-                Self::without_reply(ProcessState::Stopped)
-            }
-            None => Self::without_reply(ProcessState::Running),
+        let has_ended = |one: &&HostService| one.is(Health::Stopped) || one.is(Health::Down);
+        let ended = Vec::from_iter(listed.services.iter().filter(has_ended));
+        let have_all_ended = !ended.is_empty() && ended.len() == listed.services.len();
+        let unasked = if have_all_ended && !settings.is_single_process() {
+            ProcessState::Stopped
+        } else {
+            ProcessState::Running
         };
-        if local.process != ProcessState::Running
-            && (listed.has_mdns || !has_broker)
-            && let Some(at) = reachable(&settings.mdns.listen)
-        {
+        let mut local = asked.unwrap_or_else(|| Self::without_reply(unasked));
+        local.is_new = listed.services.iter().any(|one| one.is_new);
+        if local.process == ProcessState::Running {
+            if local.dns.is_some_and(|dns| dns.answers)
+                && let Some(at) = silent_own_address(&listed.name_servers).await
+            {
+                local.process = ProcessState::NotListening(at.to_string());
+                local.dns = Some(DnsState::default());
+            }
+            return local;
+        }
+        let has_mdns = settings.transport.kind != TransportKind::Amqp
+            || listed.services.iter().any(HostService::is_on_equal_host)
+            || ended.iter().any(|one| one.service == ServiceName::Mdns.as_str());
+        if let Some(at) = reachable(&settings.mdns.listen).filter(|_| has_mdns) {
             let at = HostPort::new(at.ip().to_string(), at.port());
             let answers = is_answering(&SocketExchange::default(), &at).await;
             local.dns = Some(DnsState { answers, data_age_seconds: None });
-        } else if local.dns.is_some_and(|dns| dns.answers)
-            && let Some(at) = silent_own_address(&listed.name_servers).await
-        {
-            local.process = ProcessState::NotListening(at.to_string());
-            local.dns = Some(DnsState::default());
         }
-        Self { is_new: listed.is_new, ..local }
+        // A closed port alone proves no stop: a unit may set another [health] listen, or the file may have been edited.
+        let is_confirmed = !ended.is_empty()
+            || local.dns.is_some_and(|dns| !dns.answers)
+            || local.is_deployment_stopped(settings);
+        if local.process == ProcessState::Stopped && !is_confirmed {
+            local.process = ProcessState::Running;
+        }
+        local
     }
 
     /// True if the process is the whole deployment on SQLite, and is stopped. Its heartbeats show a crash only later.
@@ -158,7 +152,13 @@ impl LocalHealth {
             stored.retain(|one| !matches!(one.check, Check::Service | Check::Instance));
             stored.extend(verdict::service_findings(&[], false));
         } else {
-            stored.extend(own_host::finding(host, &self.process, self.dns));
+            let own = own_host::finding(host, &self.process, self.dns);
+            // A stop that the heartbeats have shown meanwhile is listed once.
+            let is_listed = self.process == ProcessState::Stopped
+                && stored.iter().any(|one| {
+                    one.check == Check::Instance && one.subject.rsplit(' ').next() == Some(host.as_str())
+                });
+            stored.extend(own.filter(|own| own.check == Check::Dns || !is_listed));
         }
         if self.is_new {
             stored.extend(causes::after_start(&stored, host, &self.failing));

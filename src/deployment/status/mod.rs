@@ -25,13 +25,13 @@ use crate::config::{DatabaseUrl, Settings};
 use crate::domain::pool::Pool;
 use crate::domain::service::finding::Finding;
 use crate::domain::service::status::Health;
-use crate::domain::service::verdict::HostService;
-use crate::domain::service::{causes, verdict};
+use crate::domain::service::{causes, freshness, verdict};
 use crate::store::driver::SqliteDriver;
 use crate::store::repo::admin::{alarms, backups, statuses};
 use crate::store::repo::pools;
 use crate::store::{Store, StoreError, Tx, Vault};
 
+const DNS_PORT: u16 = 53;
 const TIME_LIMIT: Duration = Duration::from_secs(20);
 
 /// Reads the status. Boxed, so that a calling crate does not compile it again.
@@ -46,11 +46,8 @@ pub fn read(settings: &Settings) -> LocalBoxFuture<'_, Status> {
         let name_servers = details.as_ref().map(|details| details.built_in.clone()).unwrap_or_default();
         let services =
             details.as_mut().and_then(|details| details.services.as_deref_mut()).unwrap_or_default();
-        let own = services.iter().filter(|one| one.host == settings.node.host);
-        let runs = |one: &HostService| one.is(Health::Up) || one.is(Health::Warning);
-        let mut listed = Listed::of(own.clone().map(|one| (one.service.as_str(), runs(one))));
-        listed.is_new = own.clone().any(|one| one.is_new);
-        listed.name_servers = name_servers;
+        let own = services.iter().filter(|one| one.host == settings.node.host).cloned().collect();
+        let listed = Listed { services: own, name_servers };
         let local = LocalHealth::conclude(asked, listed, settings).await;
         if local.is_deployment_stopped(settings) {
             for one in services.iter_mut().filter(|one| !one.is(Health::Stopped)) {
@@ -143,9 +140,10 @@ async fn read_all(tx: &mut dyn Tx, reader: FindingsReader) -> Result<(Vec<Findin
         empty_pools,
         backups::last(tx).await?,
     );
-    let is_built_in = |pool: &&Pool| pool.targets.iter().any(|target| target.driver == "native");
-    let built_in = pools.iter().filter(is_built_in).flat_map(|pool| &pool.nameservers);
-    let details = Details { built_in: built_in.map(|server| server.at.clone()).collect(), ..details };
+    // On another port, a proxy may stand in front of the name server, with addresses of its own.
+    let built_in =
+        freshness::servers(&pools).into_iter().flatten().filter(|at| at.port == DNS_PORT).collect();
+    let details = Details { built_in, ..details };
     Ok((reader.read(tx, now).await?, details))
 }
 

@@ -41,7 +41,7 @@ impl HostService {
         format!("{} on {}", self.service, self.host)
     }
 
-    pub(super) fn is_on_equal_host(&self) -> bool {
+    pub(crate) fn is_on_equal_host(&self) -> bool {
         self.capabilities.is_equal_host
     }
 
