@@ -435,8 +435,11 @@ def bad_setting(site: Site) -> None:
     site.edit((UNFIT,), CONFIG, r'(?m)^secret = "', r"\g<0>other")
     restart(site, UNFIT)
     until(lambda: require_unhealthy(site, UNFIT, "raft peers"))
-    code, printed = status(site, UNFIT)
-    require(code != 0 and "raft peers" in printed, f"with a wrong Raft secret, the status exits with {code}:\n{printed}")
+    # While the process is starting, the status reports only that.
+    holds_until(
+        lambda: require(status(site, UNFIT)[0] != 0, "the status is OK with a wrong Raft secret"),
+        lambda: require("raft peers" in status(site, UNFIT)[1], "the status does not name the wrong Raft secret"),
+    )
     config.write_text(correct)
     restart(site, UNFIT)
     await_healthy(site)
