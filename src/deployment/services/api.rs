@@ -16,6 +16,6 @@ impl Assembly {
         let at = api::api::Api::endpoint();
         let service = Arc::new(ApiService::new(Arc::clone(front_end) as _));
         self.serve(Tier::Api, at, service, api::api::all_routes).await?;
-        Ok(self.heartbeat(at).describing(&self.transport.service_ref()))
+        Ok(self.heartbeat(at).describing(&self.heartbeat_transport.service_ref()))
     }
 }
