@@ -55,7 +55,7 @@ TABLE: list[Row] = [
            absent={"api": "only HAProxy answers"}),
     # Without a central, the other processes show their own health. To `doctor` it looks like a wrong virtual host.
     Broken("no-central", Split, split.killed("central1", "central2", watched="worker1"), "service", CRITICAL, "central",
-           instead={"doctor": "broker", "metric": "health", "log": "health"}, also=("health",)),
+           instead={"doctor": "broker", "metric": "health", "log": "health"}, also=("health", "instance")),
     Broken("no-mdns", Split, split.killed("mdns1", "mdns2"), "service", CRITICAL, "mdns", also=("instance",)),
     Broken("no-worker", Split, split.killed("worker1", "worker2"), "service", CRITICAL, "worker", also=("instance",)),
     Broken("no-producer", Split, split.killed(*PRODUCERS), "service", CRITICAL, "producer", also=("instance",)),
