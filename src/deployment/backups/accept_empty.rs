@@ -1,4 +1,4 @@
-//! `ordain db accept-empty`: lets the hosts that have served zones start anew on an empty database.
+//! `ordain db accept-empty`: lets the hosts that have served zones start on an empty database.
 
 use futures::future::LocalBoxFuture;
 

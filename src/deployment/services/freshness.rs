@@ -32,7 +32,7 @@ struct Watch {
     exchange: Arc<dyn Exchange>,
     fitness: Fitness,
     heartbeat_interval: Duration,
-    /// The addresses from the last read of the pools, which are needed when the database is away.
+    /// The addresses from the last read of the pools, which are needed when the database is unreachable.
     servers: Vec<BTreeSet<HostPort>>,
     read_at: Option<Instant>,
 }

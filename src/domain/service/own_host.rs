@@ -1,6 +1,6 @@
 //! Decides what `ordain status` and `ordain doctor` say about the host on which they run.
 //!
-//! The heartbeats in the database show a stop only after a minute, and nothing while the database is away.
+//! The heartbeats in the database show a stop only after a minute, and nothing while the database is unreachable.
 //!
 //! Invariant: a remedy advises a restart only if this host answers no DNS anyway.
 
