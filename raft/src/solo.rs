@@ -7,6 +7,7 @@
 //! - A command is applied only at a reserved index. Indexes never repeat, even across restarts.
 //! - If the disk is not writable, grants and renewals stop and every lease lapses.
 use std::{
+    io::ErrorKind,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
 };
@@ -38,7 +39,8 @@ impl Solo {
     /// Opens a coordinator whose tokens exceed those of every earlier run with this counter file.
     ///
     /// # Errors
-    /// [`CounterError`] if the file is corrupt, locked by another process, or cannot be read or written.
+    /// [`CounterError`] if the file is corrupt, locked by another process, or cannot be read or written. A full disk
+    /// only fails the commands.
     pub async fn open(path: impl Into<PathBuf>) -> Result<Self, CounterError> {
         Self::open_after(path, Token::ZERO).await
     }
@@ -58,7 +60,12 @@ impl Solo {
         let last = last.max(floor);
         let solo =
             Self::start(last, Sequence { last: last.index(), reserved: last.index() }, Some((counter, path)));
-        solo.replica.reserve().await?;
+        match solo.replica.reserve().await {
+            // The first command tries again, so the coordinator resumes once there is room.
+            Err(CounterError::Io { source, .. })
+                if matches!(source.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {}
+            reserved => reserved?,
+        }
         Ok(solo)
     }
 

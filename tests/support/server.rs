@@ -129,6 +129,11 @@ impl Server {
 
     /// Like `start_again`, with a custom startup timeout.
     pub(crate) fn start_within(&mut self, limit: Duration) {
+        self.start_until(limit, |server| server.get("/healthcheck").status == 200);
+    }
+
+    /// Like `start_within`, for a server that is ready once its API listens and `is_ready` holds.
+    pub(crate) fn start_until(&mut self, limit: Duration, is_ready: impl Fn(&Self) -> bool) {
         assert!(self.process.is_none(), "the server is already running");
         let log = File::options().create(true).append(true).open(&self.log).unwrap();
         let process = Command::new(&self.program)
@@ -142,7 +147,7 @@ impl Server {
             .unwrap();
         self.process = Some(process);
         let deadline = Instant::now() + limit;
-        while !self.is_ready() {
+        while !(TcpStream::connect(self.api).is_ok() && is_ready(self)) {
             let ended = self.process.as_mut().unwrap().try_wait().unwrap();
             assert!(
                 ended.is_none() && Instant::now() < deadline,
@@ -153,8 +158,10 @@ impl Server {
         }
     }
 
-    fn is_ready(&self) -> bool {
-        TcpStream::connect(self.api).is_ok() && self.get("/healthcheck").status == 200
+    /// Stops the process with SIGTERM, and waits for its end.
+    pub(crate) fn terminate(&mut self) {
+        let mut process = self.process.take().unwrap();
+        assert!(super::signals::signal("-TERM", process.id()) && process.wait().unwrap().success());
     }
 
     /// Kills the process with SIGKILL.

@@ -1,6 +1,7 @@
 //! `/healthcheck` while the database's file system is full, and after space is freed. Mounting it needs root.
 
 use std::process::Command;
+use std::time::Duration;
 
 use hickory_proto::rr::RecordType;
 use serde_json::{Value, json};
@@ -9,7 +10,7 @@ use crate::support::client::{Client as _, Scope as _};
 use crate::support::dns::answer;
 use crate::support::netns::SmallDisk;
 use crate::support::ports::free_port;
-use crate::support::server::Server;
+use crate::support::server::{Server, run};
 
 const SETTINGS: &str = "health.detailed = true\ncentral.quotas = {zones = -1}\n";
 /// In MiB.
@@ -42,6 +43,38 @@ fn health_follows_the_disk_of_sqlite() {
     let url = format!("sqlite:{}/ordain.db", data.display());
     let server = Server::on_database_with(folder.path(), &url, SETTINGS);
     assert_health_follows_disk(&server, &disk, "disk is full");
+}
+
+#[tokio::test]
+async fn server_starts_on_a_full_disk_and_resumes_once_there_is_room() {
+    for stop in [Server::terminate, Server::kill] {
+        let folder = tempfile::tempdir().unwrap();
+        let data = folder.path().join("data");
+        let disk = SmallDisk::under(&data, DISK_SIZE);
+        let url = format!("sqlite:{}/ordain.db", data.display());
+        // The coordinator's folder goes to the small disk too, but the log does not.
+        std::fs::create_dir(data.join("coordinator")).unwrap();
+        std::os::unix::fs::symlink(data.join("coordinator"), folder.path().join("coordinator")).unwrap();
+        let mut server = Server::on_database_with(folder.path(), &url, SETTINGS);
+        let create = |server: &Server, n: u32| {
+            server.post("/v2/zones", json!({"name": format!("z{n}.example."), "email": "a@example.org"}))
+        };
+        let zone = create(&server, 0).is(202).body;
+        server.until_status(&format!("/v2/zones/{}", zone["id"].as_str().unwrap()), "ACTIVE");
+        stop(&mut server);
+        disk.fill();
+
+        server.start_until(Duration::from_secs(60), |server| server.get("/healthcheck/dns").status == 200);
+        assert_eq!(answer(&server.dns(), "z0.example.", RecordType::SOA, false).await.unwrap().len(), 1);
+        assert_eq!((1..10_000).map(|n| create(&server, n).status).find(|status| *status != 202), Some(503));
+
+        disk.empty();
+        server.until("/healthcheck", |status, _| status == 200);
+        let zone = create(&server, 10_000).is(202).body;
+        server.until_status(&format!("/v2/zones/{}", zone["id"].as_str().unwrap()), "ACTIVE");
+        let config = folder.path().join("ordain.toml");
+        run(&["db", "status", "--config", config.to_str().unwrap()]).unwrap();
+    }
 }
 
 #[tokio::test]

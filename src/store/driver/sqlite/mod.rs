@@ -16,6 +16,7 @@ mod tx;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::future::BoxFuture;
 use rusqlite::Connection;
@@ -28,7 +29,7 @@ use self::tx::SqliteTx;
 use super::{Driver, Mode, Tx};
 use crate::store::connections::Connections;
 use crate::store::error::StoreError;
-use crate::store::migrate;
+use crate::store::{is_disk_full, migrate};
 
 /// A driver for one SQLite database file.
 #[derive(Debug)]
@@ -51,8 +52,13 @@ impl SqliteDriver {
     /// Opens an existing file without changing it or creating its WAL files. Writes fail.
     pub(crate) async fn open_read_only(path: &Path) -> Result<Self, StoreError> {
         let pool = |mode| {
-            let file =
-                File { path: path.to_owned(), is_read_only: true, group_commit: None, _directory: None };
+            let file = File {
+                path: path.to_owned(),
+                is_read_only: true,
+                is_exclusive: Arc::default(),
+                group_commit: None,
+                _directory: None,
+            };
             Arc::new(Pool::new(file, mode, 1, Connections::default().patience))
         };
         let driver = Self { writer: pool(Mode::Write), readers: pool(Mode::Read) };
@@ -77,10 +83,12 @@ impl SqliteDriver {
     ) -> Result<Self, StoreError> {
         let directory = directory.map(Arc::new);
         let group_commit = directory.is_none().then(|| Arc::new(GroupCommit::of(&path)));
+        let is_exclusive = Arc::<AtomicBool>::default();
         let pool = |mode, size| {
             let file = File {
                 path: path.clone(),
                 is_read_only: false,
+                is_exclusive: Arc::clone(&is_exclusive),
                 group_commit: group_commit.clone(),
                 _directory: directory.clone(),
             };
@@ -88,7 +96,14 @@ impl SqliteDriver {
         };
         let driver = Self { writer: pool(Mode::Write, 1), readers: pool(Mode::Read, connections.readers) };
         // This also switches the file to WAL mode before any reader connects.
-        driver.with_writer(|_| Ok(())).await?;
+        match driver.with_writer(|_| Ok(())).await {
+            Err(error) if is_disk_full(&error) => {
+                tracing::warn!(%error, "no room beside the database; other processes cannot open it until there is");
+                is_exclusive.store(true, Ordering::Relaxed);
+                driver.with_writer(|_| Ok(())).await?;
+            }
+            opened => opened?,
+        }
         Ok(driver)
     }
 
@@ -114,7 +129,12 @@ impl Driver for SqliteDriver {
             Mode::Read => Arc::clone(&self.readers),
             Mode::Write => Arc::clone(&self.writer),
         };
-        Box::pin(async move { Ok(Box::new(SqliteTx::new(pool.lease().await?, mode)) as Box<dyn Tx>) })
+        Box::pin(async move {
+            if mode == Mode::Write && pool.is_exclusive() {
+                pool.share_again(&self.readers);
+            }
+            Ok(Box::new(SqliteTx::new(pool.lease().await?, mode)) as Box<dyn Tx>)
+        })
     }
 
     fn migrate(&self, token: Option<u64>) -> BoxFuture<'_, Result<(), StoreError>> {

@@ -9,9 +9,10 @@ use std::io;
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use nix::sys::statvfs::statvfs;
 use parking_lot::Mutex;
 use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 use rusqlite::config::DbConfig;
@@ -33,12 +34,17 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 const CHECKPOINT_ROWS: usize = 4000;
 /// Transactions of up to this many rows are committed on the calling thread.
 const MAX_INLINE_COMMIT_ROWS: usize = 64;
+/// The free bytes at which other processes may open the file again.
+const MIN_FREE_SPACE: u64 = 1 << 20;
 
 /// The database file.
 #[derive(Debug)]
 pub(super) struct File {
     pub(super) path: PathBuf,
     pub(super) is_read_only: bool,
+    /// While this is set, new connections lock other processes out, and keep the WAL's index in memory. They then need
+    /// no room on the disk. All open connections must agree on it.
+    pub(super) is_exclusive: Arc<AtomicBool>,
     /// `None` for a temporary database, whose commits need not be durable.
     pub(super) group_commit: Option<Arc<GroupCommit>>,
     /// Removed once the last connection is closed.
@@ -50,6 +56,7 @@ pub(super) struct File {
 pub(super) struct Pool {
     idle: Mutex<Vec<CachedConnection>>,
     permits: Arc<Semaphore>,
+    size: u32,
     acquire_timeout: Duration,
     mode: Mode,
     file: File,
@@ -59,8 +66,17 @@ pub(super) struct Pool {
 
 impl Pool {
     pub(super) fn new(file: File, mode: Mode, size: usize, acquire_timeout: Duration) -> Self {
-        let permits = Arc::new(Semaphore::new(size.clamp(1, Semaphore::MAX_PERMITS)));
-        Self { idle: Mutex::default(), permits, acquire_timeout, mode, file, wal_rows: AtomicUsize::new(0) }
+        let size = u16::try_from(size).unwrap_or(u16::MAX).max(1);
+        let permits = Arc::new(Semaphore::new(size.into()));
+        Self {
+            idle: Mutex::default(),
+            permits,
+            size: size.into(),
+            acquire_timeout,
+            mode,
+            file,
+            wal_rows: AtomicUsize::new(0),
+        }
     }
 
     /// Fails if a WAL sync has failed.
@@ -71,6 +87,25 @@ impl Pool {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Ends the exclusive use of the file once its disk has room again, and no connection is in use. May block.
+    pub(super) fn share_again(&self, readers: &Self) {
+        let has_room = statvfs(&self.file.path)
+            .is_ok_and(|disk| disk.blocks_available().saturating_mul(disk.fragment_size()) >= MIN_FREE_SPACE);
+        if has_room
+            && let Ok(_all_writers) = self.permits.try_acquire_many(self.size)
+            && let Ok(_all_readers) = readers.permits.try_acquire_many(readers.size)
+        {
+            readers.idle.lock().clear();
+            self.idle.lock().clear();
+            self.file.is_exclusive.store(false, Ordering::Relaxed);
+            tracing::info!("the disk has room again; other processes can open the database");
+        }
+    }
+
+    pub(super) fn is_exclusive(&self) -> bool {
+        self.file.is_exclusive.load(Ordering::Relaxed)
     }
 
     /// Waits for a free slot. The connection is opened lazily.
@@ -99,7 +134,14 @@ impl Pool {
         let flags = OpenFlags::SQLITE_OPEN_READ_WRITE
             | OpenFlags::SQLITE_OPEN_CREATE
             | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-        let connection = Connection::open_with_flags(&self.file.path, flags)?;
+        let connection = if self.is_exclusive() {
+            let connection = Connection::open_with_flags_and_vfs(&self.file.path, flags, "unix-excl")?;
+            // The WAL must outlast `share_again`, because a commit in it may still wait for its sync.
+            connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
+            connection
+        } else {
+            Connection::open_with_flags(&self.file.path, flags)?
+        };
         connection.busy_timeout(BUSY_TIMEOUT)?;
         connection.set_prepared_statement_cache_capacity(STATEMENT_CACHE_SIZE);
         // Without this, a cached statement is replanned whenever an argument used in an index lookup changes.
