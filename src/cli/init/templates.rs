@@ -11,6 +11,8 @@ use ipnet::IpNet;
 use super::Setup;
 use super::name_server::{NameServer, from_here};
 
+const MAX_NSID_LENGTH: usize = 128;
+
 /// Quotes text for TOML and YAML. It must have no control characters.
 pub(super) fn quoted(text: impl Display) -> String {
     serde_json::Value::from(text.to_string()).to_string()
@@ -47,6 +49,7 @@ pub(super) fn config(setup: &Setup) -> String {
     ));
     let database = quoted(format_args!("sqlite:{}", setup.data_dir.join("ordain.db").display()));
     let state = quoted(setup.data_dir.join("coordinator").display());
+    let nsid = quoted(String::from_iter(setup.own.host().chars().take(MAX_NSID_LENGTH)));
     let pools = quoted(setup.pool_file().display());
     let backup = match setup.has_backup_timer {
         true => {
@@ -77,6 +80,8 @@ trusted_proxy_header = "X-Forwarded-For"
 listen = {dns}
 # The addresses that may transfer whole zones.
 allow_transfer = {trusted}
+# What `dig +nsid` shows. It tells apart the servers behind one address.
+nsid = {nsid}
 
 [mdns.rate_limit]
 # Keeps forged queries from turning this server into an amplifier.
