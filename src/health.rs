@@ -13,7 +13,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::domain::service::own_host::DnsState;
+use crate::domain::service::own_host::{CopyState, DnsState};
 
 /// The reason of a condition that has not been checked yet.
 pub(crate) const STARTING: &str = "starting";
@@ -35,11 +35,13 @@ struct Shared {
 }
 
 /// The name server of the process.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 struct Dns {
     answers: bool,
-    /// When it last read the changes in its database.
-    read_at: Instant,
+    /// When it last read the changes in its database. `None` if it has only its local copy.
+    read_at: Option<Instant>,
+    /// The state of the local copy, and when that was recorded.
+    local_copy: Option<(CopyState, Instant)>,
 }
 
 #[derive(Debug, Default)]
@@ -122,8 +124,11 @@ impl Health {
 
     /// Records that the name server has just read the changes in its database.
     pub(crate) fn confirm_dns_data(&self) {
-        let mut dns = self.0.dns.lock();
-        *dns = Some(Dns { answers: dns.is_some_and(|dns| dns.answers), read_at: Instant::now() });
+        self.0.dns.lock().get_or_insert_default().read_at = Some(Instant::now());
+    }
+
+    pub(crate) fn set_local_copy(&self, state: Option<CopyState>) {
+        self.0.dns.lock().get_or_insert_default().local_copy = state.map(|state| (state, Instant::now()));
     }
 
     pub(crate) fn set_dns_answers(&self, answers: bool) {
@@ -132,10 +137,16 @@ impl Health {
         }
     }
 
-    /// The state of the name server, unless the process has none, or it has not read its database yet.
+    /// The state of the name server, unless the process has none, or it has no data yet.
     pub(crate) fn dns(&self) -> Option<DnsState> {
-        let Dns { answers, read_at } = (*self.0.dns.lock())?;
-        Some(DnsState { answers, data_age_seconds: Some(read_at.elapsed().as_secs()) })
+        let Dns { answers, read_at, local_copy } = (*self.0.dns.lock())?;
+        let local_copy = local_copy.map(|(state, at)| CopyState {
+            age_seconds: state.age_seconds + at.elapsed().as_secs(),
+            ..state
+        });
+        let data_age_seconds =
+            read_at.map(|at| at.elapsed().as_secs()).or(local_copy.map(|copy| copy.age_seconds));
+        Some(DnsState { answers, data_age_seconds, local_copy })
     }
 
     /// Returns a snapshot of all conditions.

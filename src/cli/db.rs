@@ -1,15 +1,18 @@
 //! `ordain db`: schema migrations, encryption of stored secrets, backups and the move to PostgreSQL.
 
+use std::path::PathBuf;
+
 use clap::{Args, Subcommand};
 use ordain::config::Config;
-use ordain::deployment::backups::accept_empty;
-use ordain::deployment::open_store;
+use ordain::config::designate::Needs;
+use ordain::deployment::backups::{accept_empty, export_copy};
+use ordain::deployment::{ServiceName, open_store};
 use ordain::migration::to_postgres;
 use ordain::store::Store;
 use ordain::store::repo::admin::secrets::{self, Forgetting};
 
 use super::db_backup::Backup;
-use super::{Configured, backups};
+use super::{Configured, backups, state_folder};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Db {
@@ -31,6 +34,8 @@ pub(super) enum Db {
     Detach(backups::Detach),
     /// Give up all zones of a lost PostgreSQL database, and let the hosts that served them start on an empty one.
     AcceptEmpty(Configured),
+    /// Write the zones of this host's local copy as files for `ordain zone import`. It needs no database.
+    ExportCopy(ExportCopy),
     /// Copy the SQLite database of a stopped deployment into an empty PostgreSQL database.
     Copy(CopyTo),
 }
@@ -42,6 +47,14 @@ pub(super) struct ForgetKey {
     /// Also if secrets are still encrypted with it. They stay in the database, and cannot be read without it.
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    from: Configured,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct ExportCopy {
+    /// Gets a file for each zone. Zones of other pools than the default go into a folder for each pool.
+    directory: PathBuf,
     #[command(flatten)]
     from: Configured,
 }
@@ -79,10 +92,19 @@ impl Db {
             Self::Restore(restore) => restore.run(),
             Self::Drill(drill) => drill.run(),
             Self::Detach(detach) => detach.run(),
+            Self::ExportCopy(ExportCopy { directory, mut from }) => {
+                from.prefer_files_of(&[ServiceName::Mdns]);
+                let (mut settings, _) = from.of_services(&[])?;
+                state_folder::find(&mut settings);
+                let print = |line: &str| drop(super::print_stdout(format_args!("{line}\n")));
+                Ok(export_copy(&settings, &directory, &print)?)
+            }
             Self::AcceptEmpty(from) => {
-                let config = from.load()?;
+                let mut settings = from.settings(Needs::DATABASE)?;
+                super::database_name::print(&settings.database.url);
+                state_folder::find(&mut settings);
                 super::run_in_system(async move {
-                    accept_empty(&config, &open_store(&config).await?).await?;
+                    accept_empty(&settings, &open_store(&settings).await?).await?;
                     super::print_stdout(
                         "accepted; now restart Ordain on each host, which drops the zones in its memory and applies its \
                          pool file. Then make new API tokens with `ordain token create`\n",

@@ -30,6 +30,7 @@ mod pool;
 mod serve;
 mod service;
 mod sink;
+mod state_folder;
 mod status;
 mod stop;
 mod token;

@@ -48,6 +48,9 @@ impl Serve {
         let all = self.services.is_empty();
         let names: Vec<ServiceName> = if all { ServiceName::WITHOUT_SINK.to_vec() } else { self.services };
         let (mut settings, warnings) = self.from.of_services(&names)?;
+        if names.contains(&ServiceName::Mdns) {
+            super::state_folder::provide(&mut settings);
+        }
         self.log.apply(&mut settings.config.log);
         let program = self.program.as_deref().unwrap_or("ordain");
         let _logging = super::logging::start(&settings, program)?;

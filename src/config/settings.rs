@@ -4,6 +4,7 @@
 //! the `non_exhaustive` structs of [`Settings`].
 
 use std::ops::{Deref, DerefMut};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -48,6 +49,8 @@ pub struct Settings {
     pub masters: MastersConfig,
     /// The further keys of `[mdns]`.
     pub mdns_options: MdnsOptions,
+    /// The state folder of mdns if `[coordinator] state_path` is unset. No key sets it; the binary takes it from systemd.
+    pub mdns_state_path: Option<PathBuf>,
     /// The encrypted listeners of the built-in name server.
     pub mdns_tls: MdnsTlsConfig,
     /// Prometheus metrics.
@@ -195,6 +198,7 @@ impl Settings {
             log_file,
             masters,
             mdns_options,
+            mdns_state_path: None,
             mdns_tls,
             notification_quorum_queue,
             oidc,

@@ -313,7 +313,8 @@ impl Deployment {
     /// work, and gives in-flight work `node.graceful_shutdown_timeout` to finish.
     pub async fn drain(mut self) {
         self.assembly.health().drain();
-        if !self.api_addresses.is_empty() {
+        let has_dns_probe = self.dns_address().is_some() && !self.health_addresses.is_empty();
+        if !self.api_addresses.is_empty() || has_dns_probe {
             tokio::time::sleep(self.assembly.drain_delay()).await;
         }
         if let Some(starting) = self.starting.take() {

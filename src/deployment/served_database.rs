@@ -1,7 +1,7 @@
 //! A host's record of the database whose zones it has served, so that it recognises an empty replacement.
 //!
-//! The record is the database's id, in a file in `[coordinator] state_path`. Without that folder, it lasts only while
-//! the process runs.
+//! The record is the database's id, in a file in the state folder. Without that folder, it lasts only while the process
+//! runs.
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 use tempfile::NamedTempFile;
 
 use super::comparison::own_user;
-use crate::config::Config;
+use crate::actors::mdns::local_copy::Place;
+use crate::config::{DatabaseUrl, Settings};
 use crate::domain::service::finding::Finding;
 use crate::domain::service::identity::{self, DatabaseIdentity};
 use crate::store::repo::admin::deployment;
@@ -26,11 +27,11 @@ pub(super) struct ServedDatabase {
 }
 
 impl ServedDatabase {
-    pub(super) fn load(config: &Config) -> Self {
-        let folder = config.coordinator.state_path.clone();
+    pub(super) fn load(settings: &Settings) -> Self {
+        let folder = state_folder(settings).cloned();
         let text = folder.as_ref().and_then(|folder| std::fs::read_to_string(folder.join(FILE)).ok());
         let id = text.map(|text| text.trim().to_owned()).filter(|id| !id.is_empty());
-        Self { folder, location: own_user(config).location, id }
+        Self { folder, location: own_user(settings).location, id }
     }
 
     /// Returns the problem if `found` is an empty replacement.
@@ -50,6 +51,18 @@ impl ServedDatabase {
             tracing::warn!(%error, folder = %folder.display(), "failed to record the id of the database");
         }
     }
+}
+
+pub(super) fn state_folder(settings: &Settings) -> Option<&PathBuf> {
+    settings.coordinator.state_path.as_ref().or(settings.mdns_state_path.as_ref())
+}
+
+/// Where an mdns keeps its local copy, if it has one.
+pub(super) fn copy_place(settings: &Settings) -> Option<Place> {
+    let is_wanted =
+        settings.mdns_options.local_copy && matches!(settings.database.url, DatabaseUrl::Postgres(_));
+    let ServedDatabase { folder, id, .. } = ServedDatabase::load(settings);
+    Some(Place { folder: folder.filter(|_| is_wanted)?, served: id })
 }
 
 fn write(folder: &Path, id: &str) -> io::Result<()> {

@@ -3,6 +3,7 @@
 //! ```text
 //! /healthcheck          readiness: all dependencies are available, and the traffic check passes
 //! /healthcheck/traffic  for load balancers: not withdrawn (as during shutdown) and not disabled by file
+//! /healthcheck/dns      for anycast and DNS balancers: the name server answers, and the traffic check passes
 //! /healthcheck/live     liveness: the process responds
 //! ```
 //!
@@ -72,6 +73,10 @@ pub(super) fn routes(routes: &mut Routes) {
         .described(Method::GET, || get_probe("getTrafficHealth", "Checks that the process accepts traffic"))
         .described(Method::HEAD, || head_probe("headTrafficHealth", "Checks for traffic, without a body"));
     routes
+        .at("/healthcheck/dns", dns)
+        .described(Method::GET, || get_probe("getDnsHealth", "Checks that the process answers DNS queries"))
+        .described(Method::HEAD, || head_probe("headDnsHealth", "Checks DNS, without a body"));
+    routes
         .at("/healthcheck/live", live)
         .described(Method::GET, || get_probe("getLiveHealth", "Checks that the process responds"))
         .described(Method::HEAD, || head_probe("headLiveHealth", "Checks liveness, without a body"));
@@ -96,7 +101,7 @@ struct Reasons {
     detailed: bool,
     /// "OK" or the failure reasons. In detailed mode, one object per check.
     reasons: Vec<Reason>,
-    /// Only in detailed mode, if the process has a name server that has read its database.
+    /// Only in detailed mode, if the process has a name server with data.
     #[serde(skip_serializing_if = "Option::is_none")]
     dns: Option<DnsState>,
 }
@@ -123,6 +128,14 @@ async fn ready(request: HttpRequest, check: web::Data<HealthCheck>) -> HttpRespo
 
 async fn traffic(request: HttpRequest, check: web::Data<HealthCheck>) -> HttpResponse {
     let results = check.traffic_checks().await;
+    check.answer(&request, results)
+}
+
+async fn dns(request: HttpRequest, check: web::Data<HealthCheck>) -> HttpResponse {
+    let mut results = check.traffic_checks().await;
+    let is_healthy = check.health.dns().is_some_and(|dns| dns.answers);
+    let reason = String::from(if is_healthy { "OK" } else { "NO DNS" });
+    results.push(CheckResult { part: "dns", details: String::new(), reason, is_healthy });
     check.answer(&request, results)
 }
 

@@ -76,6 +76,8 @@ pub struct Store {
     tenant_reads: TenantReads,
     /// What the process may do. `None` outside a deployment.
     permissions: Option<watch::Receiver<Permissions>>,
+    /// The permission that this handle needs.
+    activity: Activity,
     /// The clock of a simulated database server.
     simulated_clock: Option<Clock>,
 }
@@ -134,6 +136,7 @@ impl Store {
             disk_full: Arc::default(),
             slow_writes: Arc::default(),
             permissions: None,
+            activity: Activity::Database,
             simulated_clock: None,
         }
     }
@@ -141,6 +144,34 @@ impl Store {
     /// Returns a handle that begins no transaction while the process may not use its database.
     pub(crate) fn with_permissions(self, permissions: watch::Receiver<Permissions>) -> Self {
         Self { permissions: Some(permissions), ..self }
+    }
+
+    /// Returns a handle for mdns, which also begins no transaction while the database is known to be away.
+    pub(crate) fn for_dns(self) -> Self {
+        Self { activity: Activity::DnsReads, ..self }
+    }
+
+    /// False while this handle begins no transaction.
+    pub(crate) fn is_open(&self) -> bool {
+        self.allows(self.activity)
+    }
+
+    /// Waits until this handle begins no transaction.
+    pub(crate) async fn closed(&self) {
+        if let Some(mut permissions) = self.permissions.clone()
+            && permissions.wait_for(|permissions| !permissions.allows(self.activity)).await.is_ok()
+        {
+            return;
+        }
+        std::future::pending().await
+    }
+
+    pub(crate) const fn vault(&self) -> &Vault {
+        &self.vault
+    }
+
+    pub(crate) const fn is_simulated(&self) -> bool {
+        self.simulated_clock.is_some()
     }
 
     pub(crate) fn allows(&self, activity: Activity) -> bool {
@@ -252,6 +283,9 @@ impl Store {
     pub async fn begin(&self, mode: Mode) -> Result<Box<dyn Tx>, StoreError> {
         if !self.allows(Activity::Database) {
             return Err(StoreError::empty_replacement());
+        }
+        if !self.is_open() {
+            return Err(StoreError::Unavailable { reason: String::from("it has not passed its last check") });
         }
         let mut tx = self.driver.begin(mode).await?;
         tx.entrust(self.vault.clone());

@@ -4,8 +4,10 @@ use super::read;
 use crate::dns::zone::{EditError, RrSet, ZoneData, ZoneEdit, ZoneVersion};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
+use crate::domain::ids::ZoneId;
 use crate::domain::zone::delta::{self, JournalEntry};
 use crate::store::repo::published::{PublishedSet, PublishedZone};
+use crate::store::{StoreError, Tx};
 
 /// Builds a zone from its recordsets. Returns `None` if it cannot be served.
 pub(super) fn build_zone(zone: PublishedZone, sets: Vec<PublishedSet>, with_sets: bool) -> Option<ZoneData> {
@@ -26,6 +28,30 @@ pub(super) fn build_zone(zone: PublishedZone, sets: Vec<PublishedSet>, with_sets
         edit.only_soa();
     }
     finish(edit)
+}
+
+/// Reads a zone's published version in pages. Returns `None` if it cannot be served.
+pub(super) async fn read_zone(
+    tx: &mut dyn Tx,
+    id: ZoneId,
+    with_sets: bool,
+) -> Result<Option<ZoneData>, StoreError> {
+    let Some((version, soa, mut transfer)) = read::open(tx, id).await? else { return Ok(None) };
+    let mut edit = ZoneEdit::new(version.clone(), 0);
+    put(&mut edit, &version.origin, soa);
+    if !with_sets {
+        edit.only_soa();
+        return Ok(finish(edit));
+    }
+    loop {
+        let sets = read::next(tx, &mut transfer).await?;
+        if sets.is_empty() {
+            return Ok(finish(edit));
+        }
+        for (name, set) in sets {
+            put(&mut edit, &name, set);
+        }
+    }
 }
 
 /// Applies journal entries to the in-memory zone. Returns `None` if they cannot produce `version`.
@@ -60,7 +86,7 @@ pub(super) fn by_journal(
     finish(edit)
 }
 
-pub(super) fn put(edit: &mut ZoneEdit, name: &Name, set: RrSet) {
+fn put(edit: &mut ZoneEdit, name: &Name, set: RrSet) {
     log(edit.put(name, set));
 }
 
@@ -70,6 +96,6 @@ fn log(result: Result<(), EditError>) {
     }
 }
 
-pub(super) fn finish(edit: ZoneEdit) -> Option<ZoneData> {
+fn finish(edit: ZoneEdit) -> Option<ZoneData> {
     edit.finish().inspect_err(|error| tracing::warn!(%error, "zone is invalid and will not be served")).ok()
 }

@@ -20,8 +20,10 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::changed_zones::Change;
 use super::keys::Keys;
 use super::load::Loader;
+use super::local_copy::LocalCopy;
 use crate::actors::reconcile::Reconcile;
 use crate::dns::server::beacon::BeaconState;
 use crate::domain::ids::ZoneId;
@@ -45,6 +47,7 @@ pub struct Follower {
     loader: Arc<Loader>,
     keys: Arc<Keys>,
     beacon: Arc<BeaconState>,
+    copy: Option<Arc<LocalCopy>>,
     cursor: Mutex<Cursor>,
     /// A sweep after a start or a restore is unfinished, so the next pass follows immediately.
     is_catching_up: AtomicBool,
@@ -93,12 +96,19 @@ struct Sweep {
 }
 
 impl Follower {
-    pub(super) fn new(loader: Arc<Loader>, keys: Arc<Keys>, beacon: Arc<BeaconState>) -> Self {
-        Self { loader, keys, beacon, cursor: Mutex::default(), is_catching_up: AtomicBool::new(false) }
+    pub(super) fn new(
+        loader: Arc<Loader>,
+        keys: Arc<Keys>,
+        beacon: Arc<BeaconState>,
+        copy: Option<Arc<LocalCopy>>,
+    ) -> Self {
+        Self { loader, keys, beacon, copy, cursor: Mutex::default(), is_catching_up: AtomicBool::new(false) }
     }
 
     /// Reads the TSIG keys and the first page of the directory, which takes the same time for any number of zones.
     pub(super) async fn begin(&self) -> Result<(), StoreError> {
+        // A directory from the local copy lacks the newer zones.
+        self.loader.zone_table().restart_listing();
         self.advance(1).await
     }
 
@@ -114,16 +124,22 @@ impl Follower {
         let (id, heartbeat) = self.loader.store().read(|tx| Box::pin(deployment::beacon(tx))).await?;
         self.refuse_empty_replacement(cursor, id.as_ref()).await?;
         self.keys.refresh().await?;
-        self.notice_restore(cursor).await?;
+        let rounds = self.notice_restore(cursor).await?;
         self.loader.refresh_pools().await?;
         self.follow(cursor).await?;
-        self.beacon.update(id, heartbeat);
+        if let Some(copy) = &self.copy {
+            copy.give_way(id.as_ref(), &rounds).await?;
+        }
+        self.beacon.update(id.clone(), heartbeat);
         let is_sweeping = |cursor: &Cursor| cursor.sweep.is_some() || is_due(cursor.swept, SWEEP_INTERVAL);
         for _ in 0..pages {
             if !is_sweeping(cursor) {
                 break;
             }
             self.sweep_page(cursor).await?;
+        }
+        if let Some(copy) = &self.copy {
+            copy.set_followed(id, heartbeat, rounds);
         }
         self.is_catching_up.store(cursor.swept.is_none(), Ordering::Relaxed);
         Ok(())
@@ -149,15 +165,16 @@ impl Follower {
     }
 
     /// Starts over if the database has gone back in time, because the feed does not show the changes that were lost.
-    async fn notice_restore(&self, cursor: &mut Cursor) -> Result<(), StoreError> {
+    /// Returns the pools' rounds of checks.
+    async fn notice_restore(&self, cursor: &mut Cursor) -> Result<Vec<i64>, StoreError> {
         let rounds = self.loader.store().read(|tx| Box::pin(serial_checks::rounds(tx))).await?;
         if cursor.rounds.as_ref().is_some_and(|known| *known != rounds) {
             tracing::info!("the database was restored or a pool is rechecked; reloading the zones in memory");
             self.loader.distrust_all();
             (cursor.sweep, cursor.swept) = (None, None);
         }
-        cursor.rounds = Some(rounds);
-        Ok(())
+        cursor.rounds = Some(rounds.clone());
+        Ok(rounds)
     }
 
     /// Applies the changes since the last position.
@@ -171,6 +188,9 @@ impl Follower {
         let mut after = (position.saturating_sub(overlap), Uuid::max().into());
         loop {
             let page = self.apply_page(&mut after).await?;
+            for entry in &page {
+                self.loader.changed().record(entry.id, Change::of(entry.withdrawn, entry.missing));
+            }
             // A page of the overlap that is not the last one says nothing about the end of the feed.
             if !page.is_empty() && (after.0 > position || is_last(&page)) {
                 cursor.move_to(after.0);

@@ -2,11 +2,13 @@
 //!
 //! Invariants: a read starts after its requests have arrived, and only one is in flight. Waiting requests are bounded.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use tokio::sync::oneshot;
 
+use super::local_copy::LocalCopy;
 use crate::clock::Clock;
 use crate::dns::server::{Expiry, ExpirySource};
 use crate::domain::ids::ZoneId;
@@ -27,18 +29,23 @@ type Waiter = (ZoneId, oneshot::Sender<Option<Contact>>);
 pub(super) struct ExpiryReader {
     store: Store,
     clock: Clock,
+    copy: Option<Arc<LocalCopy>>,
     queue: Batcher<(), Waiter>,
 }
 
 impl ExpiryReader {
-    pub(super) fn new(store: Store, clock: Clock) -> Self {
-        Self { store, clock, queue: Batcher::default() }
+    pub(super) fn new(store: Store, clock: Clock, copy: Option<Arc<LocalCopy>>) -> Self {
+        Self { store, clock, copy, queue: Batcher::default() }
     }
 }
 
 #[async_trait]
 impl ExpirySource for ExpiryReader {
     async fn expiry(&self, zone: ZoneId) -> Option<Expiry> {
+        if !self.store.is_open() {
+            // A primary zone gets no option: a countdown would make its secondaries drop it during a long outage.
+            return self.copy.as_ref()?.time_left(zone).map(Expiry::Secondary);
+        }
         let (reply, found) = oneshot::channel();
         if let Some(runner) = self.queue.push(&(), (zone, reply), MAX_WAITERS).ok()? {
             // Run in a separate task, because any waiter may be cancelled.

@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - A read starts after all queries of its batch have arrived, and only one read is in flight.
-//! - A query waits at most one second, and is then answered from memory.
+//! - A query waits at most one second, and is then answered from memory. It does not wait at all while the
+//!   database is known to be away.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use tokio::sync::oneshot;
 use super::ixfr::IxfrReader;
 use super::keys::Keys;
 use super::load::{Loader, Stale};
+use super::local_copy::LocalCopy;
 use super::notify_in::NotifyHandler;
 use super::read::StoreReader;
 use crate::dns::authority::Peer;
@@ -43,6 +45,7 @@ pub(super) struct Freshness {
     notify_handler: Option<NotifyHandler>,
     keys: Arc<Keys>,
     changes: IxfrReader,
+    copy: Option<Arc<LocalCopy>>,
 }
 
 impl Freshness {
@@ -52,8 +55,9 @@ impl Freshness {
         notify_handler: Option<NotifyHandler>,
         keys: Arc<Keys>,
         changes: IxfrReader,
+        copy: Option<Arc<LocalCopy>>,
     ) -> Self {
-        Self { loader, queue: Batcher::default(), max_waiters, notify_handler, keys, changes }
+        Self { loader, queue: Batcher::default(), max_waiters, notify_handler, keys, changes, copy }
     }
 
     /// Queues a freshness check. The receiver resolves once memory is current.
@@ -70,6 +74,9 @@ impl Freshness {
 #[async_trait]
 impl Backing for Freshness {
     async fn refresh(&self, name: &QName) {
+        if !self.loader.store().is_open() {
+            return;
+        }
         let current = match self.enqueue(name) {
             Some(current) => matches!(tokio::time::timeout(DATABASE_TIMEOUT, current).await, Ok(Ok(()))),
             None => false,
@@ -91,6 +98,9 @@ impl Backing for Freshness {
     }
 
     async fn refresh_keys(&self) {
+        if !self.loader.store().is_open() {
+            return;
+        }
         match tokio::time::timeout(DATABASE_TIMEOUT, self.keys.refresh_coalesced()).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => tracing::warn!(%error, "failed to refresh TSIG keys"),
@@ -103,6 +113,12 @@ impl Backing for Freshness {
     }
 
     async fn open(&self, zone: ZoneId) -> Result<Option<Box<dyn ZoneReader>>, BackingError> {
+        if let Some(copy) = self.copy.as_ref().filter(|_| !self.loader.store().is_open()) {
+            return copy
+                .open_transfer(zone)
+                .await
+                .map_err(|error| BackingError { reason: error.to_string() });
+        }
         match StoreReader::open(self.loader.store(), zone).await {
             Ok(reader) => Ok(reader.map(|reader| Box::new(reader) as Box<dyn ZoneReader>)),
             Err(error) => Err(BackingError { reason: error.to_string() }),

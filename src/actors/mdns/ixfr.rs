@@ -58,6 +58,7 @@ impl IxfrReader {
         match self.cache.since(zone, since) {
             // A cached change is small, so the zone size check and the memory budget do not apply.
             Some(cached) => Ok(difference(cached, since, u64::MAX, Box::new(()))),
+            None if !self.store.is_open() => Ok(None),
             None => self.store.read(|tx| Box::pin(self.read(tx, zone, since))).await,
         }
     }

@@ -11,6 +11,7 @@ use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::Instant;
 
 use crate::dns::tsig::Keyring;
+use crate::domain::dns::tsig_key::TsigKey;
 use crate::store::repo::admin::tsig_keys::{self, Mark};
 use crate::store::{Store, StoreError};
 
@@ -21,6 +22,8 @@ const MAX_KEYS: u32 = 100_000;
 pub(super) struct Keys {
     store: Store,
     ring: RwLock<Arc<Keyring>>,
+    /// The keys of the ring, for the local copy.
+    stored: RwLock<Arc<[TsigKey]>>,
     last_check: AsyncMutex<LastCheck>,
 }
 
@@ -32,11 +35,20 @@ struct LastCheck {
 
 impl Keys {
     pub(super) fn new(store: Store) -> Self {
-        Self { store, ring: RwLock::default(), last_check: AsyncMutex::default() }
+        Self { store, ring: RwLock::default(), stored: RwLock::default(), last_check: AsyncMutex::default() }
     }
 
     pub(super) fn ring(&self) -> Arc<Keyring> {
         Arc::clone(&self.ring.read())
+    }
+
+    pub(super) fn stored(&self) -> Arc<[TsigKey]> {
+        Arc::clone(&self.stored.read())
+    }
+
+    pub(super) fn set(&self, keys: Vec<TsigKey>) {
+        *self.ring.write() = Arc::new(Keyring::read(&keys));
+        *self.stored.write() = keys.into();
     }
 
     /// Reloads the keys if any changed.
@@ -70,7 +82,7 @@ impl Keys {
             })
             .await?;
         if let (mark, Some(keys)) = found {
-            *self.ring.write() = Arc::new(Keyring::read(&keys));
+            self.set(keys);
             last_check.mark = Some(mark);
         }
         Ok(())

@@ -16,13 +16,14 @@ use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, Semaphore};
 
 use super::batched_loads::{InitialLoads, UpdateLoads};
-use super::build::{build_zone, by_journal, finish, put};
+use super::build::{build_zone, by_journal, read_zone};
+use super::changed_zones::{Change, ChangedZones};
 use super::ixfr_cache::{IxfrCache, is_small};
 use super::pools::PoolWatcher;
 use super::read;
 use crate::dns::authority::zone_table::ZoneTable;
 use crate::dns::wire::QName;
-use crate::dns::zone::{StoredZone, ZoneData, ZoneEdit};
+use crate::dns::zone::{StoredZone, ZoneData};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
@@ -37,7 +38,7 @@ const MAX_BACKGROUND_LOADS: usize = 2;
 const LOCK_STRIPES: usize = 256;
 /// Zones per batched read, and the most recordsets that a zone in a batch may have.
 pub(super) const MAX_BATCH_SIZE: usize = 250;
-const MAX_BATCHED_RECORDSETS: u32 = 5000;
+pub(super) const MAX_BATCHED_RECORDSETS: u32 = 5000;
 const MIN_BATCH_SIZE: usize = 4;
 /// Larger changes reload the whole zone.
 const MAX_JOURNAL_ENTRIES: u64 = 5000;
@@ -60,6 +61,7 @@ pub(super) struct Loader {
     /// The zones that were loaded before the last restore or recheck.
     distrusted: Mutex<HashSet<ZoneId>>,
     pools: PoolWatcher,
+    changed: ChangedZones,
 }
 
 /// Number of zone loads, by method.
@@ -116,6 +118,7 @@ impl Loader {
             update_loads: UpdateLoads::default(),
             distrusted: Mutex::default(),
             pools: PoolWatcher::default(),
+            changed: ChangedZones::default(),
         }
     }
 
@@ -131,9 +134,22 @@ impl Loader {
         &self.ixfr_cache
     }
 
+    pub(super) const fn changed(&self) -> &ChangedZones {
+        &self.changed
+    }
+
+    pub(super) const fn is_whole(&self) -> bool {
+        self.whole
+    }
+
     /// Has each zone in memory read in full at its next check. It is served until then.
     pub(super) fn distrust_all(&self) {
         *self.distrusted.lock() = self.zone_table.ids().into_iter().collect();
+    }
+
+    /// Like [`Self::distrust_all`], for those of these zones that are in memory.
+    pub(super) fn distrust(&self, ids: &[ZoneId]) {
+        self.distrusted.lock().extend(ids.iter().filter(|id| self.zone_table.is_loaded(**id)));
     }
 
     pub(super) fn is_trusted(&self, id: ZoneId) -> bool {
@@ -201,6 +217,8 @@ impl Loader {
                 false => self.initial_loads.load(self, id).await?,
             };
         if is_done || self.has(id, &wanted) {
+            // A batch of initial loads records nothing, because most of those only fill the cache.
+            self.changed.record_unless_known(id);
             return Ok(());
         }
         // Another load may complete it while this one waits for the zone lock.
@@ -272,12 +290,16 @@ impl Loader {
             Comparison::NotServed(zone) => {
                 // The zone is marked as missing before it is removed. Otherwise a parent zone would briefly return
                 // NXDOMAIN for its names.
-                if let Some(zone) = zone {
+                if let Some(zone) = &zone {
                     self.zone_table.missing().set(id, zone.pool_id, &zone.name, zone.missing);
                 }
                 self.ixfr_cache.set(id, None);
                 if self.zone_table.remove(id) {
                     tracing::debug!(zone_id = %id, "zone withdrawn");
+                }
+                match zone {
+                    Some(zone) => self.changed.record(id, Change::of(zone.withheld, zone.missing)),
+                    None => self.changed.record_unless_known(id),
                 }
             }
             Comparison::Changed(zone, method) => {
@@ -295,6 +317,7 @@ impl Loader {
                 };
                 self.ixfr_cache.set(id, cached_change);
                 self.zone_table.store(StoredZone::compact(*zone));
+                self.changed.record(id, Change::Published);
             }
         }
     }
@@ -449,24 +472,8 @@ async fn compare_and_read(
             return Ok(seen);
         }
     }
-    let Some((version, soa, mut transfer)) = read::open(tx, id).await? else {
-        return Ok(Comparison::NotServed(published::published_zone(tx, id).await?));
-    };
-    let mut edit = ZoneEdit::new(version.clone(), 0);
-    put(&mut edit, &version.origin, soa);
-    if !whole {
-        edit.only_soa();
-    } else {
-        loop {
-            let sets = read::next(tx, &mut transfer).await?;
-            if sets.is_empty() {
-                break;
-            }
-            for (name, set) in sets {
-                put(&mut edit, &name, set);
-            }
-        }
-    }
-    Ok(finish(edit)
-        .map_or(Comparison::NotServed(None), |zone| Comparison::Changed(Box::new(zone), LoadMethod::InFull)))
+    Ok(match read_zone(tx, id, whole).await? {
+        Some(zone) => Comparison::Changed(Box::new(zone), LoadMethod::InFull),
+        None => Comparison::NotServed(published::published_zone(tx, id).await?),
+    })
 }

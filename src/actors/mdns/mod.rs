@@ -4,7 +4,7 @@
 //! [`MdnsService::responder`] answers the same queries without sockets.
 //!
 //! Invariants:
-//! - The database is the source of truth, and memory only converges towards it.
+//! - The database is the source of truth, and memory and the [`local_copy`] only converge towards it.
 //! - A query for a zone that is not in memory waits for it, or gets SERVFAIL.
 
 pub mod api;
@@ -12,12 +12,14 @@ mod batched_loads;
 mod build;
 mod catch_up;
 mod change_feed;
+mod changed_zones;
 mod expiry;
 mod freshness;
 mod ixfr;
 mod ixfr_cache;
 mod keys;
 mod load;
+pub(crate) mod local_copy;
 mod notify_in;
 mod on_demand;
 mod pools;
@@ -38,6 +40,7 @@ use crate::clock::Clock;
 use crate::config::{MdnsConfig, Settings};
 use crate::dns::authority::zone_table::ZoneTable;
 use crate::dns::authority::{Authority, Peer};
+use crate::dns::server::beacon::BeaconState;
 use crate::dns::server::{BindError, Limits, Responder, Server};
 use crate::domain::pool::visibility::Visibility;
 use crate::domain::service::query_history::QueryHistory;
@@ -55,6 +58,7 @@ use freshness::Freshness;
 use ixfr::IxfrReader;
 use keys::Keys;
 use load::Loader;
+use local_copy::{LocalCopy, Place};
 use notify_in::NotifyHandler;
 use on_demand::OnDemand;
 use updates::UpdateForwarder;
@@ -67,6 +71,7 @@ const MAX_DATABASE_TRANSFERS: usize = 8;
 pub struct MdnsService {
     loader: Arc<Loader>,
     follower: Arc<Follower>,
+    pub(crate) copy: Option<Arc<LocalCopy>>,
     responder: Arc<Responder>,
     config: MdnsConfig,
     pub(crate) limiter: Arc<UpdateLimiter>,
@@ -84,6 +89,17 @@ impl MdnsService {
         clock: Clock,
         worker: Option<ServiceRef<Worker>>,
         central: Option<ServiceRef<Central>>,
+    ) -> Self {
+        Self::with_copy(settings, store, clock, (worker, central), None)
+    }
+
+    /// Like [`Self::from_settings`], with a local copy if `place` is given.
+    pub(crate) fn with_copy(
+        settings: &Settings,
+        store: Store,
+        clock: Clock,
+        (worker, central): (Option<ServiceRef<Worker>>, Option<ServiceRef<Central>>),
+        place: Option<Place>,
     ) -> Self {
         let (config, options) = (settings.mdns.clone(), &settings.mdns_options);
         // The `[api]` section of this process applies until the deployment has found a running API.
@@ -110,6 +126,16 @@ impl MdnsService {
             )
         });
         let keys = Arc::new(Keys::new(loader.store().clone()));
+        let beacon = Arc::<BeaconState>::default();
+        let copy = place.map(|place| {
+            Arc::new(LocalCopy::new(
+                place,
+                Arc::clone(&loader),
+                Arc::clone(&keys),
+                Arc::clone(&beacon),
+                clock,
+            ))
+        });
         let changes = IxfrReader::new(loader.store().clone(), Arc::clone(loader.ixfr_cache()), &config);
         let max_waiters = Limits::from(&config).max_waiting();
         let backing = Arc::new(Freshness::new(
@@ -118,20 +144,22 @@ impl MdnsService {
             notify_handler,
             Arc::clone(&keys),
             changes,
+            copy.clone(),
         ));
         // A transfer from the database holds a connection until its client has read it all.
         let transfers = if config.answer_queries { usize::MAX } else { MAX_DATABASE_TRANSFERS };
         let transfers = config.max_transfers.min(transfers);
-        let responder = Responder::new(authority, backing, transfers, config.max_message_size)
+        let mut responder = Responder::new(authority, backing, transfers, config.max_message_size)
             .with_clock(clock)
             .with_options(options)
             .with_listed(config.allow_transfer.iter().chain(&options.rate_limit.exempt))
-            .with_sources(|| OnDemand::new(Arc::clone(&loader)))
-            .with_expiries(Arc::new(ExpiryReader::new(loader.store().clone(), clock)))
+            .with_sources(|| OnDemand::new(Arc::clone(&loader), copy.clone()))
+            .with_expiries(Arc::new(ExpiryReader::new(loader.store().clone(), clock, copy.clone())))
             .with_updates(updates);
-        let follower = Arc::new(Follower::new(Arc::clone(&loader), keys, Arc::clone(&responder.beacon)));
+        responder.beacon = Arc::clone(&beacon);
+        let follower = Arc::new(Follower::new(Arc::clone(&loader), keys, beacon, copy.clone()));
         let (started, history) = (Instant::now(), Mutex::default());
-        Self { loader, follower, responder: Arc::new(responder), config, limiter, started, history }
+        Self { loader, follower, copy, responder: Arc::new(responder), config, limiter, started, history }
     }
 
     /// Prepares for queries in constant time. The follower then loads the zones.

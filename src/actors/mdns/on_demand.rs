@@ -1,4 +1,4 @@
-//! Reads zones that queries need and memory lacks.
+//! Reads zones that queries need and memory lacks, from the database or, while that is away, from the local copy.
 //!
 //! Invariants:
 //! - Queries for one zone share a load, which continues if they time out after it has begun.
@@ -14,6 +14,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use super::batched_loads::InitialLoads;
 use super::load::Loader;
+use super::local_copy::LocalCopy;
 use crate::dns::authority::Need;
 use crate::dns::server::ZoneSource;
 use crate::domain::dns::name::Name;
@@ -27,12 +28,21 @@ const MAX_WAITERS: usize = 4096;
 const MAX_LOADS: usize = 4096;
 const NAMES_PER_READ: usize = 512;
 
-/// Signalled on success; dropped on failure.
-type Waiter = oneshot::Sender<()>;
+/// Dropped if a limit is reached.
+type Waiter = oneshot::Sender<Outcome>;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Read,
+    /// The database may be away, which the next probe decides.
+    Unavailable,
+    Failed,
+}
 
 #[derive(Debug)]
 pub(super) struct OnDemand {
     loader: Arc<Loader>,
+    copy: Option<Arc<LocalCopy>>,
     zones: Batcher<ZoneId, Waiter>,
     names: Batcher<(), (Name, Waiter)>,
     loads: Arc<Semaphore>,
@@ -46,10 +56,10 @@ struct LoadQueues {
 }
 
 impl OnDemand {
-    pub(super) fn new(loader: Arc<Loader>) -> Self {
+    pub(super) fn new(loader: Arc<Loader>, copy: Option<Arc<LocalCopy>>) -> Self {
         let loads = Arc::new(Semaphore::new(MAX_LOADS));
         let queues = Arc::new(LoadQueues { batches: InitialLoads::default(), singles: Semaphore::new(1) });
-        Self { loader, zones: Batcher::default(), names: Batcher::default(), loads, queues }
+        Self { loader, copy, zones: Batcher::default(), names: Batcher::default(), loads, queues }
     }
 
     /// Drops the waiter if a limit is reached. The reads run in their own tasks, because any waiter may be cancelled.
@@ -77,9 +87,18 @@ impl OnDemand {
 #[async_trait]
 impl ZoneSource for OnDemand {
     async fn fetch(&self, need: &Need) -> bool {
-        let (waiter, done) = oneshot::channel();
-        self.enqueue(need, waiter);
-        done.await.is_ok()
+        let from_database = async {
+            let (waiter, done) = oneshot::channel();
+            self.enqueue(need, waiter);
+            done.await.unwrap_or(Outcome::Failed)
+        };
+        let Some(copy) = &self.copy else { return from_database.await == Outcome::Read };
+        // A query waits for the probe's verdict, because a single failure must not bring up older data.
+        tokio::select! {
+            biased;
+            () = self.loader.store().closed() => copy.fetch(need).await,
+            outcome @ (Outcome::Read | Outcome::Failed) = from_database => outcome == Outcome::Read,
+        }
     }
 }
 
@@ -129,9 +148,17 @@ async fn list_enclosing(loader: &Loader, names: Vec<Name>) -> Result<(), StoreEr
 }
 
 /// A failure is logged quietly, because every query would repeat it. The change feed reports the outage.
-fn wake(waiters: Vec<Waiter>, outcome: Result<(), StoreError>) {
-    match outcome {
-        Ok(()) => super::freshness::wake(waiters),
-        Err(error) => tracing::debug!(%error, "failed to read a zone for a query"),
+fn wake(waiters: Vec<Waiter>, result: Result<(), StoreError>) {
+    if let Err(error) = &result {
+        tracing::debug!(%error, "failed to read a zone for a query");
+    }
+    let outcome = match result {
+        Ok(()) => Outcome::Read,
+        Err(error) if error.may_pass() => Outcome::Unavailable,
+        Err(_) => Outcome::Failed,
+    };
+    for waiter in waiters {
+        // The waiter may have timed out.
+        let _: Result<(), Outcome> = waiter.send(outcome);
     }
 }

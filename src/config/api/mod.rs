@@ -81,7 +81,7 @@ section! {
         check("default_limit_v2", default_limit_v2 <= max_limit_v2,
             format!("must not exceed max_limit_v2 ({max_limit_v2}), found {default_limit_v2}"));
         /// Delay at shutdown before the listeners close. During it /healthcheck fails and responses carry
-        /// Connection: close, so that load balancers can remove this instance.
+        /// Connection: close, so that load balancers can remove this instance. DNS is answered meanwhile.
         pub drain_delay: Duration = get(Duration::from_secs(2));
         /// Maximum request body size in bytes, except for zone imports and change sets.
         pub max_request_body_size: usize = within(114_688, 1..=usize::MAX);

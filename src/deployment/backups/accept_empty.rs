@@ -3,7 +3,7 @@
 use futures::future::LocalBoxFuture;
 
 use super::BackupError;
-use crate::config::Config;
+use crate::config::Settings;
 use crate::deployment::served_database::{self, ServedDatabase};
 use crate::store::Store;
 use crate::store::repo::admin::deployment;
@@ -14,14 +14,17 @@ use crate::store::repo::admin::deployment;
 /// # Errors
 /// If the database fails or has zones, or this host has no record.
 #[inline(never)]
-pub fn accept_empty<'a>(config: &'a Config, store: &'a Store) -> LocalBoxFuture<'a, Result<(), BackupError>> {
+pub fn accept_empty<'a>(
+    settings: &'a Settings,
+    store: &'a Store,
+) -> LocalBoxFuture<'a, Result<(), BackupError>> {
     Box::pin(async move {
         if served_database::read(store).await?.has_zones == Some(true) {
             return Err(BackupError::Refused(String::from(
                 "this database has zones, so nothing was changed",
             )));
         }
-        let Some(id) = ServedDatabase::load(config).id else {
+        let Some(id) = ServedDatabase::load(settings).id else {
             return Err(BackupError::Refused(String::from(
                 "[coordinator] state_path has no record that this host has served zones; run this on a host that \
                  reports the empty database, as root or as the service's user. A process without that folder accepts \
@@ -29,12 +32,11 @@ pub fn accept_empty<'a>(config: &'a Config, store: &'a Store) -> LocalBoxFuture<
             )));
         };
         store.migrate().await?;
-        store.transact(|tx| Box::pin(deployment::set_id(tx, &id))).await?;
-        if served_database::read(store).await?.deployment != Some(id) {
+        if !store.read(|tx| Box::pin(deployment::is_whole(tx))).await? {
             return Err(BackupError::Refused(String::from(
                 "this database holds an unfinished restore; finish that, or drop and create the database",
             )));
         }
-        Ok(())
+        Ok(store.transact(|tx| Box::pin(deployment::set_id(tx, &id))).await?)
     })
 }

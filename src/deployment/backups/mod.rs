@@ -1,9 +1,10 @@
-//! The commands for a backup or a copy of the database: `ordain db restore`, `db drill`, `db detach` and
-//! `db accept-empty`.
+//! The commands for a backup or a copy of the database: `ordain db restore`, `db drill`, `db detach`,
+//! `db accept-empty` and `db export-copy`.
 
 mod accept_empty;
 mod detach;
 mod drill;
+mod export_copy;
 mod record;
 mod restore;
 
@@ -16,6 +17,7 @@ use thiserror::Error;
 pub use self::accept_empty::accept_empty;
 pub use self::detach::detach;
 pub use self::drill::{Drill, drill};
+pub use self::export_copy::export_copy;
 pub use self::record::record_backup;
 pub use self::restore::{KeyChoice, RestoreOptions, restore};
 use super::{StartError, open_store};

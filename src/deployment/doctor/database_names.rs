@@ -1,10 +1,11 @@
 //! Checks that a host can find PostgreSQL while Ordain is down.
 //!
-//! The built-in name server needs the database to start. If only that server knows the database's address, no host can
-//! start once all have stopped.
+//! Without a local copy, the built-in name server needs the database to start. If only that server knows the database's
+//! address, no host can start once all have stopped.
 
 use super::{Process, Report, limited};
 use crate::config::DatabaseUrl;
+use crate::deployment::served_database::copy_place;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::PoolId;
@@ -22,6 +23,9 @@ pub(super) async fn check(process: &Process<'_>, surveys: &[PoolSurvey]) -> Repo
     let (Some(store), DatabaseUrl::Postgres(url)) = (&process.store, &process.settings.database.url) else {
         return report;
     };
+    if copy_place(process.settings).is_some() {
+        return report;
+    }
     let pools = surveys.iter().map(|survey| &survey.pool);
     let native = pools.filter(|pool| pool.targets.iter().all(|target| target.driver == "native"));
     let native: Vec<PoolId> = native.map(|pool| pool.id).collect();

@@ -113,7 +113,7 @@ impl Assembly {
             let Ok(answers) = answers else { break };
             watch.standing = watch.standing.before_start(&answers);
             watch.is_proven = answers.proves_own_database();
-            self.fitness.report(Guard::Centrals, watch.standing.unfit());
+            self.fitness.report(Guard::Centrals, watch.standing.unfit().map(Unfit::at_start));
             if watch.standing.may_start(&answers, peers.is_connected()) {
                 break;
             }
@@ -140,7 +140,8 @@ impl Assembly {
                 };
                 let Some((at, seen)) = retry_with_backoff(condition, find).await? else { break };
                 is_copy = seen.heartbeat > *first_seen.get_or_insert(seen.heartbeat);
-                let unfit = Unfit::new(Reason::WrongDatabase, beacon::finding(&at, is_copy).to_string());
+                let unfit =
+                    Unfit::new(Reason::WrongDatabaseAtStart, beacon::finding(&at, is_copy).to_string());
                 self.fitness.report(Guard::Copy, Some(unfit));
             }
             // `db detach` changes the id. A new heartbeat shows that another central runs on this database.

@@ -6,12 +6,12 @@
 
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::fitness::{Fitness, Guard};
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::clock::Clock;
-use crate::config::Config;
+use crate::config::Settings;
 use crate::deployment::StartError;
 use crate::deployment::served_database::{self, ServedDatabase};
 use crate::deployment::startup_retry::retry_with_backoff;
@@ -33,8 +33,8 @@ pub(super) struct DatabaseProbe {
 }
 
 impl DatabaseProbe {
-    pub(super) fn new(config: &Config, store: Store, fitness: Fitness, clock: Clock) -> Self {
-        Self { store, fitness, served: ServedDatabase::load(config), clock }
+    pub(super) fn new(settings: &Settings, store: Store, fitness: Fitness, clock: Clock) -> Self {
+        Self { store, fitness, served: ServedDatabase::load(settings), clock }
     }
 
     /// Waits until the process may use the database, and so migrate it. The clock is compared before anything is signed.
@@ -55,11 +55,13 @@ impl DatabaseProbe {
     pub(super) fn into_task(self) -> Periodic {
         let task = Periodic::new("database watch", Cadence::exact(PROBE_INTERVAL), self, |probe, _| {
             Box::pin(async move {
-                let failure = match timeout(PROBE_TIMEOUT, probe.probe()).await {
-                    Ok(probed) => probed.err().map(|error| error.to_string()),
-                    Err(_elapsed) => Some(String::from("the database health probe timed out")),
+                let deadline = Instant::now() + PROBE_TIMEOUT;
+                let unfit = match failure(deadline, probe.read()).await {
+                    Some(message) => Some(Unfit::new(Reason::NoDatabase, message)),
+                    None => failure(deadline, probe.store.check())
+                        .await
+                        .map(|message| Unfit::new(Reason::NoWrites, message)),
                 };
-                let unfit = failure.map(|message| Unfit::new(Reason::NoDatabase, message));
                 probe.fitness.report(Guard::Database, unfit);
                 Ok(Next::AtTick)
             })
@@ -67,8 +69,7 @@ impl DatabaseProbe {
         task.delayed()
     }
 
-    async fn probe(&mut self) -> Result<(), StoreError> {
-        self.store.check().await?;
+    async fn read(&mut self) -> Result<(), StoreError> {
         // A local file cannot be replaced under a running process.
         if self.store.is_remote() {
             let found = served_database::read(&self.store).await?;
@@ -90,5 +91,12 @@ impl DatabaseProbe {
         let unfit =
             self.served.compare(found).map(|finding| Unfit::new(Reason::EmptyDatabase, finding.to_string()));
         self.fitness.report(Guard::Contents, unfit);
+    }
+}
+
+async fn failure(deadline: Instant, probe: impl Future<Output = Result<(), StoreError>>) -> Option<String> {
+    match timeout_at(deadline, probe).await {
+        Ok(probed) => probed.err().map(|error| error.to_string()),
+        Err(_elapsed) => Some(String::from("the database health probe timed out")),
     }
 }

@@ -19,6 +19,7 @@ use crate::health::Health;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Guard {
     Database,
+    Admission,
     Contents,
     Copy,
     Centrals,

@@ -15,8 +15,7 @@ use super::fitness::{Fitness, Guard};
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::dns::client::{Exchange, challenge};
 use crate::dns::server::beacon::BeaconState;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::service::fitness::Unfit;
+use crate::domain::service::fitness::{Activity, Reason, Unfit};
 use crate::domain::service::freshness;
 use crate::store::Store;
 use crate::store::repo::pools;
@@ -32,12 +31,19 @@ struct Watch {
     exchange: Arc<dyn Exchange>,
     fitness: Fitness,
     heartbeat_interval: Duration,
-    /// The addresses from the last read of the pools, which are needed when the database is unreachable.
-    servers: Vec<BTreeSet<HostPort>>,
     read_at: Option<Instant>,
+    behind_since: Option<Instant>,
 }
 
 impl Assembly {
+    /// Keeps a server that starts from its local copy from answering until the first round has ended.
+    pub(super) fn doubt_freshness(&self) {
+        if !self.config.is_single_process() {
+            let message = "this host has started from its local copy, and is asking the other name servers for newer data";
+            self.fitness.report(Guard::Freshness, Some(Unfit::new(Reason::Behind, message)));
+        }
+    }
+
     pub(super) fn watch_freshness(&self, store: &Store, beacon: Arc<BeaconState>) {
         if self.config.is_single_process() {
             return;
@@ -48,8 +54,8 @@ impl Assembly {
             exchange: Arc::clone(&self.dependencies.exchange),
             fitness: self.fitness.clone(),
             heartbeat_interval: self.config.heartbeat_interval,
-            servers: Vec::new(),
             read_at: None,
+            behind_since: None,
         };
         self.repeat_until_drain(Periodic::new(
             "freshness check",
@@ -58,7 +64,7 @@ impl Assembly {
             |watch, _| {
                 Box::pin(async move {
                     let unfit = watch.check().await;
-                    watch.fitness.report(Guard::Freshness, unfit);
+                    watch.report(unfit);
                     Ok(Next::AtTick)
                 })
             },
@@ -67,13 +73,23 @@ impl Assembly {
 }
 
 impl Watch {
+    /// A server that answers no queries yet gets no grace.
+    fn report(&mut self, unfit: Option<Unfit>) {
+        self.behind_since = unfit.as_ref().map(|_| self.behind_since.unwrap_or_else(Instant::now));
+        let grace = freshness::grace(self.heartbeat_interval);
+        let is_due = self.behind_since.is_some_and(|since| since.elapsed() >= grace);
+        let is_suspended = !self.fitness.allows(Activity::Dns);
+        self.fitness.report(Guard::Freshness, unfit.filter(|_| is_due || is_suspended));
+    }
+
     async fn check(&mut self) -> Option<Unfit> {
         let (id, own) = self.beacon.own()?;
         if !freshness::is_in_doubt(own, self.heartbeat_interval) {
             self.read_servers().await;
             return None;
         }
-        let addresses = BTreeSet::from_iter(self.servers.iter().flatten().cloned());
+        let servers = self.beacon.servers();
+        let addresses = BTreeSet::from_iter(servers.iter().flatten().cloned());
         let exchange = &*self.exchange;
         let id = id.as_str();
         let asked = addresses.into_iter().map(|at| async move {
@@ -83,7 +99,7 @@ impl Watch {
         let heartbeats = join_all(asked).await.into_iter().flatten().collect();
         // The database may have returned meanwhile.
         let (_, own) = self.beacon.own()?;
-        freshness::compare(own.heartbeat, &self.servers, &heartbeats, self.heartbeat_interval)
+        freshness::compare(own.heartbeat, &servers, &heartbeats, self.heartbeat_interval)
     }
 
     /// Reads the addresses once in a heartbeat interval, and more often while a new deployment has no pool.
@@ -92,7 +108,7 @@ impl Watch {
             return;
         }
         if let Ok(Ok(pools)) = timeout(READ_TIMEOUT, self.store.read(|tx| Box::pin(pools::list(tx)))).await {
-            self.servers = freshness::servers(&pools);
+            self.beacon.set_servers(freshness::servers(&pools));
             self.read_at = (!pools.is_empty()).then(Instant::now);
         }
     }

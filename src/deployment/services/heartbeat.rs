@@ -53,6 +53,8 @@ pub(super) struct Setup {
     pub(super) pools: BTreeMap<String, String>,
     /// The problems of this process's certificates and disks.
     pub(super) file_findings: Vec<Finding>,
+    /// The problems of the name server's local copy.
+    pub(super) copy_findings: Vec<Finding>,
     /// Why the last reload has failed. The next start would probably fail too.
     pub(super) failed_reload: Option<Finding>,
     /// The lasting problems of the Raft cluster, as this process's producer sees it.
@@ -101,7 +103,7 @@ impl Setup {
             });
         }
         let findings = self.file_findings.iter().chain(&self.failed_reload).chain(&self.raft_findings);
-        for finding in findings.chain(&self.tasks.findings) {
+        for finding in findings.chain(&self.copy_findings).chain(&self.tasks.findings) {
             told.add_finding(finding.clone());
         }
     }

@@ -39,6 +39,7 @@ pub(super) struct HostWatch {
     first_timeline: Option<Timeline>,
     membership: Option<Membership>,
     standing: HostStanding,
+    is_starting: bool,
 }
 
 impl Assembly {
@@ -61,6 +62,7 @@ impl Assembly {
             first_timeline: None,
             membership: None,
             standing: HostStanding::default(),
+            is_starting: true,
         };
         let deadline = Instant::now() + TIMEOUT;
         while self.peers.is_none() {
@@ -70,6 +72,7 @@ impl Assembly {
             }
             sleep(INTERVAL).await;
         }
+        watch.is_starting = false;
         Ok(Some(watch))
     }
 
@@ -151,7 +154,9 @@ impl HostWatch {
         let hold = self.standing.hold.clone();
         self.own.holds_back = hold.is_some();
         let unfit = hold.map(|hold| Unfit::new(hold.services.reason(), hold.finding.to_string()));
-        assembly.fitness.report(Guard::Hosts, unfit);
+        assembly
+            .fitness
+            .report(Guard::Hosts, if self.is_starting { unfit.map(Unfit::at_start) } else { unfit });
     }
 
     /// Joins the group again if the announcement has changed or its lease is lost.

@@ -2,23 +2,35 @@
 
 use std::sync::Arc;
 
+use tokio::sync::OnceCell;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use super::Assembly;
+use super::fitness::Guard;
 use super::update_limits::UpdateLimitPoller;
 use crate::actors::lifecycle::Tier;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::mdns::{self, Follower, MdnsService};
 use crate::actors::reconcile::{Cadence, Next, Periodic, Reconcile as _, Reconciler};
 use crate::config::Settings;
-use crate::deployment::StartError;
 use crate::deployment::startup_retry::retry_with_backoff;
+use crate::deployment::{StartError, served_database};
 use crate::dns::server::certificate::{Certificate, RELOAD_INTERVAL};
 use crate::dns::server::encrypted::{EncryptedAddresses, EncryptedServer};
 use crate::dns::server::{Limits, Responder, Server};
 use crate::health::Condition;
 use crate::store::Store;
 use crate::transport::{Fault, Service, TransportExt};
+
+/// The name server of a starting process.
+pub(super) struct NameServer {
+    pub(super) service: Arc<MdnsService>,
+    store: Store,
+    listening: OnceCell<()>,
+    /// Cancelled once it may read the database.
+    pub(super) admitted: CancellationToken,
+}
 
 /// A name server that answers queries, but is not mounted and does not follow changes yet.
 pub(super) struct Listening {
@@ -27,25 +39,44 @@ pub(super) struct Listening {
 }
 
 impl Assembly {
-    pub(super) async fn listen_for_dns(
-        &self,
-        store: &Store,
-        condition: &Condition,
-        has_api: bool,
-    ) -> Result<Listening, StartError> {
-        let service = Arc::new(MdnsService::from_settings(
+    /// Creates the name server, which neither reads nor listens yet.
+    pub(super) fn name_server(&self, store: &Store) -> NameServer {
+        let store = store.clone().with_permissions(self.fitness.permissions()).for_dns();
+        let service = Arc::new(MdnsService::with_copy(
             &self.config,
             store.clone(),
             self.dependencies.clock,
-            Some(self.transport.service_ref()),
-            Some(self.transport.service_ref()),
+            (Some(self.transport.service_ref()), Some(self.transport.service_ref())),
+            served_database::copy_place(&self.config),
         ));
+        NameServer { service, store, listening: OnceCell::new(), admitted: CancellationToken::new() }
+    }
+
+    /// Lets the name server read the database, which the guards have admitted, and listen.
+    pub(super) async fn listen_for_dns(
+        &self,
+        server: &NameServer,
+        condition: &Condition,
+        has_api: bool,
+    ) -> Result<Listening, StartError> {
+        let service = Arc::clone(&server.service);
+        server.admitted.cancel();
+        self.fitness.report(Guard::Admission, None);
         retry_with_backoff(condition, || async { Ok(service.begin().await?) }).await?;
         self.health.confirm_dns_data();
-        let limit_poller = Arc::new(self.update_limit_poller(store, &service.limiter, has_api));
+        let limit_poller = Arc::new(self.update_limit_poller(&server.store, &service.limiter, has_api));
         retry_with_backoff(condition, || async { Ok(limit_poller.poll().await?) }).await?;
+        self.open_listeners(server).await?;
+        Ok(Listening { service, limit_poller })
+    }
+
+    /// Starts to answer queries and to keep the local copy, unless that has been done.
+    pub(super) async fn open_listeners(&self, server: &NameServer) -> Result<(), StartError> {
+        server.listening.get_or_try_init(|| self.bind(server)).await.copied()
+    }
+
+    async fn bind(&self, NameServer { service, store, .. }: &NameServer) -> Result<(), StartError> {
         self.fitness.set_responder(Arc::clone(service.responder()));
-        self.watch_freshness(store, Arc::clone(&service.responder().beacon));
         let responder = Arc::clone(service.responder());
         self.telemetry.metrics.add_collector(move |samples| {
             let zones = responder.authority().zone_table().listed();
@@ -61,7 +92,11 @@ impl Assembly {
             });
         }
         self.listen_encrypted(service.responder())?;
-        Ok(Listening { service, limit_poller })
+        self.watch_freshness(store, Arc::clone(&service.responder().beacon));
+        if let Some(copy) = &service.copy {
+            self.keep_copy(copy);
+        }
+        Ok(())
     }
 
     pub(super) async fn mount_mdns(

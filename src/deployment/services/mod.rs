@@ -15,6 +15,7 @@ mod fitness;
 mod freshness;
 mod heartbeat;
 mod host_agreement;
+mod local_copy;
 pub(super) mod mdns;
 mod mounts;
 mod producer;
@@ -236,13 +237,17 @@ impl Assembly {
         lifecycle.drain(self.config.node.graceful_shutdown_timeout).await
     }
 
+    /// Returns a handle to the database, which need not be reachable yet.
+    async fn open_store(&self, only_reads: bool) -> Result<Store, StartError> {
+        match self.dependencies.store.clone() {
+            Some(store) => Ok(store),
+            None => connect::open_database(&self.config, only_reads).await,
+        }
+    }
+
     /// Waits for the database, migrates or checks its schema, and starts the health probe.
-    async fn store(&self, only_reads: bool) -> Result<Store, StartError> {
+    async fn await_store(&self, store: Store, only_reads: bool) -> Result<Store, StartError> {
         let condition = self.health.condition(DATABASE);
-        let store = match self.dependencies.store.clone() {
-            Some(store) => store,
-            None => connect::open_database(&self.config, only_reads).await?,
-        };
         let mut probe =
             DatabaseProbe::new(&self.config, store.clone(), self.fitness.clone(), self.dependencies.clock);
         probe.admit(&condition).await?;

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use super::Assembly;
 use super::agreement::Agreement;
 use super::host_agreement::HostWatch;
-use super::mdns::Listening;
+use super::mdns::{Listening, NameServer};
 use crate::config::CoordinatorKind;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::deployment::{ServiceName, StartError};
@@ -93,22 +93,35 @@ impl Start {
             (None, Some(_)) => ServiceName::Mdns,
             (None, None) => return Ok(()),
         };
-        let database = self.assembly.listed_while(first.as_str(), self.admit_database()).await?;
+        let store = self.assembly.open_store(self.central.is_none()).await?;
+        let name_server = self.mdns.as_ref().map(|_| self.assembly.name_server(&store));
+        let on_database = Box::pin(self.start_on_database(first, store, name_server.as_ref()));
+        let on_copy = Box::pin(self.assembly.serve_copy(name_server.as_ref()));
+        tokio::try_join!(biased; on_database, on_copy).map(drop)
+    }
+
+    async fn start_on_database(
+        &self,
+        first: ServiceName,
+        store: Store,
+        name_server: Option<&NameServer>,
+    ) -> Result<(), StartError> {
+        let database = self.assembly.listed_while(first.as_str(), self.admit_database(store)).await?;
         let pools = self.central.as_ref().map(|_| self.assembly.health.condition("pools"));
         let is_first_start = self.is_first_start(&database.store, pools.as_ref()).await?;
         // The default pool of a deployment without a pool file names the addresses that mdns has bound.
-        let listening = if is_first_start { self.listen(&database.store).await? } else { None };
+        let listening = if is_first_start { self.listen(name_server).await? } else { None };
         // Boxed, because a debug build copies the enclosing future on the stack.
-        let mount = Box::pin(self.mount(database, is_first_start, listening));
+        let mount = Box::pin(self.mount(database, is_first_start, name_server, listening));
         let apply_pools = Box::pin(self.apply_pools(pools, is_first_start));
         tokio::try_join!(biased; mount, apply_pools).map(drop)
     }
 
-    /// Opens the database, and waits until no guard has a reason against it.
-    async fn admit_database(&self) -> Result<Admitted, StartError> {
+    /// Waits until no guard has a reason against the database.
+    async fn admit_database(&self, store: Store) -> Result<Admitted, StartError> {
         let assembly = &self.assembly;
         let has_central = self.central.is_some();
-        let store = assembly.store(!has_central).await?;
+        let store = assembly.await_store(store, !has_central).await?;
         let agreement = assembly.await_same_database(&store, has_central, self.mdns.is_some()).await;
         let Some(condition) = &self.central else { return Ok(Admitted { store, agreement, hosts: None }) };
         let hosts = Box::pin(assembly.await_database_of_hosts(&store)).await?;
@@ -123,9 +136,9 @@ impl Start {
         self.assembly.creates_first_pool(store, self.mdns.is_some(), condition).await
     }
 
-    async fn listen(&self, store: &Store) -> Result<Option<Listening>, StartError> {
-        let Some(condition) = &self.mdns else { return Ok(None) };
-        self.assembly.listen_for_dns(store, condition, self.api.is_some()).await.map(Some)
+    async fn listen(&self, name_server: Option<&NameServer>) -> Result<Option<Listening>, StartError> {
+        let Some((condition, name_server)) = self.mdns.as_ref().zip(name_server) else { return Ok(None) };
+        self.assembly.listen_for_dns(name_server, condition, self.api.is_some()).await.map(Some)
     }
 
     /// Mounts central and mdns, and lets the comparisons of the database go on.
@@ -133,6 +146,7 @@ impl Start {
         &self,
         Admitted { store, agreement, hosts }: Admitted,
         is_first_start: bool,
+        name_server: Option<&NameServer>,
         mut listening: Option<Listening>,
     ) -> Result<(), StartError> {
         let assembly = &self.assembly;
@@ -149,7 +163,7 @@ impl Start {
             assembly.central_reachable.cancel();
         }
         if listening.is_none() {
-            listening = self.listen(&store).await?;
+            listening = self.listen(name_server).await?;
         }
         if let Some((condition, listening)) = self.mdns.as_ref().zip(listening) {
             assembly.mount_mdns(listening).await?;

@@ -10,10 +10,12 @@ use serde::Deserialize;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use crate::clock::Clock;
 use crate::config::{DatabaseUrl, Settings, TransportKind};
 use crate::deployment::ServiceName;
 use crate::dns::client::{SocketExchange, is_answering};
 use crate::domain::dns::host_port::HostPort;
+use crate::domain::service::alarm::MIN_VALIDITY;
 use crate::domain::service::check::Check;
 use crate::domain::service::finding::Finding;
 use crate::domain::service::own_host::{self, DnsState, ProcessState};
@@ -77,7 +79,7 @@ impl LocalHealth {
     fn running(Reply { reasons, dns }: Reply) -> Self {
         let mdns = reasons.iter().find(|one| one.class == ServiceName::Mdns.as_str());
         let has_started = mdns.map(|mdns| mdns.details.is_empty());
-        let dns = dns.or(has_started.map(|answers| DnsState { answers, data_age_seconds: None }));
+        let dns = dns.or(has_started.map(DnsState::answering));
         let failing = reasons.into_iter().filter(|one| !["", STARTING].contains(&one.details.as_str()));
         Self {
             process: ProcessState::Running,
@@ -122,7 +124,7 @@ impl LocalHealth {
         if let Some(at) = reachable(&settings.mdns.listen).filter(|_| has_mdns) {
             let at = HostPort::new(at.ip().to_string(), at.port());
             let answers = is_answering(&SocketExchange::default(), &at).await;
-            local.dns = Some(DnsState { answers, data_age_seconds: None });
+            local.dns = Some(DnsState::answering(answers));
         }
         // A closed port alone proves no stop: a unit may set another [health] listen, or the file may have been edited.
         let is_confirmed = !ended.is_empty()
@@ -159,6 +161,9 @@ impl LocalHealth {
                     one.check == Check::Instance && one.subject.rsplit(' ').next() == Some(host.as_str())
                 });
             stored.extend(own.filter(|own| own.check == Check::Dns || !is_listed));
+        }
+        if let Some(dns) = self.dns.filter(|_| stored.iter().any(|one| one.check == Check::Database)) {
+            stored.extend(own_host::expiry_finding(host, dns, Clock::system().now().plus(MIN_VALIDITY)));
         }
         if self.is_new {
             stored.extend(causes::after_start(&stored, host, &self.failing));

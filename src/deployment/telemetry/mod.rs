@@ -82,6 +82,18 @@ fn collect_health(health: &Health, samples: &mut Samples) {
     samples
         .gauge("ordain_withdrawn", "Whether the process is withdrawn or draining.")
         .set(report.withdrawn.into());
+    let Some(copy) = health.dns().and_then(|dns| dns.local_copy) else { return };
+    samples
+        .gauge("ordain_local_copy_age_seconds", "Time since the local copy last had every change.")
+        .set(copy.age_seconds);
+    if let Some(at) = copy.first_signature_expiry {
+        samples
+            .gauge(
+                "ordain_signature_expiry_timestamp_seconds",
+                "When the first signature in the local copy expires.",
+            )
+            .set(at.unsigned_abs());
+    }
 }
 
 pub(super) fn collect_amqp(amqp: &Amqp, samples: &mut Samples) {

@@ -303,6 +303,11 @@ impl ZoneTable {
         self.is_listed.store(true, Ordering::Release);
     }
 
+    /// Makes the directory count as incomplete again.
+    pub(crate) fn restart_listing(&self) {
+        self.is_listed.store(false, Ordering::Release);
+    }
+
     /// Adds a zone to the directory, unless it is there, and notes its pool.
     pub(crate) fn list(&self, id: ZoneId, pool: PoolId, name: &Name) {
         let hash = self.hash(&name.to_wire().to_ascii_lowercase());
@@ -321,9 +326,21 @@ impl ZoneTable {
 
     /// Like [`Self::put`], for a zone in either form. Evicts other zones if the cache is full.
     pub(crate) fn store(&self, zone: StoredZone) {
+        self.store_in(self.index.lock(), zone);
+    }
+
+    /// Like [`Self::store`], but only for a zone that is in the directory and not in memory.
+    pub(crate) fn store_if_evicted(&self, zone: StoredZone) {
+        let (id, ..) = zone.identity();
+        let index = self.index.lock();
+        if index.hashes.contains_key(&id) && !index.loaded.contains(&id) {
+            self.store_in(index, zone);
+        }
+    }
+
+    fn store_in(&self, mut index: MutexGuard<'_, Index>, zone: StoredZone) {
         let ((id, pool, _), hash) = (zone.identity(), self.hash(zone.view().origin_key()));
         self.depths.fetch_or(depth_bit(zone.view().origin_labels()), Ordering::AcqRel);
-        let mut index = self.index.lock();
         if zone.memory() > self.budget(&index) && !index.loaded.contains(&id) {
             tracing::warn!(zone_id = %id, bytes = zone.memory(), "zone is larger than the cache; raise [mdns] max_memory");
         }

@@ -3,10 +3,15 @@
 //!
 //! Invariant: a suspended server answers them too.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use parking_lot::RwLock;
 use tokio::time::Instant;
 
 use crate::dns::wire::{Names, Rcode, Request, Section, Writer, class};
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 use crate::domain::service::beacon::{self, Beacon};
 use crate::domain::service::freshness;
 use crate::domain::time::Timestamp;
@@ -16,10 +21,17 @@ const TXT: u16 = 16;
 const LABELS: usize = 3;
 /// The size of a response without EDNS, which is enough.
 const SIZE_LIMIT: u16 = 512;
+/// The age of a heartbeat from the local copy. It exceeds any heartbeat interval, because such a server follows no
+/// running deployment.
+const COPY_AGE: Duration = Duration::from_secs(86_400);
 
 /// What mdns has last read in its database.
 #[derive(Debug, Default)]
-pub(crate) struct BeaconState(RwLock<Option<Reading>>);
+pub(crate) struct BeaconState {
+    reading: RwLock<Option<Reading>>,
+    /// The addresses of each pool's built-in name servers, which are needed when the database is away.
+    servers: RwLock<Vec<BTreeSet<HostPort>>>,
+}
 
 #[derive(Debug)]
 struct Reading {
@@ -27,12 +39,13 @@ struct Reading {
     /// The name in wire format.
     name: Vec<u8>,
     heartbeat: Timestamp,
-    since: Instant,
+    /// `None` for a heartbeat from the local copy.
+    since: Option<Instant>,
 }
 
 impl Reading {
     fn beacon(&self) -> Beacon {
-        Beacon { heartbeat: self.heartbeat, age: self.since.elapsed() }
+        Beacon { heartbeat: self.heartbeat, age: self.since.map_or(COPY_AGE, |since| since.elapsed()) }
     }
 }
 
@@ -40,20 +53,49 @@ impl BeaconState {
     /// Call this once the changes up to `heartbeat` are applied.
     pub(crate) fn update(&self, database_id: Option<String>, heartbeat: Option<Timestamp>) {
         let heartbeat = heartbeat.unwrap_or(beacon::NO_HEARTBEAT);
-        let mut known = self.0.write();
+        let mut known = self.reading.write();
         let since = known
             .as_ref()
             .filter(|old| old.heartbeat == heartbeat)
-            .map_or_else(Instant::now, |old| old.since);
+            .map_or(Some(Instant::now()), |old| old.since);
         *known = database_id.and_then(|database_id| {
             let name = beacon::name(&database_id)?.to_wire();
             Some(Reading { database_id, name, heartbeat, since })
         });
     }
 
+    /// Call this before data of the local copy is served. Returns false if the copy is of another database.
+    pub(crate) fn fall_back(&self, database_id: &str, heartbeat: Option<Timestamp>) -> bool {
+        let heartbeat = heartbeat.unwrap_or(beacon::NO_HEARTBEAT);
+        let mut known = self.reading.write();
+        if known.is_none() {
+            let reading = |name: Name| Reading {
+                database_id: database_id.to_owned(),
+                name: name.to_wire(),
+                heartbeat,
+                since: None,
+            };
+            *known = beacon::name(database_id).map(reading);
+        }
+        let Some(known) = known.as_mut().filter(|known| known.database_id == database_id) else {
+            return false;
+        };
+        known.heartbeat = known.heartbeat.min(heartbeat);
+        known.since = None;
+        true
+    }
+
+    pub(crate) fn servers(&self) -> Vec<BTreeSet<HostPort>> {
+        self.servers.read().clone()
+    }
+
+    pub(crate) fn set_servers(&self, servers: Vec<BTreeSet<HostPort>>) {
+        *self.servers.write() = servers;
+    }
+
     /// The database's id and this server's beacon, unless the database has no id yet.
     pub(crate) fn own(&self) -> Option<(String, Beacon)> {
-        self.0.read().as_ref().map(|known| (known.database_id.clone(), known.beacon()))
+        self.reading.read().as_ref().map(|known| (known.database_id.clone(), known.beacon()))
     }
 
     /// Appends the answer, and returns true, if the request is a query for the beacon.
@@ -74,7 +116,7 @@ impl BeaconState {
     }
 
     fn text(&self, name: &[u8], labels: usize) -> Option<String> {
-        let known = self.0.read();
+        let known = self.reading.read();
         let known = known.as_ref().filter(|known| name.ends_with(&known.name))?;
         match labels.checked_sub(LABELS)? {
             0 => Some(known.beacon().to_text()),

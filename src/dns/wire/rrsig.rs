@@ -7,6 +7,11 @@ pub(crate) fn covered(data: &[u8]) -> Option<u16> {
     data.first_chunk().copied().map(u16::from_be_bytes)
 }
 
+/// When a signature expires, in seconds since 1970.
+pub(crate) fn expiration(data: &[u8]) -> Option<u32> {
+    data.get(8..)?.first_chunk().copied().map(u32::from_be_bytes)
+}
+
 /// The TTL of a record in a set whose TTL is `of_set`. One set holds the signatures of all types at a name, so each
 /// takes its own Original TTL field.
 pub(crate) fn ttl(kind: u16, of_set: u32, data: &[u8]) -> u32 {

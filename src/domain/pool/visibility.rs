@@ -6,13 +6,15 @@
 
 use std::collections::HashMap;
 
+use serde::{Deserialize, Serialize};
+
 use crate::domain::ids::PoolId;
 
 /// The list entry that matches every pool.
 pub(crate) const ALL_POOLS: &str = "*";
 
 /// What decides whether a pool is visible.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PoolSummary {
     pub(crate) id: PoolId,
     pub(crate) name: String,

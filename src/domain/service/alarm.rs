@@ -14,6 +14,8 @@ pub(crate) const BACKUP: &str = "backup";
 /// A restart or a reload briefly causes some of the states that are reported as problems. Such a state is reported only
 /// after it has lasted this many heartbeat intervals, which is one minute by default.
 pub(crate) const GRACE_HEARTBEATS: u32 = 6;
+/// Signatures are renewed while they have more time left than this.
+pub(crate) const MIN_VALIDITY: Duration = Duration::from_secs(5 * 86_400);
 /// A disk is nearly full below this, unless a tenth of it is free.
 const MIN_FREE_BYTES: u64 = 200 << 20;
 

@@ -10,7 +10,7 @@ use super::{fault_kinds, open_apis};
 
 const DATABASE_FIX: &str = "start or repair the database, or free space on its disk, and Ordain resumes by itself; \
     if it runs, check that its name resolves; if it refuses the login, correct the password in [database] url, and \
-    restart the process only once `ordain doctor` reaches the database, because a start without it ends DNS on this host";
+    restart the process once `ordain doctor` reaches the database";
 const CLOCK_FIX: &str =
     "synchronize both clocks with NTP (`timedatectl set-ntp true`), and Ordain resumes by itself";
 const BROKER_FIX: &str = "start RabbitMQ, or end the alarm that `rabbitmq-diagnostics alarms` shows, and Ordain resumes \
@@ -125,13 +125,15 @@ pub(crate) fn combine(
 /// True if problems of the check `effect` are to be expected while there is one of `cause`.
 const fn explains(cause: Check, effect: Check) -> bool {
     use Check::{
-        Broker, Database, Dns, Health, Host, Instance, Overdue, Propagation, Service, Task, Waiting,
+        Broker, Database, Disk, Dns, Health, Host, Instance, LocalCopy, Overdue, Propagation, Service, Task,
+        Waiting,
     };
     matches!(
         (cause, effect),
         (Waiting | Database | Broker, Service | Host | Instance | Health | Task | Propagation | Overdue)
             | (Service, Task | Propagation | Overdue)
             | (Waiting, Dns)
+            | (Disk, LocalCopy)
     )
 }
 
@@ -165,6 +167,7 @@ mod tests {
             (None, vec!["central"], vec![Health]),
             (Some(vec![Database]), vec![DATABASE, DNS], vec![Check::Dns, Database]),
             (Some(vec![Check::Host, Instance]), vec![MEMBERSHIP], vec![Waiting]),
+            (Some(vec![Check::LocalCopy, Check::Disk]), vec![], vec![Check::Disk]),
             (Some(vec![Check::Dns]), vec![DEPLOYMENT], vec![Waiting]),
         ] {
             let findings =

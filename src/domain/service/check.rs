@@ -106,6 +106,9 @@ checks! {
             "A name server in the NS records has not joined the pool, or its zone gives it no address or an unlisted one.";
         Disk "disk" Warning
             "The disk of the SQLite database or of the coordinator has less than 10 % and less than 200 MiB free.";
+        LocalCopy "local copy" Warning
+            "A name server cannot write its local copy of the zones, or has replaced an unusable one within ten minutes.";
+        LostZones "lost zones" Warning "A name server has saved zones that the database has lost, as after a restore.";
         Certificates "certificates" Warning "A certificate has expired or soon will, or its file cannot be used.";
         Files "files" Warning "The last reload of a process has failed, as its next start probably would.";
         Backup "backup" Warning "The last backup is older than `[backup] max_age`.";

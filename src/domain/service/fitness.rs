@@ -25,8 +25,10 @@ pub(crate) enum Activity {
     ApiRequests,
     /// The services send and receive messages other than heartbeats.
     Messages,
-    /// The services read and write the database. Otherwise it counts as unavailable, and mdns answers from memory.
+    /// The services read and write the database. Otherwise it counts as unavailable.
     Database,
+    /// mdns reads the database. Otherwise it answers from memory and from its local copy, and waits for nothing.
+    DnsReads,
     /// The services send heartbeats. Without a broker, those go into the process's own database, where they would
     /// make old data look current to [`super::freshness`].
     Heartbeats,
@@ -39,6 +41,8 @@ pub(crate) enum Reason {
     EmptyDatabase,
     /// The database has never been this deployment's, as far as the process knows.
     WrongDatabase,
+    /// A starting process has found a wrong database. mdns has read nothing from it, and may answer from its local copy.
+    WrongDatabaseAtStart,
     /// The deployment has moved on from this database. Old DNS answers are better than none.
     FormerDatabase,
     /// An mdns sees a central on another database, which may be the one in error.
@@ -51,8 +55,12 @@ pub(crate) enum Reason {
     OpenApi,
     /// This process is about to create the first pool. Clients retry a 503, but not `no_valid_pool_found`.
     NoPool,
-    /// The database cannot be reached or written. Requests still try it, because it may be back before the next probe.
+    /// The database's server cannot be read. Requests still try it, because it may be back before the next probe.
     NoDatabase,
+    /// The database has failed a check of its writes.
+    NoWrites,
+    /// mdns has started from its local copy, and the other guards have not admitted the database yet.
+    NotAdmitted,
     /// Another name server has newer data, so this one would deny names that are ACTIVE.
     Behind,
     /// The host's clock differs from the database's by more than signatures tolerate.
@@ -65,30 +73,39 @@ impl Reason {
     /// The health condition that shows the reason.
     pub(crate) const fn condition(self) -> Option<&'static str> {
         match self {
-            Self::EmptyDatabase | Self::WrongDatabase | Self::FormerDatabase | Self::OtherCentral => {
-                Some(DEPLOYMENT)
-            }
+            Self::EmptyDatabase
+            | Self::WrongDatabase
+            | Self::WrongDatabaseAtStart
+            | Self::FormerDatabase
+            | Self::OtherCentral => Some(DEPLOYMENT),
             Self::WrongKeys | Self::OutdatedKeys => Some(SECRETS),
             Self::OpenApi => Some(AUTHENTICATION),
-            Self::NoDatabase => Some(DATABASE),
+            Self::NoDatabase | Self::NoWrites => Some(DATABASE),
             Self::Behind => Some(DNS),
             Self::WrongClock => Some(CLOCK),
             Self::Removed => Some(MEMBERSHIP),
-            Self::NoPool => None,
+            Self::NoPool | Self::NotAdmitted => None,
         }
     }
 
     const fn forbids(self, has_broker: bool) -> &'static [Activity] {
         use Activity::{
-            ApiRequests, Database, Dns, Heartbeats, Messages, PeriodicWork, PoolChanges, Signing, Writes,
+            ApiRequests, Database, Dns, DnsReads, Heartbeats, Messages, PeriodicWork, PoolChanges, Signing,
+            Writes,
         };
         match self {
-            Self::EmptyDatabase => &[Writes, PeriodicWork, Signing, PoolChanges, Database],
+            Self::EmptyDatabase => &[Writes, PeriodicWork, Signing, PoolChanges, Database, DnsReads],
             Self::WrongDatabase if has_broker => {
                 &[Dns, Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages]
             }
             Self::WrongDatabase => {
                 &[Dns, Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages, Heartbeats]
+            }
+            Self::WrongDatabaseAtStart if has_broker => {
+                &[Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages, DnsReads]
+            }
+            Self::WrongDatabaseAtStart => {
+                &[Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages, Heartbeats, DnsReads]
             }
             // With a broker, the other services go on with the other centrals.
             Self::FormerDatabase | Self::Removed if has_broker => {
@@ -102,7 +119,9 @@ impl Reason {
             Self::WrongKeys => &[Dns, Writes, PeriodicWork, Signing, PoolChanges],
             Self::OpenApi => &[ApiRequests],
             Self::NoPool => &[Writes, PeriodicWork, Signing],
-            Self::NoDatabase => &[PeriodicWork],
+            Self::NoDatabase => &[PeriodicWork, DnsReads],
+            Self::NoWrites => &[PeriodicWork],
+            Self::NotAdmitted => &[DnsReads],
             Self::Behind => &[Dns],
             Self::WrongClock => &[PeriodicWork, Signing],
         }
@@ -120,6 +139,14 @@ pub(crate) struct Unfit {
 impl Unfit {
     pub(crate) fn new(reason: Reason, message: impl Into<String>) -> Self {
         Self { reason, message: message.into() }
+    }
+
+    /// The same report from a process that has not begun to use the database.
+    pub(crate) fn at_start(self) -> Self {
+        match self.reason {
+            Reason::WrongDatabase => Self { reason: Reason::WrongDatabaseAtStart, ..self },
+            _ => self,
+        }
     }
 }
 
@@ -149,28 +176,42 @@ const fn bit(activity: Activity) -> u16 {
 #[cfg(test)]
 mod tests {
     use super::Activity::{
-        ApiRequests, Database, Dns, Heartbeats, Messages, PeriodicWork, PoolChanges, Signing, Writes,
+        ApiRequests, Database, Dns, DnsReads, Heartbeats, Messages, PeriodicWork, PoolChanges, Signing,
+        Writes,
     };
     use super::*;
 
-    const HEAD: &str = "| Reason | Health condition | DNS | Writes | Periodic work | Signing | Pool changes | API | Messages | Database | Heartbeats |\n\
-                        |---|---|---|---|---|---|---|---|---|---|---|\n";
-    const COLUMNS: [Activity; 9] =
-        [Dns, Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages, Database, Heartbeats];
+    const HEAD: &str = "| Reason | Health condition | DNS | Writes | Periodic work | Signing | Pool changes | API | Messages | Database | Heartbeats | DNS reads the database |\n\
+                        |---|---|---|---|---|---|---|---|---|---|---|---|\n";
+    const COLUMNS: [Activity; 10] = [
+        Dns,
+        Writes,
+        PeriodicWork,
+        Signing,
+        PoolChanges,
+        ApiRequests,
+        Messages,
+        Database,
+        Heartbeats,
+        DnsReads,
+    ];
     /// "broker" means yes with a broker, and no without one.
-    const TABLE: [(Reason, &str); 12] = [
-        (Reason::EmptyDatabase, "yes no no no no yes yes no yes"),
-        (Reason::WrongDatabase, "no no no no no no no yes broker"),
-        (Reason::FormerDatabase, "yes no no no no broker broker yes broker"),
-        (Reason::OtherCentral, "yes yes yes yes yes yes yes yes yes"),
-        (Reason::WrongKeys, "no no no no no yes yes yes yes"),
-        (Reason::OutdatedKeys, "yes yes yes yes yes yes yes yes yes"),
-        (Reason::OpenApi, "yes yes yes yes yes no yes yes yes"),
-        (Reason::NoPool, "yes no no no yes yes yes yes yes"),
-        (Reason::NoDatabase, "yes yes no yes yes yes yes yes yes"),
-        (Reason::Behind, "no yes yes yes yes yes yes yes yes"),
-        (Reason::WrongClock, "yes yes no no yes yes yes yes yes"),
-        (Reason::Removed, "yes no no no no broker broker yes yes"),
+    const TABLE: [(Reason, &str); 15] = [
+        (Reason::EmptyDatabase, "yes no no no no yes yes no yes no"),
+        (Reason::WrongDatabase, "no no no no no no no yes broker yes"),
+        (Reason::WrongDatabaseAtStart, "yes no no no no no no yes broker no"),
+        (Reason::FormerDatabase, "yes no no no no broker broker yes broker yes"),
+        (Reason::OtherCentral, "yes yes yes yes yes yes yes yes yes yes"),
+        (Reason::WrongKeys, "no no no no no yes yes yes yes yes"),
+        (Reason::OutdatedKeys, "yes yes yes yes yes yes yes yes yes yes"),
+        (Reason::OpenApi, "yes yes yes yes yes no yes yes yes yes"),
+        (Reason::NoPool, "yes no no no yes yes yes yes yes yes"),
+        (Reason::NoDatabase, "yes yes no yes yes yes yes yes yes no"),
+        (Reason::NoWrites, "yes yes no yes yes yes yes yes yes yes"),
+        (Reason::NotAdmitted, "yes yes yes yes yes yes yes yes yes no"),
+        (Reason::Behind, "no yes yes yes yes yes yes yes yes yes"),
+        (Reason::WrongClock, "yes yes no no yes yes yes yes yes yes"),
+        (Reason::Removed, "yes no no no no broker broker yes yes yes"),
     ];
 
     fn cell(reason: Reason, activity: Activity) -> &'static str {

@@ -67,6 +67,12 @@ pub(crate) fn is_in_doubt(own: Beacon, heartbeat_interval: Duration) -> bool {
     own.age >= beacon::max_silence(heartbeat_interval) / 2
 }
 
+/// How long a server goes on answering after it has found a newer one. When a database returns, the servers notice it
+/// some seconds apart, and those that notice it later have missed nothing yet.
+pub(crate) fn grace(heartbeat_interval: Duration) -> Duration {
+    heartbeat_interval.saturating_mul(3) / 4
+}
+
 /// The report of a server that has read the heartbeat `own`, if others have read a much later one. A server does not
 /// know which of the `pools` it is in, so each must have such a server. Otherwise a whole pool could fall silent.
 pub(crate) fn compare(

@@ -119,8 +119,8 @@ pub(crate) fn empty_replacement_finding(location: &str) -> Finding {
         format!(
             "another database: {location} is empty, but this host has served zones, so it leaves it alone"
         ),
-        "restore a dump into it with `pg_restore` (without --jobs), and this host resumes once that has finished; until then restart no \
-         host that still answers DNS. If [database] url is wrong, correct it. To give up all zones, run `ordain db accept-empty` here",
+        "restore a dump into it with `pg_restore` (without --jobs), and this host resumes once that has finished. \
+         If [database] url is wrong, correct it. To give up all zones, run `ordain db accept-empty` here",
     )
 }
 

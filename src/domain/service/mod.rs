@@ -18,6 +18,7 @@ pub(crate) mod fitness;
 pub(crate) mod freshness;
 pub(crate) mod host_database;
 pub(crate) mod identity;
+pub(crate) mod local_copy;
 pub(crate) mod lost_hosts;
 pub(crate) mod open_apis;
 pub(crate) mod own_host;

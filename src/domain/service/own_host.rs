@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::check::Check;
 use super::finding::Finding;
+use crate::domain::time::Timestamp;
 
 /// The state of a process's name server.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -19,6 +20,30 @@ pub(crate) struct DnsState {
     pub(crate) answers: bool,
     /// The seconds since it has last read the changes in its database.
     pub(crate) data_age_seconds: Option<u64>,
+    /// Unset unless it has a complete local copy of the zones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) local_copy: Option<CopyState>,
+}
+
+/// The state of a name server's local copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct CopyState {
+    /// The seconds since it last had every change of the database.
+    pub(crate) age_seconds: u64,
+    /// When the first signature of a primary zone expires, in seconds since 1970.
+    pub(crate) first_signature_expiry: Option<i64>,
+}
+
+impl DnsState {
+    /// The state of a name server of which nothing else is known.
+    pub(crate) const fn answering(answers: bool) -> Self {
+        Self { answers, data_age_seconds: None, local_copy: None }
+    }
+
+    fn first_signature_expiry(self) -> Option<Timestamp> {
+        let seconds = self.local_copy?.first_signature_expiry?;
+        Some(Timestamp::from_micros(seconds.saturating_mul(1_000_000)))
+    }
 }
 
 impl fmt::Display for DnsState {
@@ -28,8 +53,27 @@ impl fmt::Display for DnsState {
             (true, None) => write!(f, "answers"),
             (false, Some(age)) => write!(f, "gives only SERVFAIL; its data is {age} s old"),
             (false, None) => write!(f, "no answers"),
+        }?;
+        if let Some(copy) = self.local_copy {
+            write!(f, "; its local copy is {} s old", copy.age_seconds)?;
         }
+        if let Some(at) = self.first_signature_expiry() {
+            write!(f, "; the first signature expires at {}", at.to_text())?;
+        }
+        Ok(())
     }
+}
+
+/// The problem of a host without its database, whose signatures expire before `soon`.
+pub(crate) fn expiry_finding(host: &str, dns: DnsState, soon: Timestamp) -> Option<Finding> {
+    let at = dns.first_signature_expiry().filter(|at| *at < soon)?;
+    let problem =
+        format!("nothing renews the signatures on {host}, and the first is valid until {}", at.to_text());
+    Some(Finding::new(
+        Check::Signatures,
+        problem,
+        "bring the database back before then, or resolvers reject signed zones",
+    ))
 }
 
 /// What is known of the process that the configuration describes.
@@ -85,6 +129,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn signatures_that_expire_soon_are_a_problem() {
+        for (first_signature_expiry, is_problem) in [(None, false), (Some(99), true), (Some(100), false)] {
+            let local_copy = Some(CopyState { age_seconds: 0, first_signature_expiry });
+            let dns = DnsState { local_copy, ..DnsState::answering(true) };
+            assert_eq!(expiry_finding("a", dns, Timestamp::from_micros(100_000_000)).is_some(), is_problem);
+        }
+    }
+
+    #[test]
     fn host_without_dns_is_critical_and_one_with_dns_is_never_told_to_restart() {
         let silent = || Silent(String::from("at port 9002"));
         for (process, answers, expected) in [
@@ -99,8 +152,7 @@ mod tests {
             (silent(), Some(true), Some(Check::Instance)),
             (silent(), Some(false), Some(Check::Dns)),
         ] {
-            let found =
-                finding("a", &process, answers.map(|answers| DnsState { answers, data_age_seconds: None }));
+            let found = finding("a", &process, answers.map(DnsState::answering));
             assert_eq!(found.as_ref().map(|found| found.check), expected, "{process:?} {answers:?}");
             let advises_restart = found.is_some_and(|found| found.fix.contains("restart"));
             assert!(!(advises_restart && answers == Some(true)), "{process:?}");

@@ -53,6 +53,7 @@ pub mod tasks;
 pub mod tombstones;
 pub mod versions;
 pub(crate) mod zone_problems;
+pub(crate) mod zone_states;
 pub mod zones;
 
 // Module paths of release 0.1.0.

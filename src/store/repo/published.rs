@@ -87,7 +87,7 @@ pub(super) const WITHHELD: &str = "(action = 'DELETE' OR published_generation = 
      OR (kind = 'SECONDARY' AND (transferred_at IS NULL \
      OR EXISTS (SELECT 1 FROM zone_refreshes w WHERE w.zone_id = zones.id AND w.expired))))";
 
-fn columns() -> String {
+pub(super) fn columns() -> String {
     format!(
         "id, pool_id, name, kind, published_ttl, serial, published_generation, action <> 'DELETE' AS stays, \
          {WITHHELD} AS withheld"
@@ -145,7 +145,7 @@ fn published_query(id: ZoneId) -> (Cow<'static, str>, Vec<Value>) {
     (sql.into(), args![id])
 }
 
-fn read_zone(mut row: Row) -> Result<PublishedZone, StoreError> {
+pub(super) fn read_zone(mut row: Row) -> Result<PublishedZone, StoreError> {
     let withheld = row.bool("withheld")?;
     Ok(PublishedZone {
         id: row.id("id")?,

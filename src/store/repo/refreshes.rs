@@ -68,16 +68,27 @@ pub(crate) struct Contact {
     pub(crate) timers: SoaTimers,
 }
 
+const CONTACTS: &str = "SELECT f.zone_id, f.checked_at, f.attempts, z.transferred_at, z.refresh, z.retry, z.expire, \
+    z.minimum FROM zone_refreshes f CROSS JOIN zones z WHERE z.id = f.zone_id AND z.kind = 'SECONDARY'";
+
 /// Returns the last contacts of the secondary zones among these, of which there must be at least one.
 pub(crate) async fn last_contacts(
     tx: &mut dyn Tx,
     zones: &[ZoneId],
 ) -> Result<HashMap<ZoneId, Contact>, StoreError> {
-    let mut query = Query::new(
-        "SELECT f.zone_id, f.checked_at, f.attempts, z.transferred_at, z.refresh, z.retry, z.expire, z.minimum \
-         FROM zone_refreshes f CROSS JOIN zones z WHERE z.id = f.zone_id AND z.kind = 'SECONDARY' AND f.zone_id IN ",
-    );
-    query.bind_list(zones.iter().copied());
+    let mut query = Query::new(CONTACTS);
+    query.push(" AND f.zone_id IN ").bind_list(zones.iter().copied());
+    contacts(tx, query).await
+}
+
+/// Like [`last_contacts`], for all secondary zones.
+pub(crate) async fn all_contacts(tx: &mut dyn Tx) -> Result<HashMap<ZoneId, Contact>, StoreError> {
+    let mut query = Query::new(CONTACTS);
+    query.push(" AND z.deleted = '0'");
+    contacts(tx, query).await
+}
+
+async fn contacts(tx: &mut dyn Tx, query: Query) -> Result<HashMap<ZoneId, Contact>, StoreError> {
     let mut contacts = HashMap::new();
     for mut row in tx.rows(query.sql, query.args).await? {
         let timers = SoaTimers {

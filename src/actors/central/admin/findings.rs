@@ -29,8 +29,6 @@ use crate::store::{StoreError, Tx};
 const MAX_HELD_ZONES: u32 = 20;
 /// How long due work may wait for a worker.
 const MAX_WAIT: Duration = Duration::from_secs(300);
-/// Signatures are renewed while they have more time left than this.
-const MIN_VALIDITY: Duration = Duration::from_secs(5 * 86_400);
 
 /// The settings on which the findings depend.
 #[derive(Debug, Clone, Copy)]
@@ -94,7 +92,7 @@ async fn ns_names(tx: &mut dyn Tx, pool: &Pool) -> Result<Vec<Finding>, StoreErr
 async fn dnssec(tx: &mut dyn Tx, now: Timestamp) -> Result<Vec<Finding>, StoreError> {
     let held = key_holds::list(tx, MAX_HELD_ZONES).await?;
     let mut found: Vec<Finding> = held.iter().map(|(zone, hold)| hold.finding(zone)).collect();
-    let soon = now.plus(MIN_VALIDITY);
+    let soon = now.plus(alarm::MIN_VALIDITY);
     for (zone, state) in trouble::doubtful_signatures(tx, now, soon, now.plus(CLOCK_TOLERANCE)).await? {
         let (subject, problem, fix) = match (&state.signed, state.fault(&zone)) {
             _ if held.iter().any(|(name, _)| *name == zone) => continue,

@@ -30,6 +30,7 @@ mod batches;
 mod cache;
 mod change_feed;
 mod floods;
+mod local_copy;
 mod pools;
 mod spoofing;
 mod transfers;

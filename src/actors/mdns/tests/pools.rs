@@ -11,7 +11,7 @@ use crate::store::repo::pools;
 
 impl Fixture {
     /// Creates or updates a pool with one target.
-    async fn pool(&self, id: PoolId, name: &str, driver: &str) -> PoolId {
+    pub(super) async fn pool(&self, id: PoolId, name: &str, driver: &str) -> PoolId {
         let target = Target {
             id: TargetId::random(),
             driver: driver.into(),

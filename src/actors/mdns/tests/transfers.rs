@@ -9,7 +9,7 @@ use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret
 use crate::domain::ids::TsigKeyId;
 use crate::store::repo::admin::tsig_keys;
 
-const SECRET: &str = "YSBzaGFyZWQgc2VjcmV0IG9mIDMyIG9jdGV0cy4uLi4=";
+pub(super) const SECRET: &str = "YSBzaGFyZWQgc2VjcmV0IG9mIDMyIG9jdGV0cy4uLi4=";
 
 fn ixfr(origin: &str, serial: u32) -> Vec<u8> {
     let mut message = Message::query();

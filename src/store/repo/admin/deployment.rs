@@ -35,17 +35,7 @@ pub(crate) async fn set_id(tx: &mut dyn Tx, id: &str) -> Result<(), StoreError> 
 /// A database into which a dump is being restored counts as empty. Such a restore commits table by table, and creates
 /// the foreign keys last, by their names. `zone_versions` has the last of those.
 pub(crate) async fn contents(tx: &mut dyn Tx) -> Result<DatabaseIdentity, StoreError> {
-    let sql = match tx.dialect() {
-        Dialect::Postgres => {
-            "SELECT (SELECT COUNT(*) FROM pg_class WHERE oid = to_regclass('deployment')) AS ids \
-             FROM pg_constraint WHERE conrelid = to_regclass('zone_versions') AND contype = 'f'"
-        }
-        Dialect::Sqlite => {
-            "SELECT (SELECT COUNT(*) FROM sqlite_master WHERE name = 'deployment') AS ids \
-             FROM sqlite_master WHERE name = 'zone_versions'"
-        }
-    };
-    let Some(mut schema) = tx.row(sql, args![]).await? else {
+    let Some(mut schema) = tx.row(whole_schema(tx.dialect()), args![]).await? else {
         return Ok(DatabaseIdentity { has_zones: Some(false), ..DatabaseIdentity::default() });
     };
     let id = if schema.int("ids")? > 0 {
@@ -57,6 +47,25 @@ pub(crate) async fn contents(tx: &mut dyn Tx) -> Result<DatabaseIdentity, StoreE
     let mut row = tx.row(sql, args![]).await?.ok_or_else(|| StoreError::corrupt("id", "no row"))?;
     let has_zones = Some(row.int("n")? > 0);
     Ok(DatabaseIdentity { deployment: row.text_opt("id")?, has_zones, ..DatabaseIdentity::default() })
+}
+
+/// False without Ordain's schema, and while a dump is being restored.
+pub(crate) async fn is_whole(tx: &mut dyn Tx) -> Result<bool, StoreError> {
+    Ok(tx.row(whole_schema(tx.dialect()), args![]).await?.is_some())
+}
+
+/// A query that has a row only if the schema is complete. `ids` is 0 for a schema without the table `deployment`.
+const fn whole_schema(dialect: Dialect) -> &'static str {
+    match dialect {
+        Dialect::Postgres => {
+            "SELECT (SELECT COUNT(*) FROM pg_class WHERE oid = to_regclass('deployment')) AS ids \
+             FROM pg_constraint WHERE conrelid = to_regclass('zone_versions') AND contype = 'f'"
+        }
+        Dialect::Sqlite => {
+            "SELECT (SELECT COUNT(*) FROM sqlite_master WHERE name = 'deployment') AS ids \
+             FROM sqlite_master WHERE name = 'zone_versions'"
+        }
+    }
 }
 
 /// True if a deployment has run on this database or has a pool in it. Without Ordain's schema, true if this PostgreSQL

@@ -1,0 +1,196 @@
+//! Compares zones of the copy with the database, and writes those that differ.
+//!
+//! Invariants:
+//! - Every read checks in its own transaction that the database is the followed one, and is not half restored.
+//! - A zone that the database lacks without a trace of its deletion is saved as a zone file before it leaves the copy.
+//! - A zone that cannot be read keeps no other zone out of the copy.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use thiserror::Error;
+
+use super::row::{Entry, Header, Row};
+use super::{CopyError, LocalCopy, zone_files};
+use crate::actors::mdns::build::{build_zone, read_zone};
+use crate::actors::mdns::changed_zones::Change;
+use crate::actors::mdns::load::{MAX_BATCH_SIZE, MAX_BATCHED_RECORDSETS};
+use crate::dns::authority::zone_table::Cached;
+use crate::dns::zone::ZoneData;
+use crate::domain::ids::ZoneId;
+use crate::store::repo::admin::deployment;
+use crate::store::repo::published::{self, PublishedZone};
+use crate::store::repo::zone_states;
+use crate::store::{StoreError, Tx};
+
+const PAGE_SIZE: u32 = 1000;
+/// Rows are written once they have this many bytes together.
+const BATCH_BYTES: usize = 8 << 20;
+
+#[derive(Debug, Error)]
+pub(super) enum WriteError {
+    #[error(transparent)]
+    File(#[from] CopyError),
+    #[error(transparent)]
+    Database(#[from] StoreError),
+}
+
+/// The copy, as a follower of the database with the id `deployment`.
+#[derive(Clone, Copy)]
+pub(super) struct Comparison<'c> {
+    pub(super) copy: &'c LocalCopy,
+    pub(super) deployment: &'c str,
+}
+
+impl Comparison<'_> {
+    /// Compares the zones after `after`, and returns the last one that it has covered, or `None` at the end. With
+    /// `distrusts`, an equal serial and generation prove nothing.
+    pub(super) async fn sweep_page(
+        self,
+        after: Option<ZoneId>,
+        distrusts: bool,
+    ) -> Result<Option<ZoneId>, WriteError> {
+        let mut stored = self.copy.with_file(move |file| file.checked_page(after, PAGE_SIZE)).await?;
+        let mut found = self.read(|tx| Box::pin(zone_states::page(tx, after, PAGE_SIZE))).await?;
+        // Each page says nothing about the ids after its last one, unless it is the last page.
+        let last = usize::try_from(PAGE_SIZE - 1).unwrap_or(usize::MAX);
+        let ends = [stored.get(last).map(|header| header.entry.id), found.get(last).map(|zone| zone.id)];
+        let end = ends.into_iter().flatten().min();
+        stored.retain(|header| end.is_none_or(|end| header.entry.id <= end));
+        found.retain(|zone| end.is_none_or(|end| zone.id <= end));
+        self.reconcile(stored, found, distrusts).await?;
+        Ok(end)
+    }
+
+    /// Compares these zones. `stored` has those of them that are in the file.
+    pub(super) async fn compare(self, ids: &[ZoneId], stored: Vec<Header>) -> Result<(), WriteError> {
+        let found = self.read(|tx| Box::pin(zone_states::of(tx, ids))).await?;
+        self.reconcile(stored, found, false).await
+    }
+
+    async fn reconcile(
+        self,
+        stored: Vec<Header>,
+        found: Vec<PublishedZone>,
+        distrusts: bool,
+    ) -> Result<(), WriteError> {
+        let mut stored =
+            BTreeMap::from_iter(stored.into_iter().map(|header| (header.entry.id, header.entry)));
+        let mut rows = Vec::new();
+        let mut removed = Vec::new();
+        let mut in_memory = Vec::new();
+        let mut to_read = BTreeMap::new();
+        for zone in found {
+            let old = stored.remove(&zone.id);
+            if Change::of(zone.withheld, zone.missing) == Change::Deleted {
+                removed.extend(old.map(|old| old.id));
+                continue;
+            }
+            let new = Entry::from(zone);
+            if old.as_ref() == Some(&new) && !distrusts {
+                continue;
+            }
+            match self.copy.in_memory(new.id).filter(|(entry, _)| *entry == new) {
+                _ if new.is_missing => rows.push(Row::missing(new)),
+                Some((_, zone)) => in_memory.push(zone),
+                None => drop(to_read.insert(new.id, (new, old.is_some()))),
+            }
+        }
+        let default_pool = self.copy.loader.zone_table().filter().visibility().default_pool();
+        let lost = Vec::from_iter(stored.into_keys());
+        let written = self.copy.with_file(move |file| {
+            zone_files::save_lost(file, &lost, default_pool)?;
+            file.put_zones(&rows, &[removed, lost].concat())
+        });
+        written.await?;
+        self.copy.write_from_memory(in_memory, Vec::new()).await?;
+        self.write_from_database(to_read).await
+    }
+
+    /// Each zone comes with its entry in the database, and with whether the file has a row for it.
+    async fn write_from_database(
+        self,
+        mut wanted: BTreeMap<ZoneId, (Entry, bool)>,
+    ) -> Result<(), WriteError> {
+        let mut rows = Vec::new();
+        for ids in Vec::from_iter(wanted.keys().copied()).chunks(MAX_BATCH_SIZE) {
+            let found =
+                match self.read(|tx| Box::pin(published::small(tx, ids, MAX_BATCHED_RECORDSETS))).await {
+                    Err(StoreError::Corrupt { .. }) => Vec::new(),
+                    found => found?,
+                };
+            for zone in found.into_iter().filter_map(|(zone, sets)| build_zone(zone, sets, true)) {
+                wanted.remove(&zone.version().id);
+                rows.push(Row::of(&zone));
+            }
+            self.write_if_large(&mut rows).await?;
+        }
+        for (id, (entry, has_row)) in wanted {
+            match self.read(|tx| Box::pin(read_zone(tx, id, true))).await {
+                Ok(Some(zone)) => rows.push(self.copy.with_file(move |_| Ok(Row::of(&zone))).await?),
+                // An older version is better than none. The feed shows a zone that was withdrawn just now.
+                Ok(None) | Err(StoreError::Corrupt { .. }) if has_row => {}
+                Ok(None) | Err(StoreError::Corrupt { .. }) => rows.push(Row::missing(entry)),
+                Err(error) => return Err(error.into()),
+            }
+            self.write_if_large(&mut rows).await?;
+        }
+        Ok(self.copy.with_file(move |file| file.put_zones(&rows, &[])).await?)
+    }
+
+    async fn write_if_large(self, rows: &mut Vec<Row>) -> Result<(), CopyError> {
+        if rows.iter().map(|row| row.header.size).sum::<usize>() < BATCH_BYTES {
+            return Ok(());
+        }
+        let rows = std::mem::take(rows);
+        self.copy.with_file(move |file| file.put_zones(&rows, &[])).await
+    }
+
+    pub(super) async fn read<'a, T: Send + 'a>(
+        self,
+        work: impl for<'t> FnOnce(&'t mut (dyn Tx + 'a)) -> BoxFuture<'t, Result<T, StoreError>> + Send + 'a,
+    ) -> Result<T, StoreError> {
+        let followed = self.deployment.to_owned();
+        let read = self.copy.loader.store().read(|tx| {
+            Box::pin(async move {
+                if deployment::contents(tx).await?.deployment != Some(followed) {
+                    return Err(StoreError::Unavailable { reason: String::from("it has been replaced") });
+                }
+                work(tx).await
+            })
+        });
+        read.await
+    }
+}
+
+impl LocalCopy {
+    /// A zone whose records are all in memory, and have come from the present database.
+    pub(super) fn in_memory(&self, id: ZoneId) -> Option<(Entry, Arc<Cached>)> {
+        let zone = self.loader.zone_table().cached(id)?;
+        let is_usable =
+            zone.view().is_complete() && self.loader.is_trusted(id) && !self.used.lock().contains(&id);
+        Some((zone.version().filter(|_| is_usable)?.into(), zone))
+    }
+
+    pub(super) async fn write_from_memory(
+        &self,
+        zones: Vec<Arc<Cached>>,
+        removed: Vec<ZoneId>,
+    ) -> Result<(), CopyError> {
+        let written = self.with_file(move |file| {
+            let zones = zones.iter().filter_map(|zone| zone.unpacked());
+            file.put_zones(&Vec::from_iter(zones.map(|zone: Arc<ZoneData>| Row::of(&zone))), &removed)
+        });
+        written.await
+    }
+
+    /// The headers of those of these zones that are in the file.
+    pub(super) async fn headers(&self, ids: BTreeSet<ZoneId>) -> Result<BTreeMap<ZoneId, Header>, CopyError> {
+        let read = self.with_file(move |file| {
+            let headers = ids.into_iter().filter_map(|id| file.header(id).transpose());
+            headers.map(|header| header.map(|header| (header.entry.id, header))).collect()
+        });
+        read.await
+    }
+}

@@ -1,0 +1,164 @@
+//! Writes zones of the copy as files for `ordain zone import`: all of them, or those that the database has lost. All
+//! functions block.
+
+use std::fmt::Write as _;
+use std::fs::File;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::path::{Path, PathBuf};
+
+use data_encoding::HEXLOWER;
+use tempfile::NamedTempFile;
+
+use super::file::{CopyError, CopyFile};
+use crate::dns::wire::kind;
+use crate::dns::zone::ZoneData;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::rdata::RData;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::ttl::Ttl;
+use crate::domain::dns::zonefile::{write_header, write_record};
+use crate::domain::ids::{PoolId, ZoneId};
+use crate::domain::time::Timestamp;
+
+/// The folder of the lost zones, beside the copy.
+pub(super) const LOST_ZONES: &str = "lost-zones";
+const EXTENSION: &str = "zone";
+/// Longer names do not fit into a file name.
+const MAX_NAME_LENGTH: usize = 240;
+const PAGE_SIZE: u32 = 1000;
+/// One check of the lost zones examines at most this many files.
+const MAX_EXAMINED: usize = 1000;
+
+/// The result of [`export`].
+#[derive(Debug, Default)]
+pub(crate) struct Export {
+    pub(crate) written: usize,
+    /// The zones that could not be read, with the reasons.
+    pub(crate) failed: Vec<(Name, String)>,
+    /// `None` if the copy never had every zone.
+    pub(crate) confirmed_at: Option<Timestamp>,
+}
+
+/// Writes every zone of the copy in `folder` into `target`. Returns `None` if there is no copy.
+pub(crate) fn export(
+    folder: &Path,
+    target: &Path,
+    default_pool: PoolId,
+) -> Result<Option<Export>, CopyError> {
+    let Some(file) = CopyFile::open(folder)? else { return Ok(None) };
+    let confirmed_at = file.state()?.confirmed.map(|confirmed| confirmed.at);
+    let mut export = Export { confirmed_at, ..Export::default() };
+    let mut after = None;
+    loop {
+        let page = file.page(after, PAGE_SIZE)?;
+        let Some(last) = page.last() else { return Ok(Some(export)) };
+        after = Some(last.entry.id);
+        for header in page {
+            match file.zone(header.entry.id, false) {
+                Ok(Some(zone)) => {
+                    save(&zone, target, default_pool)?;
+                    export.written += 1;
+                }
+                Ok(None) => {}
+                Err(error) => export.failed.push((header.entry.name, error.to_string())),
+            }
+        }
+    }
+}
+
+/// Saves zones that the database lacks, so that they can leave the copy.
+pub(super) fn save_lost(file: &CopyFile, ids: &[ZoneId], default_pool: PoolId) -> Result<(), CopyError> {
+    for id in ids {
+        let Some(zone) = file.zone(*id, false)? else { continue };
+        let path = save(&zone, &file.folder().join(LOST_ZONES), default_pool)?;
+        for synced in path.ancestors().take(2) {
+            File::open(synced)?.sync_all()?;
+        }
+        tracing::warn!(zone = %zone.version().origin, file = %path.display(), "saved a zone that the database has lost");
+    }
+    Ok(())
+}
+
+/// The names of the saved zones that are still lost. The file of a zone that exists again gets the extension `old`.
+pub(super) fn still_lost(file: &CopyFile) -> Result<Vec<Name>, CopyError> {
+    let list = |folder: &Path| folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+    let paths = list(&file.folder().join(LOST_ZONES)).flat_map(|path| list(&path).chain([path]));
+    let paths = paths.filter(|path| path.extension().is_some_and(|extension| extension == EXTENSION));
+    let mut names = Vec::new();
+    for path in paths.take(MAX_EXAMINED) {
+        let Some(name) = origin_of(&path) else { continue };
+        let pool =
+            path.parent().and_then(Path::file_name).and_then(|pool| pool.to_str()?.parse::<PoolId>().ok());
+        if file.named(&name)?.iter().any(|header| pool.is_none_or(|pool| pool == header.entry.pool_id)) {
+            std::fs::rename(&path, path.with_extension("old"))?;
+        } else {
+            names.push(name);
+        }
+    }
+    names.sort_by_key(Name::key);
+    Ok(names)
+}
+
+fn origin_of(path: &Path) -> Option<Name> {
+    let first_line = BufReader::new(File::open(path).ok()?).lines().next()?.ok()?;
+    Name::parse(first_line.strip_prefix("$ORIGIN ")?).ok()
+}
+
+/// Writes one zone, and returns its path. Zones of other pools than the default go into a folder for each pool.
+fn save(zone: &ZoneData, target: &Path, default_pool: PoolId) -> Result<PathBuf, CopyError> {
+    let version = zone.version();
+    let mut folder = target.to_owned();
+    if version.pool_id != default_pool {
+        folder.push(version.pool_id.to_string());
+    }
+    let name = version.origin.as_str().to_ascii_lowercase();
+    let is_safe = name.len() <= MAX_NAME_LENGTH
+        && name.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || ".-_".contains(c));
+    let stem = if is_safe { name } else { format!("{}.", version.id) };
+    let path = folder.join(format!("{stem}{EXTENSION}"));
+    let text =
+        text_of(zone).ok_or_else(|| CopyError::Invalid(format!("{} has an invalid name", version.origin)))?;
+    let write = || {
+        std::fs::create_dir_all(&folder)?;
+        let mut file = NamedTempFile::new_in(&folder)?;
+        file.write_all(text.as_bytes())?;
+        file.persist(&path)?;
+        Ok::<_, std::io::Error>(())
+    };
+    write().map_err(|error| CopyError::Unavailable(format!("cannot write {}: {error}", path.display())))?;
+    Ok(path)
+}
+
+/// The zone without what its signer has added, the SOA record first.
+fn text_of(zone: &ZoneData) -> Option<String> {
+    let version = zone.version();
+    let mut sets = Vec::new();
+    for node in zone.nodes() {
+        let (owner, _) = Name::from_wire(node.owner()).ok()?;
+        let kept = node.sets().iter().filter(|set| !RecordType::from_number(set.kind()).is_signing_data());
+        sets.extend(kept.map(|set| (owner.clone(), set)));
+    }
+    sets.sort_by_cached_key(|(owner, set)| (set.kind() != kind::SOA, owner.reversed_key(), set.kind()));
+    let mut text = String::new();
+    write_header(&mut text, &version.origin, version.default_ttl).ok()?;
+    for (owner, set) in sets {
+        let ttl = Some(Ttl::from_wire(set.ttl())).filter(|ttl| *ttl != version.default_ttl);
+        for data in set.records() {
+            match RData::from_wire(RecordType::from_number(set.kind()), data) {
+                Ok(data) => write_record(&mut text, &owner, ttl, &data),
+                // The generic form of RFC 3597, for a record that an earlier release has accepted.
+                Err(_) => writeln!(
+                    text,
+                    "{owner} {} IN TYPE{} \\# {} {}",
+                    set.ttl(),
+                    set.kind(),
+                    data.len(),
+                    HEXLOWER.encode(data)
+                ),
+            }
+            .ok()?;
+        }
+    }
+    Some(text)
+}
