@@ -5,8 +5,8 @@
 //! database is slow or loses COMMIT responses; and name servers fail, lose zones or miss changes of the catalog. Then
 //! all faults are healed and the system must converge. It must do so again after a second part, in which the database
 //! goes back in time or fails over, keys are replaced, and a second deployment runs on a backup. In half of the runs,
-//! the database is then emptied, or one host gets a wrong clock. These properties
-//! are checked on every commit, transfer and response ([`Report::violations`]):
+//! the database is then emptied, or one host gets a wrong clock. In others, hosts restart without the database. These
+//! properties are checked on every commit, transfer and response ([`Report::violations`]):
 //!
 //! | Code | Property |
 //! |---|---|
@@ -21,6 +21,7 @@
 //! | H | No process stops serving in favour of an old primary, and none holds back after healing. |
 //! | T | Of three equal hosts, one on an old primary takes no write, and one without its database has no shards. |
 //! | U | An empty database is left alone and ends no DNS. A wrong clock makes no invalid signature, and stops no change. |
+//! | P | A name server that restarts without the database serves the same records as before, within 5 s. |
 //!
 //! Clocks differ by up to 1.5 s, and after a fail-over some hosts keep the old primary for up to 30 s. After the
 //! faults, no process may hold back for more than 30 s, and every zone must be ACTIVE or deleted within 60 s. After
@@ -52,6 +53,7 @@ pub(super) mod links;
 pub(super) mod liveness;
 mod model;
 mod mutants;
+mod power_cut;
 mod region;
 mod rollback;
 mod schedule_rng;
@@ -219,6 +221,10 @@ async fn simulate(
             FinalChecks { region: &region, known: &[], left_behind }.check_all().await?;
             if without.is_none() && rng.percent(50) {
                 unfit::run(&region, &mut rng).await?;
+                FinalChecks { region: &region, known: &[], left_behind }.check_all().await?;
+            }
+            if without.is_none() && rng.percent(35) {
+                power_cut::run(&region, &mut rng).await;
                 FinalChecks { region: &region, known: &[], left_behind }.check_all().await?;
             }
         }

@@ -103,6 +103,8 @@ pub(super) struct Node {
     skew: Duration,
     /// The seconds by which the clock of its next process is ahead, beyond the skew.
     pub(super) clock_error: Cell<i64>,
+    /// The name server of a process that is not ready yet.
+    pub(super) early_responder: RefCell<Option<Arc<Responder>>>,
     running: RefCell<Option<Process>>,
     up: watch::Sender<bool>,
 }
@@ -250,7 +252,7 @@ impl Region {
                 } else {
                     Deployment::launch_among_peers(settings, &services, dependencies).await?
                 };
-                deployment.ready().await?;
+                super::power_cut::await_ready(&mut deployment, &region.nodes[at]).await?;
                 let api = match deployment.api() {
                     Some(api) => Some(ApiClient::new(LocalApi::start(api).await)),
                     None => None,
@@ -486,6 +488,7 @@ fn nodes(layout: Layout, rng: &mut ScheduleRng, primary: &Arc<DatabaseServer>) -
         own_transport: InProcess::through_codec(),
         skew: rng.millis(0..=MAX_SKEW_MS),
         clock_error: Cell::default(),
+        early_responder: RefCell::default(),
         running: RefCell::default(),
         up: watch::Sender::new(false),
     };

@@ -1,6 +1,5 @@
 //! The last part of a run, in which the database is emptied, or one host has a wrong clock.
 
-use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,15 +13,13 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::database_server::DatabaseServer;
 use super::liveness::Liveness;
+use super::power_cut::transfers;
 use super::region::{Region, SERVERS};
 use super::schedule_rng::ScheduleRng;
 use crate::deployment::ServiceName;
-use crate::dns::fake_server::TransferSource as _;
-use crate::dns::server::Responder;
 use crate::domain::dns::name::Name;
 use crate::store::repo::admin::deployment;
 use crate::testing::Failure;
-use crate::testing::net::MdnsHandle;
 
 pub(super) const ZONE: &str = "clock.test.";
 const CHANGES: usize = 4;
@@ -52,7 +49,7 @@ async fn empty_database(region: &Rc<Region>, at: usize, rng: &mut ScheduleRng) -
     let mut before = Vec::new();
     for other in (0..region.nodes.len()).filter(|other| *other != at) {
         if let Some(responder) = region.responder_of(other) {
-            before.push((other, served(&responder, &zones).await, responder));
+            before.push((other, transfers(Some(Arc::clone(&responder)), &zones).await, responder));
         }
     }
 
@@ -74,7 +71,8 @@ async fn empty_database(region: &Rc<Region>, at: usize, rng: &mut ScheduleRng) -
         region.trace.violation("U1", "a process has used the empty database");
     }
     for (other, zones_before, responder) in before {
-        if let Some(zone) = zones_before.difference(&served(&responder, &zones).await).next() {
+        let served = transfers(Some(responder), &zones).await;
+        if let Some(zone) = zones_before.keys().find(|zone| !served.contains_key(*zone)) {
             region
                 .trace
                 .violation("U2", format_args!("{} no longer serves {zone}", region.nodes[other].name));
@@ -83,17 +81,6 @@ async fn empty_database(region: &Rc<Region>, at: usize, rng: &mut ScheduleRng) -
     region.trace.note("the database is back");
     lead_to(&former);
     Ok(())
-}
-
-/// Returns those of the zones that a name server transfers.
-async fn served(responder: &Arc<Responder>, zones: &[Name]) -> BTreeSet<Name> {
-    let mdns = MdnsHandle::default();
-    mdns.put(Some(Arc::clone(responder)));
-    let mut found = BTreeSet::new();
-    for zone in zones {
-        found.extend(mdns.transfer(zone).await.map(|_| zone.clone()));
-    }
-    found
 }
 
 /// Restarts a process with a wrong clock, and changes a signed zone through every API meanwhile.
