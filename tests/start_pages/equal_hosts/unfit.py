@@ -5,13 +5,12 @@ import json
 import re
 import time
 import tomllib
-from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pages
-from cluster.hosts import TIMEOUT, require, until
-from pages import HOSTS, Failure
+from cluster.hosts import require, until
+from pages import HOSTS
 
 from equal_hosts import guide, servers
 from equal_hosts.clients import (
@@ -25,6 +24,20 @@ from equal_hosts.clients import (
 )
 from equal_hosts.resolver import SERVFAIL, Resolver, ask_host
 from equal_hosts.servers import sql
+from equal_hosts.service import (
+    CRITICAL,
+    SECONDS,
+    await_healthy,
+    holds_until,
+    require_no_dns_reported,
+    require_unhealthy,
+    restart,
+    start,
+    status,
+    stop,
+    throughout,
+    within,
+)
 from equal_hosts.site import (
     ADDRESSES,
     CONFIG,
@@ -41,97 +54,9 @@ ZONES = (*SIGNED, "plain.test.")
 UNFIT = "ns3"
 FIT = others(UNFIT)
 MINUTE = 60
-# What "within seconds" may take on a busy machine.
-SECONDS = 15
-CRITICAL = 2
-NO_DNS = "answers no DNS"
 EMPTY = ("is empty", "ordain db accept-empty")
 UNIT = "/usr/lib/systemd/system/ordain.service"
 UNUSED_ADDRESS = "192.0.2.99"
-
-
-def within(seconds: float, what: str, check: Callable[[], object]) -> None:
-    """Repeats a check until it passes, for a behaviour that has a time limit."""
-    start = time.monotonic()
-    while True:
-        try:
-            check()
-        except Failure as failure:
-            require(time.monotonic() - start < seconds, f"not within {seconds} s: {what}: {failure}")
-            time.sleep(0.5)
-        else:
-            print(f"after {time.monotonic() - start:.0f} s, {what}")
-            return
-
-
-def throughout(seconds: float, check: Callable[[], object]) -> None:
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        check()
-        time.sleep(1)
-
-
-def holds_until(check: Callable[[], object], goal: Callable[[], object]) -> None:
-    """Waits until `goal` passes, and requires that `check` never fails meanwhile."""
-    deadline = time.monotonic() + TIMEOUT
-    while True:
-        check()
-        try:
-            goal()
-        except Failure:
-            if time.monotonic() > deadline:
-                raise
-            time.sleep(1)
-        else:
-            check()
-            return
-
-
-def start(site: Site, host: str) -> None:
-    """Waits only until the process exists, because an unfit host may never report that it is ready."""
-    script = """
-        rm -f /var/log/pid
-        setsid --fork systemctl start ordain &>/dev/null
-        until [ -s /var/log/pid ]; do sleep 0.1; done
-    """
-    site.run(host, script)
-
-
-def stop(site: Site, host: str) -> None:
-    site.run(host, "systemctl stop ordain")
-
-
-def restart(site: Site, host: str) -> None:
-    stop(site, host)
-    start(site, host)
-
-
-def status(site: Site, host: str, wrapper: str = "") -> tuple[int, str]:
-    printed, _, code = site.run(host, f"set +e; {wrapper} ordain status; printf '\\n%s' $?").rpartition("\n")
-    return int(code), printed
-
-
-def require_no_dns_reported(site: Site, host: str) -> None:
-    code, printed = status(site, host)
-    is_reported = code == CRITICAL and NO_DNS in printed.partition("\n")[0]
-    require(is_reported, f"{host} answers no DNS, but its status exits with {code}:\n{printed}")
-
-
-def health(site: Site, host: str) -> tuple[int, str]:
-    script = "curl --silent --max-time 20 --write-out '\\n%{http_code}' http://127.0.0.1:9002/healthcheck || true"
-    text, _, code = site.run(host, script).rpartition("\n")
-    return int(code), text
-
-
-def await_healthy(site: Site) -> None:
-    for host in THREE:
-        until(lambda host=host: site.run(host, "curl --silent --fail-with-body http://127.0.0.1:9002/healthcheck"))
-
-
-def require_unhealthy(site: Site, host: str, *phrases: str) -> None:
-    code, text = health(site, host)
-    is_reported = code == 503 and all(phrase in text for phrase in phrases)
-    require(is_reported, f"{host}: /healthcheck should fail with {phrases}, but gives {code} {text}")
 
 
 class Zones:
