@@ -49,6 +49,7 @@ def start(unit: str) -> None:
     variables = {key: os.environ[key] for key in ("PATH", "LANG", "HOME", "PGBACKREST_LOCK_PATH")}
     # No parent zone can be reached, which `ordain status` would report.
     variables["ORDAIN__DELEGATION__CHECK_INTERVAL"] = "0s"
+    variables |= {"STATE_DIRECTORY": "/var/lib/ordain"} if name == "ordain" else {}
     variables |= dict(line.split("=", 1) for line in shlex.split(Path(file).read_text(), comments=True))
     variables |= {"NOTIFY_SOCKET": str(notify)} if waits else {}
     words = ["setpriv", "--reuid", user, "--regid", user, "--init-groups", *command.replace("%i", instance).split()]

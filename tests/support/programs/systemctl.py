@@ -38,6 +38,7 @@ def as_user_of(unit: str) -> list[str]:
     config = Path("/etc/ordain/ordain.toml")
     if config.exists() and "[delegation]" in config.read_text() and not Path("/run/registry").exists():
         variables.insert(0, "ORDAIN__DELEGATION__CHECK_INTERVAL=0s")
+    variables.append(f"STATE_DIRECTORY=/var/lib/{unit_value('StateDirectory', unit)}")
     user = ["--reuid", unit_value("User", unit), "--regid", unit_value("Group", unit), "--clear-groups"]
     return ["env", "-i", f"NOTIFY_SOCKET={NOTIFY}", *variables, "setpriv", *user, "--no-new-privs"]
 
