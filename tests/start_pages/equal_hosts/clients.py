@@ -65,9 +65,9 @@ def require_served(hosts: Iterable[str], kind: str, names: Iterable[str], *value
 class Clients:
     """All use the first host's first token. No write and no query is repeated."""
 
-    def __init__(self, site: Site) -> None:
+    def __init__(self, site: Site, first: str = "ns1") -> None:
         self.site = site
-        self.token = site.file("ns1", "/etc/ordain/admin.token").read_text().strip()
+        self.token = site.file(first, "/etc/ordain/admin.token").read_text().strip()
         self.stop = threading.Event()
         self.threads: list[Future] = []
         self.numbers = itertools.count()
@@ -78,9 +78,9 @@ class Clients:
         self.refusals: list[str] = []
         self.slowest = 0.0
         self.excused_until: dict[str, float] = {}
-        self.command("ns1", f"zone create {SIGNED_ZONE} --email admin@example.org --wait")
-        self.command("ns1", f"zone dnssec enable {SIGNED_ZONE} --wait")
-        self.paths = {zone["name"]: f"/v2/zones/{zone['id']}" for zone in self.get("ns1", "/v2/zones")["zones"]}
+        self.command(first, f"zone create {SIGNED_ZONE} --email admin@example.org --wait")
+        self.command(first, f"zone dnssec enable {SIGNED_ZONE} --wait")
+        self.paths = {zone["name"]: f"/v2/zones/{zone['id']}" for zone in self.get(first, "/v2/zones")["zones"]}
 
     def command(self, host: str, arguments: str) -> str:
         return self.site.run(host, f"ordain {arguments}", ORDAIN_TOKEN=self.token)
@@ -115,6 +115,11 @@ class Clients:
         """Waits until the host serves, and requires that of it from then on."""
         until(lambda: require(answers(host), f"{host} does not answer DNS"))
         self.await_writes(host)
+        self.excused_until[host] = time.monotonic()
+
+    def expect_answers(self, host: str) -> None:
+        """The same for a host that can take no write."""
+        until(lambda: require(answers(host), f"{host} does not answer DNS"))
         self.excused_until[host] = time.monotonic()
 
     @contextmanager

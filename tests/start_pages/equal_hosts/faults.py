@@ -9,7 +9,7 @@ from cluster.hosts import require, until
 from pages import HOSTS
 
 from equal_hosts import guide, servers
-from equal_hosts.clients import Clients, answers, require_served
+from equal_hosts.clients import Clients, require_served
 from equal_hosts.servers import SECONDARY_ZONES, Master, sql
 from equal_hosts.site import ADDRESSES, HOME, THREE, Site, others
 
@@ -208,6 +208,7 @@ def former_primary(site: Site) -> None:
             site.run("ns3", "systemctl stop ordain; setsid --fork systemctl start ordain &>/dev/null")
             await_former_primary_noticed(site)
             clients.await_refusals("ns3", 10)
+            await_servfail(site, "ns3")
         require(clients.accepted["ns3"] == accepted, "after a restart, ns3 took a write on the former primary")
     with clients.running():
         clients.expect("ns3")
@@ -224,15 +225,15 @@ def no_database(site: Site) -> None:
         site.run("db1", "pg_ctlcluster --mode immediate 15 main stop")
         for host in THREE:
             until(lambda host=host: clients.require_health(host, 503))
-        with clients.without("ns3"):
-            site.run("ns3", "systemctl stop ordain; setsid --fork systemctl start ordain &>/dev/null")
-            until(lambda: clients.require_health("ns3", 503))
-            # After 50 s, a host that alone lacked the database would have stopped answering.
-            end = time.monotonic() + 60
-            while time.monotonic() < end:
-                clients.await_refusals("ns1", 1)
-            require(not answers("ns3"), "the guide says that a host serves no DNS if it starts without PostgreSQL")
-            site.run("db1", "pg_ctlcluster 15 main start")
+        clients.excuse("ns3")
+        site.run("ns3", "systemctl stop ordain; setsid --fork systemctl start ordain &>/dev/null")
+        clients.expect_answers("ns3")
+        until(lambda: clients.require_health("ns3", 503))
+        # After 50 s, a host that alone lacked the database would have stopped answering.
+        end = time.monotonic() + 60
+        while time.monotonic() < end:
+            clients.await_refusals("ns1", 1)
+        site.run("db1", "pg_ctlcluster 15 main start")
         guide.await_ok(site)
         with clients.taking_every_write(*THREE):
             guide.check(site)

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from cluster.hosts import TIMEOUT, require, until
 from pages import Failure
 
-from equal_hosts.site import THREE, Site
+from equal_hosts.site import SERVICE_PID, THREE, Site
 
 # What "within seconds" may take on a busy machine.
 SECONDS = 15
@@ -28,11 +28,11 @@ def within(seconds: float, what: str, check: Callable[[], object]) -> None:
             return
 
 
-def throughout(seconds: float, check: Callable[[], object]) -> None:
+def throughout(seconds: float, check: Callable[[], object], pause: float = 1) -> None:
     end = time.monotonic() + seconds
     while time.monotonic() < end:
         check()
-        time.sleep(1)
+        time.sleep(pause)
 
 
 def holds_until(check: Callable[[], object], goal: Callable[[], object]) -> None:
@@ -65,6 +65,15 @@ def stop(site: Site, host: str) -> None:
     site.run(host, "systemctl stop ordain")
 
 
+def kill(site: Site, host: str) -> None:
+    site.signal(host, "KILL")
+    await_end(site, host)
+
+
+def await_end(site: Site, host: str) -> None:
+    site.run(host, f"while [ -e /proc/{SERVICE_PID} ]; do sleep 0.05; done")
+
+
 def restart(site: Site, host: str) -> None:
     stop(site, host)
     start(site, host)
@@ -81,8 +90,8 @@ def require_no_dns_reported(site: Site, host: str) -> None:
     require(is_reported, f"{host} answers no DNS, but its status exits with {code}:\n{printed}")
 
 
-def health(site: Site, host: str) -> tuple[int, str]:
-    script = "curl --silent --max-time 20 --write-out '\\n%{http_code}' http://127.0.0.1:9002/healthcheck || true"
+def health(site: Site, host: str, path: str = "/healthcheck") -> tuple[int, str]:
+    script = f"curl --silent --max-time 20 --write-out '\\n%{{http_code}}' http://127.0.0.1:9002{path} || true"
     text, _, code = site.run(host, script).rpartition("\n")
     return int(code), text
 

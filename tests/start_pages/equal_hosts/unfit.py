@@ -275,10 +275,11 @@ def restart_beside_empty_database(zones: Zones) -> None:
 
     def require_untouched() -> None:
         require(count_tables(site) == 0, "a host has migrated the empty database")
-        zones.resolver.judge(unfit=(UNFIT,))
+        zones.resolver.judge()
 
     empty_database(site)
     restart(site, UNFIT)
+    within(SECONDS, f"{UNFIT} answers from its copy", lambda: require_answers(UNFIT, zones.resolver.names))
     throughout(MINUTE, require_untouched)
     require_unhealthy(site, UNFIT, *EMPTY)
     code, printed = status(site, UNFIT)
@@ -288,7 +289,7 @@ def restart_beside_empty_database(zones: Zones) -> None:
 
     site.run(UNFIT, "ordain db migrate")
     require(count_tables(site) > 0, "`ordain db migrate` has made no table")
-    throughout(MINUTE, lambda: zones.resolver.judge(unfit=(UNFIT,)))
+    throughout(MINUTE, zones.resolver.judge)
 
 
 def restore_under_running_hosts(zones: Zones, dump: str) -> None:
@@ -303,7 +304,7 @@ def restore_under_running_hosts(zones: Zones, dump: str) -> None:
     # A large restore spends a long time between these steps.
     for section in ("pre-data", "data"):
         site.run("db1", f"{restore} --section={section}")
-        throughout(SECONDS, lambda: zones.resolver.judge(unfit=(UNFIT,)))
+        throughout(SECONDS, zones.resolver.judge)
     site.run("db1", f"{restore} --section=post-data")
     zones.require_recovery()
     require(processes() == before, "a host has restarted")
