@@ -20,7 +20,7 @@ PID namespaces. Its output and its hosts' logs are in target/hosts/SCENARIO.
   take no write, and must come to answer SERVFAIL.
 - `former_primary`: The same with an asynchronous standby, and a restart of that host. Writes pause during the
   promotion.
-- `no_database`: PostgreSQL crashes, and one host restarts without it.
+- `no_database`: PostgreSQL crashes, and one host restarts without it. All must answer every query.
 - `five_and_back`, `transport`, `from_sqlite`, `upgrade`: The procedures; the upgrade starts from 0.6.0. Hosts in
   service must take every write.
 
@@ -33,9 +33,21 @@ clients, a validating Unbound that knows only the hosts' public addresses must r
 
 - `no_private_network`: A host loses PostgreSQL and Raft. It must answer SERVFAIL while it reaches a newer host.
 - `wrong_clock`: A host is 30 days behind, and then two hours ahead. Every signature must stay valid.
-- `emptied_database`: A host restarts beside an empty database. A dump is restored, and then an empty one accepted.
+- `emptied_database`: A host restarts beside an empty database, and must answer. A dump is restored, and then an
+  empty database accepted.
 - `bad_setting`: A host fails to start, starts with a wrong DNS address or Raft secret, and is stopped.
 - `removed_member`: A host that was replaced at another address boots again. It must change nothing.
+
+The scenarios for the local copy compare each host's responses and TSIG-signed transfers with those from before the
+fault. They have signed zones, a secondary zone and a private pool, and use the same Unbound.
+
+- `local_copy`: Without PostgreSQL, each host restarts, and then all are killed and one returns. A host that missed
+  changes must yield to a newer one, and a deleted zone must not return.
+- `local_copy_split`: The same for three mdns processes of the split layout, which also lose RabbitMQ.
+- `unusable_database`: PostgreSQL hangs while the cache is too small, and is read-only at a start. Also the expiry of a
+  secondary zone, `/healthcheck/dns`, NSID and the metrics.
+- `damaged_copy`: A host is killed while it writes its copy. The file is then truncated, replaced with that of
+  another deployment, and made read-only. That deployment imports what `ordain db export-copy` wrote.
 
 Each host has its own namespaces and disk. A script stands in for systemd, and restarts no crashed process.
 """
@@ -51,7 +63,7 @@ from pathlib import Path
 
 import pages
 from cluster.hosts import require
-from equal_hosts import faults, procedures, routine, unfit
+from equal_hosts import damaged_copy, faults, local_copy, procedures, routine, unfit
 from equal_hosts.site import Site
 from host import output_of
 from pages import ROOT, Failure
@@ -59,6 +71,7 @@ from pages import ROOT, Failure
 TIMEOUT = 1500
 LOGS = ROOT / "target/hosts"
 SCENARIOS = faults.SCENARIOS | procedures.SCENARIOS | unfit.SCENARIOS | routine.SCENARIOS
+SCENARIOS |= local_copy.SCENARIOS | damaged_copy.SCENARIOS
 
 
 def put_package(file: str, folder: Path) -> None:

@@ -89,8 +89,8 @@ def await_broker_clients(site: Site, hosts: tuple[str, ...]) -> None:
 class Master:
     """Sends no NOTIFY, so only periodic work can bring a new version to the cluster."""
 
-    def __init__(self, site: Site) -> None:
-        self.site = site
+    def __init__(self, site: Site, expire: int = 86400) -> None:
+        self.site, self.expire = site, expire
         self.serial = 0
         site.boot("master")
         zones = "".join(f'zone "{zone}" {{ type primary; file "zone"; }};\n' for zone in SECONDARY_ZONES)
@@ -100,7 +100,7 @@ class Master:
 
     def write_next_version(self) -> None:
         self.serial += 1
-        soa = f"@ SOA master.example. admin.example.org. {self.serial} 20 5 86400 60"
+        soa = f"@ SOA master.example. admin.example.org. {self.serial} 20 5 {self.expire} 60"
         text = f"$TTL 60\n{soa}\n@ NS master.example.\n@ TXT {self.serial}\n"
         self.site.file("master", f"{HOME}/zone").write_text(text)
 
