@@ -95,6 +95,17 @@ groups:
         for: 15m
         labels: {severity: critical}
         annotations: {summary: "DNSSEC signatures are not being renewed. Zones fail validation once they expire."}
+      # Unlike the rule above, the next two also work while the database is down.
+      - alert: OrdainLocalSignaturesExpiring
+        expr: ordain_signature_expiry_timestamp_seconds - time() < 5 * 86400
+        for: 15m
+        labels: {severity: critical}
+        annotations: {summary: "The local copy on {{ $labels.instance }} has a DNSSEC signature with under five days left."}
+      - alert: OrdainLocalCopyStale
+        expr: ordain_local_copy_age_seconds > 600
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "The local copy on {{ $labels.instance }} is over ten minutes old. Check its database and disk."}
       - alert: OrdainSignaturesNotYetValid
         expr: max by (job) (ordain_dnssec_latest_signing_timestamp_seconds) - time() > 1800
         for: 5m

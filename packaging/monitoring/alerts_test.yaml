@@ -199,6 +199,23 @@ tests:
             exp_annotations: {summary: "DNSSEC signatures are not being renewed. Zones fail validation once they expire."}
   - interval: 1m
     input_series:
+      - {series: 'ordain_signature_expiry_timestamp_seconds{job="ordain", instance="a"}', values: '400000x30'}
+      - {series: 'ordain_signature_expiry_timestamp_seconds{job="ordain-healthy", instance="a"}', values: '600000x30'}
+      - {series: 'ordain_local_copy_age_seconds{job="ordain", instance="a"}', values: '0+60x30'}
+      - {series: 'ordain_local_copy_age_seconds{job="ordain-healthy", instance="a"}', values: '10x10 70+60x8 10x10'}
+    alert_rule_test:
+      - alertname: OrdainLocalSignaturesExpiring
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ordain, instance: a}
+            exp_annotations: {summary: "The local copy on a has a DNSSEC signature with under five days left."}
+      - alertname: OrdainLocalCopyStale
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ordain, instance: a}
+            exp_annotations: {summary: "The local copy on a is over ten minutes old. Check its database and disk."}
+  - interval: 1m
+    input_series:
       - {series: 'ordain_dnssec_latest_signing_timestamp_seconds{job="ordain", instance="a"}', values: '90000x30'}
       - {series: 'ordain_dnssec_latest_signing_timestamp_seconds{job="ordain-healthy", instance="a"}', values: '0+60x30'}
       - {series: 'ordain_audit_checks_total{job="ordain", nameserver="a", outcome="bad_signatures"}', values: '0x5 1x25'}
