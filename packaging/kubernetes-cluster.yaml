@@ -158,6 +158,8 @@ spec:
             - name: ORDAIN__NODE__HOST
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: ORDAIN__MDNS__NSID
+              value: $(ORDAIN__NODE__HOST)
             - name: ORDAIN__COORDINATOR__RAFT__ADVERTISE
               value: $(ORDAIN__NODE__HOST).ordain-peers:9005
             - name: ORDAIN__DATABASE__URL
@@ -179,9 +181,8 @@ spec:
             - {name: dns-udp, containerPort: 5354, protocol: UDP}
             - {name: dns-tcp, containerPort: 5354}
           # No probe uses /healthcheck. Without the database or a quorum it fails on all pods, which would stop DNS.
-          # /healthcheck/traffic passes too early: a pod that starts without the database has no DNS port yet.
           readinessProbe:
-            tcpSocket: {port: dns-tcp}
+            httpGet: {path: /healthcheck/dns, port: health}
             # The cluster's DNS caches a pod's former address, usually for 30 seconds. An update or a drain must not
             # stop the next pod before the others can reach this one.
             initialDelaySeconds: 30
@@ -197,7 +198,7 @@ spec:
         - {name: config, configMap: {name: ordain}}
         - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
-    # Holds the Raft log. The zones are in PostgreSQL.
+    # Holds the Raft log, and the local copy of the zones, with up to 1 kB for each small zone.
     - metadata:
         name: data
       spec:

@@ -247,7 +247,7 @@ def lost_volume_is_replaced(cluster: Cluster) -> None:
     cluster.change_through_each(cluster.pods)
 
 
-def without_the_database_only_pods_that_answer_are_ready(cluster: Cluster) -> None:
+def pods_answer_and_are_ready_without_the_database(cluster: Cluster) -> None:
     restarted, *others = cluster.pods
     cluster.database.stop()
     restarted.delete()
@@ -255,8 +255,8 @@ def without_the_database_only_pods_that_answer_are_ready(cluster: Cluster) -> No
     restarted.publish()
     for pod in cluster.pods:
         eventually(expect_http, pod, cluster.manifest.container_port("health"), "/healthcheck", 503)
-    require(not restarted.is_ready(), f"{restarted.name} is ready without any zone")
-    for pod in others:
+    eventually(expect_ready, restarted)
+    for pod in (restarted, *others):
         expect_ready(pod)
         cluster.expect_last_change(pod)
     cluster.database.start()
@@ -271,7 +271,7 @@ STEPS = (
     rolling_restart_applies_a_changed_pool,
     lost_pod_returns_at_a_new_address,
     lost_volume_is_replaced,
-    without_the_database_only_pods_that_answer_are_ready,
+    pods_answer_and_are_ready_without_the_database,
 )
 
 

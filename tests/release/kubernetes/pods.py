@@ -5,9 +5,10 @@ import os
 import re
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
+from contextlib import closing, suppress
+from http.client import HTTPConnection
 from pathlib import Path
 
 import yaml
@@ -161,10 +162,12 @@ class Pod:
         """Runs the probe, without its initial delay."""
         require(self.process.poll() is None, f"{self.name} has exited")
         probe = self.manifest.container["readinessProbe"]
-        port = self.manifest.container_port(probe["tcpSocket"]["port"])
-        with socket.socket() as connection:
-            connection.settimeout(probe.get("timeoutSeconds", 1))
-            return connection.connect_ex((self.address, port)) == 0
+        port = self.manifest.container_port(probe["httpGet"]["port"])
+        connection = HTTPConnection(self.address, port, timeout=probe.get("timeoutSeconds", 1))
+        with closing(connection), suppress(OSError):
+            connection.request("GET", probe["httpGet"]["path"])
+            return connection.getresponse().status == 200
+        return False
 
     def execute(self, *command: str, status: int | None = 0) -> str:
         """Like `kubectl exec`. Requires the exit code unless it is None, and returns standard output."""
