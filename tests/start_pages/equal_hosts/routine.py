@@ -2,7 +2,6 @@
 
 import pages
 from cluster.hosts import until
-from pages import CLUSTER
 
 from equal_hosts import guide, servers
 from equal_hosts.clients import ADDRESS, require_served
@@ -37,14 +36,15 @@ def drill(site: Site, database: str) -> None:
 
 
 def database_in_own_zone(site: Site) -> None:
-    name = "db1.example.org"
+    """Only the cluster knows its database's name, and all hosts stop together."""
     address = ADDRESSES["db1"]
-    site.edit(("ns1",), CONFIG, f"@{address}/", f"@{name}/")
     site.run("ns1", f"{TOKEN}; ordain record set example.org db1 A {address} --wait")
-    site.run("ns1", f"echo nameserver {ADDRESSES['ns2']} >/etc/resolv.conf")
-    site.run("ns1", "! ordain doctor", f"^PROBLEM .* the database's name {name}")
-    site.run("ns1", f"echo {address} {name} >>{pages.span(CLUSTER, '/etc/hosts')}")
-    site.run("ns1", "ordain doctor")
+    site.edit(THREE, CONFIG, f"@{address}/", "@db1.example.org/")
+    for host in THREE:
+        site.run(host, f"echo nameserver {ADDRESSES[host]} >/etc/resolv.conf; systemctl stop ordain")
+    for host in THREE:
+        site.run(host, "systemctl start ordain")
+    guide.check(site)
 
 
 def pool_key_on_one_host(site: Site) -> None:
