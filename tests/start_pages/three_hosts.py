@@ -23,6 +23,10 @@ PID namespaces. Its output and its hosts' logs are in target/hosts/SCENARIO.
 - `no_database`: PostgreSQL crashes, and one host restarts without it.
 - `five_and_back`, `transport`, `from_sqlite`, `upgrade`: The procedures; the upgrade starts from 0.6.0. Hosts in
   service must take every write.
+- `restore`: Two dumps are restored under the running hosts, and one restore is undone. `ordain status` must report
+  the zone that a dump lacks, until the guide's command has imported it.
+- `standby`: The guide's standby is added, lost and copied again, and promoted a minute after the primary's loss.
+- `patroni`: The example's three database hosts switch over, and then lose their primary.
 
 During faults and procedures, each host gets one write and ten queries a second, and none is retried. Hosts in
 service must answer every query. Afterwards each host must serve every acknowledged change, with valid signatures,
@@ -51,7 +55,7 @@ from pathlib import Path
 
 import pages
 from cluster.hosts import require
-from equal_hosts import faults, procedures, routine, unfit
+from equal_hosts import database_recipes, faults, procedures, routine, unfit
 from equal_hosts.site import Site
 from host import output_of
 from pages import ROOT, Failure
@@ -59,6 +63,7 @@ from pages import ROOT, Failure
 TIMEOUT = 1500
 LOGS = ROOT / "target/hosts"
 SCENARIOS = faults.SCENARIOS | procedures.SCENARIOS | unfit.SCENARIOS | routine.SCENARIOS
+SCENARIOS |= database_recipes.SCENARIOS
 
 
 def put_package(file: str, folder: Path) -> None:
@@ -92,6 +97,8 @@ def passes(name: str, packages: str) -> bool:
 def run(file: str, names: list[str]) -> None:
     output_of(ROOT / "scripts/lib/install.sh")
     output_of(ROOT / "scripts/lib/install.sh", "dpkg-shlibdeps")
+    if "patroni" in names:
+        output_of(ROOT / "scripts/lib/install.sh", "patroni")
     with tempfile.TemporaryDirectory() as packages:
         put_package(file, Path(packages, "current"))
         if "upgrade" in names:
@@ -103,7 +110,8 @@ def run(file: str, names: list[str]) -> None:
 
 
 def check_coverage() -> None:
-    places = {block.place for page in (pages.CLUSTER, pages.HOSTS) for block in pages.blocks(page)}
+    guides = (pages.CLUSTER, pages.HOSTS, database_recipes.STANDBY)
+    places = {block.place for page in guides for block in pages.blocks(page)}
     followed = {line for name in SCENARIOS for line in (LOGS / name / "followed").read_text().splitlines()}
     skipped = [f"{place}: no scenario runs it" for place in places if str(place) not in followed]
     require(not skipped, "\n".join(skipped))

@@ -25,6 +25,7 @@ ADDRESSES = {
     "master": "192.0.2.20",
     "db1": "192.0.2.31",
     "db2": "192.0.2.32",
+    "db3": "192.0.2.33",
     "mq1": "192.0.2.41",
 }
 PRIVATE_ADDRESSES = {host: f"198.51.100.{host[-1]}" for host in THREE}

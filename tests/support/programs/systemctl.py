@@ -102,8 +102,10 @@ def main() -> None:
             os.kill(pid, signal.SIGHUP)
         case ["reload", "nginx" | "caddy" as proxy], _:
             subprocess.run(shlex.split(unit_value("ExecReload", f"{proxy}.service")), check=True)
-        case ["restart", "postgresql"], _:
-            subprocess.run(["pg_ctlcluster", "15", "main", "restart"], check=True)
+        case ["start" | "stop" | "restart" | "reload" as verb, "postgresql"], _:
+            # Like systemctl, it succeeds for a server that has stopped already, for which pg_ctlcluster exits with 2.
+            code = subprocess.run(["pg_ctlcluster", "15", "main", verb], check=False).returncode
+            sys.exit(0 if (verb, code) == ("stop", 2) else code)
         case ["try-restart", "ordain" | "ordain.service"], None:
             pass
         case ["enable", "--now", "ordain"] | ["start", "ordain"] | ["--system", "daemon-reload"], _:

@@ -1,0 +1,221 @@
+"""The scenarios that follow the guides for the database: a restore, a standby that is promoted by hand, and Patroni."""
+
+import json
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+
+import pages
+from cluster.example import DATABASES, PASSWORD, database_roles
+from cluster.hosts import require, until
+from pages import ROOT
+
+from equal_hosts import guide, servers
+from equal_hosts.clients import ADDRESS, ZONE, Clients, answers, require_served
+from equal_hosts.resolver import Resolver
+from equal_hosts.site import ADDRESSES, THREE, Site
+
+BACKUP = "docs/backup-postgresql.md"
+BACKUP_REFERENCE = "docs/reference/backups.md"
+STANDBY = "docs/standby.md"
+PATRONI = "docs/postgresql.md"
+MAX_STANDBY_COMMANDS = 15
+LOST_ZONES = "lost zones"
+# After 50 s, a host that alone lacked the database would have stopped answering.
+OUTAGE = 60
+
+
+@contextmanager
+def querying(clients: Clients) -> Iterator[None]:
+    """Requires that hosts without an excuse answer every query. Nothing is written."""
+    clients.stop.clear()
+    with ThreadPoolExecutor(len(THREE)) as pool:
+        threads = [pool.submit(clients.keep_querying, host) for host in THREE]
+        try:
+            yield
+        finally:
+            clients.stop.set()
+    for thread in threads:
+        thread.result()
+
+
+def on_each_host_in_turn(clients: Clients, restart: str) -> None:
+    """Only the host whose command is running may fail a query."""
+    for host in THREE:
+        clients.excuse(host)
+        clients.site.run(host, restart)
+        require(answers(host), f"{host} has restarted, but does not answer DNS")
+        clients.excused_until[host] = time.monotonic()
+
+
+def as_postgres(site: Site, script: str, **variables: str) -> None:
+    site.enter("db1", 'runuser -u postgres -- sh -ec "$SCRIPT"', SCRIPT=script, **variables)
+
+
+def exchange_databases(clients: Clients) -> None:
+    as_postgres(clients.site, clients.site.text(BACKUP, "Restore"))
+    on_each_host_in_turn(clients, pages.span(BACKUP, "systemctl restart"))
+
+
+def await_lost_zone(site: Site, zone: str) -> None:
+    def check(host: str) -> None:
+        findings = json.loads(site.run(host, "ordain status --json || true"))["findings"]
+        lost = [finding for finding in findings if finding["check"] == LOST_ZONES]
+        require(zone.rstrip(".") in json.dumps(lost), f"{host} does not report {zone} as lost: {findings}")
+
+    for host in THREE:
+        until(lambda host=host: check(host))
+
+
+def restore_once(clients: Clients, number: int) -> None:
+    """The dump lacks a zone and a record, and has a zone that is deleted afterwards."""
+    site, new, deleted, late = clients.site, f"new{number}.test.", f"deleted{number}.test.", f"late{number}.{ZONE}"
+    for zone in (deleted, new):
+        clients.command("ns1", f"zone create {zone}")
+        clients.command("ns1", f"record set {zone} www A {ADDRESS} --wait")
+        if zone == deleted:
+            as_postgres(site, site.text(BACKUP, "Make a dump"))
+    clients.command("ns1", f"record set {ZONE} {late} A {ADDRESS} --wait")
+    clients.command("ns1", f"zone delete {deleted} --yes --wait")
+    as_postgres(site, site.text(BACKUP, "Test a dump"))
+    exchange_databases(clients)
+    await_lost_zone(site, new)
+    site.follow("ns2", BACKUP, "Restore", 2)
+    until(lambda: require_served(THREE, "A", [f"www.{new}", f"www.{deleted}"], ADDRESS))
+    until(lambda: require_served(THREE, "A", [late]))
+    guide.await_ok(site)
+
+
+def undo_restore(clients: Clients, database: str, number: int) -> None:
+    site, heading = clients.site, "Undo a restore of PostgreSQL"
+    old = servers.sql(site, "db1", "SELECT max(datname::text) FROM pg_database WHERE datname LIKE 'ordain_old%'")
+    as_postgres(site, site.text(BACKUP_REFERENCE, heading), OLD=old)
+    pool = clients.get("ns1", clients.paths[ZONE])["pool_id"]
+    recheck = pages.span(BACKUP_REFERENCE, "ordain pool recheck").replace("ID", pool)
+    site.run("ns1", recheck, ORDAIN__DATABASE__URL=database.replace("/ordain?", "/ordain_restored?"))
+    exchange_databases(clients)
+    until(lambda: require_served(THREE, "A", [f"late{number}.{ZONE}", f"www.new{number}.test."], ADDRESS))
+    until(lambda: require_served(THREE, "A", [f"www.deleted{number}.test."]))
+    guide.await_ok(site)
+
+
+def require_changes_resolved(clients: Clients) -> None:
+    """Each host must take changes, and a validating resolver must get them from each."""
+    with clients.running():
+        clients.await_writes(*THREE)
+    clients.compare()
+    resolver = Resolver(clients.site, clients.paths, [zone for zone in clients.paths if zone != ZONE])
+    resolver.names = dict.fromkeys(clients.acknowledged[-6:], ADDRESS)
+    resolver.judge()
+    guide.check(clients.site)
+
+
+def restore(site: Site) -> None:
+    database = servers.start_database(site)
+    guide.set_up(site, database)
+    clients = Clients(site)
+    with querying(clients):
+        restore_once(clients, 1)
+        restore_once(clients, 2)
+        undo_restore(clients, database, 2)
+    require_changes_resolved(clients)
+
+
+def add_standby(clients: Clients) -> None:
+    site, heading = clients.site, "Set up the standby"
+    site.boot("db2")
+    site.run("db2", f"{servers.NEW_POSTGRESQL}pg_ctlcluster 15 main start")
+    site.enter("db1", site.text(STANDBY, heading), PASSWORD, PASSWORD)
+    site.enter("db2", site.text(STANDBY, heading, 2), PASSWORD)
+    site.follow("db1", STANDBY, heading, 3)
+    on_each_host_in_turn(clients, site.text(STANDBY, heading, 4))
+
+
+def replace_standby(clients: Clients) -> None:
+    """The guide's steps for a standby that is down."""
+    site, heading = clients.site, "Set up the standby"
+    site.run("db2", "pg_ctlcluster --mode immediate 15 main stop")
+    site.run("db1", site.text(STANDBY, heading, 3).replace("'*'", "''"))
+    clients.await_writes(*THREE)
+    site.enter("db2", site.text(STANDBY, heading, 2), PASSWORD)
+    site.follow("db1", STANDBY, heading, 3)
+    until(lambda: servers.sql(site, "db1", "SELECT sync_state FROM pg_stat_replication", "^sync$"))
+
+
+def await_writes_after(clients: Clients, event: str) -> None:
+    start = time.monotonic()
+    clients.await_writes(*THREE, count=1)
+    print(f"every host takes writes {time.monotonic() - start:.0f} s after {event}")
+
+
+def standby(site: Site) -> None:
+    count = sum(len(block.commands()) for block in pages.blocks(STANDBY))
+    require(count <= MAX_STANDBY_COMMANDS, f"{STANDBY} has {count} commands")
+    guide.set_up(site, servers.start_database(site))
+    clients = Clients(site)
+    with clients.running(may_refuse=True):
+        add_standby(clients)
+        guide.check(site)
+        replace_standby(clients)
+        clients.await_writes(*THREE)
+        site.destroy("db1")
+        time.sleep(OUTAGE)
+        site.follow("db2", STANDBY, "Promote the standby")
+        await_writes_after(clients, "the promotion")
+        guide.await_ok(site)
+    require_changes_resolved(clients)
+
+
+def start_patroni(site: Site) -> str:
+    """Uses the example's files without the watchdog and pgBackRest. Returns the database's URL."""
+    example = ROOT / "examples/split"
+    for host in DATABASES:
+        site.boot(host)
+        own = f"s/192.0.2.31/{ADDRESSES[host]}/"
+        script = f"""
+            cd "$EXAMPLE/database"
+            mount -t tmpfs -o mode=755,uid=postgres none /var/lib/postgresql
+            install -d -o postgres /run/postgresql
+            adduser etcd ssl-cert
+            install -g ssl-cert -m 640 /etc/ssl/host.* "$CA" /etc/patroni
+            sed -E 's/^name: db1/name: {host}/; /(listen|connect_address):/{own}; s/CHANGE-ME/{PASSWORD}/
+                s/mode: required/mode: "off"/; s|(archive_command:).*|\\1 /bin/true|' patroni.yml >/etc/patroni/config.yml
+            grep -A1 -x watchdog: /etc/patroni/config.yml | grep 'mode: "off"'
+            sed 's/NAME=db1/NAME={host}/; /_URLS=/{own}' etcd.env >/etc/default/etcd
+            cd /
+            (set -a; . /etc/default/etcd; setsid --fork runuser -u etcd -- etcd &>/var/log/etcd)
+            setsid --fork runuser -u postgres -- patroni /etc/patroni/config.yml &>/var/log/patroni
+        """
+        site.run(host, script, EXAMPLE=str(example), CA=str(site.certificates / "ca.pem"))
+    primary = database_roles(site)["leader"]
+    script = 'runuser -u postgres -- sh <"$EXAMPLE/create-database.sh"'
+    site.run(primary, script, EXAMPLE=str(example), DATABASE_PASSWORD=PASSWORD)
+    return site.text(PATRONI, "Connect Ordain").strip().replace("PASSWORD", PASSWORD)
+
+
+def patroni(site: Site) -> None:
+    database = start_patroni(site)
+    site.install(*THREE)
+    site.run("ns1", 'install -m 644 "$CA" /etc/ordain', CA=str(site.certificates / "ca.pem"))
+    guide.start_first_host(site, database)
+    guide.join_other_hosts(site)
+    guide.create_first_zone(site)
+    guide.check(site)
+    clients = Clients(site)
+    with clients.running(may_refuse=True):
+        clients.await_writes(*THREE)
+        successor = database_roles(site)["sync_standby"]
+        site.run(successor, f"{site.text(PATRONI, 'Check the fail-over').strip()} --candidate {successor} --force")
+        await_writes_after(clients, "the switch-over")
+        until(lambda: require(database_roles(site)["leader"] == successor, f"{successor} does not lead"))
+        clients.await_writes(*THREE)
+        survivor = database_roles(site)["sync_standby"]
+        site.destroy(successor)
+        until(lambda: require(database_roles(site, 2, survivor)["leader"] == survivor, f"{survivor} does not lead"))
+        await_writes_after(clients, "the fail-over")
+        guide.await_ok(site)
+    require_changes_resolved(clients)
+
+
+SCENARIOS = {scenario.__name__: scenario for scenario in (restore, standby, patroni)}
