@@ -180,7 +180,8 @@ def start_patroni(site: Site) -> str:
             adduser etcd ssl-cert
             install -g ssl-cert -m 640 /etc/ssl/host.* "$CA" /etc/patroni
             sed -E 's/^name: db1/name: {host}/; /(listen|connect_address):/{own}; s/CHANGE-ME/{PASSWORD}/
-                s/mode: required/mode: "off"/; s|(archive_command:).*|\\1 /bin/true|' patroni.yml >/etc/patroni/config.yml
+                s/mode: required/mode: "off"/
+                s|(archive_command:).*|\\1 /bin/true|' patroni.yml >/etc/patroni/config.yml
             grep -A1 -x watchdog: /etc/patroni/config.yml | grep 'mode: "off"'
             sed 's/NAME=db1/NAME={host}/; /_URLS=/{own}' etcd.env >/etc/default/etcd
             cd /
