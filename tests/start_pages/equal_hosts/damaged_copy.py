@@ -69,7 +69,7 @@ def kill_while_writing(zones: SampleZones) -> None:
     kill_at_next_write = f"""
         pid={SERVICE_PID}
         touch {HOME}/now
-        until [[ {COPY} -nt {HOME}/now || {COPY}-wal -nt {HOME}/now || -e {COPY}-journal ]]; do :; done
+        until [[ {COPY} -nt {HOME}/now || -s {COPY}-journal ]]; do :; done
         kill -KILL $pid
     """
     with ThreadPoolExecutor(1) as pool:

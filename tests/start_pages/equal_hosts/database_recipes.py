@@ -22,7 +22,7 @@ STANDBY = "docs/standby.md"
 PATRONI = "docs/postgresql.md"
 MAX_STANDBY_COMMANDS = 15
 LOST_ZONES = "lost zones"
-# After 50 s, a host that alone lacked the database would have stopped answering.
+# After a minute, a host that alone lacked the database would have stopped answering.
 OUTAGE = 60
 
 

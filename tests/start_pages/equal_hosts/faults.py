@@ -229,7 +229,7 @@ def no_database(site: Site) -> None:
         site.run("ns3", "systemctl stop ordain; setsid --fork systemctl start ordain &>/dev/null")
         clients.expect_answers("ns3")
         until(lambda: clients.require_health("ns3", 503))
-        # After 50 s, a host that alone lacked the database would have stopped answering.
+        # After a minute, a host that alone lacked the database would have stopped answering.
         end = time.monotonic() + 60
         while time.monotonic() < end:
             clients.await_refusals("ns1", 1)
