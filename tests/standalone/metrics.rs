@@ -231,9 +231,10 @@ fn rules_and_dashboard_name_existing_metrics_and_the_manual_names_all() {
             api.post(&path, &alias).is(202);
         }
     }
-    // The cluster's test covers the broker.
+    // The cluster's test covers the broker and the local copy.
+    let elsewhere = ["ordain_amqp_", "ordain_local_copy_", "ordain_signature_expiry_"];
     let mut wanted = shipped_names();
-    wanted.retain(|name| !name.starts_with("ordain_amqp_"));
+    wanted.retain(|name| !elsewhere.iter().any(|prefix| name.starts_with(prefix)));
     let scrape = Scrape::until(part.health(), |scrape| {
         wanted.is_subset(&scrape.names()) && scrape.sum("ordain_producer_shards", &[]) == 4096.0
     });

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::observed::Observed;
+use crate::support::client::Client as _;
 use crate::support::http::try_request;
 use crate::support::metrics::{Scrape, shipped, shipped_names, shipped_queries};
 use crate::support::ports::free_port;
@@ -97,6 +98,8 @@ async fn prometheus_scrapes_a_cluster() {
     let zone = cluster.create_zone(&json!({"name": "example.org.", "email": "admin@example.org"}));
     let alias = json!({"name": "example.org.", "type": "ALIAS", "records": ["app.example.com."]});
     cluster.post(&format!("{zone}/recordsets"), &alias);
+    let signed = cluster.create_zone(&json!({"name": "signed.example.", "email": "admin@example.org"}));
+    cluster.api.put(&format!("{signed}/dnssec"), json!({"enabled": true})).is(200);
     cluster.create_zone(
         &json!({"name": "example.net.", "type": "SECONDARY", "masters": [cluster.dns.to_string()]}),
     );
