@@ -1,6 +1,7 @@
 """What the rows do only to equal hosts."""
 
 import shutil
+from pathlib import Path
 
 from clusters import Hosts
 from rows import Remedy, Steps, expect_no_dns
@@ -67,3 +68,15 @@ def below_threshold(site: Hosts) -> Steps:
     site.configure("ns3", before)
     site.restart("ns3")
     site.admin(fix.command("ordain pool recheck"))
+
+
+def copy_unwritable(site: Hosts) -> Steps:
+    """A folder in the file's place stops root too."""
+    copy = Path(site.settings("ns3")["coordinator.state_path"], "zones.db")
+    site.stop("ns3")
+    copy.unlink()
+    copy.mkdir()
+    site.start("ns3")
+    fix = yield
+    fix.says("Ordain resumes by itself")
+    copy.rmdir()

@@ -97,6 +97,7 @@ TABLE: list[Row] = [
     Broken("raft-identity-copied", Hosts, raft.identity_copied, "host", CRITICAL, NS3, probed_effect=SILENT,
            at_first=PART_OF_NS3, during_repair="ns3.* has lost its state_path"),
     Broken("raft-member-gone", Hosts, hosts.member_gone, "coordinator", WARNING, NS3, "does not answer", also=("name server",)),
+    Broken("copy-unwritable", Hosts, hosts.copy_unwritable, "local copy", WARNING, NS3, "zones.db", is_single=True),
 
     # These rows run on both layouts.
     Broken("database-dead", Cluster, cluster.database_dead, "database", CRITICAL, "(?i)database|postgres"),
@@ -110,7 +111,8 @@ TABLE: list[Row] = [
            "77 on (central2|ns3)", is_single=True, tolerated=30),
     Broken("raft-disk-lost", Cluster, raft.disk_lost, "coordinator", WARNING, MEMBER3, "lost its state_path",
            also=("instance",), doctor_on="producer"),
-    Broken("raft-disk-full", Cluster, raft.disk_full, "coordinator", WARNING, MEMBER3, "reports", also=("disk", "health")),
+    Broken("raft-disk-full", Cluster, raft.disk_full, "coordinator", WARNING, MEMBER3, "reports",
+           also=("disk", "health", "local copy")),
     Broken("producer-removed", Cluster, raft.removed, "coordinator", WARNING, MEMBER3, "removed",
            also=("health", "waiting"), doctor_on="producer"),
     Broken("raft-learner", Cluster, raft.learner, "coordinator", WARNING, MEMBER3, "learner", doctor_on="producer"),
