@@ -113,6 +113,8 @@ pub(super) fn all() -> Vec<Input> {
         plain("HEAD /healthcheck/traffic?{long_query}", 204),
         plain("GET /healthcheck/live?{long_query}", 200),
         plain("HEAD /healthcheck/live?{long_query}", 204),
+        plain("GET /healthcheck/dns?{long_query}", 200),
+        plain("HEAD /healthcheck/dns?{long_query}", 204),
         plain("GET /openapi.json?{long_query}", 200),
         plain("HEAD /openapi.json?{long_query}", 200),
         plain("GET /metrics?{long_query}", 200),
