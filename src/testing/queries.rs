@@ -1,6 +1,6 @@
 //! Sends DNS messages to the deployment's mdns, without a socket.
 //!
-//! Invariant: an empty result means that mdns has denied the records, or does not serve a zone that the world knows.
+//! Invariant: an empty result of `lookup` means that mdns has denied the records, or does not serve a zone that the world knows.
 
 use std::error::Error;
 use std::iter::successors;
@@ -28,6 +28,19 @@ impl NotServed {
 }
 
 impl World {
+    /// Like [`Self::lookup`], but empty for every response code other than NOERROR.
+    ///
+    /// A mistyped name or a broken name server therefore looks like a deleted record, so prefer `lookup`.
+    ///
+    /// # Errors
+    /// If the name is invalid or there is no response.
+    pub async fn resolve(&self, name: &str, kind: RecordType) -> Result<Vec<String>, Failure> {
+        match self.lookup(name, kind).await {
+            Err(failure) if NotServed::is(&failure) => Ok(Vec::new()),
+            found => found,
+        }
+    }
+
     /// Queries the deployment's mdns and returns the sorted record data. Empty if the zone has no such records.
     ///
     /// As with `dig +short`, the data includes the targets of CNAMEs, and is empty at a delegation. TXT strings are
@@ -35,7 +48,7 @@ impl World {
     ///
     /// # Errors
     /// On SERVFAIL, and if the name is in no zone, as after a typing mistake. A deleted zone counts until its purge.
-    pub async fn resolve(&self, name: &str, kind: RecordType) -> Result<Vec<String>, Failure> {
+    pub async fn lookup(&self, name: &str, kind: RecordType) -> Result<Vec<String>, Failure> {
         let answer = self.dig(name, kind).await?;
         let mut data: Vec<String> = match answer.metadata.response_code {
             ResponseCode::NoError => answer.answers.iter().map(|record| record.data.to_string()).collect(),

@@ -70,7 +70,7 @@ impl World {
         self.zone_reaches(id, Status::Deleted).await
     }
 
-    /// Polls `check` until it returns true. It goes on while [`Self::resolve`] fails because a zone is not served yet.
+    /// Polls `check` until it returns true. It goes on while [`Self::lookup`] fails because a zone is not served yet.
     ///
     /// # Errors
     /// If `check` fails otherwise, or after the [limit](Spec::wait_limit).

@@ -447,6 +447,7 @@ fn worlds_are_isolated() {
         let zone = one.api().create_zone("example.org.").await?;
         one.zone_becomes(&zone.id, "ACTIVE").await?;
         assert!(other.api().zone(&zone.id).await.is_err());
+        assert!(other.resolve("example.org.", RecordType::SOA).await?.is_empty());
         assert_eq!(
             other.dig("example.org.", RecordType::SOA).await?.metadata.response_code,
             ResponseCode::Refused

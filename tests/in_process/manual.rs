@@ -10,7 +10,7 @@ mod in_real_time {
         let zone = world.api().create_zone("example.org.").await?;
         my_program::publish(&world.api_url(), "www.example.org.", "192.0.2.1").await?;
         world.zone_reaches(&zone.id, Status::Active).await?;
-        assert_eq!(world.resolve("www.example.org.", RecordType::A).await?, ["192.0.2.1"]);
+        assert_eq!(world.lookup("www.example.org.", RecordType::A).await?, ["192.0.2.1"]);
         Ok(())
     }
 
@@ -22,7 +22,7 @@ mod in_real_time {
         let zone = world.api().create_zone("example.org.").await?;
         my_program::publish(&world.api_url(), "www.example.org.", "192.0.2.1").await?;
         world.zone_reaches(&zone.id, Status::Active).await?;
-        assert_eq!(world.resolve("www.example.org.", RecordType::A).await?, ["192.0.2.1"]);
+        assert_eq!(world.lookup("www.example.org.", RecordType::A).await?, ["192.0.2.1"]);
         Ok(())
     }
 

@@ -59,7 +59,7 @@ async fn links_lead_to_the_world() -> anyhow::Result<()> {
 #[tokio::test]
 async fn wait_outlasts_a_missing_zone_that_anyhow_reports() -> anyhow::Result<()> {
     let world = SharedWorld::start(Spec::all_in_one()).await?;
-    let missing = world.resolve("example.org.", RecordType::SOA).await.unwrap_err();
+    let missing = world.lookup("example.org.", RecordType::SOA).await.unwrap_err();
     let other = world.api().zone("no-id").await.unwrap_err();
     for (error, goes_on) in [(missing, true), (other, false)] {
         let mut first = Some(Failure::from(anyhow::Error::from(error)));

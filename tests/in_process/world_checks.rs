@@ -44,7 +44,7 @@ fn failed_wait_gives_the_reason_of_the_zone() {
 }
 
 #[test]
-fn resolve_returns_large_answers_and_fails_outside_the_zones() {
+fn lookup_returns_large_answers_and_fails_outside_the_zones() {
     run(async {
         let world = World::start(Spec::all_in_one().wait_limit(LIMIT)).await?;
         let zone = world.api().create_zone("example.org.").await?;
@@ -52,10 +52,11 @@ fn resolve_returns_large_answers_and_fails_outside_the_zones() {
         let values = values.each_ref().map(String::as_str);
         world.api().create_recordset(&zone.id, "example.org.", "TXT", &values).await?;
         world.zone_reaches(&zone.id, Status::Active).await?;
-        assert_eq!(world.resolve("example.org.", RecordType::TXT).await?, values);
-        assert_eq!(world.resolve("no.example.org.", RecordType::TXT).await?, [""; 0]);
+        assert_eq!(world.lookup("example.org.", RecordType::TXT).await?, values);
+        assert_eq!(world.lookup("no.example.org.", RecordType::TXT).await?, [""; 0]);
+        assert_eq!(world.resolve("exmaple.org.", RecordType::TXT).await?, [""; 0]);
 
-        let is_cleaned_up = async || Ok(world.resolve("exmaple.org.", RecordType::TXT).await?.is_empty());
+        let is_cleaned_up = async || Ok(world.lookup("exmaple.org.", RecordType::TXT).await?.is_empty());
         let error = world.until("the clean-up", is_cleaned_up).await.unwrap_err().to_string();
         assert!(error.contains("after 20s; the name server serves no zone for exmaple.org."), "{error}");
         Ok(())

@@ -170,7 +170,14 @@ impl SharedWorld {
         }
     }
 
-    /// Queries the deployment's mdns. See [`World::resolve`].
+    /// Queries the deployment's mdns. See [`World::lookup`].
+    #[track_caller]
+    pub fn lookup(&self, name: &str, kind: RecordType) -> Call<Vec<String>> {
+        let name = name.to_owned();
+        self.with(async move |world| world.lookup(&name, kind).await)
+    }
+
+    /// Like [`Self::lookup`], but empty instead of failing outside the zones. See [`World::resolve`].
     #[track_caller]
     pub fn resolve(&self, name: &str, kind: RecordType) -> Call<Vec<String>> {
         let name = name.to_owned();

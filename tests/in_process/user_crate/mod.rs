@@ -50,7 +50,7 @@ async fn retries_after_a_lost_response() -> anyhow::Result<()> {
     let statuses: Vec<_> = world.requests().iter().map(|request| request.status).collect();
     assert_eq!(statuses, [Some(200), None, Some(200)]);
     world.zone_reaches(&zone.id, Status::Active).await?;
-    assert_eq!(world.resolve("www.example.org.", RecordType::A).await?, ["192.0.2.1"]);
+    assert_eq!(world.lookup("www.example.org.", RecordType::A).await?, ["192.0.2.1"]);
     Ok(())
 }
 
@@ -96,8 +96,8 @@ async fn survives_the_loss_of_a_central() -> anyhow::Result<()> {
     tokio::try_join!(write, kill)?;
     client.reconcile("mail.example.org.", "A", "192.0.2.2").await?;
     world.zone_reaches(&zone.id, Status::Active).await?;
-    assert_eq!(world.resolve("www.example.org.", RecordType::A).await?, ["192.0.2.1"]);
-    assert_eq!(world.resolve("mail.example.org.", RecordType::A).await?, ["192.0.2.2"]);
+    assert_eq!(world.lookup("www.example.org.", RecordType::A).await?, ["192.0.2.1"]);
+    assert_eq!(world.lookup("mail.example.org.", RecordType::A).await?, ["192.0.2.2"]);
     Ok(())
 }
 
@@ -113,7 +113,7 @@ async fn first_test_of_a_shared_world() -> anyhow::Result<()> {
     let zone = world.api().create_zone("first.example.").await?;
     MyClient::new(&world.api_url(), &zone.id).reconcile("first.example.", "A", "192.0.2.1").await?;
     world.zone_reaches(&zone.id, Status::Active).await?;
-    assert_eq!(world.resolve("first.example.", RecordType::A).await?, ["192.0.2.1"]);
+    assert_eq!(world.lookup("first.example.", RecordType::A).await?, ["192.0.2.1"]);
     Ok(())
 }
 
