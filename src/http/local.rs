@@ -71,11 +71,6 @@ impl LocalApi {
         self.api.document()
     }
 
-    /// Whether a token identifies the caller, so that headers cannot.
-    pub(crate) fn needs_token(&self) -> bool {
-        self.api.auth.is_by_token()
-    }
-
     /// Sends a request. `target` is the path and query.
     ///
     /// # Errors

@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::{Failure, WorldError, conformance};
+use crate::domain::auth::static_token::SecretToken;
 use crate::http::{LocalApi, Reply};
 
 /// Sends requests to a world's API as one caller. Cheap to clone.
@@ -26,8 +27,17 @@ use crate::http::{LocalApi, Reply};
 pub struct ApiClient {
     api: LocalApi,
     headers: Vec<(String, String)>,
-    /// Whether [`Self::caller`] has named a project and roles.
-    has_caller: bool,
+    /// The project that [`Self::caller`] has named.
+    caller: Option<String>,
+    /// The project of the world's own token, if this client sends it.
+    signed_in: Option<String>,
+}
+
+/// The token of the world's own client.
+#[derive(Debug, Clone)]
+pub(super) struct SignIn {
+    pub(super) project: String,
+    pub(super) token: SecretToken,
 }
 
 /// A zone as returned by the API.
@@ -105,11 +115,13 @@ pub(super) fn parse<T: DeserializeOwned>(method: &Method, target: &str, reply: &
 
 impl ApiClient {
     pub(super) const fn new(api: LocalApi) -> Self {
-        Self { api, headers: Vec::new(), has_caller: false }
+        Self { api, headers: Vec::new(), caller: None, signed_in: None }
     }
 
-    pub(super) fn without_headers(&self) -> Self {
-        Self::new(self.api.clone())
+    /// A client whose only header is the world's own token.
+    pub(super) fn signed_in(&self, own: &SignIn) -> Self {
+        let client = Self { signed_in: Some(own.project.clone()), ..Self::new(self.api.clone()) };
+        client.with("X-Auth-Token", own.token.reveal())
     }
 
     /// Adds a header to every request, such as `X-Auth-Project-ID` or `X-Roles`.
@@ -127,10 +139,12 @@ impl ApiClient {
 
     /// Acts as a caller with this project and these comma-separated roles. Either may be empty.
     ///
-    /// This needs `[auth] strategy = "none"`. Otherwise every request fails, because it would act as the token's owner.
+    /// In a world with tokens, the token alone identifies the caller. So after [`sign_in`](super::World::sign_in),
+    /// the requests of another project fail, because they would act as the one that has signed in.
     #[must_use]
     pub fn caller(self, project: &str, roles: &str) -> Self {
-        Self { has_caller: true, ..self }.with("X-Auth-Project-ID", project).with("X-Roles", roles)
+        let caller = Some(project.to_owned()).filter(|project| !project.is_empty());
+        Self { caller, ..self }.with("X-Auth-Project-ID", project).with("X-Roles", roles)
     }
 
     /// Returns the OpenAPI document served at `/openapi.json`, without `servers`.
@@ -150,11 +164,11 @@ impl ApiClient {
         headers: &[(&str, &str)],
         body: impl Into<Bytes>,
     ) -> Result<Reply, Failure> {
-        if self.has_caller && self.api.needs_token() {
-            return Err(
-                "member_of and caller cannot be used in a world with tokens; use sign_in or create_token"
-                    .into(),
-            );
+        if let (Some(caller), Some(own)) = (&self.caller, &self.signed_in)
+            && caller != own
+        {
+            let cause = format!("in a world with tokens, a caller of {caller} would act as {own}");
+            return Err(format!("{cause}; use sign_in or create_token").into());
         }
         let defaults = self.headers.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let headers: Vec<(&str, &str)> = defaults.chain(headers.iter().copied()).collect();

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
+use super::client::SignIn;
 use super::{Failure, Spec, World};
 use crate::config::AuthStrategy;
 use crate::deployment::{Deployment, ServiceName};
@@ -59,8 +60,9 @@ impl World {
     /// As for [`Self::create_token`].
     pub async fn sign_in(&mut self, project: &str) -> Result<(), Failure> {
         let token = self.new_token(project, "admin,member,reader").await?;
-        self.api = self.api.without_headers().with("X-Auth-Token", token.reveal());
-        self.spec.token = Some(token);
+        let own = SignIn { project: project.to_owned(), token };
+        self.api = self.api.signed_in(&own);
+        self.spec.token = Some(own);
         Ok(())
     }
 

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use ::config::{Config as Layers, File, FileFormat, Value};
 
+use super::client::SignIn;
 use super::{Failure, Wire};
 use crate::actors::sink::Handlers;
 use crate::config::load::ConfigError;
 use crate::config::{Config, Settings, TransportKind};
 use crate::deployment::ServiceName;
-use crate::domain::auth::static_token::SecretToken;
 use crate::domain::time::Timestamp;
 
 /// 2026-01-01T00:00:00Z.
@@ -53,8 +53,7 @@ pub struct Spec {
     pub(super) beginning: Timestamp,
     pub(super) real_time: bool,
     pub(super) wait_limit: Option<Duration>,
-    /// The `X-Auth-Token` of the world's own client.
-    pub(super) token: Option<SecretToken>,
+    pub(super) token: Option<SignIn>,
     /// The configuration layers added by [`Self::with_toml`].
     toml: Vec<String>,
 }

@@ -245,8 +245,8 @@ impl World {
         }
         let api = deployment.api().ok_or("a world requires the API service")?;
         let mut api = ApiClient::new(LocalApi::start(api).await);
-        if let Some(token) = &spec.token {
-            api = api.with("X-Auth-Token", token.reveal());
+        if let Some(own) = &spec.token {
+            api = api.signed_in(own);
         }
         let transport = deployment.transport();
         let mount = move || async move { held::worker(&*transport).await };

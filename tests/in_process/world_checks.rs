@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ordain::testing::{RecordType, ServerBehaviour, Spec, Status, World, run};
+use ordain::testing::{Method, RecordType, ServerBehaviour, Spec, Status, World, run};
 
 const LIMIT: Duration = Duration::from_secs(20);
 
@@ -72,6 +72,21 @@ fn member_of_is_refused_in_a_world_with_tokens() {
         let error = world.member_of("other").delete_zone(&zone.id).await.unwrap_err().to_string();
         assert!(error.contains("in a world with tokens"), "{error}");
         assert_eq!(world.api().zone(&zone.id).await?.action, "CREATE");
+        Ok(())
+    });
+}
+
+#[test]
+fn member_of_works_under_tokens_unless_it_would_act_as_another_project() {
+    run(async {
+        let mut world = World::start(Spec::held().with_toml("auth.strategy = 'token'")?).await?;
+        let anonymous = world.api().clone().caller("shop", "admin");
+        assert_eq!(anonymous.json(Method::GET, "/v2/zones", None).await?.0, 401);
+
+        let token = world.create_token("shop", "member").await?;
+        let zone = world.member_of("shop").with("X-Auth-Token", &token).create_zone("example.org.").await?;
+        world.sign_in("shop").await?;
+        assert_eq!(world.member_of("shop").zone(&zone.id).await?.name, "example.org.");
         Ok(())
     });
 }
