@@ -1,6 +1,6 @@
 //! Waits for a condition, or for the status of a zone.
 //!
-//! Invariant: a wait for a zone reads the database, so no project, token, rate limit or injected fault affects it.
+//! Invariant: a wait for a status reads the database, so no project, token, rate limit or injected fault affects it.
 
 use std::time::Duration;
 
@@ -8,10 +8,11 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::queries::NotServed;
 use super::world::is_in_real_time;
-use super::{Failure, Spec, Status, World};
+use super::{Failure, Method, Spec, Status, World};
 use crate::actors::central::api::Central;
 use crate::actors::central::api::propagation::GetPropagation;
 use crate::domain::ids::ZoneId;
+use crate::domain::zone::status::Action;
 use crate::store::Store;
 use crate::store::repo::zones;
 use crate::transport::{Cx, ServiceRef};
@@ -62,12 +63,27 @@ impl World {
         self.zone_reaches(id, status).await
     }
 
-    /// Waits until the zone is gone.
+    /// Waits until the API returns 404 for the zone, as after its deletion or a transfer to another project.
+    ///
+    /// A deletion that has begun is awaited in any project. Only [`Self::zone_reaches`] requires a deletion.
     ///
     /// # Errors
-    /// As for [`Self::zone_reaches`].
+    /// After the [limit](Spec::wait_limit).
     pub async fn zone_vanishes(&self, id: &str) -> Result<(), Failure> {
-        self.zone_reaches(id, Status::Deleted).await
+        let id = parse_id(id)?;
+        self.until(&format!("zone {id} to be gone"), async || {
+            let zone = self.store().read(|tx| Box::pin(async move { zones::get_any(tx, id).await })).await?;
+            match zone.map(|zone| zone.progress) {
+                None => Ok(true),
+                Some(progress) if progress.status == Status::Deleted => Ok(true),
+                Some(progress) if progress.action == Action::Delete => Ok(false),
+                Some(_) => {
+                    let reply = self.api().send(Method::GET, &format!("/v2/zones/{id}"), None).await?;
+                    Ok(reply.status.as_u16() == 404)
+                }
+            }
+        })
+        .await
     }
 
     /// Polls `check` until it returns true. It goes on while [`Self::lookup`] fails because a zone is not served yet.
@@ -144,7 +160,7 @@ impl Polling {
 
 impl ZoneWait {
     pub(super) async fn reaches(&self, id: &str, wanted: Status) -> Result<(), Failure> {
-        let id: ZoneId = id.parse().map_err(|_| format!("{id:?} is not the id of a zone"))?;
+        let id = parse_id(id)?;
         let mut seen = None;
         let is_reached = async || {
             let zone = self.store.read(|tx| Box::pin(async move { zones::get_any(tx, id).await })).await?;
@@ -162,4 +178,8 @@ impl ZoneWait {
         let reason = found.ok().and_then(|found| found.reason).map(|reason| format!(": {reason}"));
         Err(format!("{failure}; {name} is {}{}", status.as_str(), reason.unwrap_or_default()).into())
     }
+}
+
+fn parse_id(id: &str) -> Result<ZoneId, Failure> {
+    id.parse().map_err(|_| format!("{id:?} is not the id of a zone").into())
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ordain::testing::{Method, RecordType, ServerBehaviour, Spec, Status, World, run};
+use serde_json::json;
 
 const LIMIT: Duration = Duration::from_secs(20);
 
@@ -87,6 +88,28 @@ fn member_of_works_under_tokens_unless_it_would_act_as_another_project() {
         let zone = world.member_of("shop").with("X-Auth-Token", &token).create_zone("example.org.").await?;
         world.sign_in("shop").await?;
         assert_eq!(world.member_of("shop").zone(&zone.id).await?.name, "example.org.");
+        Ok(())
+    });
+}
+
+#[test]
+fn zone_vanishes_by_a_transfer_and_by_a_deletion_in_any_project() {
+    run(async {
+        let world = World::start(Spec::all_in_one().wait_limit(LIMIT)).await?;
+        let zone = world.api().create_zone("example.org.").await?;
+        world.zone_reaches(&zone.id, Status::Active).await?;
+        assert!(world.zone_vanishes(&zone.id).await.is_err());
+
+        let offers = format!("/v2/zones/{}/tasks/transfer_requests", zone.id);
+        let (_, offer) = world.api().json(Method::POST, &offers, Some(&json!({}))).await?;
+        let accept = json!({"zone_transfer_request_id": offer["id"], "key": offer["key"]});
+        let shop = world.member_of("shop");
+        shop.send(Method::POST, "/v2/zones/tasks/transfer_accepts", Some(&accept)).await?;
+        world.zone_vanishes(&zone.id).await?;
+
+        shop.delete_zone(&zone.id).await?;
+        world.zone_vanishes(&zone.id).await?;
+        assert!(shop.zone(&zone.id).await.is_err());
         Ok(())
     });
 }
