@@ -262,4 +262,11 @@ fn pattern_selects_neither_shared_zones_nor_reverse_zones_for_a_merge() {
         assert!(rows.as_array().unwrap().len() == 1 && rows[0]["zone"] == selected, "{rows}");
     }
     shell.expect(1, "zone merge note b.*le --dry-run", "only shared or reverse zones");
+    shell.expect(0, "zone merge note * --dry-run", "name them: 2.0.192.in-addr.arpa., b.example.\n");
+    shell.expect(0, "zone merge note * b.example --dry-run", "name them: 2.0.192.in-addr.arpa.\n");
+
+    // A replacement reaches the caller's own recordsets in a shared zone.
+    shell.run(0, "record set b.example app A 192.0.2.1");
+    shell.run(0, "record replace 192.0.2.1 198.51.100.7 --yes");
+    assert_eq!(shell.json("record find 198.51.100.7")[0]["name"], "app.b.example.");
 }

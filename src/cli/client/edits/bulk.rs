@@ -17,6 +17,7 @@ use crate::cli::client::api::reply::{Reply, Unread};
 use crate::cli::client::api::resources::{Session, Zone};
 use crate::cli::client::output::{Column, table, text};
 use crate::cli::client::{Changing, Client, Connection, names};
+use crate::cli::database_name::print_as;
 
 const MATCH_COLUMNS: [Column; 4] =
     [("ZONE", "zone_name"), ("NAME", "name"), ("TYPE", "type"), ("RECORD", "record")];
@@ -88,6 +89,12 @@ struct ChangedZone {
     zone_deleted: bool,
 }
 
+struct Chosen {
+    zones: Vec<Reply<Zone>>,
+    /// The names of the zones that a pattern matches, but does not select.
+    skipped: BTreeSet<String>,
+}
+
 impl Find {
     pub(in crate::cli::client) fn run(self) -> anyhow::Result<()> {
         self.api.run(async |client| {
@@ -100,6 +107,7 @@ impl Find {
             } else {
                 let ids = chosen(client, &self.zones, |_, _| true)
                     .await?
+                    .zones
                     .iter()
                     .map(|zone| Some(zone.id.clone()))
                     .collect();
@@ -199,14 +207,23 @@ fn edit_all(
     consent: Consent,
     Changing { wait, api }: Changing,
 ) -> anyhow::Result<()> {
+    let prints_notes = !api.wants_json();
     api.run(async |client| {
         let session = client.get::<Session>("/session").await?;
+        // A replacement changes only the caller's own recordsets, so it is right in every zone.
         let is_merge = edit.get("merge").is_some();
         let is_meant = |pattern: &str, zone: &Zone| {
-            zone.project_id == session.project_id
-                && (!is_merge || !is_reverse(&zone.name) || is_reverse(pattern))
+            let is_own = zone.project_id == session.project_id;
+            !is_merge || is_own && (!is_reverse(&zone.name) || is_reverse(pattern))
         };
-        let zones = chosen(client, zones, is_meant).await?;
+        let Chosen { zones, skipped } = chosen(client, zones, is_meant).await?;
+        if prints_notes && !skipped.is_empty() {
+            let names = Vec::from_iter(skipped).join(", ");
+            print_as(
+                "note",
+                format_args!("shared and reverse zones are skipped unless you name them: {names}"),
+            );
+        }
         Review { client, consent, wait, edit, new_zone: None }.run(&zones).await
     })
 }
@@ -222,8 +239,9 @@ async fn chosen(
     client: &Client,
     given: &[String],
     is_meant: impl Fn(&str, &Zone) -> bool,
-) -> anyhow::Result<Vec<Reply<Zone>>> {
+) -> anyhow::Result<Chosen> {
     let mut zones = BTreeMap::new();
+    let mut skipped = BTreeSet::new();
     for name in given {
         let found = if name.contains('*') {
             let pattern = names::zone(name)?;
@@ -231,7 +249,7 @@ async fn chosen(
             let mut found = client.list::<Zone>("/zones", &filters, ("zones", "id")).await?;
             found.retain(|zone| zone.kind == "PRIMARY" && zone.action != "DELETE");
             ensure!(!found.is_empty(), "no primary zone matches {name}");
-            found.retain(|zone| is_meant(name, zone));
+            skipped.extend(found.extract_if(.., |zone| !is_meant(name, zone)).map(|zone| zone.name.clone()));
             ensure!(!found.is_empty(), "{name} matches only shared or reverse zones; name each of them");
             found
         } else {
@@ -239,5 +257,8 @@ async fn chosen(
         };
         zones.extend(found.into_iter().map(|zone| ((zone.name.clone(), zone.id.clone()), zone)));
     }
-    Ok(zones.into_values().collect())
+    for (name, _) in zones.keys() {
+        skipped.remove(name);
+    }
+    Ok(Chosen { zones: zones.into_values().collect(), skipped })
 }
