@@ -153,7 +153,7 @@ impl Location {
         [self.named.database, self.named.api] == [Some(ValueSource::EnvVariable); 2]
     }
 
-    /// Lists the tokens of each store that is named. Unless an option chose the store, a note names the other.
+    /// Lists the tokens of one store, because the formats differ. Unless an option chose the store, a note names the other.
     fn list(self, selection: &Selection) -> anyhow::Result<()> {
         let has_filter = *selection != Selection::default();
         let is_chosen = has_filter
@@ -164,10 +164,6 @@ impl Location {
             "static tokens are not listed; they need --config"
         } else {
             list(&self.from)?;
-            // A failure of the API is no error, because static tokens are listed while the server is stopped too.
-            if self.names_both() && self.api.list_tokens(selection).map_err(super::warn).is_ok() {
-                return Ok(());
-            }
             "tokens that were made through the API are not listed; they need --url and a token"
         };
         if !is_chosen {

@@ -74,7 +74,9 @@ fn tokens_are_managed_over_the_api_and_in_the_database() {
     // The shell that made a token over the API also lists and revokes it.
     run_with(&configured, 0, "create grace");
     let listed = run_with(&configured, 0, "list");
-    assert!(listed.contains("plain\t") && listed.contains("\ngrace "), "{listed}");
+    assert!(listed.contains("plain\t") && !listed.contains("grace"), "{listed}");
+    assert!(listed.contains("through the API are not listed; they need --url"), "{listed}");
+    assert!(run_with(&configured, 0, &format!("list --url http://{}", server.api())).contains("\ngrace "));
     run_with(&configured, 1, "revoke grace --config ordain.toml");
     run_with(&configured, 0, "revoke grace");
     run_with(&configured, 1, "revoke grace");
