@@ -46,6 +46,8 @@ struct Context<'a> {
     default_ttl: Option<Ttl>,
     last_ttl: Option<Ttl>,
     last_owner: Option<Name>,
+    /// The last record was in a form that a zone file does not have.
+    follows_table_row: bool,
     /// A directive or a class was seen, which tables do not have.
     is_zone_file: bool,
 }
@@ -131,6 +133,7 @@ impl<'a> Reading<'a> {
             default_ttl: None,
             last_ttl: None,
             last_owner: None,
+            follows_table_row: false,
             is_zone_file: false,
         };
         Self { context, header: None, bytes, records: Vec::new(), errors: Vec::new() }
@@ -172,6 +175,7 @@ impl<'a> Reading<'a> {
 
     fn add(&mut self, number: u32, record: Completed) {
         self.context.last_owner = Some(record.name.clone());
+        self.context.follows_table_row = record.is_from_table;
         self.context.last_ttl = record.ttl.filter(|_| !record.is_from_table);
         self.records.push((number, record));
     }

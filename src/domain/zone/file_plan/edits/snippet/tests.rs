@@ -60,6 +60,8 @@ const TAKEN: &[(&str, &str)] = &[
     ("CNAME Record→www→site.example→30 min", "www 1800 CNAME site.example."),
     ("SRV→_imaps._tcp→0 1 993 post.example→3600", "_imaps._tcp 3600 SRV 0 1 993 post.example."),
     (r#"CAA→@→0 issue "ca.example"→300"#, r#"@ 300 CAA 0 issue "ca.example""#),
+    // Valid lines of a zone file are read as such, although they could be rows.
+    ("www→A→192.0.2.5 | →AAAA→2001:db8::5", "www A 192.0.2.5 | www AAAA 2001:db8::5"),
     // Lines in a page of instructions.
     ("A @ 192.0.2.4 | A mx 192.0.2.5", "@ A 192.0.2.4 | mx A 192.0.2.5"),
     ("example.org MX 1 in.post.example", "@ MX 1 in.post.example."),
@@ -80,7 +82,7 @@ const REFUSED: &[(&str, &str)] = &[
     ("Type→Name→Value | URL Redirect→@→site.example", "is not a record type"),
     ("Type→Name→Value | A→Leave blank→192.0.2.4", "@ for itself"),
     ("Type: TXT | Name: @ | Value: proof=1", "write NAME [TTL] TYPE VALUE"),
-    ("www→A→192.0.2.4 | →TXT→proof=1", "may mean the zone or www.example.org."),
+    ("www→A→192.0.2.4→3600 | →TXT→proof=1", "may mean the zone or www.example.org."),
     ("@ TXT ID=ab4711 3600", "may be a TTL"),
     ("TXT @ ID=ab4711 1 Hour", "may be a TTL"),
     ("s._domainkey TXT k=rsa; p=QUJD 3600", "may be a TTL"),
