@@ -108,6 +108,10 @@ fn powerdns(master: SocketAddr) -> (SocketAddr, mpsc::Receiver<String>) {
 /// Creates and deletes a zone that the server never accepts, but already has: from Ordain if `is_own`, and otherwise
 /// from the old primary in `adopt_from`. Only the former may be removed.
 fn check_removal(is_own: bool, wrap: impl Fn(Driver) -> Driver + Send + Sync + 'static) {
+    check_removal_as("pdns4", is_own, wrap);
+}
+
+fn check_removal_as(name: &str, is_own: bool, wrap: impl Fn(Driver) -> Driver + Send + Sync + 'static) {
     let [api, mdns, old_primary] = [free_port(), free_port(), free_port()];
     let (endpoint, methods) = powerdns(if is_own { mdns } else { old_primary });
     let name_server = UdpSocket::bind("127.0.0.1:0").unwrap();
@@ -117,7 +121,7 @@ fn check_removal(is_own: bool, wrap: impl Fn(Driver) -> Driver + Send + Sync + '
         "ns_records": [{"hostname": "ns1.example.net.", "priority": 1}],
         "nameservers": [{"host": "127.0.0.1", "port": port}],
         "targets": [{
-            "type": "pdns4",
+            "type": name,
             "masters": [{"host": "127.0.0.1", "port": mdns.port()}],
             "options": {
                 "host": "127.0.0.1", "port": port, "adopt_from": old_primary,
@@ -138,8 +142,9 @@ fn check_removal(is_own: bool, wrap: impl Fn(Driver) -> Driver + Send + Sync + '
 
     let (sender, removals) = mpsc::channel();
     let built_in = Backends::standard(Clock::system());
-    let backends = built_in.clone().with("pdns4", move |target: &Target| {
-        Ok(Arc::new(PassingCalls(wrap(built_in.build(target)?), sender.clone())))
+    let backends = built_in.clone().with(name, move |target: &Target| {
+        let inner = built_in.build(&Target { driver: "pdns4".into(), ..target.clone() })?;
+        Ok(Arc::new(PassingCalls(wrap(inner), sender.clone())))
     });
     let client = move || {
         until("the deployment to be ready", || api.get("/healthcheck").status == 200);
@@ -176,4 +181,19 @@ fn wrapper_that_passes_calls_on_removes_only_own_zones() {
 fn wrapper_that_reuses_its_first_driver_spares_another_primarys_zone() {
     let first = OnceLock::<Driver>::new();
     check_removal(false, move |inner| Arc::new(Direct(Arc::clone(first.get_or_init(|| inner)))));
+}
+
+#[test]
+fn wrapper_that_reuses_its_first_driver_and_spawns_tasks_removes_only_own_zones() {
+    for is_own in [false, true] {
+        let first = OnceLock::<Driver>::new();
+        check_removal(is_own, move |inner| Arc::new(Spawning(Arc::clone(first.get_or_init(|| inner)))));
+    }
+}
+
+#[test]
+fn wrapper_under_its_own_name_removes_only_own_zones() {
+    for is_own in [false, true] {
+        check_removal_as("audited_pdns", is_own, |inner| Arc::new(Spawning(inner)));
+    }
 }

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use super::region::{Region, SERVERS};
 use super::schedule_rng::ScheduleRng;
-use crate::actors::worker::backends::guard::{GUARD_OPTION, Guard};
+use crate::actors::worker::backends::guard::Guard;
 use crate::actors::worker::backends::{BackendError, Call, ZoneSpec};
 use crate::domain::dns::name::Name;
 use crate::domain::pool::Target;
@@ -58,9 +58,9 @@ impl ForeignZone {
 }
 
 pub(super) fn guard(target: &Target, is_on: bool) -> Guard {
-    let mut target = target.clone();
-    target.options.retain(|name, _| is_on || name != GUARD_OPTION);
-    Guard::new(&target)
+    let mut guard = Guard::new(target);
+    guard.is_on = is_on;
+    guard
 }
 
 /// Adds the zone to the servers, and acts as the tenant.

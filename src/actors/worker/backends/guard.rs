@@ -10,13 +10,13 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::Target;
 use crate::domain::pool::ownership::{self, ADOPT_OPTION, ANY_SOURCE, Adoption, Evidence, Owner};
 
-/// The option by which [`super::Backends::build_guarded`] switches the guard on. A driver that a program builds by
-/// itself takes over every secondary zone, as it always has.
+/// The option by which [`super::Backends::build_guarded`] switches the guard on. A driver that a program builds and
+/// calls by itself takes over every secondary zone, as it always has.
 pub(crate) const GUARD_OPTION: &str = "guards_other_zones";
 
 #[derive(Debug)]
 pub(crate) struct Guard {
-    pub(super) is_on: bool,
+    pub(crate) is_on: bool,
     own: Vec<String>,
     former: Vec<String>,
     adopted: Vec<String>,
@@ -25,7 +25,7 @@ pub(crate) struct Guard {
 impl Guard {
     pub(crate) fn new(target: &Target) -> Self {
         Self {
-            is_on: target.options.contains_key(GUARD_OPTION),
+            is_on: target.options.contains_key(GUARD_OPTION) || super::is_called_by_worker(),
             own: ownership::sources(target),
             former: ownership::former_sources(target).map(str::to_owned).collect(),
             adopted: ownership::adopted_sources(target).map(str::to_owned).collect(),

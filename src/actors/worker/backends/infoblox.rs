@@ -347,7 +347,7 @@ impl Backend for Infoblox {
     }
 
     async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError> {
-        self.remove_with(zone, Call { hard_delete, ..Call::default() }).await
+        self.remove_with(zone, Call::removal(hard_delete)).await
     }
 
     async fn remove_with(&self, zone: &ZoneSpec, call: Call<'_>) -> Result<Effect, BackendError> {

@@ -75,6 +75,20 @@ tokio::task_local! {
     /// [`Call`]. It does not reach a spawned task, which `BoundTarget::backend_for` covers. It is still needed for a
     /// wrapper that reuses one inner driver, or sets `adopt_from` by itself.
     static ADOPTION: Adoption;
+    /// Set while a worker runs a factory. A custom driver's target gets no option for the guard, which it might refuse.
+    static IS_BUILDING: ();
+}
+
+/// Whether a worker has called the current code, which may be a wrapper that builds a built-in driver.
+fn is_called_by_worker() -> bool {
+    IS_BUILDING.try_get().is_ok() || ADOPTION.try_get().is_ok()
+}
+
+impl Call<'_> {
+    /// A removal whose details a wrapper may have lost. That of a zone which is not Ordain's cannot be undone.
+    fn removal(hard_delete: bool) -> Self {
+        Self { adoption: ADOPTION.try_get().unwrap_or(Adoption::OwnOnly), owner: None, hard_delete }
+    }
 }
 
 impl Default for Call<'_> {
@@ -340,7 +354,7 @@ impl Backends {
         self.build(target)
     }
 
-    /// Like [`Self::build_in_pool`], but a built-in driver leaves the zones alone that are not Ordain's.
+    /// Like [`Self::build_in_pool`], but a built-in driver, also a wrapped one, spares the zones that are not Ordain's.
     pub(crate) fn build_guarded(
         &self,
         target: &Target,
@@ -350,7 +364,7 @@ impl Backends {
         if BUILT_IN_DRIVERS.contains(&target.driver.as_str()) {
             target.options.insert(guard::GUARD_OPTION.to_owned(), true.to_string());
         }
-        self.build_in_pool(&target, has_catalog)
+        IS_BUILDING.sync_scope((), || self.build_in_pool(&target, has_catalog))
     }
 
     /// Builds the driver for a target, without connecting.
