@@ -5,7 +5,6 @@
 //! - [`Clock::following_tokio`] advances exactly with tokio's clock, so pausing tokio also pauses wall-clock time.
 //! - `Clock::by_hand` advances only when the test advances it.
 
-#[cfg(feature = "testing")]
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -15,7 +14,26 @@ use crate::domain::time::Timestamp;
 
 /// A source of wall-clock time. Cheap to copy.
 #[derive(Debug, Clone, Copy)]
-pub struct Clock(Source);
+pub struct Clock(Source, Option<Shift>);
+
+/// The time that a test has skipped. Copies share it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Shift(&'static AtomicI64);
+
+impl Shift {
+    /// Leaks 8 bytes, so that a clock stays `Copy`.
+    pub(crate) fn new() -> Self {
+        Self(Box::leak(Box::default()))
+    }
+
+    pub(crate) fn add(self, time: Duration) {
+        self.0.fetch_add(micros(time), Ordering::SeqCst);
+    }
+
+    pub(crate) fn clear(self) {
+        self.0.store(0, Ordering::SeqCst);
+    }
+}
 
 #[derive(Debug, Clone, Copy)]
 enum Source {
@@ -45,13 +63,13 @@ impl Clock {
     /// Returns the system clock.
     #[must_use]
     pub const fn system() -> Self {
-        Self(Source::System)
+        Self(Source::System, None)
     }
 
     /// Returns a clock that starts at `start` and follows tokio's clock, including pauses and advances.
     #[must_use]
     pub fn following_tokio(start: Timestamp) -> Self {
-        Self(Source::FollowingTokio { start, since: Instant::now() })
+        Self(Source::FollowingTokio { start, since: Instant::now() }, None)
     }
 
     /// Returns a manual clock that stays at `start` until its [`Hand`] advances it. Leaks 8 bytes per clock.
@@ -59,16 +77,26 @@ impl Clock {
     #[must_use]
     pub fn by_hand(start: Timestamp) -> (Self, Hand) {
         let current: &'static AtomicI64 = Box::leak(Box::new(AtomicI64::new(start.micros())));
-        (Self(Source::Manual(current)), Hand(current))
+        (Self(Source::Manual(current), None), Hand(current))
     }
 
     pub(crate) const fn is_system(&self) -> bool {
-        matches!(self.0, Source::System)
+        matches!(self, Self(Source::System, None))
+    }
+
+    /// Returns a clock that is ahead of this one by `shift`.
+    pub(crate) const fn shifted(self, shift: Shift) -> Self {
+        Self(self.0, Some(shift))
     }
 
     /// Returns the current time.
     #[must_use]
     pub fn now(&self) -> Timestamp {
+        let shift = self.1.map_or(0, |shift| shift.0.load(Ordering::SeqCst));
+        Timestamp::from_micros(self.unshifted().micros().saturating_add(shift))
+    }
+
+    fn unshifted(&self) -> Timestamp {
         match self.0 {
             Source::System => system_now(),
             Source::FollowingTokio { start, since } => {

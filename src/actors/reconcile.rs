@@ -112,6 +112,7 @@ pub(crate) struct TaskWatch {
     pub(crate) name: &'static str,
     nudge: Nudge,
     failure: Arc<Mutex<Option<Failure>>>,
+    passes: watch::Receiver<Passes>,
     /// Only a simulation sets it.
     suspended: watch::Sender<bool>,
 }
@@ -141,6 +142,19 @@ impl TaskWatch {
             failure.is_retried = true;
             self.nudge.nudge();
         }
+    }
+
+    /// Requests a pass and waits for it to finish. Returns immediately if the task has stopped.
+    pub(crate) async fn settle(&self) {
+        let mut passes = self.passes.clone();
+        let begun = passes.borrow().begun;
+        self.nudge.nudge();
+        // An error means that the loop has ended.
+        drop(passes.wait_for(|now| now.ended > begun).await);
+    }
+
+    pub(crate) fn has_stopped(&self) -> bool {
+        self.passes.has_changed().is_err()
     }
 
     /// Makes the failures so far count as one, because an outage explains them.
@@ -173,7 +187,6 @@ impl TaskWatch {
 #[must_use = "dropping it stops the reconciler"]
 pub struct Reconciler {
     pub(crate) watch: TaskWatch,
-    passes: watch::Receiver<Passes>,
     stop: CancellationToken,
     task: Option<JoinHandle<()>>,
 }
@@ -202,16 +215,12 @@ impl Reconciler {
 
     #[must_use]
     pub fn passes(&self) -> Passes {
-        *self.passes.borrow()
+        *self.watch.passes.borrow()
     }
 
     /// Requests a pass and waits for it to finish. Returns immediately if the reconciler has stopped.
     pub async fn settle(&self) {
-        let mut passes = self.passes.clone();
-        let begun = passes.borrow().begun;
-        self.nudge().nudge();
-        // An error means that the loop has ended.
-        drop(passes.wait_for(|now| now.ended > begun).await);
+        self.watch.settle().await;
     }
 
     /// Stops after the current pass, or aborts it at `deadline`. Returns false if it was aborted.
@@ -265,6 +274,7 @@ impl<S: Send, F: for<'a> Fn(&'a mut S, &'a Cx) -> Pass<'a> + Send> Work for (S, 
 #[must_use]
 pub(crate) struct Periodic {
     pub(crate) watch: TaskWatch,
+    progress: watch::Sender<Passes>,
     cadence: Cadence,
     is_delayed: bool,
     work: Box<dyn Work>,
@@ -280,13 +290,16 @@ impl Periodic {
         state: S,
         pass: impl for<'a> Fn(&'a mut S, &'a Cx) -> Pass<'a> + Send + 'static,
     ) -> Self {
+        let (progress, passes) = watch::channel(Passes::default());
         Self {
             watch: TaskWatch {
                 name,
                 nudge: Nudge::default(),
                 failure: Arc::default(),
+                passes,
                 suspended: watch::Sender::default(),
             },
+            progress,
             cadence,
             is_delayed: false,
             work: Box::new((state, pass)),
@@ -312,17 +325,16 @@ impl Periodic {
     pub(crate) fn start(self, stop: &CancellationToken, runtime: &Handle) -> Reconciler {
         let watch = self.watch.clone();
         let stop = stop.child_token();
-        let (progress, passes) = watch::channel(Passes::default());
-        let task = runtime.spawn_boxed(self.run_until(stop.clone(), progress));
-        Reconciler { watch, passes, stop, task: Some(task) }
+        let task = runtime.spawn_boxed(self.run_until(stop.clone()));
+        Reconciler { watch, stop, task: Some(task) }
     }
 
     /// Runs the loop until the future is dropped, which also ends the current pass.
     pub(crate) async fn run(self) {
-        self.run_until(CancellationToken::new(), watch::Sender::default()).await;
+        self.run_until(CancellationToken::new()).await;
     }
 
-    async fn run_until(mut self, stop: CancellationToken, progress: watch::Sender<Passes>) {
+    async fn run_until(mut self, stop: CancellationToken) {
         let cadence = self.cadence;
         let nudge = self.watch.nudge.clone();
         let mut suspended = self.watch.suspended.subscribe();
@@ -330,11 +342,11 @@ impl Periodic {
             stop.run_until_cancelled(wait(Next::AtTick, cadence, &nudge)).await;
         }
         while !stop.is_cancelled() {
-            progress.send_modify(|passes| passes.begun += 1);
+            self.progress.send_modify(|passes| passes.begun += 1);
             let is_suspended = *suspended.borrow_and_update();
             let next = self.pass().await;
             self.watch.record(next.as_ref().err().cloned());
-            progress.send_modify(|passes| {
+            self.progress.send_modify(|passes| {
                 passes.ended += 1;
                 passes.failed += u64::from(next.is_err());
             });

@@ -55,23 +55,11 @@ impl Dev {
         })
     }
 
-    /// Does not drain at the end, because the data is deleted anyway.
     fn run_ephemeral(&self) -> anyhow::Result<()> {
         let folder = tempfile::Builder::new().prefix("ordain-").tempdir();
         let folder = folder.context("failed to create a temporary directory")?;
         let config = self.settings(&self.ephemeral.sources(folder.path()))?;
-        let _logging = super::logging::start(&config, "ordain")?;
-        super::run_in_system(async {
-            let mut signals = Signals::new()?;
-            let start = async {
-                let deployment = launch(config.clone()).await?;
-                self.ephemeral.prepare(&config, &deployment).await?;
-                anyhow::Ok(deployment)
-            };
-            let Some(_deployment) = signals.unless_stopped(start).await.transpose()? else { return Ok(()) };
-            signals.stop().await;
-            Ok(())
-        })
+        self.ephemeral.run(&config, services(&config), folder.path())
     }
 
     fn settings(&self, sources: &Sources) -> anyhow::Result<Settings> {
@@ -134,12 +122,18 @@ Stop with Ctrl-C; the data persists across restarts.
     }
 }
 
+fn services(config: &Settings) -> Services {
+    let services = Services::of(ServiceName::WITHOUT_SINK);
+    if config.sink.handlers.is_empty() {
+        services
+    } else {
+        services.with_sink(SinkOptions::new(Handlers::standard()))
+    }
+}
+
 /// Starts all services, and waits until they are ready.
 async fn launch(config: Settings) -> anyhow::Result<Deployment> {
-    let mut services = Services::of(ServiceName::WITHOUT_SINK);
-    if !config.sink.handlers.is_empty() {
-        services = services.with_sink(SinkOptions::new(Handlers::standard()));
-    }
+    let services = services(&config);
     let mut deployment = Deployment::launch_with(config, &services, Dependencies::real()).await?;
     deployment.ready().await?;
     Ok(deployment)

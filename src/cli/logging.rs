@@ -5,7 +5,7 @@
 //! - Lines that the file does not take go to standard error.
 
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io::{self, IsTerminal as _, Write};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
@@ -13,12 +13,26 @@ use anyhow::Context as _;
 use ordain::config::Settings;
 use ordain::telemetry::{self, Logging};
 
+use super::lossy_log::{LastLines, LossyLog};
+
 /// `program` names the file if only a directory is configured.
 pub(super) fn start(settings: &Settings, program: &str) -> anyhow::Result<Logging> {
     let Some(path) = settings.log_file.path(program) else { return Ok(telemetry::init(&settings.log)?) };
     let mut file = LogFile { path, open: None, is_failing: false };
     file.append(&[]).with_context(|| format!("failed to open the log file {}", file.path.display()))?;
     Ok(telemetry::init_with_writer(&settings.log, file)?)
+}
+
+/// Like [`start`], but it drops lines instead of waiting for a pipe that nobody reads.
+pub(super) fn start_for_child(
+    settings: &Settings,
+    program: &str,
+) -> anyhow::Result<(Logging, Option<LastLines>)> {
+    if settings.log_file.path(program).is_some() || io::stderr().is_terminal() {
+        return Ok((start(settings, program)?, None));
+    }
+    let (writer, last_lines) = LossyLog::to_stderr().context("failed to start the log")?;
+    Ok((telemetry::init_with_writer(&settings.log, writer)?, Some(last_lines)))
 }
 
 struct LogFile {

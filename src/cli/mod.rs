@@ -23,6 +23,7 @@ mod hyphens;
 mod init;
 mod inspect;
 mod logging;
+mod lossy_log;
 mod migrate;
 mod notify;
 mod policy;

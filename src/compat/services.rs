@@ -84,6 +84,7 @@ impl WorkerService {
             mdns: parts.mdns,
             workers: parts.workers,
             telemetry: Telemetry::default(),
+            publishing: crate::actors::worker::PublishingSwitch::default(),
         };
         Self::from_settings(&settings, dependencies).expect("the default settings name no CA file")
     }

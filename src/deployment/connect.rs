@@ -72,8 +72,13 @@ pub(super) async fn open_database(config: &Config, only_reads: bool) -> Result<S
         }
         DatabaseUrl::Postgres(url) => url.secret().to_owned(),
     };
+    let keys = config.secrets.keys.iter().map(|key| (key.name.clone(), key.octets));
+    Ok(Store::open_with(&url, connections(config)).await?.with_vault(Vault::new(keys)))
+}
+
+pub(super) const fn connections(config: &Config) -> Connections {
     let database = &config.database;
-    let connections = Connections {
+    Connections {
         readers: database.readers,
         pool: database.pool_size,
         patience: database.acquire_timeout,
@@ -81,9 +86,7 @@ pub(super) async fn open_database(config: &Config, only_reads: bool) -> Result<S
         statement: database.statement_timeout,
         lock: database.lock_timeout,
         idle_in_transaction: database.idle_in_transaction_timeout,
-    };
-    let keys = config.secrets.keys.iter().map(|key| (key.name.clone(), key.octets));
-    Ok(Store::open_with(&url, connections).await?.with_vault(Vault::new(keys)))
+    }
 }
 
 /// A coordinator and this process's replica of its state.

@@ -124,7 +124,6 @@ impl Assembly {
         let drain = self.config.node.graceful_shutdown_timeout;
         let threads = std::thread::available_parallelism().map_or(1, usize::from);
         // Each thread holds file descriptors, and a test process may run a world on every core.
-        #[cfg(feature = "testing")]
         let threads = if api.interceptor.get().is_some() { 1 } else { threads };
         let certificate = self.state.lock().api_certificate.clone();
         let server = match certificate {

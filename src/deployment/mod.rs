@@ -13,8 +13,11 @@ pub mod backups;
 pub mod cluster;
 mod comparison;
 mod connect;
+pub(crate) mod controls;
 #[doc(hidden)]
 pub mod doctor;
+#[doc(hidden)]
+pub mod ephemeral;
 mod error;
 #[doc(hidden)]
 pub mod host_setup;
@@ -181,8 +184,7 @@ impl Deployment {
         peers: Option<Peers>,
     ) -> Result<Self, StartError> {
         let sink = services.sink.clone();
-        #[cfg(feature = "testing")]
-        let interceptor = services.interceptor.clone();
+        let controls = services.controls.clone();
         let services = &services.names;
         let mut config = config;
         if !services.iter().any(|service| service.needs_database()) {
@@ -197,7 +199,7 @@ impl Deployment {
             Some(transport) => (Arc::clone(transport), peers),
             None => connect::open_transport(&config, &health, &telemetry.metrics).await?,
         };
-        let assembly = Arc::new(Assembly::new(config, transport, dependencies, health, telemetry)?);
+        let assembly = Arc::new(Assembly::new(config, transport, dependencies, health, telemetry, controls)?);
         assembly.start_telemetry(export);
         // Register the conditions before the health listener opens, so that it never reports ready too early.
         for service in services {
@@ -207,9 +209,8 @@ impl Deployment {
             services.contains(&ServiceName::Api).then(|| assembly.health().condition("api listener"));
         let health_addresses = assembly.serve_health()?;
         let api = services.contains(&ServiceName::Api).then(|| assembly.make_api()).transpose()?;
-        #[cfg(feature = "testing")]
-        if let Some((api, interceptor)) = api.as_ref().zip(interceptor) {
-            api.interceptor.get_or_init(|| interceptor);
+        if let Some((api, controls)) = api.as_ref().zip(assembly.controls.as_ref()) {
+            api.interceptor.get_or_init(|| controls.interceptor.clone());
         }
         let others = Arc::clone(&assembly).start(services.clone(), api.clone());
         let shared = Arc::clone(&assembly);
@@ -265,7 +266,6 @@ impl Deployment {
     }
 
     /// Returns the HTTP servers, which only a drain stops.
-    #[cfg(feature = "testing")]
     pub(crate) fn http_servers(&self) -> Vec<crate::http::ServerHandle> {
         self.assembly.state.lock().http_servers.clone()
     }

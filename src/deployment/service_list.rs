@@ -1,6 +1,7 @@
 //! The list of services, and the selection that one process runs.
 
 use super::SinkOptions;
+use super::controls::Controls;
 use crate::actors::sink::Handlers;
 
 /// A service that a process can run.
@@ -55,8 +56,7 @@ pub struct Services {
     pub(super) names: Vec<ServiceName>,
     /// Set if `names` has the sink.
     pub(super) sink: Option<SinkOptions>,
-    #[cfg(feature = "testing")]
-    pub(super) interceptor: Option<crate::http::Interceptor>,
+    pub(super) controls: Option<Controls>,
 }
 
 impl Services {
@@ -64,18 +64,12 @@ impl Services {
     #[must_use]
     pub fn of(names: &[ServiceName]) -> Self {
         let sink = names.contains(&ServiceName::Sink).then(|| SinkOptions::new(Handlers::standard()));
-        Self {
-            names: names.to_vec(),
-            sink,
-            #[cfg(feature = "testing")]
-            interceptor: None,
-        }
+        Self { names: names.to_vec(), sink, controls: None }
     }
 
-    /// Makes the API that of a test world: it has one thread, and its requests pass through `interceptor`.
-    #[cfg(feature = "testing")]
-    pub(crate) fn with_interceptor(self, interceptor: crate::http::Interceptor) -> Self {
-        Self { interceptor: Some(interceptor), ..self }
+    /// Puts the services under a test's control. The API then has one thread.
+    pub(crate) fn with_controls(self, controls: Controls) -> Self {
+        Self { controls: Some(controls), ..self }
     }
 
     /// Adds the sink, or replaces its options.

@@ -11,6 +11,7 @@ mod auth;
 mod backlog;
 mod console;
 mod context;
+pub(crate) mod control;
 mod error;
 mod error_text;
 mod extract;
@@ -44,8 +45,8 @@ pub use health::HealthCheck;
 pub use health_server::HealthServer;
 #[cfg(feature = "testing")]
 pub use local::{LocalApi, Reply};
-#[cfg(feature = "testing")]
 pub(crate) use middleware::intercept::{self, Interceptor};
+pub(crate) use middleware::path_pattern;
 pub use server::{ApiServer, ServerHandle};
 pub use settings::ApiSettings;
 
@@ -100,8 +101,7 @@ pub struct Api {
     backlog: Backlog,
     /// Permits to hold a large body, or a zone file and its zone, in memory.
     large_bodies: FairLimit,
-    /// Set in a test world, before the API listens.
-    #[cfg(feature = "testing")]
+    /// Set in a test world or an ephemeral server, before the API listens.
     pub(crate) interceptor: std::sync::OnceLock<Interceptor>,
 }
 
@@ -153,7 +153,6 @@ impl Api {
             shares: Shares::new(settings.transport.permits),
             backlog: Backlog::default(),
             large_bodies: FairLimit::new(Limits { running: MAX_LARGE_BODIES, ..Limits::NONE }),
-            #[cfg(feature = "testing")]
             interceptor: std::sync::OnceLock::new(),
         }
     }

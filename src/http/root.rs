@@ -51,7 +51,7 @@ pub(super) fn configure(config: &mut web::ServiceConfig) {
 }
 
 /// The unauthenticated routes.
-fn routes() -> Routes {
+pub(super) fn routes() -> Routes {
     let mut routes = Routes::with_prefix("");
     routes
         .at("/", versions)

@@ -121,6 +121,14 @@ impl Routes {
         })
     }
 
+    /// Returns the method and the absolute path of every operation, also of those without a description.
+    pub(super) fn methods(&self) -> impl Iterator<Item = (&Method, String)> {
+        self.entries.iter().flat_map(move |entry| {
+            let methods = entry.operations.iter().map(|(method, _)| method).chain(&entry.undocumented);
+            methods.map(move |method| (method, format!("{}{}", self.prefix, entry.path)))
+        })
+    }
+
     /// Registers the routes in guarded groups. actix tries patterns sequentially, so the guards let it skip most of a
     /// long table. Tail-wildcard patterns go first, which is safe because they overlap no other route. `otherwise`
     /// handles unmatched paths.

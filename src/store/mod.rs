@@ -23,6 +23,7 @@ pub mod repo;
 pub(crate) mod rights;
 mod row;
 mod slow_writes;
+pub(crate) mod snapshot;
 mod sql;
 pub(crate) mod sqlite_file;
 #[cfg(feature = "testing")]

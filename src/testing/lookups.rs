@@ -8,8 +8,10 @@ use serde_json::Value;
 use super::client::parse;
 use super::queries::NotServed;
 use super::{
-    ApiClient, Failure, FakeServer, Method, Name, RecordType, RecordsetView, Status, World, ZoneView,
+    ApiClient, Failure, FakeServer, Method, Name, RecordType, RecordsetView, Status, World, WorldError,
+    ZoneView,
 };
+use crate::domain::dns::record_type;
 use crate::remote::http::encoded;
 
 const IMPORTS: &str = "/v2/zones/tasks/imports";
@@ -60,6 +62,25 @@ impl ApiClient {
         let target = format!("/v2/zones/{zone}/recordsets?limit=max&{filter}");
         let found: Vec<RecordsetView> = self.list(&target, "recordsets").await?;
         Ok(found.into_iter().find(|set| set.name.eq_ignore_ascii_case(name.as_str())))
+    }
+
+    /// Like [`Self::find_recordset`], but a typing mistake is an error instead of `None`.
+    ///
+    /// # Errors
+    /// Also if the name is outside the zone, as `www` is, or if there is no such type.
+    pub async fn lookup_recordset(
+        &self,
+        zone: &str,
+        name: &str,
+        kind: &str,
+    ) -> Result<Option<RecordsetView>, Failure> {
+        let apex = self.zone(zone).await?.name;
+        if !absolute(name)?.is_within(&absolute(&apex)?) {
+            return Err(format!("{name} is not in the zone {apex}; give the full name").into());
+        }
+        let known: record_type::RecordType =
+            kind.parse().map_err(|_| format!("{kind:?} is no record type"))?;
+        self.find_recordset(zone, name, &known.to_string()).await
     }
 
     /// Imports the text of a zone file, and returns the new zone.
@@ -116,6 +137,12 @@ impl World {
     pub fn member_of(&self, project: &str) -> ApiClient {
         self.api().clone().member_of(project)
     }
+
+    /// Returns an admin's client that sees the zones of all projects, so that none escapes a check for leftovers.
+    #[must_use]
+    pub fn all_projects(&self) -> ApiClient {
+        self.api().clone().with("X-Auth-All-Projects", "true")
+    }
 }
 
 impl FakeServer {
@@ -132,6 +159,14 @@ impl FakeServer {
             self.records(&zone, &name, kind).iter().map(|one| one.data.to_string()).collect();
         data.sort();
         Ok(data)
+    }
+
+    /// Like [`Self::resolve`], with an error that `?` converts to `anyhow::Error`.
+    ///
+    /// # Errors
+    /// As for [`Self::resolve`].
+    pub fn lookup(&self, name: &str, kind: RecordType) -> Result<Vec<String>, WorldError> {
+        Ok(self.resolve(name, kind)?)
     }
 
     /// Returns the serial of a zone, if the server has transferred it.

@@ -1,7 +1,7 @@
 //! Test harness: a whole deployment in one process, with fake name servers.
 //!
 //! A [`SharedWorld`] runs in real time and listens on loopback, so that any HTTP or DNS client can use it. A test can
-//! [make requests fail](World::intercept), [list them](World::requests) and [slow a name server](FakeServer::lag).
+//! [make requests fail](World::intercept_route), [list them](World::requests) and [slow a name server](FakeServer::lag).
 //!
 //! ```
 //! use ordain::testing::{Failure, SharedWorld, Spec};
@@ -70,6 +70,7 @@ pub mod chaos;
 mod client;
 mod cluster;
 mod conformance;
+mod controls;
 pub mod driver_suite;
 mod error;
 mod held;
@@ -96,6 +97,7 @@ pub use self::client::{ApiClient, ApiError, RecordsetView, ZoneView};
 pub use self::conformance::conforms;
 pub use self::error::WorldError;
 pub use self::masters::FakeMaster;
+pub use self::requests::Intercept;
 pub use self::resolver::FakeResolver;
 pub use self::shared::{SharedClient, SharedWorld};
 pub use self::spec::Spec;
@@ -107,9 +109,10 @@ pub use crate::deployment::ServiceName;
 pub use crate::dns::fake_server::{FakeServer, ServerBehaviour};
 pub use crate::domain::dns::name::Name;
 pub use crate::domain::time::Timestamp;
+pub use crate::domain::zone::publishing::Publishing;
 pub use crate::domain::zone::status::{Outcome, Status};
 pub use crate::http::Reply;
-pub use crate::http::intercept::{Intercept, ReceivedRequest};
+pub use crate::http::intercept::ReceivedRequest;
 
 /// The error type of tests that use a [`World`]. [`ApiError::of`] finds the API's refusal in it.
 pub type Failure = Box<dyn std::error::Error>;

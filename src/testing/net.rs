@@ -12,6 +12,7 @@ use hickory_proto::rr::{DNSClass, Name as WireName, Record, RecordType};
 
 use super::masters::Masters;
 use super::resolver::FakeResolver;
+use crate::deployment::controls::Controls;
 use crate::dns::authority::{Peer, TransportProtocol};
 use crate::dns::client::{
     Arrived, DnsRequest, Exchange, ExchangeError, TransferError, TransferLimits, Transfers,
@@ -21,7 +22,6 @@ use crate::dns::server::Responder;
 use crate::dns::tsig::SignedBy;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
-use crate::http::Interceptor;
 
 /// Host name of the deployment's mdns.
 pub(super) const MDNS_HOST: &str = "mdns.world";
@@ -30,14 +30,14 @@ pub(super) const MDNS_HOST: &str = "mdns.world";
 #[derive(Debug, Clone, Default)]
 pub(super) struct MdnsHandle(Arc<ArcSwapOption<Responder>>);
 
-/// Routes DNS queries and transfers by server address, and intercepts HTTP requests. It outlasts restarts.
+/// Routes DNS queries and transfers by server address, and has the controls. It outlasts restarts.
 #[derive(Debug, Clone)]
 pub(super) struct WorldNet {
     pub(super) own: MdnsHandle,
     pub(super) fakes: FakeNet,
     pub(super) masters: Masters,
     pub(super) resolver: FakeResolver,
-    pub(super) interceptor: Interceptor,
+    pub(super) controls: Controls,
 }
 
 impl WorldNet {
@@ -49,7 +49,7 @@ impl WorldNet {
             fakes,
             masters: Masters::default(),
             resolver: FakeResolver::default(),
-            interceptor: Interceptor::default(),
+            controls: Controls::new(),
         }
     }
 }

@@ -1,24 +1,15 @@
 //! What a program needs to use a world through sockets: its addresses and a token.
-//!
-//! Invariant: a world keeps its ports when it restarts.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
-use std::time::Duration;
-
-use tokio::time::{Instant, sleep};
+use std::net::{Ipv4Addr, SocketAddr};
 
 use super::client::SignIn;
 use super::{Failure, Spec, World};
 use crate::config::AuthStrategy;
-use crate::deployment::{Deployment, ServiceName};
+use crate::deployment::ServiceName;
 use crate::domain::auth::roles::with_implied;
 use crate::domain::auth::static_token::{SecretToken, StaticToken, TokenHash};
 use crate::domain::ids::{ProjectId, StaticTokenId};
 use crate::store::repo::admin::static_tokens;
-
-/// How long a restart waits for the tasks of the crashed services to close their sockets.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 impl World {
     /// The API's URL without a path, such as `http://127.0.0.1:40123`.
@@ -102,26 +93,5 @@ pub(super) fn listen_on_loopback(spec: &mut Spec) {
         if listen.is_empty() {
             listen.push(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
         }
-    }
-}
-
-/// Writes the chosen ports into the configuration, for the next start.
-pub(super) fn keep_ports(spec: &mut Spec, deployment: &Deployment) {
-    let config = &mut spec.settings.config;
-    let bound = [deployment.api_address(), deployment.dns_address()];
-    for (listen, bound) in [&mut config.api.listen, &mut config.mdns.listen].into_iter().zip(bound) {
-        if let Some((first, bound)) = listen.first_mut().zip(bound) {
-            *first = bound;
-        }
-    }
-}
-
-/// Waits until the name server's ports can be bound. After the timeout, start-up reports the one that cannot.
-pub(super) async fn await_free_ports(spec: &Spec) {
-    let is_free =
-        |at: &SocketAddr| at.port() == 0 || TcpListener::bind(at).is_ok() && UdpSocket::bind(at).is_ok();
-    let deadline = Instant::now() + CLOSE_TIMEOUT;
-    while !spec.settings.mdns.listen.iter().all(is_free) && Instant::now() < deadline {
-        sleep(POLL_INTERVAL).await;
     }
 }

@@ -1,7 +1,81 @@
 //! Lets a test see the requests of its own client, and make them fail.
 
-use super::{Intercept, Method, ReceivedRequest, World};
-use crate::http::Interceptor;
+use std::time::Duration;
+
+use super::{Failure, Method, ReceivedRequest, World, WorldError};
+use crate::http::intercept::{Effect, Selector};
+use crate::http::{Interceptor, path_pattern};
+
+/// Requests chosen by [`World::intercept_route`], which still need a fault.
+#[derive(Debug)]
+#[must_use = "it has no effect without respond, respond_with, delay or lose_response"]
+#[non_exhaustive]
+pub struct Intercept {
+    interceptor: Interceptor,
+    selector: Selector,
+}
+
+impl Intercept {
+    #[track_caller]
+    pub(super) fn of_pattern(interceptor: &Interceptor, method: Method, pattern: &str) -> Self {
+        or_panic(path_pattern::check_syntax(pattern));
+        let selector = Selector { method, pattern: pattern.to_owned(), skip: 0, times: usize::MAX };
+        Self { interceptor: interceptor.clone(), selector }
+    }
+
+    pub(super) fn of_route(
+        interceptor: &Interceptor,
+        method: Method,
+        pattern: &str,
+    ) -> Result<Self, WorldError> {
+        path_pattern::check_route(&method, pattern).map_err(WorldError::new)?;
+        Ok(Self::of_pattern(interceptor, method, pattern))
+    }
+
+    /// Limits the fault to the next `count` matching requests. Otherwise it applies to all of them.
+    pub fn times(mut self, count: usize) -> Self {
+        self.selector.times = count;
+        self
+    }
+
+    /// Lets `count` matching requests pass first, for example to fail only the second page of a list.
+    pub fn skip(mut self, count: usize) -> Self {
+        self.selector.skip = count;
+        self
+    }
+
+    /// Answers with this status and a JSON error of the type `injected_fault`. The request is not carried out.
+    ///
+    /// # Panics
+    /// If the status does not have three digits.
+    #[track_caller]
+    pub fn respond(self, status: u16) {
+        self.install(or_panic(Effect::respond(status, &[], None)));
+    }
+
+    /// Like [`Self::respond`], with your own headers and body, such as `Retry-After` or a proxy's error page.
+    ///
+    /// # Panics
+    /// If the status or a header is invalid.
+    #[track_caller]
+    pub fn respond_with(self, status: u16, headers: &[(&str, &str)], body: &str) {
+        self.install(or_panic(Effect::respond(status, headers, Some(body))));
+    }
+
+    /// Carries the request out immediately, and holds its response back for `time`.
+    pub fn delay(self, time: Duration) {
+        self.install(Effect::Delay(time));
+    }
+
+    /// Carries the request out, and then closes the connection without a response.
+    pub fn lose_response(self) {
+        self.install(Effect::LoseResponse);
+    }
+
+    fn install(self, effect: Effect) {
+        self.interceptor.add_fault(self.selector, effect);
+    }
+}
 
 impl World {
     /// Chooses requests to [`Self::api_url`] that are to fail. In `path`, `*` stands for one segment, and a final `**`
@@ -10,22 +84,43 @@ impl World {
     ///
     /// ```
     /// # use ordain::testing::{Method, World};
-    /// # fn test(world: &World) {
-    /// world.intercept(Method::POST, "/v2/zones/*/recordsets").times(2).respond(503);
-    /// world.intercept(Method::GET, "/**").respond_with(429, &[("Retry-After", "1")], "");
+    /// # fn test(world: &World) -> Result<(), ordain::testing::Failure> {
+    /// world.intercept_route(Method::POST, "/v2/zones/*/recordsets")?.times(2).respond(503);
+    /// world.intercept_route(Method::GET, "/**")?.respond_with(429, &[("Retry-After", "1")], "");
+    /// # Ok(())
     /// # }
     /// ```
+    ///
+    /// # Errors
+    /// If the method and the path fit no operation of the API, because the test would pass without its fault.
+    ///
+    /// # Panics
+    /// If the world is not in [real time](super::Spec::real_time).
+    #[track_caller]
+    pub fn intercept_route(&self, method: Method, path: &str) -> Result<Intercept, Failure> {
+        Ok(Intercept::of_route(self.interceptor(), method, path)?)
+    }
+
+    /// Like [`Self::intercept_route`], but it also takes a path that the API does not have.
     ///
     /// # Panics
     /// If `path` is no such pattern, or the world is not in [real time](super::Spec::real_time).
     #[track_caller]
     pub fn intercept(&self, method: Method, path: &str) -> Intercept {
-        self.interceptor().intercept(method, path)
+        Intercept::of_pattern(self.interceptor(), method, path)
+    }
+
+    /// Checks that a request has met each fault.
+    ///
+    /// # Errors
+    /// Names the faults that have never fired.
+    pub fn check_faults_used(&self) -> Result<(), Failure> {
+        Ok(check_faults_used(&self.net.controls.interceptor)?)
     }
 
     /// Removes all faults of [`Self::intercept`].
     pub fn clear_faults(&self) {
-        self.net.interceptor.clear_faults();
+        self.net.controls.interceptor.clear_faults();
     }
 
     /// Lists the requests to [`Self::api_url`] in their order of arrival. Those of [`Self::api`] are not among them.
@@ -35,17 +130,35 @@ impl World {
     #[must_use]
     #[track_caller]
     pub fn requests(&self) -> Vec<ReceivedRequest> {
-        self.interceptor().requests()
+        or_panic(self.interceptor().requests())
     }
 
     /// Empties the list of [`Self::requests`].
     pub fn clear_requests(&self) {
-        self.net.interceptor.clear_requests();
+        self.net.controls.interceptor.clear_requests();
     }
 
     #[track_caller]
     fn interceptor(&self) -> &Interceptor {
         assert!(self.spec.real_time, "intercept and requests need a world with Spec::real_time");
-        &self.net.interceptor
+        &self.net.controls.interceptor
+    }
+}
+
+pub(super) fn check_faults_used(interceptor: &Interceptor) -> Result<(), WorldError> {
+    let unused = interceptor.unused_faults();
+    if unused.is_empty() {
+        return Ok(());
+    }
+    let names = Vec::from_iter(unused.iter().map(|fault| format!("{} {}", fault.method, fault.pattern)));
+    Err(WorldError::new(format!("these faults have never fired: {}", names.join(", "))))
+}
+
+#[track_caller]
+#[expect(clippy::panic, reason = "a panic fails the test")]
+pub(super) fn or_panic<T>(result: Result<T, String>) -> T {
+    match result {
+        Ok(value) => value,
+        Err(message) => panic!("{message}"),
     }
 }

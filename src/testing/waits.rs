@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::queries::NotServed;
@@ -32,6 +33,8 @@ pub(super) struct Wait {
 /// A wait in progress.
 pub(super) struct Polling {
     wait: Wait,
+    /// Has the timers, because the caller's own runtime may be paused.
+    runtime: Handle,
     begun: Instant,
     interval: Duration,
 }
@@ -44,11 +47,19 @@ pub(super) struct ZoneWait {
 }
 
 impl World {
-    /// Waits until the zone with this id has `status`, whichever project owns it. A zone is [`Status::Deleted`] once it
-    /// is gone.
+    /// Waits until the zone with this id has `status`, whichever project owns it.
     ///
     /// # Errors
-    /// If there is no such zone, or after the [limit](Spec::wait_limit), with the zone's status and the reason for it.
+    /// If no zone has the id, counting deleted ones until their purge. Also after the [limit](Spec::wait_limit), with
+    /// the zone's status and the reason for it.
+    pub async fn await_zone(&self, id: &str, status: Status) -> Result<(), Failure> {
+        self.zone_wait().exists_and_reaches(id, status).await
+    }
+
+    /// Like [`Self::await_zone`], but an id that no zone has counts as [`Status::Deleted`].
+    ///
+    /// # Errors
+    /// Otherwise as for [`Self::await_zone`].
     pub async fn zone_reaches(&self, id: &str, status: Status) -> Result<(), Failure> {
         self.zone_wait().reaches(id, status).await
     }
@@ -65,7 +76,7 @@ impl World {
 
     /// Waits until the API returns 404 for the zone, as after its deletion or a transfer to another project.
     ///
-    /// A deletion that has begun is awaited in any project. Only [`Self::zone_reaches`] requires a deletion.
+    /// A deletion that has begun is awaited in any project. [`Self::await_zone`] requires a deletion.
     ///
     /// # Errors
     /// After the [limit](Spec::wait_limit).
@@ -123,14 +134,15 @@ impl Wait {
         what: &str,
         mut check: impl AsyncFnMut() -> Result<bool, Failure>,
     ) -> Result<(), Failure> {
-        let mut polling = self.begin();
+        let mut polling = self.begin(Handle::current());
         // Unboxed, a large check would be stored twice in the future of every test that waits.
         while !polling.poll(what, Box::pin(check())).await? {}
         Ok(())
     }
 
-    pub(super) fn begin(self) -> Polling {
-        Polling { wait: self, begun: Instant::now(), interval: FIRST_INTERVAL }
+    pub(super) fn begin(self, runtime: Handle) -> Polling {
+        let begun = within(&runtime, Instant::now);
+        Polling { wait: self, runtime, begun, interval: FIRST_INTERVAL }
     }
 }
 
@@ -142,23 +154,30 @@ impl Polling {
         check: impl Future<Output = Result<bool, Failure>>,
     ) -> Result<bool, Failure> {
         let Wait { limit, max_interval } = self.wait;
-        let detail = match timeout(limit, check).await {
+        let detail = match within(&self.runtime, || timeout(limit, check)).await {
             Ok(Ok(true)) => return Ok(true),
             Ok(Ok(false)) => String::new(),
             Ok(Err(failure)) if NotServed::is(&failure) => format!("; {failure}"),
             Ok(Err(failure)) => return Err(failure),
             Err(_elapsed) => "; the check did not return".to_owned(),
         };
-        if self.begun.elapsed() >= limit {
+        if within(&self.runtime, || self.begun.elapsed()) >= limit {
             return Err(format!("timed out waiting for {what} after {limit:?}{detail}").into());
         }
-        sleep(self.interval).await;
+        within(&self.runtime, || sleep(self.interval)).await;
         self.interval = self.interval.mul_f64(1.2).min(max_interval);
         Ok(false)
     }
 }
 
 impl ZoneWait {
+    pub(super) async fn exists_and_reaches(&self, id: &str, wanted: Status) -> Result<(), Failure> {
+        let parsed = parse_id(id)?;
+        let zone = self.store.read(|tx| Box::pin(async move { zones::get_any(tx, parsed).await })).await?;
+        zone.ok_or_else(|| no_zone(parsed))?;
+        self.reaches(id, wanted).await
+    }
+
     pub(super) async fn reaches(&self, id: &str, wanted: Status) -> Result<(), Failure> {
         let id = parse_id(id)?;
         let mut seen = None;
@@ -168,7 +187,7 @@ impl ZoneWait {
             match &seen {
                 Some((_, status)) => Ok(*status == wanted),
                 None if wanted == Status::Deleted => Ok(true),
-                None => Err(format!("no project has a zone with the id {id}").into()),
+                None => Err(no_zone(id)),
             }
         };
         let waited = self.wait.until(&format!("zone {id} to be {}", wanted.as_str()), is_reached).await;
@@ -182,4 +201,13 @@ impl ZoneWait {
 
 fn parse_id(id: &str) -> Result<ZoneId, Failure> {
     id.parse().map_err(|_| format!("{id:?} is not the id of a zone").into())
+}
+
+fn no_zone(id: ZoneId) -> Failure {
+    format!("no project has a zone with the id {id}").into()
+}
+
+fn within<T>(runtime: &Handle, make: impl FnOnce() -> T) -> T {
+    let _entered = runtime.enter();
+    make()
 }

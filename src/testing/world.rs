@@ -23,7 +23,7 @@ use crate::clock::{Clock, Hand};
 use crate::config::files::pool_file::{NameserverSpec, NsRecordSpec, PoolSpec, TargetSpec};
 use crate::config::{DatabaseUrl, HandlerConfig, TransportKind};
 use crate::deployment::{
-    Dependencies, Deployment, ServiceName, Services, SinkOptions, StartError, open_store,
+    Dependencies, Deployment, ServiceName, Services, SinkOptions, StartError, controls, open_store,
 };
 use crate::dns::fake_server::FakeServer;
 use crate::domain::dns::host_port::HostPort;
@@ -142,16 +142,24 @@ impl World {
     /// If the restart fails.
     pub async fn crash_for(self, outage: Duration) -> Result<Self, Failure> {
         let Self { spec, time, net, store, deployment, worker, cluster, host, .. } = self;
-        net.own.put(None);
-        host.close_http_servers().await;
-        drop((deployment, worker));
-        if let Some(cluster) = &cluster {
-            cluster.end_all(Ending::Kill, &host).await;
-        }
+        kill((deployment, worker), cluster.as_ref(), &net, &host).await;
         if !outage.is_zero() {
             tokio::time::sleep(outage).await;
         }
         Box::pin(Self::begin(spec, time, net, store, host, cluster)).await
+    }
+
+    /// Restarts the services with the data of [`Self::save_seed`]. That also removes the faults and the recorded
+    /// requests, releases publishing, and takes back [`Self::skip_time`]. Fake name servers keep their state.
+    ///
+    /// # Errors
+    /// If no seed is saved, or the restart fails.
+    pub async fn reset(self) -> Result<Self, Failure> {
+        let Self { spec, time, net, store, deployment, worker, cluster, host, .. } = self;
+        kill((deployment, worker), cluster.as_ref(), &net, &host).await;
+        let store = net.controls.reset(&spec.settings, &store, &std::env::temp_dir()).await?;
+        let (store, changes) = idle::watch_store(&spec, store);
+        Box::pin(Self::begin(spec, Time { changes, ..time }, net, store, host, cluster)).await
     }
 
     /// Like [`Self::crash`], on a machine whose wall clock shows `now`, which may be in the past.
@@ -159,6 +167,7 @@ impl World {
     /// # Errors
     /// If the restart fails.
     pub async fn crash_and_set_clock(self, now: Timestamp) -> Result<Self, Failure> {
+        self.net.controls.shift.clear();
         let changes = self.time.changes.clone();
         let time = match self.time.hand {
             Some(_) => {
@@ -208,7 +217,7 @@ impl World {
         host: Host,
         mut cluster: Option<Cluster>,
     ) -> Result<Self, Failure> {
-        let clock = time.clock;
+        let clock = time.clock.shifted(net.controls.shift);
         let dependencies = Dependencies {
             clock,
             exchange: Arc::new(net.clone()),
@@ -219,11 +228,11 @@ impl World {
             transport: None,
         };
         let for_cluster = spec.is_cluster.then(|| dependencies.clone());
-        let mut services = Services::of(spec.own_services()).with_interceptor(net.interceptor.clone());
+        let mut services = Services::of(spec.own_services()).with_controls(net.controls.clone());
         if let Some(handlers) = spec.sink.clone() {
             services = services.with_sink(SinkOptions { handlers, listen: false });
         }
-        real_time::await_free_ports(&spec).await;
+        controls::await_free_ports(&spec.settings).await;
         let settings = spec.settings.clone();
         let launch = move || async move { Deployment::launch_with(settings, &services, dependencies).await };
         let mut deployment = host.run(launch).await??;
@@ -236,7 +245,7 @@ impl World {
             deployment.health().condition(ServiceName::Central.as_str()).set_healthy();
         }
         deployment.ready().await?;
-        real_time::keep_ports(&mut spec, &deployment);
+        controls::keep_ports(&mut spec.settings, &deployment);
         if cluster.is_none() {
             net.own.put(deployment.responder());
         }
@@ -288,7 +297,7 @@ impl World {
     /// The world's wall clock.
     #[must_use]
     pub const fn clock(&self) -> Clock {
-        self.time.clock
+        self.time.clock.shifted(self.net.controls.shift)
     }
 
     /// Returns a reference for sending RPCs directly to a service.
@@ -341,7 +350,7 @@ impl World {
     /// Advances time and runs all timers that become due. In a held world in real time, only the wall clock advances.
     ///
     /// # Panics
-    /// In real time or over a broker, unless the world is held. Use [`Self::until`] instead.
+    /// In real time or over a broker, unless the world is held. Use [`Self::until`] or [`Self::skip_time`] instead.
     #[expect(clippy::panic, reason = "a panic fails the test")]
     pub async fn advance(&self, time: Duration) {
         match self.time.hand {
@@ -362,6 +371,15 @@ impl World {
         if let Some(worker) = self.worker {
             worker.leave().await;
         }
+    }
+}
+
+async fn kill(services: (Deployment, Option<Faked>), cluster: Option<&Cluster>, net: &WorldNet, host: &Host) {
+    net.own.put(None);
+    host.close_http_servers().await;
+    drop(services);
+    if let Some(cluster) = cluster {
+        cluster.end_all(Ending::Kill, host).await;
     }
 }
 

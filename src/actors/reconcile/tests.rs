@@ -46,7 +46,7 @@ fn start(reconcile: &Arc<Counting>, cadence: Cadence) -> (Reconciler, Cancellati
 }
 
 async fn ended(reconciler: &Reconciler, count: u64) -> Passes {
-    *reconciler.passes.clone().wait_for(|passes| passes.ended >= count).await.unwrap()
+    *reconciler.watch.passes.clone().wait_for(|passes| passes.ended >= count).await.unwrap()
 }
 
 #[tokio::test(start_paused = true)]

@@ -9,6 +9,7 @@ use super::backends::pool_cache::PoolCache;
 use super::propagate::context::PropagationContext;
 use super::publish::announce::ListSupport;
 use super::publish::queue::PublishQueue;
+use super::publish::switch::PublishingSwitch;
 use super::publish::throttle::Throttle;
 use super::reports::Reports;
 use super::secondary::Secondaries;
@@ -42,4 +43,5 @@ pub(super) struct WorkerContext {
     pub(super) mdns: ServiceRef<Mdns>,
     pub(super) workers: ServiceRef<Worker>,
     pub(super) telemetry: Telemetry,
+    pub(super) publishing: PublishingSwitch,
 }

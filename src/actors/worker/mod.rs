@@ -43,6 +43,7 @@ use self::propagate::master_health::MasterHealth;
 use self::propagate::tsig::SignerCache;
 use self::publish::announce::ListSupport;
 use self::publish::queue::PublishQueue;
+pub(crate) use self::publish::switch::PublishingSwitch;
 use self::publish::throttle::Throttle;
 pub(crate) use self::secondary::MasterAccess;
 use self::secondary::Secondaries;
@@ -81,6 +82,7 @@ pub(crate) struct WorkerDependencies {
     pub(crate) mdns: ServiceRef<Mdns>,
     pub(crate) workers: ServiceRef<Worker>,
     pub(crate) telemetry: Telemetry,
+    pub(crate) publishing: PublishingSwitch,
 }
 
 /// One instance of the worker service.
@@ -126,6 +128,7 @@ impl WorkerService {
             mdns: dependencies.mdns,
             workers: dependencies.workers.retrying(RetryPolicy::NEVER),
             telemetry: dependencies.telemetry,
+            publishing: dependencies.publishing,
         };
         Ok(Self { core: Arc::new(core) })
     }

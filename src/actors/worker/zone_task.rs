@@ -11,6 +11,8 @@
 //! - Between steps it holds only timers and sockets, never a thread or a transaction.
 //! - Retries are bounded; recovery picks up whatever fails here.
 
+mod reporting;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,15 +32,13 @@ use super::publish::evaluate::{CLAIM_MARGIN, Evaluation, evaluate_zone};
 use super::publish::queue::{EvaluationResult, enqueue};
 use super::restore_reports::RestoreReports;
 use super::task_registry::TaskGuard;
-use crate::actors::central::api::propagation::ReportProblems;
-use crate::actors::central::api::status::ReportZone;
 use crate::actors::central::api::work::ClaimedZone;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{InstanceId, NameserverId};
-use crate::domain::pool::threshold::Answer;
+use crate::domain::ids::InstanceId;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::problem::Problem;
+use crate::domain::zone::publishing::Publishing;
 use crate::domain::zone::status::{Action, Outcome, Status};
 use crate::sync::backoff::{Backoff, jitter};
 use crate::sync::fair_limit::Permit;
@@ -64,6 +64,8 @@ pub(super) struct ZoneTask {
     /// The queued evaluation, if any.
     evaluation: Option<BoxFuture<'static, Option<EvaluationResult>>>,
     failures: u32,
+    /// A test has made the last change fail, so the task stays to repeat it when the test allows that.
+    has_injected_failure: bool,
     backoff: Backoff,
     /// Work that is waiting for a permit.
     work: Option<PendingWork>,
@@ -110,6 +112,7 @@ impl ZoneTask {
             evaluate_at: None,
             evaluation: None,
             failures: 0,
+            has_injected_failure: false,
             backoff: Backoff::new(RETRY_FIRST_DELAY, RETRY_MAX_DELAY),
             work: None,
             permit_request: None,
@@ -163,7 +166,8 @@ impl ZoneTask {
                 self.permit = None;
             }
             let is_waiting = self.evaluate_at.is_some() || self.evaluation.is_some();
-            if !is_waiting && self.work.is_none() && self.propagation.is_none() {
+            if !is_waiting && !self.has_injected_failure && self.work.is_none() && self.propagation.is_none()
+            {
                 match self.guard.end() {
                     Some(guard) => self.guard = guard,
                     None => return,
@@ -175,6 +179,7 @@ impl ZoneTask {
     /// Queues an evaluation, which covers all wake-ups until it runs.
     fn enqueue(&mut self) {
         self.evaluate_at = None;
+        self.has_injected_failure = false;
         let (core, zone) = (&self.core, self.guard.zone());
         self.evaluation.get_or_insert_with(|| Box::pin(enqueue(Arc::clone(core), zone)));
     }
@@ -211,6 +216,7 @@ impl ZoneTask {
             () = sleep_until(evaluate_at.unwrap_or(now)), if evaluate_at.is_some() => Event::Due,
             () = sleep_until(permit_check_at.unwrap_or(now)), if permit_check_at.is_some() => Event::PermitCheck,
             () = sleep_until(problem_check_at), if self.problem_check.is_some() => Event::ProblemCheck(generation),
+            () = self.core.publishing.wait_while(Publishing::Failing), if self.has_injected_failure => Event::Due,
             () = self.guard.woken(), if !is_waiting => Event::Woken,
         }
     }
@@ -290,6 +296,12 @@ impl ZoneTask {
         }
         if work.bound_pool.catalog.as_ref().is_some_and(|catalog| catalog.id == work.zone.id) {
             return self.announce_catalog(&work).await;
+        }
+        if self.core.publishing.is(Publishing::Failing) {
+            self.has_injected_failure = true;
+            return self
+                .report(Report { generation: work.zone.progress.generation, outcome: Outcome::Failed })
+                .await;
         }
         let pool = work.bound_pool.pool.id;
         let before = self.work.replace(work);
@@ -377,112 +389,6 @@ impl ZoneTask {
                 std::mem::take(&mut self.spans),
             );
         }
-    }
-
-    /// Records a result, and returns the spans that it ends.
-    fn observe(&mut self, report: Report, took: Option<Duration>) -> Vec<Span> {
-        let outcome = match report.outcome {
-            Outcome::Propagated => "propagated",
-            Outcome::Failed => "failed",
-            Outcome::NoZone => "no_zone",
-        };
-        if let Some(instruments) = self.core.telemetry.metrics.instruments() {
-            instruments.propagation(outcome, took);
-        }
-        let mut spans = match &mut self.propagation {
-            Some((_, propagation)) => propagation.observer.take_spans(report.generation),
-            None => std::mem::take(&mut self.spans),
-        };
-        for span in &mut spans {
-            span.set("ordain.outcome", outcome);
-            if report.outcome != Outcome::Propagated {
-                span.fail(outcome);
-            }
-        }
-        spans
-    }
-
-    /// Reports the outcome and each name server's answer to central.
-    async fn report(&mut self, report: Report) {
-        let Report { generation, outcome } = report;
-        let took = self.since.take().filter(|_| outcome == Outcome::Propagated).map(|since| since.elapsed());
-        // The throttle takes a long time for load, which the wait for a failed server is not.
-        let has_met_failure = self
-            .propagation
-            .as_ref()
-            .is_some_and(|(_, running)| running.has_failed_over() || running.has_left_server_behind());
-        if let Some(took) = took
-            && !has_met_failure
-        {
-            self.core.throttle.record_latency(took);
-        }
-        let spans = self.observe(report, took);
-        // The outcome must not reach central before the newer copies do. If those cannot be reported, nothing is, and
-        // the recovery task repeats the propagation.
-        if !self.report_newer_copies().await {
-            return;
-        }
-        // The problems are reported before the outcome, so that a zone is never in ERROR without its reason.
-        self.report_problems(generation, outcome != Outcome::Propagated).await;
-        let zone_id = self.guard.zone();
-        let message = ReportZone { zone_id, generation, outcome, answers: self.answers() };
-        let (central, cx) = (&self.core.central, context_within(&spans));
-        // A report joins a list of reports unless it is traced or is about a deletion. A list carries no trace, and
-        // central ends a deletion in a transaction of its own.
-        let stored = match spans.is_empty() && self.published.is_some() {
-            true => self.core.reports.send(central, &cx, message).await,
-            false => central.call(&cx, message).await,
-        };
-        if let Err(fault) = stored {
-            tracing::warn!(%zone_id, %generation, %fault, "failed to report propagation result to central");
-        }
-    }
-
-    /// Reports the servers that are ahead, if there are any. Returns false if central did not get that.
-    async fn report_newer_copies(&mut self) -> bool {
-        let (Some((bound_pool, propagation)), Some((name, serial))) = (&self.propagation, &self.published)
-        else {
-            return true;
-        };
-        let (ctx, zone_id, answers) = (&self.core.ctx, self.guard.zone(), propagation.answers());
-        let surveys = self.restore_reports.is_survey_due(bound_pool.version());
-        let copies = if surveys {
-            ctx.survey_copies(&bound_pool.pool, name, *serial, &answers).await
-        } else {
-            ctx.newer_copies(&bound_pool.pool, name, *serial, &answers).await
-        };
-        let reported = ctx.report_newer_copies(vec![(zone_id, copies)]).await;
-        if surveys && reported.is_ok() {
-            self.restore_reports.note_survey_sent(bound_pool.version());
-        }
-        reported
-            .inspect_err(|fault| tracing::warn!(%zone_id, %fault, "failed to report a newer copy to central"))
-            .is_ok()
-    }
-
-    /// Reports the propagation's problems if they have changed. With `lagging`, a server that only lags has one too.
-    async fn report_problems(&mut self, generation: Generation, lagging: bool) {
-        let Some((_, propagation)) = &self.propagation else { return };
-        let (zone_id, problems) = (self.guard.zone(), propagation.problems(lagging));
-        if problems == self.problems && !(lagging && self.restore_reports.are_answers_due()) {
-            return;
-        }
-        let message =
-            ReportProblems { zone_id, generation, problems: problems.clone(), answers: self.answers() };
-        match self.core.central.call(&Cx::system(PROBLEM_INTERVAL), message).await {
-            Ok(()) => {
-                self.problems = problems;
-                self.restore_reports.note_answers_sent();
-            }
-            Err(fault) => {
-                tracing::debug!(%zone_id, %fault, "failed to report propagation problems to central");
-            }
-        }
-    }
-
-    fn answers(&self) -> Vec<(NameserverId, Answer)> {
-        let Some((bound_pool, propagation)) = &self.propagation else { return Vec::new() };
-        bound_pool.pool.nameservers.iter().map(|server| server.id).zip(propagation.answers()).collect()
     }
 }
 

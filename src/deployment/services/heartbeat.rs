@@ -218,6 +218,9 @@ impl Assembly {
             self.maintain_lease(&heartbeat);
         }
         let sender = heartbeat.start(self.config.heartbeat_interval, &self.draining, self.runtime());
+        if let Some(controls) = &self.controls {
+            controls.heartbeats.add(sender.watch.clone());
+        }
         self.on_shutdown(Tier::Hearts, "shutdown report", async move {
             if let Err(fault) = heartbeat.stopped(&Cx::system(SHUTDOWN_REPORT_TIMEOUT)).await {
                 tracing::debug!(%fault, "failed to report shutdown to central");

@@ -41,6 +41,7 @@ use tokio_util::sync::CancellationToken;
 use self::database_probe::DatabaseProbe;
 use self::fitness::Fitness;
 use self::heartbeat::{CoordinatorName, Setup};
+use super::controls::Controls;
 use super::peers::Peers;
 use super::startup_retry::retry_with_backoff;
 use super::{Dependencies, StartError, connect, pools, singleton, telemetry, token_floor};
@@ -76,6 +77,8 @@ pub(super) struct Assembly {
     executor: Executor,
     health: Health,
     pub(super) telemetry: Telemetry,
+    /// `None` outside a test.
+    pub(super) controls: Option<Controls>,
     coordinator: Arc<OnceCell<Arc<dyn Coordinator>>>,
     /// Cancelled at the start of a drain.
     draining: CancellationToken,
@@ -114,6 +117,7 @@ impl Assembly {
         dependencies: Dependencies,
         health: Health,
         telemetry: Telemetry,
+        controls: Option<Controls>,
     ) -> Result<Self, StartError> {
         let state = State::default();
         let (policy, digest) = super::policy::load_with_digest(&config)?;
@@ -144,6 +148,7 @@ impl Assembly {
             executor,
             health,
             telemetry,
+            controls,
             coordinator: Arc::default(),
             draining: state.lifecycle.draining().clone(),
             central_reachable: CancellationToken::new(),

@@ -68,6 +68,9 @@ impl Assembly {
 
     /// Reports a problem while `task` keeps failing.
     pub(super) fn watch_task(&self, task: TaskWatch) {
+        if let Some(controls) = &self.controls {
+            controls.tasks.add(task.clone());
+        }
         self.setup.lock().tasks.watched.push(task);
     }
 

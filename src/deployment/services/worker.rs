@@ -24,6 +24,11 @@ impl Assembly {
             mdns: self.transport.service_ref(),
             workers: self.transport.service_ref(),
             telemetry: self.telemetry.clone(),
+            publishing: self
+                .controls
+                .as_ref()
+                .map(|controls| controls.publishing.clone())
+                .unwrap_or_default(),
         };
         let service = WorkerService::from_settings(&self.config, dependencies);
         let service = Arc::new(service.map_err(|error| invalid_ca_file(&error))?);

@@ -38,7 +38,8 @@ pub(crate) struct ZoneUsage {
 }
 
 /// The end of every quota error.
-pub(crate) const HOW_TO_RAISE: &str = "An administrator can raise a project's quota with `ordain quota set`, or the default in [central.quotas].";
+#[doc(hidden)]
+pub const HOW_TO_RAISE: &str = "An administrator can raise a project's quota with `ordain quota set`, or the default in [central.quotas].";
 
 /// The quota configuration of a deployment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

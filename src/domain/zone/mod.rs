@@ -28,6 +28,7 @@ pub(crate) mod parent;
 pub(crate) mod powerdns;
 pub mod problem;
 pub(crate) mod publication;
+pub(crate) mod publishing;
 mod record_list;
 pub mod record_rules;
 pub mod recordset;

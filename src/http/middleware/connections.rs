@@ -116,16 +116,13 @@ pub(crate) async fn in_use(
 ) -> Result<ServiceResponse<impl MessageBody>, actix_web::Error> {
     let connection = request.conn_data::<Arc<Connection>>().cloned();
     let in_use = connection.as_deref().map(InUse::of);
-    #[cfg(feature = "testing")]
     let mut response = super::intercept::run(request, next).await?;
-    #[cfg(not(feature = "testing"))]
-    let mut response = next.call(request).await?;
     let api = response.request().app_data::<web::Data<Api>>();
     if api.is_some_and(|api| api.is_withdrawn()) {
         response.response_mut().head_mut().set_connection_type(ConnectionType::Close);
     }
     drop(in_use);
-    Ok(response.map_body(|_, body| TrackedBody { body: body.boxed(), connection }))
+    Ok(response.map_body(|_, body| TrackedBody { body, connection }))
 }
 
 /// A response body that resets the idle timer on every poll, since a poll means the client read the previous chunk.

@@ -3,9 +3,9 @@
 pub(crate) mod connections;
 pub(crate) mod cors;
 pub(crate) mod forwarded;
-#[cfg(feature = "testing")]
 pub(crate) mod intercept;
 mod observe;
+pub(crate) mod path_pattern;
 pub(crate) mod pipeline;
 pub(crate) mod rate_limit;
 mod sending;

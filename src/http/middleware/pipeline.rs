@@ -173,6 +173,7 @@ async fn prepare(
     let mut query = Query::parse(request.query_string());
     let Caller { identity: mut caller, catalogue, token } =
         api.authenticate(request.head(), Protocol::of(request).token_header).await?;
+    super::intercept::note_caller(request, &caller);
     let project = caller.project.as_ref().map(|project| project.as_str().to_owned());
     *logged_caller = api.settings.access_log.then(|| LoggedCaller { user: caller.user.clone(), project });
     if let Some(Err(wait)) = api.limiter.as_ref().map(|limiter| limiter.take(&caller)) {

@@ -15,7 +15,7 @@ use tokio::runtime::Handle;
 
 use crate::config::{Settings, TransportKind};
 use crate::deployment::ServiceName::{self, Api, Central, Mdns, Producer, Worker};
-use crate::deployment::{Dependencies, Deployment, Services, StartError};
+use crate::deployment::{Dependencies, Deployment, Services, StartError, controls};
 use crate::http::ServerHandle;
 use crate::testing::chaos::links::CoordinatorLink;
 use crate::testing::chaos::liveness::Liveness;
@@ -161,13 +161,12 @@ impl Processes {
             let link = CoordinatorLink { inner, life: life.clone(), cut: Arc::default() };
             dependencies.coordinator = Some(Arc::new(Client::new(Arc::new(link))));
         }
-        real_time::await_free_ports(&node.spec).await;
+        controls::await_free_ports(&node.spec.settings).await;
         let settings = node.spec.settings.clone();
-        let services =
-            Services::of(&[instance.service]).with_interceptor(environment.net.interceptor.clone());
+        let services = Services::of(&[instance.service]).with_controls(environment.net.controls.clone());
         let mut deployment = Deployment::launch_among_peers(settings, &services, dependencies).await?;
         deployment.ready().await?;
-        real_time::keep_ports(&mut node.spec, &deployment);
+        controls::keep_ports(&mut node.spec.settings, &deployment);
         let address = deployment.api_address().or(deployment.dns_address());
         let http_servers = deployment.http_servers();
         node.running = Some(Process { deployment, life });

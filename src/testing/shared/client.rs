@@ -1,18 +1,25 @@
 //! The API client of a shared world.
 
+use bytes::Bytes;
 use serde_json::Value;
 
 use super::SharedWorld;
 use super::thread::Call;
-use crate::testing::{ApiClient, Failure, Method, RecordsetView, ZoneView};
+use crate::testing::{ApiClient, Failure, Method, RecordsetView, Reply, ZoneView};
 
 /// An [`ApiClient`] that is `Send + Sync`, from [`SharedWorld::api`]. Cheap to clone.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct SharedClient {
     pub(super) world: SharedWorld,
-    /// Set if the client acts as a member of that project.
-    pub(super) project: Option<String>,
+    pub(super) caller: Caller,
+}
+
+#[derive(Debug, Clone)]
+pub(super) enum Caller {
+    Admin,
+    AllProjects,
+    MemberOf(String),
 }
 
 impl SharedClient {
@@ -88,6 +95,70 @@ impl SharedClient {
         self.call(async move |api| api.find_recordset(&zone, &name, &kind).await)
     }
 
+    /// Like [`Self::find_recordset`], but a typing mistake is an error. See [`ApiClient::lookup_recordset`].
+    #[track_caller]
+    pub fn lookup_recordset(&self, zone: &str, name: &str, kind: &str) -> Call<Option<RecordsetView>> {
+        let [zone, name, kind] = [zone, name, kind].map(str::to_owned);
+        self.call(async move |api| api.lookup_recordset(&zone, &name, &kind).await)
+    }
+
+    /// Fetches a recordset. See [`ApiClient::recordset`].
+    #[track_caller]
+    pub fn recordset(&self, zone: &str, id: &str) -> Call<RecordsetView> {
+        let [zone, id] = [zone, id].map(str::to_owned);
+        self.call(async move |api| api.recordset(&zone, &id).await)
+    }
+
+    /// Updates a recordset. See [`ApiClient::update_recordset`].
+    #[track_caller]
+    pub fn update_recordset(&self, zone: &str, id: &str, changes: &Value) -> Call<RecordsetView> {
+        let [zone, id] = [zone, id].map(str::to_owned);
+        let changes = changes.clone();
+        self.call(async move |api| api.update_recordset(&zone, &id, &changes).await)
+    }
+
+    /// Deletes a recordset. See [`ApiClient::delete_recordset`].
+    #[track_caller]
+    pub fn delete_recordset(&self, zone: &str, id: &str) -> Call<RecordsetView> {
+        let [zone, id] = [zone, id].map(str::to_owned);
+        self.call(async move |api| api.delete_recordset(&zone, &id).await)
+    }
+
+    /// Updates a zone. See [`ApiClient::update_zone`].
+    #[track_caller]
+    pub fn update_zone(&self, id: &str, changes: &Value) -> Call<ZoneView> {
+        let id = id.to_owned();
+        let changes = changes.clone();
+        self.call(async move |api| api.update_zone(&id, &changes).await)
+    }
+
+    /// Sends a request with an optional JSON body. See [`ApiClient::send`].
+    #[track_caller]
+    pub fn send(&self, method: Method, target: &str, body: Option<&Value>) -> Call<Reply> {
+        let target = target.to_owned();
+        let body = body.cloned();
+        self.call(async move |api| api.send(method, &target, body.as_ref()).await)
+    }
+
+    /// Sends a raw body with further headers. See [`ApiClient::raw`].
+    #[track_caller]
+    pub fn raw(
+        &self,
+        method: Method,
+        target: &str,
+        headers: &[(&str, &str)],
+        body: impl Into<Bytes>,
+    ) -> Call<Reply> {
+        let target = target.to_owned();
+        let headers =
+            Vec::from_iter(headers.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())));
+        let body = body.into();
+        self.call(async move |api| {
+            let headers = Vec::from_iter(headers.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+            api.raw(method, &target, &headers, body).await
+        })
+    }
+
     /// Sends any request, and returns the status and the body. See [`ApiClient::json`].
     #[track_caller]
     pub fn json(&self, method: Method, target: &str, body: Option<&Value>) -> Call<(u16, Value)> {
@@ -101,9 +172,13 @@ impl SharedClient {
         &self,
         request: impl AsyncFnOnce(ApiClient) -> Result<T, Failure> + Send + 'static,
     ) -> Call<T> {
-        let project = self.project.clone();
+        let caller = self.caller.clone();
         self.world.with(async move |world| {
-            let api = project.map_or_else(|| world.api().clone(), |project| world.member_of(&project));
+            let api = match caller {
+                Caller::Admin => world.api().clone(),
+                Caller::AllProjects => world.all_projects(),
+                Caller::MemberOf(project) => world.member_of(&project),
+            };
             let address = world.deployment().api_address().ok_or("the API has no address")?;
             // Without a host, links would lead to port 9001, where a developer's own server may listen.
             request(api.with("Host", &address.to_string())).await

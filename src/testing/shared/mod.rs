@@ -1,6 +1,7 @@
 //! A `Send + Sync` handle to a world in real time.
 
 mod client;
+mod forwarded;
 mod thread;
 
 use std::net::SocketAddr;
@@ -8,13 +9,16 @@ use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::client::Caller;
 pub use self::client::SharedClient;
 use self::thread::{Call, STOPPED, WorldThread};
 use super::waits::Wait;
 use super::{
-    Failure, FakeServer, Intercept, Method, ReceivedRequest, RecordType, ServiceName, Spec, Status, World,
-    WorldError,
+    Failure, FakeServer, Intercept, Method, ReceivedRequest, RecordType, ServiceName, Spec, Status,
+    Timestamp, World, WorldError, requests,
 };
+use crate::actors::sink::Handlers;
+use crate::config::HandlerConfig;
 use crate::http::Interceptor;
 
 /// A [`World`] in real time that is `Send + Sync`, and whose errors work with `?` and `anyhow`.
@@ -56,7 +60,7 @@ impl Endpoints {
             api_url: world.api_url(),
             dns_addr: world.spec.services.contains(&ServiceName::Mdns).then(|| world.dns_addr()),
             nameservers: (1..=world.spec.nameservers).map(|number| world.nameserver(number)).collect(),
-            interceptor: world.net.interceptor.clone(),
+            interceptor: world.net.controls.interceptor.clone(),
         }
     }
 }
@@ -82,13 +86,19 @@ impl SharedWorld {
     /// Returns an API client that acts as an admin. See [`World::api`].
     #[must_use]
     pub fn api(&self) -> SharedClient {
-        SharedClient { world: self.clone(), project: None }
+        SharedClient { world: self.clone(), caller: Caller::Admin }
     }
 
     /// Returns an API client that acts as a member of `project`. See [`World::member_of`].
     #[must_use]
     pub fn member_of(&self, project: &str) -> SharedClient {
-        SharedClient { world: self.clone(), project: Some(project.to_owned()) }
+        SharedClient { world: self.clone(), caller: Caller::MemberOf(project.to_owned()) }
+    }
+
+    /// Returns an admin's client that sees all projects. See [`World::all_projects`].
+    #[must_use]
+    pub fn all_projects(&self) -> SharedClient {
+        SharedClient { world: self.clone(), caller: Caller::AllProjects }
     }
 
     /// The API's URL without a path, such as `http://127.0.0.1:40123`.
@@ -120,10 +130,30 @@ impl SharedWorld {
         server.expect("fake name servers have numbers from 1 to the count of Spec::nameservers").clone()
     }
 
-    /// Chooses requests that are to fail. See [`World::intercept`].
+    /// Chooses requests that are to fail.
+    ///
+    /// # Errors
+    /// See [`World::intercept_route`].
+    #[track_caller]
+    pub fn intercept_route(&self, method: Method, path: &str) -> Result<Intercept, WorldError> {
+        let caller = Location::caller();
+        Intercept::of_route(&self.endpoints.interceptor, method, path).map_err(|error| error.at(caller))
+    }
+
+    /// Checks that a request has met each fault.
+    ///
+    /// # Errors
+    /// See [`World::check_faults_used`].
+    #[track_caller]
+    pub fn check_faults_used(&self) -> Result<(), WorldError> {
+        let caller = Location::caller();
+        requests::check_faults_used(&self.endpoints.interceptor).map_err(|error| error.at(caller))
+    }
+
+    /// Like [`Self::intercept_route`], for any path. See [`World::intercept`].
     #[track_caller]
     pub fn intercept(&self, method: Method, path: &str) -> Intercept {
-        self.endpoints.interceptor.intercept(method, path)
+        Intercept::of_pattern(&self.endpoints.interceptor, method, path)
     }
 
     /// Removes all faults of [`Self::intercept`].
@@ -135,7 +165,7 @@ impl SharedWorld {
     #[must_use]
     #[track_caller]
     pub fn requests(&self) -> Vec<ReceivedRequest> {
-        self.endpoints.interceptor.requests()
+        requests::or_panic(self.endpoints.interceptor.requests())
     }
 
     /// Empties the list of [`Self::requests`].
@@ -143,7 +173,17 @@ impl SharedWorld {
         self.endpoints.interceptor.clear_requests();
     }
 
-    /// Waits until a zone has `status`. See [`World::zone_reaches`].
+    /// Waits until a zone has `status`. See [`World::await_zone`].
+    #[track_caller]
+    pub fn await_zone(&self, id: &str, status: Status) -> Call<()> {
+        let id = id.to_owned();
+        self.thread.call(Location::caller(), async move |slot| {
+            let wait = slot.read().await.as_ref().ok_or(STOPPED)?.zone_wait();
+            wait.exists_and_reaches(&id, status).await
+        })
+    }
+
+    /// Like [`Self::await_zone`], but an unknown id counts as deleted. See [`World::zone_reaches`].
     #[track_caller]
     pub fn zone_reaches(&self, id: &str, status: Status) -> Call<()> {
         let id = id.to_owned();
@@ -164,7 +204,7 @@ impl SharedWorld {
         let caller = Location::caller();
         let located = move |failure: Failure| WorldError::from(failure).at(caller);
         async move {
-            let mut polling = self.wait.begin();
+            let mut polling = self.wait.begin(self.thread.runtime.clone());
             while !polling.poll(what, check()).await.map_err(located)? {}
             Ok(())
         }
@@ -204,9 +244,38 @@ impl SharedWorld {
     /// Kills all services, and restarts them after `outage`. Other calls wait meanwhile. See [`World::crash_for`].
     #[track_caller]
     pub fn crash_for(&self, outage: Duration) -> Call<()> {
+        self.restart(async move |world| world.crash_for(outage).await)
+    }
+
+    /// Kills all services, and restarts them. See [`World::crash`].
+    #[track_caller]
+    pub fn crash(&self) -> Call<()> {
+        self.crash_for(Duration::ZERO)
+    }
+
+    /// Restarts with the wall clock at `now`. See [`World::crash_and_set_clock`].
+    #[track_caller]
+    pub fn crash_and_set_clock(&self, now: Timestamp) -> Call<()> {
+        self.restart(async move |world| world.crash_and_set_clock(now).await)
+    }
+
+    /// Restarts with the data of [`Self::save_seed`]. See [`World::reset`].
+    #[track_caller]
+    pub fn reset(&self) -> Call<()> {
+        self.restart(async move |world| world.reset().await)
+    }
+
+    /// Restarts with a sink. See [`World::with_sink`].
+    #[track_caller]
+    pub fn with_sink(&self, handlers: Handlers, enabled: Vec<HandlerConfig>) -> Call<()> {
+        self.restart(async move |world| world.with_sink(handlers, enabled).await)
+    }
+
+    #[track_caller]
+    fn restart(&self, how: impl AsyncFnOnce(World) -> Result<World, Failure> + Send + 'static) -> Call<()> {
         self.thread.call(Location::caller(), async move |slot| {
             let mut slot = slot.write().await;
-            *slot = Some(Box::pin(slot.take().ok_or(STOPPED)?.crash_for(outage)).await?);
+            *slot = Some(Box::pin(how(slot.take().ok_or(STOPPED)?)).await?);
             Ok(())
         })
     }
@@ -244,9 +313,9 @@ impl SharedWorld {
     /// Runs `work` with the [`World`] itself, on the world's thread.
     ///
     /// ```
-    /// # use ordain::testing::{RecordType, SharedWorld};
+    /// # use ordain::testing::SharedWorld;
     /// # async fn test(world: SharedWorld) -> anyhow::Result<()> {
-    /// let response = world.with(async |world| world.dig("example.org.", RecordType::SOA).await).await?;
+    /// let now = world.with(async |world| Ok(world.clock().now())).await?;
     /// # Ok(())
     /// # }
     /// ```

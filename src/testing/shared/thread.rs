@@ -10,6 +10,7 @@ use std::thread::{self, JoinHandle};
 use futures::future::{BoxFuture, LocalBoxFuture};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
+use tokio::runtime::Handle;
 use tokio::sync::{RwLock, mpsc, oneshot};
 
 use crate::testing::{Failure, World, WorldError};
@@ -27,6 +28,7 @@ type Job = Box<dyn for<'s> FnOnce(&'s Slot) -> LocalBoxFuture<'s, ()> + Send>;
 
 #[derive(Debug)]
 pub(super) struct WorldThread {
+    pub(super) runtime: Handle,
     jobs: mpsc::Sender<Job>,
     running: Option<(oneshot::Sender<()>, JoinHandle<()>)>,
 }
@@ -36,9 +38,10 @@ impl WorldThread {
         let (jobs, queued) = mpsc::channel(MAX_QUEUED_CALLS);
         let (stop, stopped) = oneshot::channel();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let shared = runtime.handle().clone();
         let builder = thread::Builder::new().name("ordain-shared".into());
         let handle = builder.spawn(move || runtime.block_on(serve(queued, stopped)))?;
-        Ok(Self { jobs, running: Some((stop, handle)) })
+        Ok(Self { runtime: shared, jobs, running: Some((stop, handle)) })
     }
 
     /// Runs `work` on the thread. Its panic becomes a panic of the caller.

@@ -3,4 +3,5 @@
 pub(crate) mod announce;
 pub(crate) mod evaluate;
 pub(crate) mod queue;
+pub(crate) mod switch;
 pub(crate) mod throttle;

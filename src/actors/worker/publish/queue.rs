@@ -20,6 +20,7 @@ use super::evaluate::{Evaluation, evaluate_unlocked, evaluate_zone};
 use super::throttle::PublishPermit;
 use crate::actors::worker::context::WorkerContext;
 use crate::domain::ids::ZoneId;
+use crate::domain::zone::publishing::Publishing;
 use crate::sync::gather::wait_for_next;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::Fault;
@@ -64,6 +65,7 @@ impl PublishQueue {
 
 /// Queues a zone and waits for its evaluation. Returns `None` if the worker stops.
 pub(crate) async fn enqueue(core: Arc<WorkerContext>, zone: ZoneId) -> Option<EvaluationResult> {
+    core.publishing.wait_while(Publishing::Held).await;
     let (sender, mut found) = oneshot::channel();
     core.publish_queue.push((zone, sender));
     tokio::select! {

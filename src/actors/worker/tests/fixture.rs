@@ -179,6 +179,7 @@ impl Fixture {
             mdns: self.transport.service_ref(),
             workers: self.transport.service_ref(),
             telemetry: Telemetry::default(),
+            publishing: PublishingSwitch::default(),
         };
         let service = Arc::new(WorkerService::from_settings(settings, dependencies).unwrap());
         let executor = Executor::current().unwrap();

@@ -53,6 +53,10 @@ pub(in crate::cli) struct Reading {
 }
 
 impl Reading {
+    pub(super) fn including(root: Option<&Path>) -> Self {
+        Self { include_root: root.map(Path::to_owned), ..Self::default() }
+    }
+
     /// Whether a warning with this message is shown.
     pub(in crate::cli::client) fn shows(&self, message: &str) -> bool {
         let code = message

@@ -76,7 +76,8 @@ impl SqliteDriver {
         Self::start(directory.path().join("memory.db"), connections, Some(directory)).await
     }
 
-    async fn start(
+    /// With a `directory`, the database is temporary, and its commits are not synced.
+    pub(in crate::store) async fn start(
         path: PathBuf,
         connections: Connections,
         directory: Option<TempDir>,

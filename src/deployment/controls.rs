@@ -1,0 +1,122 @@
+//! What a test can do to a running deployment. A test world and an ephemeral server are two interfaces to this.
+//!
+//! Invariants:
+//! - Only those two give a deployment controls. No setting does.
+//! - The controls outlast a restart of the deployment, which keeps its ports.
+
+use std::net::{SocketAddr, TcpListener, UdpSocket};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{Deployment, connect};
+use crate::actors::reconcile::TaskWatch;
+use crate::actors::worker::PublishingSwitch;
+use crate::clock::Shift;
+use crate::config::Config;
+use crate::domain::zone::publishing::Publishing;
+use crate::http::Interceptor;
+use crate::store::Store;
+use crate::store::snapshot::Snapshot;
+
+const TASKS_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long a restart waits for the name server's ports to be released.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
+
+/// Clones share their state, so the processes of a simulated cluster have the same controls.
+#[derive(Debug, Clone)]
+pub(crate) struct Controls {
+    pub(crate) interceptor: Interceptor,
+    pub(crate) publishing: PublishingSwitch,
+    /// The deployment's clock must have this shift.
+    pub(crate) shift: Shift,
+    pub(super) heartbeats: Tasks,
+    pub(super) tasks: Tasks,
+    seed: Arc<Mutex<Option<Snapshot>>>,
+}
+
+/// Periodic tasks that are running.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Tasks(Arc<Mutex<Vec<TaskWatch>>>);
+
+impl Tasks {
+    pub(super) fn add(&self, task: TaskWatch) {
+        let mut tasks = self.0.lock();
+        tasks.retain(|task| !task.has_stopped());
+        tasks.push(task);
+    }
+
+    async fn run_once(&self) {
+        let tasks = self.0.lock().clone();
+        join_all(tasks.iter().map(TaskWatch::settle)).await;
+    }
+}
+
+impl Controls {
+    pub(crate) fn new() -> Self {
+        Self {
+            interceptor: Interceptor::default(),
+            publishing: PublishingSwitch::default(),
+            shift: Shift::new(),
+            heartbeats: Tasks::default(),
+            tasks: Tasks::default(),
+            seed: Arc::default(),
+        }
+    }
+
+    /// Advances the wall clock, and runs each periodic task once. Timers do not advance.
+    pub(crate) async fn skip_time(&self, time: Duration) -> Result<(), String> {
+        self.shift.add(time);
+        let run = async {
+            // First, or the other tasks would take every service for dead.
+            self.heartbeats.run_once().await;
+            self.tasks.run_once().await;
+        };
+        timeout(TASKS_TIMEOUT, run)
+            .await
+            .map_err(|_| format!("the periodic tasks took over {TASKS_TIMEOUT:?}"))
+    }
+
+    /// Keeps the database's present contents for [`Self::reset`].
+    pub(crate) async fn save_seed(&self, store: &Store) -> Result<(), String> {
+        let snapshot = Snapshot::of(store).await.map_err(|error| error.to_string())?;
+        *self.seed.lock() = Some(snapshot);
+        Ok(())
+    }
+
+    /// Undoes every control of a deployment that has stopped, and returns the database for its next start. That is a
+    /// new one below `parent`, so that no late write of the stopped services reaches it.
+    pub(crate) async fn reset(&self, config: &Config, old: &Store, parent: &Path) -> Result<Store, String> {
+        let seed = self.seed.lock().clone().ok_or("there is nothing to reset to; call save_seed first")?;
+        self.interceptor.clear_faults();
+        self.interceptor.clear_requests();
+        self.publishing.set(Publishing::Normal);
+        self.shift.clear();
+        seed.open(old, parent, connect::connections(config)).await.map_err(|error| error.to_string())
+    }
+}
+
+/// Writes the chosen ports into the configuration, for the next start.
+pub(crate) fn keep_ports(config: &mut Config, deployment: &Deployment) {
+    let bound = [deployment.api_address(), deployment.dns_address()];
+    for (listen, bound) in [&mut config.api.listen, &mut config.mdns.listen].into_iter().zip(bound) {
+        if let Some((first, bound)) = listen.first_mut().zip(bound) {
+            *first = bound;
+        }
+    }
+}
+
+/// Waits until the name server's ports can be bound. After the timeout, start-up reports the one that cannot.
+pub(crate) async fn await_free_ports(config: &Config) {
+    let is_free =
+        |at: &SocketAddr| at.port() == 0 || TcpListener::bind(at).is_ok() && UdpSocket::bind(at).is_ok();
+    let deadline = Instant::now() + CLOSE_TIMEOUT;
+    while !config.mdns.listen.iter().all(is_free) && Instant::now() < deadline {
+        sleep(POLL_INTERVAL).await;
+    }
+}

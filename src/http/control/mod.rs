@@ -1,0 +1,172 @@
+//! The control port of `ordain dev --ephemeral`. `openapi.yaml` describes its operations.
+//!
+//! Invariants:
+//! - It listens on loopback, and refuses every request that a web page can make a browser send.
+//! - It only translates HTTP. What a control does is decided in the code that a test world uses too.
+
+mod bodies;
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+use actix_web::http::StatusCode;
+use actix_web::http::header::{HOST, HeaderMap, ORIGIN};
+use actix_web::{App, HttpRequest, HttpResponse, HttpServer, web};
+use serde_json::{Value, json};
+use tokio::sync::{mpsc, oneshot};
+
+use super::Interceptor;
+use crate::domain::zone::publishing::Publishing;
+
+const DOCUMENT: &str = include_str!("openapi.yaml");
+const MAX_BODY_BYTES: usize = 1 << 20;
+const MAX_FAULTS: usize = 1000;
+const MAX_QUEUED_COMMANDS: usize = 16;
+/// A test may pause in a debugger, and its client should not meet a closed connection afterwards.
+const KEEP_ALIVE: Duration = Duration::from_secs(3600);
+
+/// What only the owner of the deployment can do.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Command {
+    SetPublishing(Publishing),
+    SkipTime(Duration),
+    Reset,
+}
+
+/// Each command comes with the sender for its outcome.
+pub(crate) type Commands = mpsc::Receiver<Job>;
+type Job = (Command, oneshot::Sender<Result<(), String>>);
+
+#[derive(Debug)]
+struct Port {
+    interceptor: Interceptor,
+    commands: mpsc::Sender<Job>,
+}
+
+#[derive(Debug)]
+struct Refusal(StatusCode, String);
+
+/// Serves a free port of loopback until the actix system ends.
+pub(crate) fn serve(interceptor: Interceptor) -> io::Result<(SocketAddr, Commands)> {
+    let (commands, receiver) = mpsc::channel(MAX_QUEUED_COMMANDS);
+    let port = web::Data::new(Port { interceptor, commands });
+    let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+    let address = listener.local_addr()?;
+    let app = move || App::new().app_data(port.clone()).default_service(web::to(answer));
+    let server = HttpServer::new(app).workers(1).keep_alive(KEEP_ALIVE).tcp_nodelay(true).disable_signals();
+    actix_rt::spawn(server.listen(listener)?.run());
+    Ok((address, receiver))
+}
+
+async fn answer(port: web::Data<Port>, request: HttpRequest, payload: web::Payload) -> HttpResponse {
+    match port.handle(&request, payload).await {
+        Ok(Some(body)) => HttpResponse::Ok().json(body),
+        Ok(None) => HttpResponse::NoContent().finish(),
+        Err(Refusal(status, message)) => {
+            HttpResponse::build(status).json(json!({ "code": status.as_u16(), "message": message }))
+        }
+    }
+}
+
+impl Port {
+    async fn handle(&self, request: &HttpRequest, payload: web::Payload) -> Result<Option<Value>, Refusal> {
+        if may_be_from_web_page(request.headers()) {
+            let rule = "send no Origin or Sec-Fetch-Site, and use the host 127.0.0.1 or localhost";
+            return Err(Refusal(StatusCode::FORBIDDEN, format!("web pages cannot use the controls; {rule}")));
+        }
+        let body = match payload.to_bytes_limited(MAX_BODY_BYTES).await {
+            Ok(read) => read.map_err(|error| bad_request(error.to_string()))?,
+            Err(_) => return Err(bad_request(format!("the body has more than {MAX_BODY_BYTES} bytes"))),
+        };
+        match (request.method().as_str(), request.path()) {
+            ("GET", "/openapi.json") => return document().map(Some),
+            ("GET", "/faults/unused") => return Ok(Some(bodies::faults(&self.interceptor.unused_faults()))),
+            ("GET", "/requests") => {
+                let requests =
+                    self.interceptor.requests().map_err(|why| Refusal(StatusCode::CONFLICT, why))?;
+                return Ok(Some(bodies::requests(&requests)));
+            }
+            ("POST", "/faults") => self.add_fault(&body)?,
+            ("DELETE", "/faults") => self.interceptor.clear_faults(),
+            ("DELETE", "/requests") => self.interceptor.clear_requests(),
+            ("PUT", "/publishing") => self.run(bodies::publishing(&body).map_err(bad_request)?).await?,
+            ("POST", "/time/skip") => self.run(bodies::skip(&body).map_err(bad_request)?).await?,
+            ("POST", "/reset") => self.run(Command::Reset).await?,
+            (method, path) => {
+                let message = format!("there is no control {method} {path}; /openapi.json lists them");
+                return Err(Refusal(StatusCode::NOT_FOUND, message));
+            }
+        }
+        Ok(None)
+    }
+
+    fn add_fault(&self, body: &[u8]) -> Result<(), Refusal> {
+        let (selector, effect) = bodies::fault(body).map_err(bad_request)?;
+        if self.interceptor.count_faults() >= MAX_FAULTS {
+            return Err(Refusal(
+                StatusCode::CONFLICT,
+                format!("there are {MAX_FAULTS} faults; delete them first"),
+            ));
+        }
+        self.interceptor.add_fault(selector, effect);
+        Ok(())
+    }
+
+    async fn run(&self, command: Command) -> Result<(), Refusal> {
+        let (done, outcome) = oneshot::channel();
+        // A job that cannot be sent is dropped, which closes `outcome`.
+        drop(self.commands.send((command, done)).await);
+        let outcome = outcome.await.unwrap_or_else(|_| Err("the server is stopping".into()));
+        outcome.map_err(|why| Refusal(StatusCode::INTERNAL_SERVER_ERROR, why))
+    }
+}
+
+const fn bad_request(message: String) -> Refusal {
+    Refusal(StatusCode::BAD_REQUEST, message)
+}
+
+fn document() -> Result<Value, Refusal> {
+    let mut document: Value = serde_yaml_ng::from_str(DOCUMENT)
+        .map_err(|error| Refusal(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
+    if let Some(version) = document.pointer_mut("/info/version") {
+        *version = env!("CARGO_PKG_VERSION").into();
+    }
+    Ok(document)
+}
+
+/// A browser names the page in `Origin` or `Sec-Fetch-Site`, except for its own site. A page gets that exception
+/// only by pointing its own name at loopback, which `Host` shows.
+fn may_be_from_web_page(headers: &HeaderMap) -> bool {
+    let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    let name = host.split(':').next().unwrap_or_default();
+    !matches!(name, "127.0.0.1" | "localhost")
+        || headers.contains_key(ORIGIN)
+        || headers.get("sec-fetch-site").is_some_and(|site| site != "none")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_programs_and_the_address_bar_pass() {
+        for (lines, expected) in [
+            ("host=127.0.0.1:4000", false),
+            ("host=localhost:4000 sec-fetch-mode=cors", false),
+            ("host=127.0.0.1:4000 sec-fetch-site=none", false),
+            ("host=127.0.0.1:4000 origin=https://page.example", true),
+            ("host=127.0.0.1:4000 origin=null", true),
+            ("host=127.0.0.1:4000 sec-fetch-site=same-site", true),
+            ("host=page.example:4000", true),
+            ("host=localhost.page.example", true),
+            ("accept=*/*", true),
+        ] {
+            let mut headers = HeaderMap::new();
+            for (name, value) in lines.split(' ').filter_map(|line| line.split_once('=')) {
+                headers.append(name.parse().unwrap(), value.parse().unwrap());
+            }
+            assert_eq!(may_be_from_web_page(&headers), expected, "{lines}");
+        }
+    }
+}

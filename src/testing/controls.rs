@@ -1,0 +1,36 @@
+//! Lets a test hold publishing, skip time, and keep a state to return to.
+
+use std::time::Duration;
+
+use super::{Failure, Publishing, World};
+
+impl World {
+    /// Holds the publishing of all changes, makes it fail, or releases it. The mode outlasts a restart.
+    ///
+    /// # Errors
+    /// In a [held](super::Spec::held) world, which has no worker.
+    pub fn set_publishing(&self, mode: Publishing) -> Result<(), Failure> {
+        if self.spec.held {
+            return Err("a world of Spec::held publishes nothing; use report".into());
+        }
+        self.net.controls.publishing.set(mode);
+        Ok(())
+    }
+
+    /// Advances the wall clock at once, and runs each periodic task, so that tokens expire and zones are purged.
+    /// Unlike [`Self::advance`], it works in real time, and runs no timers or timeouts.
+    ///
+    /// # Errors
+    /// If the tasks do not finish.
+    pub async fn skip_time(&self, time: Duration) -> Result<(), Failure> {
+        Ok(self.net.controls.skip_time(time).await?)
+    }
+
+    /// Keeps the present data for [`Self::reset`].
+    ///
+    /// # Errors
+    /// On PostgreSQL.
+    pub async fn save_seed(&self) -> Result<(), Failure> {
+        Ok(self.net.controls.save_seed(self.store()).await?)
+    }
+}
