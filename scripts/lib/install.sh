@@ -63,6 +63,7 @@ for program in "$@"; do
             done
             compgen -G "/usr/lib/*/pdns/liblmdbbackend.so" >/dev/null || missing+=(pdns-backend-lmdb)
             ;;
+        go) need go golang-go ;;
         node) need node nodejs; need npm npm ;;
         chromium)
             need chromium chromium

@@ -106,7 +106,9 @@ suite_status() {
 suite_openstack() {
     step "OpenStack client" tests/openstack/cli.sh "$ordain"
     step "OpenStack SDK" tests/openstack/sdk.sh "$ordain"
-    step "the guide for pytest" tests/openstack/pytest_guide.sh "$ordain"
+    step "the guide for pytest" tests/openstack/test_guides.sh "$ordain" python
+    step_with NODE "the guide for Node's test runner" tests/openstack/test_guides.sh "$ordain" js
+    step "the guide for Go" tests/openstack/test_guides.sh "$ordain" go
     step_with KEYSTONE "OpenStack client with Keystone" tests/openstack/keystone.sh "$ordain"
 }
 

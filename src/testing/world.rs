@@ -47,7 +47,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 ///     let world = World::start(Spec::all_in_one()).await?;
 ///     let zone = world.api().create_zone("example.org.").await?;
 ///     world.api().create_recordset(&zone.id, "www.example.org.", "A", &["192.0.2.1"]).await?;
-///     world.zone_reaches(&zone.id, Status::Active).await?;
+///     world.await_zone(&zone.id, Status::Active).await?;
 ///     assert_eq!(world.lookup("www.example.org.", RecordType::A).await?, ["192.0.2.1"]);
 ///     Ok(())
 /// });

@@ -9,7 +9,7 @@ mod in_real_time {
         let world = SharedWorld::start(Spec::all_in_one()).await?;
         let zone = world.api().create_zone("example.org.").await?;
         my_program::publish(&world.api_url(), "www.example.org.", "192.0.2.1").await?;
-        world.zone_reaches(&zone.id, Status::Active).await?;
+        world.await_zone(&zone.id, Status::Active).await?;
         assert_eq!(world.lookup("www.example.org.", RecordType::A).await?, ["192.0.2.1"]);
         Ok(())
     }
@@ -21,7 +21,7 @@ mod in_real_time {
         let world = World::start(Spec::all_in_one().real_time()).await?;
         let zone = world.api().create_zone("example.org.").await?;
         my_program::publish(&world.api_url(), "www.example.org.", "192.0.2.1").await?;
-        world.zone_reaches(&zone.id, Status::Active).await?;
+        world.await_zone(&zone.id, Status::Active).await?;
         assert_eq!(world.lookup("www.example.org.", RecordType::A).await?, ["192.0.2.1"]);
         Ok(())
     }

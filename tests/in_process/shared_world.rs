@@ -181,3 +181,29 @@ pub(crate) async fn run_under_file_limit(count: usize, soft_limit: u64) -> anyho
     }
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn calls_of_a_world_need_no_closure_and_waits_outlast_a_paused_clock() -> anyhow::Result<()> {
+    let world = SharedWorld::start(Spec::all_in_one().nameservers(1)).await?;
+    let shop = world.member_of("shop");
+    let zone = shop.create_zone("example.org.").await?;
+    let set = shop.create_recordset(&zone.id, "www.example.org.", "A", &["192.0.2.1"]).await?;
+    shop.update_recordset(&zone.id, &set.id, &serde_json::json!({"records": ["192.0.2.2"]})).await?;
+    let server = world.nameserver(1);
+    world
+        .until("the update", || async {
+            Ok(server.lookup("www.example.org.", RecordType::A)? == ["192.0.2.2"])
+        })
+        .await?;
+    assert_eq!(
+        shop.recordset(&zone.id, &set.id).await?.records,
+        server.lookup("www.example.org.", RecordType::A)?
+    );
+    assert_eq!(world.dig("www.example.org.", RecordType::A).await?.answers.len(), 1);
+    assert_eq!(world.all_projects().zones().await?.len(), 1);
+
+    shop.delete_recordset(&zone.id, &set.id).await?;
+    world.await_zone(&zone.id, Status::Active).await?;
+    assert!(shop.lookup_recordset(&zone.id, "www.example.org.", "A").await?.is_none());
+    Ok(())
+}

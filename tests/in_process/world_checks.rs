@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ordain::testing::{Method, RecordType, ServerBehaviour, Spec, Status, World, run};
+use ordain::testing::{Method, Publishing, RecordType, ServerBehaviour, Spec, Status, World, run};
 use serde_json::json;
 
 const LIMIT: Duration = Duration::from_secs(20);
@@ -111,5 +111,54 @@ fn zone_vanishes_by_a_transfer_and_by_a_deletion_in_any_project() {
         world.zone_vanishes(&zone.id).await?;
         assert!(shop.zone(&zone.id).await.is_err());
         Ok(())
+    });
+}
+
+#[test]
+fn strict_lookups_and_waits_do_not_pass_by_mistake() {
+    run(async {
+        let world = World::start(Spec::all_in_one().wait_limit(LIMIT)).await?;
+        let shop = world.member_of("shop");
+        let zone = shop.create_zone("example.org.").await?;
+        let set = shop.create_recordset(&zone.id, "www.example.org.", "A", &["192.0.2.1"]).await?;
+        assert!(world.api().find_zone("example.org.").await?.is_none());
+        assert!(world.all_projects().find_zone("example.org.").await?.is_some());
+
+        assert_eq!(shop.lookup_recordset(&zone.id, "www.example.org", "a").await?.unwrap().id, set.id);
+        assert!(shop.lookup_recordset(&zone.id, "www.example.org.", "AAAA").await?.is_none());
+        for (name, kind, cause) in
+            [("www", "A", "give the full name"), ("www.example.org.", "AAA", "no record type")]
+        {
+            let error = shop.lookup_recordset(&zone.id, name, kind).await.unwrap_err().to_string();
+            assert!(error.contains(cause), "{error}");
+        }
+
+        world.zone_reaches(&set.id, Status::Deleted).await?;
+        let error = world.await_zone(&set.id, Status::Deleted).await.unwrap_err().to_string();
+        assert!(error.contains("no project has a zone"), "{error}");
+        shop.delete_zone(&zone.id).await?;
+        for _ in 0..2 {
+            world.await_zone(&zone.id, Status::Deleted).await?;
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn cluster_on_the_paused_clock_holds_skips_and_resets() {
+    run(async {
+        let world = World::start(Spec::cluster()).await?;
+        world.save_seed().await?;
+        world.set_publishing(Publishing::Held)?;
+        let zone = world.api().create_zone("example.org.").await?;
+        let before = world.clock().now();
+        world.skip_time(Duration::from_secs(86_400)).await?;
+        assert!(world.clock().now().since(before) >= Duration::from_secs(86_400));
+        assert!(world.api().zone(&zone.id).await?.is(Status::Pending));
+
+        let world = world.reset().await?;
+        assert!(world.clock().now().since(before) < Duration::from_secs(86_400));
+        let zone = world.api().create_zone("example.org.").await?;
+        world.await_zone(&zone.id, Status::Active).await
     });
 }

@@ -35,8 +35,8 @@ def is_copied(block: Block, test: str) -> bool:
     return re.sub(r"\s+", "", block.text) in re.sub(r"\s+", "", test)
 
 
-def is_run_by_pytest(block: Block, test: str) -> bool:
-    return block.info == "python" and block.place.page in test
+def is_run_in_its_language(block: Block, test: str) -> bool:
+    return f"    {block.info})\n" in test and block.place.page in test
 
 
 def repeats_guide(block: Block, guide: str) -> bool:
@@ -47,10 +47,10 @@ def repeats_guide(block: Block, guide: str) -> bool:
 USER_CRATE = "tests/in_process/user_crate/mod.rs"
 ELSEWHERE: dict[Place, tuple[str, Callable[[Block, str], bool]]] = {
     Place(TESTING_CLUSTER, "Testing against a cluster"): ("tests/in_process/world_cluster.rs", is_copied),
-    Place(TESTING_PYTHON, "Testing from Python and other languages"): (
-        "tests/openstack/pytest_guide.sh",
-        is_run_by_pytest,
-    ),
+    **{
+        Place(TESTING_PYTHON, heading): ("tests/openstack/test_guides.sh", is_run_in_its_language)
+        for heading in ("pytest", "Node", "Go")
+    },
     # tests/release/package.sh FILE manual
     **{
         Place(FIRST_SERVER, heading, number): ("tests/release/first_server.sh", is_followed_on_two_hosts)

@@ -30,7 +30,7 @@ use crate::http::Interceptor;
 /// # async fn main() -> anyhow::Result<()> {
 /// let world = SharedWorld::start(Spec::all_in_one()).await?;
 /// let zone = tokio::spawn(world.api().create_zone("example.org.")).await??;
-/// world.zone_reaches(&zone.id, Status::Active).await?;
+/// world.await_zone(&zone.id, Status::Active).await?;
 /// # Ok(())
 /// # }
 /// ```

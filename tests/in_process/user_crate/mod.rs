@@ -29,7 +29,7 @@ async fn retries_after_two_503s() -> anyhow::Result<()> {
     let zone = world.api().create_zone("example.org.").await?;
     let client = MyClient::new(&world.api_url(), &zone.id);
 
-    world.intercept(Method::POST, "/v2/zones/*/recordsets").times(2).respond(503);
+    world.intercept_route(Method::POST, "/v2/zones/*/recordsets")?.times(2).respond(503);
     client.reconcile("www.example.org.", "A", "192.0.2.1").await?;
     let posts = world.requests().into_iter().filter(|request| request.method == Method::POST);
     assert_eq!(posts.filter_map(|request| request.status).collect::<Vec<_>>(), [503, 503, 202]);
@@ -45,11 +45,11 @@ async fn retries_after_a_lost_response() -> anyhow::Result<()> {
     let zone = world.api().create_zone("example.org.").await?;
     let client = MyClient::new(&world.api_url(), &zone.id);
 
-    world.intercept(Method::POST, "/v2/zones/*/recordsets").times(1).lose_response();
+    world.intercept_route(Method::POST, "/v2/zones/*/recordsets")?.times(1).lose_response();
     client.reconcile("www.example.org.", "A", "192.0.2.1").await?;
     let statuses: Vec<_> = world.requests().iter().map(|request| request.status).collect();
     assert_eq!(statuses, [Some(200), None, Some(200)]);
-    world.zone_reaches(&zone.id, Status::Active).await?;
+    world.await_zone(&zone.id, Status::Active).await?;
     assert_eq!(world.lookup("www.example.org.", RecordType::A).await?, ["192.0.2.1"]);
     Ok(())
 }
@@ -73,7 +73,7 @@ async fn solver_waits_for_a_slow_name_server() -> anyhow::Result<()> {
     let world = SharedWorld::start(Spec::all_in_one().nameservers(2)).await?;
     let zone = world.api().create_zone("example.org.").await?;
     let client = MyClient::new(&world.api_url(), &zone.id);
-    world.zone_reaches(&zone.id, Status::Active).await?;
+    world.await_zone(&zone.id, Status::Active).await?;
 
     world.nameserver(2).lag(Duration::from_secs(5));
     let servers = [world.nameserver(1).addr(), world.nameserver(2).addr()];
@@ -95,7 +95,7 @@ async fn survives_the_loss_of_a_central() -> anyhow::Result<()> {
     };
     tokio::try_join!(write, kill)?;
     client.reconcile("mail.example.org.", "A", "192.0.2.2").await?;
-    world.zone_reaches(&zone.id, Status::Active).await?;
+    world.await_zone(&zone.id, Status::Active).await?;
     assert_eq!(world.lookup("www.example.org.", RecordType::A).await?, ["192.0.2.1"]);
     assert_eq!(world.lookup("mail.example.org.", RecordType::A).await?, ["192.0.2.2"]);
     Ok(())
@@ -112,7 +112,7 @@ async fn first_test_of_a_shared_world() -> anyhow::Result<()> {
     let world = shared().await?;
     let zone = world.api().create_zone("first.example.").await?;
     MyClient::new(&world.api_url(), &zone.id).reconcile("first.example.", "A", "192.0.2.1").await?;
-    world.zone_reaches(&zone.id, Status::Active).await?;
+    world.await_zone(&zone.id, Status::Active).await?;
     assert_eq!(world.lookup("first.example.", RecordType::A).await?, ["192.0.2.1"]);
     Ok(())
 }

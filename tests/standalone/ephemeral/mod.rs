@@ -1,7 +1,11 @@
-//! `ordain dev --ephemeral`. `tests/openstack/pytest_guide.sh` uses it from Python.
+//! `ordain dev --ephemeral`. `tests/openstack/test_guides.sh` uses it from other languages.
+
+mod child;
+mod controls;
 
 use std::fs::{self, File};
 use std::net::{SocketAddr, TcpStream};
+use std::os::unix::fs::symlink;
 use std::process::{Child, Command};
 
 use hickory_proto::rr::RecordType;
@@ -29,6 +33,9 @@ impl Dev {
         fs::create_dir(path("run")).unwrap();
         fs::write(path("example.org.zone"), format!("{SOA}www A 192.0.2.1\n")).unwrap();
         fs::write(path("example.com.zone"), format!("{SOA}www A nonsense\n")).unwrap();
+        fs::write(path("large.example.zone"), format!("{SOA}$GENERATE 1-600 host$ A 192.0.2.1\n")).unwrap();
+        fs::create_dir(path("enabled")).unwrap();
+        symlink("../example.org.zone", path("enabled/example.org.zone")).unwrap();
         let child = Command::new(env!("CARGO_BIN_EXE_ordain"))
             .arg("dev")
             .args(arguments)
@@ -51,7 +58,7 @@ impl Dev {
             assert!(self.child.try_wait().unwrap().is_none(), "{}", self.read("log"));
             serde_json::from_str(&self.read("out")).ok()
         });
-        (ready["api_url"].as_str().unwrap().strip_prefix("http://").unwrap().parse().unwrap(), ready)
+        (address(&ready["api_url"]), ready)
     }
 
     /// Waits for the exit, checks that no file is left, and returns whether the process has succeeded.
@@ -60,6 +67,10 @@ impl Dev {
         assert_eq!(fs::read_dir(self.folder.path().join("run")).unwrap().count(), 0);
         status.success()
     }
+}
+
+fn address(url: &Value) -> SocketAddr {
+    url.as_str().unwrap().strip_prefix("http://").unwrap().parse().unwrap()
 }
 
 impl Drop for Dev {
@@ -102,6 +113,9 @@ fn mistakes_end_the_process_before_it_reports_ready() {
         ("--ephemeral --zone-file missing.zone", "failed to import missing.zone"),
         ("--ephemeral --data-dir data", "cannot be used with"),
         ("--require-token --data-dir data", "cannot be used with"),
+        ("--ephemeral --zone-file ../enabled/example.org.zone", "allow it with --include-root"),
+        ("--ephemeral --zone-file ../large.example.zone", "ORDAIN__CENTRAL__QUOTAS__ZONE_RECORDSETS"),
+        ("--exit-with-parent", "--ephemeral"),
         ("--require-token", "--ephemeral"),
         ("--zone-file ../example.org.zone", "--ephemeral"),
     ] {
@@ -110,4 +124,11 @@ fn mistakes_end_the_process_before_it_reports_ready() {
         assert!(server.read("log").contains(message), "{}", server.read("log"));
         assert_eq!(server.read("out"), "");
     }
+}
+
+#[test]
+fn advised_option_allows_a_link() {
+    let mut server =
+        Dev::start(&["--ephemeral", "--zone-file", "../enabled/example.org.zone", "--include-root", ".."]);
+    assert_eq!(server.ready().0.get("/v2/zones").column("zones", "name"), ["example.org."]);
 }
