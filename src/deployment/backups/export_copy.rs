@@ -6,6 +6,7 @@ use super::{BackupError, Print};
 use crate::actors::mdns::local_copy::{FILE_NAME, export};
 use crate::config::Settings;
 use crate::deployment::served_database::state_folder;
+use crate::domain::service::local_copy::Caveat;
 
 /// Writes a file for each zone into `target`, without the database.
 ///
@@ -31,6 +32,13 @@ pub fn export_copy(settings: &Settings, target: &Path, print: Print<'_>) -> Resu
         None => String::from("the copy was still being filled, so zones may be missing"),
     };
     print(&format!("{} zones written to {}; {age}", export.written, target.display()));
+    for caveat in Caveat::ALL {
+        let zones = export.caveats.iter().filter(|(_, has)| *has == caveat).map(|(name, _)| name.as_str());
+        let zones = Vec::from_iter(zones);
+        if !zones.is_empty() {
+            print(&format!("{}: {}", caveat.advice(), zones.join(", ")));
+        }
+    }
     if export.failed.is_empty() {
         return Ok(());
     }

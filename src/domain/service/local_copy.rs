@@ -8,6 +8,31 @@ use crate::domain::dns::name::Name;
 
 const MAX_NAMED_ZONES: usize = 10;
 
+/// Why importing a zone's file does not bring the zone back as it was.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Caveat {
+    Signed,
+    Secondary,
+}
+
+impl Caveat {
+    pub(crate) const ALL: [Self; 2] = [Self::Signed, Self::Secondary];
+
+    pub(crate) const fn word(self) -> &'static str {
+        match self {
+            Self::Signed => "signed",
+            Self::Secondary => "secondary",
+        }
+    }
+
+    pub(crate) const fn advice(self) -> &'static str {
+        match self {
+            Self::Signed => "A signed zone returns unsigned, so first remove its DS records at the parent",
+            Self::Secondary => "Do not import a secondary zone, but create it again with its masters",
+        }
+    }
+}
+
 pub(crate) fn failure_finding(file: &Path, error: &str) -> Finding {
     let problem = format!(
         "the local copy {} is not kept current, so DNS depends on the database: {error}",
@@ -26,8 +51,12 @@ pub(crate) fn rebuilt_finding(file: &Path, reason: &str) -> Finding {
 }
 
 /// The finding for the zones that were saved in `folder`, if there are any.
-pub(crate) fn lost_finding(folder: &Path, zones: &[Name]) -> Option<Finding> {
-    let mut names = Vec::from_iter(zones.iter().take(MAX_NAMED_ZONES).map(Name::as_str)).join(", ");
+pub(crate) fn lost_finding(folder: &Path, zones: &[(Name, Option<Caveat>)]) -> Option<Finding> {
+    let names = zones.iter().take(MAX_NAMED_ZONES).map(|(name, caveat)| match caveat {
+        Some(caveat) => format!("{name} ({})", caveat.word()),
+        None => name.to_string(),
+    });
+    let mut names = Vec::from_iter(names).join(", ");
     if zones.len() > MAX_NAMED_ZONES {
         names += " and more";
     }
@@ -37,5 +66,7 @@ pub(crate) fn lost_finding(folder: &Path, zones: &[Name]) -> Option<Finding> {
         "bring back each zone that you need with `ordain zone import FILE`, as its project, and delete the other files \
          in {folder} on each host"
     );
+    let caveats = Caveat::ALL.into_iter().filter(|caveat| zones.iter().any(|(_, has)| *has == Some(*caveat)));
+    let fix = caveats.fold(fix, |fix, caveat| format!("{fix}. {}", caveat.advice()));
     (!zones.is_empty()).then(|| Finding::new(Check::LostZones, problem, fix))
 }

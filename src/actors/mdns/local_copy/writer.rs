@@ -20,7 +20,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::tsig_key::TsigKey;
 use crate::domain::ids::ZoneId;
 use crate::domain::service::finding::Finding;
-use crate::domain::service::local_copy;
+use crate::domain::service::local_copy::{self, Caveat};
 use crate::domain::zone::refresh_due;
 use crate::store::repo::refreshes;
 
@@ -48,7 +48,7 @@ pub(crate) struct Writer {
     failure: Option<CopyError>,
     /// Why and when the file was last replaced.
     rebuilt: Option<(String, Instant)>,
-    lost: Vec<Name>,
+    lost: Vec<(Name, Option<Caveat>)>,
 }
 
 /// What has been done since the file was opened.
@@ -339,6 +339,8 @@ impl Progress {
             let old = &copy.stored.lock().expiries;
             let ids = BTreeSet::from_iter(old.keys().chain(expiries.keys()));
             let changed = ids.into_iter().filter(|id| old.get(id) != expiries.get(id));
+            // A running sweep may still save a lost zone, and must then know that it was secondary.
+            let changed = changed.filter(|id| self.sweep.is_none() || expiries.contains_key(id));
             Vec::from_iter(changed.map(|id| (*id, expiries.get(id).copied())))
         };
         if !changes.is_empty() {

@@ -1,6 +1,7 @@
 //! Writes zones of the copy as files for `ordain zone import`: all of them, or those that the database has lost. All
 //! functions block.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -18,11 +19,14 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::dns::zonefile::{write_header, write_record};
 use crate::domain::ids::{PoolId, ZoneId};
+use crate::domain::service::local_copy::Caveat;
 use crate::domain::time::Timestamp;
 
 /// The folder of the lost zones, beside the copy.
 pub(super) const LOST_ZONES: &str = "lost-zones";
 const EXTENSION: &str = "zone";
+/// `*.zone` must not match a secondary zone, which an import would turn into a primary one.
+const SECONDARY_EXTENSION: &str = "secondary";
 /// Longer names do not fit into a file name.
 const MAX_NAME_LENGTH: usize = 240;
 const PAGE_SIZE: u32 = 1000;
@@ -33,6 +37,7 @@ const MAX_EXAMINED: usize = 1000;
 #[derive(Debug, Default)]
 pub(crate) struct Export {
     pub(crate) written: usize,
+    pub(crate) caveats: Vec<(Name, Caveat)>,
     /// The zones that could not be read, with the reasons.
     pub(crate) failed: Vec<(Name, String)>,
     /// `None` if the copy never had every zone.
@@ -48,6 +53,7 @@ pub(crate) fn export(
     let Some(file) = CopyFile::open(folder)? else { return Ok(None) };
     let confirmed_at = file.state()?.confirmed.map(|confirmed| confirmed.at);
     let mut export = Export { confirmed_at, ..Export::default() };
+    let secondaries = file.expiries()?;
     let mut after = None;
     loop {
         let page = file.page(after, PAGE_SIZE)?;
@@ -56,7 +62,9 @@ pub(crate) fn export(
         for header in page {
             match file.zone(header.entry.id, false) {
                 Ok(Some(zone)) => {
-                    save(&zone, target, default_pool)?;
+                    let caveat = caveat_of(&zone, &secondaries);
+                    save(&zone, caveat, target, default_pool)?;
+                    export.caveats.extend(caveat.map(|caveat| (header.entry.name, caveat)));
                     export.written += 1;
                 }
                 Ok(None) => {}
@@ -68,9 +76,14 @@ pub(crate) fn export(
 
 /// Saves zones that the database lacks, so that they can leave the copy.
 pub(super) fn save_lost(file: &CopyFile, ids: &[ZoneId], default_pool: PoolId) -> Result<(), CopyError> {
+    if ids.is_empty() {
+        return Ok(());
+    }
+    let secondaries = file.expiries()?;
     for id in ids {
         let Some(zone) = file.zone(*id, false)? else { continue };
-        let path = save(&zone, &file.folder().join(LOST_ZONES), default_pool)?;
+        let path =
+            save(&zone, caveat_of(&zone, &secondaries), &file.folder().join(LOST_ZONES), default_pool)?;
         for synced in path.ancestors().take(2) {
             File::open(synced)?.sync_all()?;
         }
@@ -79,33 +92,54 @@ pub(super) fn save_lost(file: &CopyFile, ids: &[ZoneId], default_pool: PoolId) -
     Ok(())
 }
 
-/// The names of the saved zones that are still lost. The file of a zone that exists again gets the extension `old`.
-pub(super) fn still_lost(file: &CopyFile) -> Result<Vec<Name>, CopyError> {
+/// The saved zones that are still lost. The file of a zone that exists again gets the extension `old`.
+pub(super) fn still_lost(file: &CopyFile) -> Result<Vec<(Name, Option<Caveat>)>, CopyError> {
     let list = |folder: &Path| folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
     let paths = list(&file.folder().join(LOST_ZONES)).flat_map(|path| list(&path).chain([path]));
-    let paths = paths.filter(|path| path.extension().is_some_and(|extension| extension == EXTENSION));
+    let paths = paths.filter(|path| {
+        path.extension().is_some_and(|found| found == EXTENSION || found == SECONDARY_EXTENSION)
+    });
     let mut names = Vec::new();
     for path in paths.take(MAX_EXAMINED) {
-        let Some(name) = origin_of(&path) else { continue };
+        let Some((name, caveat)) = read_head(&path) else { continue };
         let pool =
             path.parent().and_then(Path::file_name).and_then(|pool| pool.to_str()?.parse::<PoolId>().ok());
         if file.named(&name)?.iter().any(|header| pool.is_none_or(|pool| pool == header.entry.pool_id)) {
             std::fs::rename(&path, path.with_extension("old"))?;
         } else {
-            names.push(name);
+            names.push((name, caveat));
         }
     }
-    names.sort_by_key(Name::key);
+    names.sort_by_key(|(name, _)| name.key());
     Ok(names)
 }
 
-fn origin_of(path: &Path) -> Option<Name> {
-    let first_line = BufReader::new(File::open(path).ok()?).lines().next()?.ok()?;
-    Name::parse(first_line.strip_prefix("$ORIGIN ")?).ok()
+fn read_head(path: &Path) -> Option<(Name, Option<Caveat>)> {
+    let mut lines = BufReader::new(File::open(path).ok()?).lines().map_while(Result::ok);
+    let first_line = lines.next()?;
+    let caveat = Caveat::ALL.into_iter().find(|caveat| first_line == comment(*caveat));
+    let origin = if caveat.is_some() { lines.next()? } else { first_line };
+    Some((Name::parse(origin.strip_prefix("$ORIGIN ")?).ok()?, caveat))
+}
+
+fn caveat_of(zone: &ZoneData, secondaries: &BTreeMap<ZoneId, Timestamp>) -> Option<Caveat> {
+    if secondaries.contains_key(&zone.version().id) {
+        return Some(Caveat::Secondary);
+    }
+    zone.nodes().any(|node| node.set(kind::RRSIG).is_some()).then_some(Caveat::Signed)
+}
+
+fn comment(caveat: Caveat) -> String {
+    format!("; {}", caveat.advice())
 }
 
 /// Writes one zone, and returns its path. Zones of other pools than the default go into a folder for each pool.
-fn save(zone: &ZoneData, target: &Path, default_pool: PoolId) -> Result<PathBuf, CopyError> {
+fn save(
+    zone: &ZoneData,
+    caveat: Option<Caveat>,
+    target: &Path,
+    default_pool: PoolId,
+) -> Result<PathBuf, CopyError> {
     let version = zone.version();
     let mut folder = target.to_owned();
     if version.pool_id != default_pool {
@@ -116,12 +150,16 @@ fn save(zone: &ZoneData, target: &Path, default_pool: PoolId) -> Result<PathBuf,
         && name.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
         && name.chars().all(|c| c.is_ascii_alphanumeric() || ".-_".contains(c));
     let stem = if is_safe { name } else { format!("{}.", version.id) };
-    let path = folder.join(format!("{stem}{EXTENSION}"));
+    let extension = if caveat == Some(Caveat::Secondary) { SECONDARY_EXTENSION } else { EXTENSION };
+    let path = folder.join(format!("{stem}{extension}"));
     let text =
         text_of(zone).ok_or_else(|| CopyError::Invalid(format!("{} has an invalid name", version.origin)))?;
     let write = || {
         std::fs::create_dir_all(&folder)?;
         let mut file = NamedTempFile::new_in(&folder)?;
+        if let Some(caveat) = caveat {
+            writeln!(file, "{}", comment(caveat))?;
+        }
         file.write_all(text.as_bytes())?;
         file.persist(&path)?;
         Ok::<_, std::io::Error>(())

@@ -347,6 +347,28 @@ async fn lost_zone_is_saved_and_reported_until_it_exists_again() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn lost_secondary_zone_is_kept_out_of_an_import() {
+    let site = Site::new().await;
+    let id = site.fx.create("example.org.", 1).await;
+    site.run("UPDATE zones SET kind = 'SECONDARY', transferred_at = created_at").await;
+    let now = site.fx.clock.now();
+    site.fx.store.transact(|tx| Box::pin(refreshes::ask(tx, id, false, now))).await.unwrap();
+    site.fx.create("example.net.", 1).await;
+    drop(site.start().await);
+    let exported = export(site.folder.path(), &site.folder.path().join("export"), PoolId::DEFAULT);
+    assert!(
+        matches!(&exported.unwrap().unwrap().caveats[..], [(name, _)] if name.as_str() == "example.org.")
+    );
+
+    site.run("DELETE FROM zones WHERE name = 'example.org.'").await;
+    let findings = site.start().await.writer.findings();
+    let [only] = &findings[..] else { panic!("{findings:?}") };
+    assert!(only.problem.ends_with(": example.org. (secondary)") && only.fix.contains("with its masters"));
+    let saved = std::fs::read_to_string(site.folder.path().join("lost-zones/example.org.secondary")).unwrap();
+    assert!(saved.starts_with("; Do not import a secondary zone"), "{saved}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn emptied_database_takes_no_zone_from_the_copy() {
     let site = Site::new().await;
     site.fx.create("example.org.", 1).await;
