@@ -29,7 +29,7 @@ use crate::domain::service::{causes, freshness, verdict};
 use crate::store::driver::SqliteDriver;
 use crate::store::repo::admin::{alarms, backups, statuses};
 use crate::store::repo::pools;
-use crate::store::{Store, StoreError, Tx, Vault};
+use crate::store::{Store, StoreError, Tx, Vault, replication};
 
 const DNS_PORT: u16 = 53;
 const TIME_LIMIT: Duration = Duration::from_secs(20);
@@ -106,7 +106,15 @@ pub fn outdated_addresses<'a>(
 async fn gather(settings: &Settings) -> anyhow::Result<(Vec<Finding>, Details)> {
     let (store, reader) = (open(settings).await?, FindingsReader::new(settings));
     store.expect_schema().await.context("cannot read the database")?;
-    store.read(|tx| Box::pin(read_all(tx, reader))).await.context("cannot read the database")
+    let (mut findings, details) =
+        store.read(|tx| Box::pin(read_all(tx, reader))).await.context("cannot read the database")?;
+    // No process can store this problem, because its write would wait too.
+    if store.is_remote()
+        && let Ok(Some(found)) = replication::of(&store).await
+    {
+        findings.extend(causes::missing_standby(&found));
+    }
+    Ok((findings, details))
 }
 
 pub(super) async fn open(settings: &Settings) -> anyhow::Result<Store> {

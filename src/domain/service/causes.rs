@@ -6,6 +6,7 @@
 use super::check::Check;
 use super::conditions::{AUTHENTICATION, BROKER, CLOCK, DATABASE, DEPLOYMENT, DNS, MEMBERSHIP, SECRETS};
 use super::finding::Finding;
+use super::replication::{Protection, Replication};
 use super::{fault_kinds, open_apis};
 
 const DATABASE_FIX: &str = "start or repair the database, or free space on its disk, and Ordain resumes by itself; \
@@ -42,6 +43,16 @@ pub(crate) fn condition_finding(process: &str, host: &str, condition: &str, reas
 /// The finding for a database from which the problems could not be read.
 pub(crate) fn unreadable_database(problem: String) -> Finding {
     Finding::new(Check::Database, problem, DATABASE_FIX)
+}
+
+/// The finding for a database whose commits wait for a standby. The heartbeats cease then, too.
+pub(crate) fn missing_standby(replication: &Replication) -> Option<Finding> {
+    let names = &replication.standby_names;
+    let problem =
+        format!("writes wait, because too few of synchronous_standby_names ({names}) are connected");
+    let fix = "start the PostgreSQL standby, or empty that setting to go on without it; Ordain resumes by itself, and \
+               needs no restart";
+    (replication.protection() == Protection::Blocked).then(|| Finding::new(Check::Database, problem, fix))
 }
 
 /// The finding for a database without a schema. It advises no migration: in the replacement of a lost database, that
@@ -148,6 +159,20 @@ mod tests {
         let found = after_start(&[], "a", &failing);
         assert!(matches!(&found[..], [only] if only.problem.contains("raft peers: refused")), "{found:?}");
         assert_eq!(after_start(&found, "a", &failing), []);
+    }
+
+    #[test]
+    fn missing_standby_explains_the_missing_heartbeats() {
+        for (names, expected) in [("*", Database), ("", Service)] {
+            let replication = Replication {
+                standby_names: names.into(),
+                synchronous_commit: "on".into(),
+                standbys: Vec::new(),
+            };
+            let stored = [Finding::new(Service, "", "")].into_iter().chain(missing_standby(&replication));
+            let found = combine(Some(stored.collect()), "a", &[("", String::new()); 0]);
+            assert_eq!(Vec::from_iter(found.iter().map(|one| one.check)), [expected], "{names}");
+        }
     }
 
     #[test]

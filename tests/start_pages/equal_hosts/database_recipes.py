@@ -136,6 +136,8 @@ def replace_standby(clients: Clients) -> None:
     """The guide's steps for a standby that is down."""
     site, heading = clients.site, "Set up the standby"
     site.run("db2", "pg_ctlcluster --mode immediate 15 main stop")
+    first_problem = json.loads(site.run("ns1", "ordain status --json || true"))["problems"][:1]
+    require("synchronous_standby_names" in str(first_problem), f"the status does not name the standby: {first_problem}")
     site.run("db1", site.text(STANDBY, heading, 3).replace("'*'", "''"))
     clients.await_writes(*THREE)
     site.enter("db2", site.text(STANDBY, heading, 2), PASSWORD)
