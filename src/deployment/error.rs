@@ -142,8 +142,8 @@ pub enum StartError {
 }
 
 impl StartError {
-    /// Returns true if a retry may succeed: the database is unavailable or rejects the login, or another process holds
-    /// a lock.
+    /// Returns true if a retry may succeed: the database is unavailable or rejects the login, another process holds
+    /// a lock, or the coordinator's disk is read-only. A process that waits can answer DNS meanwhile.
     #[must_use]
     pub fn may_pass(&self) -> bool {
         match self {
@@ -153,7 +153,9 @@ impl StartError {
             | Self::Occupied { .. } => true,
             Self::Store(error) | Self::Pools(PoolUpdateError::Store(error)) => error.may_pass(),
             Self::Coordinator(error) => matches!(error, coordinator::CounterError::InUse { .. }),
-            Self::DataFolder { source, .. } => source.kind() == io::ErrorKind::ResourceBusy,
+            Self::DataFolder { source, .. } => {
+                matches!(source.kind(), io::ErrorKind::ResourceBusy | io::ErrorKind::ReadOnlyFilesystem)
+            }
             _ => false,
         }
     }

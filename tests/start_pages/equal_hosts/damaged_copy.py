@@ -161,6 +161,17 @@ def run_with_read_only_copy(zones: SampleZones, host: str) -> None:
     require_dns_health(site, host, 200)
 
 
+def run_with_read_only_disk(zones: SampleZones, host: str) -> None:
+    """Raft cannot start there, so the start does not end. The host must answer all the same."""
+    site = zones.site
+    stop(site, host)
+    site.run(host, f"mount --bind --read-only {FOLDER} {FOLDER}; setsid --fork systemctl start ordain &>/dev/null")
+    until(lambda: require_served([host], "A", [f"unwritten.{NSEC_ZONE}"], ADDRESS))
+    until(lambda: require_dns_health(site, host, 200))
+    status = site.run(host, "ordain status || true")
+    require("Read-only file system" in status, f"the status of {host} does not name its disk: {status}")
+
+
 def damaged_copy(site: Site) -> None:
     database = set_up(site)
     zones = SampleZones(site)
@@ -185,6 +196,9 @@ def damaged_copy(site: Site) -> None:
     step("the copy is read-only")
     site.run(VICTIM, "systemctl start ordain")
     run_with_read_only_copy(zones, "ns2")
+
+    step("the whole disk is read-only")
+    run_with_read_only_disk(zones, "ns1")
 
 
 SCENARIOS = {"damaged_copy": damaged_copy}
