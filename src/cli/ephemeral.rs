@@ -5,6 +5,7 @@
 //! - No variable of the environment can connect the server to another deployment's database or services.
 //! - The server never waits for the reader of its log.
 
+use std::io::Write as _;
 use std::os::unix::process::parent_id;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -109,6 +110,10 @@ impl Ephemeral {
             "dns_port": dns.port(),
             "token": token,
         });
+        if self.exit_with_parent {
+            // A parent that ended before this process could note its id shows only by its closed pipe.
+            return writeln!(std::io::stdout(), "{ready}").context("the parent process has ended");
+        }
         super::print_stdout(format_args!("{ready}\n"))
     }
 }

@@ -6,7 +6,7 @@
 
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Deployment, connect};
+use crate::actors::mdns::Follower;
 use crate::actors::reconcile::TaskWatch;
 use crate::actors::worker::PublishingSwitch;
 use crate::clock::Shift;
@@ -32,11 +33,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 #[derive(Debug, Clone)]
 pub(crate) struct Controls {
     pub(crate) interceptor: Interceptor,
-    pub(crate) publishing: PublishingSwitch,
+    pub(super) publishing: PublishingSwitch,
     /// The deployment's clock must have this shift.
     pub(crate) shift: Shift,
     pub(super) heartbeats: Tasks,
     pub(super) tasks: Tasks,
+    name_servers: Arc<Mutex<Vec<Weak<Follower>>>>,
     seed: Arc<Mutex<Option<Snapshot>>>,
 }
 
@@ -65,8 +67,25 @@ impl Controls {
             shift: Shift::new(),
             heartbeats: Tasks::default(),
             tasks: Tasks::default(),
+            name_servers: Arc::default(),
             seed: Arc::default(),
         }
+    }
+
+    pub(super) fn add_name_server(&self, follower: &Arc<Follower>) {
+        let mut all = self.name_servers.lock();
+        all.retain(|known| known.strong_count() > 0);
+        all.push(Arc::downgrade(follower));
+    }
+
+    /// A hold also pauses the name servers, because creations, deletions and dynamic updates reach them without a worker.
+    pub(crate) async fn set_publishing(&self, mode: Publishing) -> Result<(), String> {
+        let name_servers = Vec::from_iter(self.name_servers.lock().iter().filter_map(Weak::upgrade));
+        for follower in name_servers {
+            follower.set_paused(mode == Publishing::Held).await.map_err(|error| error.to_string())?;
+        }
+        self.publishing.set(mode);
+        Ok(())
     }
 
     /// Advances the wall clock, and runs each periodic task once. Timers do not advance.
@@ -96,6 +115,7 @@ impl Controls {
         self.interceptor.clear_faults();
         self.interceptor.clear_requests();
         self.publishing.set(Publishing::Normal);
+        self.name_servers.lock().clear();
         self.shift.clear();
         seed.open(old, parent, connect::connections(config)).await.map_err(|error| error.to_string())
     }

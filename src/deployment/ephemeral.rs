@@ -82,21 +82,22 @@ impl EphemeralServer {
         Box::pin(async move {
             while let Some((command, done)) = self.commands.recv().await {
                 let outcome = match command {
-                    Command::SetPublishing(mode) => {
-                        self.controls.publishing.set(mode);
-                        Ok(())
-                    }
+                    Command::SetPublishing(mode) => self.controls.set_publishing(mode).await,
                     Command::SkipTime(time) => self.controls.skip_time(time).await,
                     Command::Reset => self.reset().await,
                 };
                 // The client may have gone.
-                drop(done.send(outcome));
+                drop(done.send(outcome.map(|()| self.clock().now())));
             }
         })
     }
 
+    const fn clock(&self) -> Clock {
+        Clock::system().shifted(self.controls.shift)
+    }
+
     async fn launch(&mut self) -> Result<(), StartError> {
-        let clock = Clock::system().shifted(self.controls.shift);
+        let clock = self.clock();
         let dependencies = Dependencies {
             clock,
             backends: Backends::standard(clock),

@@ -37,6 +37,7 @@ pub mod vault;
 use std::any::Any;
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -79,6 +80,8 @@ pub struct Store {
     permissions: Option<watch::Receiver<Permissions>>,
     /// The permission that this handle needs.
     activity: Activity,
+    /// Set while a test keeps this handle and its clones from reading.
+    is_paused: Arc<AtomicBool>,
     /// The clock of a simulated database server.
     simulated_clock: Option<Clock>,
 }
@@ -138,6 +141,7 @@ impl Store {
             slow_writes: Arc::default(),
             permissions: None,
             activity: Activity::Database,
+            is_paused: Arc::default(),
             simulated_clock: None,
         }
     }
@@ -149,12 +153,25 @@ impl Store {
 
     /// Returns a handle for mdns, which also begins no transaction while the database is known to be away.
     pub(crate) fn for_dns(self) -> Self {
-        Self { activity: Activity::DnsReads, ..self }
+        Self { activity: Activity::DnsReads, ..self.with_own_pause() }
+    }
+
+    /// Returns a handle that is not paused together with this one.
+    pub(crate) fn with_own_pause(self) -> Self {
+        Self { is_paused: Arc::default(), ..self }
+    }
+
+    pub(crate) fn set_paused(&self, is_paused: bool) {
+        self.is_paused.store(is_paused, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_paused(&self) -> bool {
+        self.is_paused.load(Ordering::Relaxed)
     }
 
     /// False while this handle begins no transaction.
     pub(crate) fn is_open(&self) -> bool {
-        self.allows(self.activity)
+        !self.is_paused() && self.allows(self.activity)
     }
 
     /// Waits until this handle begins no transaction.

@@ -5,16 +5,16 @@ use std::time::Duration;
 use super::{Failure, Publishing, World};
 
 impl World {
-    /// Holds the publishing of all changes, makes it fail, or releases it. The mode outlasts a restart.
+    /// Holds the publishing of all changes, makes it fail, or releases it. The mode outlasts a restart, but
+    /// the name server then starts with the zones that were created or deleted during a hold.
     ///
     /// # Errors
     /// In a [held](super::Spec::held) world, which has no worker.
-    pub fn set_publishing(&self, mode: Publishing) -> Result<(), Failure> {
+    pub async fn set_publishing(&self, mode: Publishing) -> Result<(), Failure> {
         if self.spec.held {
             return Err("a world of Spec::held publishes nothing; use report".into());
         }
-        self.net.controls.publishing.set(mode);
-        Ok(())
+        Ok(self.net.controls.set_publishing(mode).await?)
     }
 
     /// Advances the wall clock at once, and runs each periodic task, so that tokens expire and zones are purged.

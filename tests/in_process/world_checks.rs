@@ -149,7 +149,7 @@ fn cluster_on_the_paused_clock_holds_skips_and_resets() {
     run(async {
         let world = World::start(Spec::cluster()).await?;
         world.save_seed().await?;
-        world.set_publishing(Publishing::Held)?;
+        world.set_publishing(Publishing::Held).await?;
         let zone = world.api().create_zone("example.org.").await?;
         let before = world.clock().now();
         world.skip_time(Duration::from_secs(86_400)).await?;

@@ -117,10 +117,24 @@ impl Follower {
         self.advance(usize::MAX).await
     }
 
+    /// For a test: loads every zone, and then keeps the name server at that state, or lets it follow again.
+    pub(crate) async fn set_paused(&self, is_paused: bool) -> Result<(), StoreError> {
+        let store = self.loader.store();
+        if store.is_paused() != is_paused {
+            store.set_paused(false);
+            self.catch_up().await?;
+            store.set_paused(is_paused);
+        }
+        Ok(())
+    }
+
     /// Refreshes the TSIG keys, applies the recent changes, and reads up to `pages` pages of a sweep.
     async fn advance(&self, pages: usize) -> Result<(), StoreError> {
         let cursor = &mut *self.cursor.lock().await;
         self.is_catching_up.store(false, Ordering::Relaxed);
+        if self.loader.store().is_paused() {
+            return Ok(());
+        }
         let (id, heartbeat) = self.loader.store().read(|tx| Box::pin(deployment::beacon(tx))).await?;
         self.refuse_empty_replacement(cursor, id.as_ref()).await?;
         self.keys.refresh().await?;

@@ -110,8 +110,12 @@ impl MdnsService {
         let loader = Arc::new(Loader::new(store, Arc::clone(&zone_table), config.answer_queries));
         let updates = central.map(|central| {
             let catch_up = CatchUp::new(Arc::clone(&loader), options.update_wait);
-            Arc::new(UpdateForwarder::new(loader.store().clone(), central, catch_up, Arc::clone(&limiter)))
-                as _
+            Arc::new(UpdateForwarder::new(
+                loader.store().clone().with_own_pause(),
+                central,
+                catch_up,
+                Arc::clone(&limiter),
+            )) as _
         });
         let allowed = config.allow_transfer.clone();
         let may_transfer = move |peer: &Peer| allowed.iter().any(|net| net.contains(peer.address.ip()));

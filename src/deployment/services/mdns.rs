@@ -64,7 +64,8 @@ impl Assembly {
         self.fitness.report(Guard::Admission, None);
         retry_with_backoff(condition, || async { Ok(service.begin().await?) }).await?;
         self.health.confirm_dns_data();
-        let limit_poller = Arc::new(self.update_limit_poller(&server.store, &service.limiter, has_api));
+        let store = server.store.clone().with_own_pause();
+        let limit_poller = Arc::new(self.update_limit_poller(&store, &service.limiter, has_api));
         retry_with_backoff(condition, || async { Ok(limit_poller.poll().await?) }).await?;
         self.open_listeners(server).await?;
         Ok(Listening { service, limit_poller })
@@ -104,6 +105,9 @@ impl Assembly {
         Listening { service, limit_poller }: Listening,
     ) -> Result<(), StartError> {
         let follower = Arc::clone(service.follower());
+        if let Some(controls) = &self.controls {
+            controls.add_name_server(&follower);
+        }
         self.repeat(Tier::Mdns, service.sample_queries());
         self.mount(Tier::Mdns, Mdns::endpoint(), service, mdns::api::all_routes).await?;
         let cadence = Cadence::every(self.config.mdns.follow_interval);

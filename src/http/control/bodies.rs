@@ -14,7 +14,7 @@ use crate::http::intercept::{Effect, ReceivedRequest, Selector};
 use crate::http::path_pattern;
 
 /// Ten years, so that many skips still give a date that the API can print.
-const MAX_SKIP_SECONDS: u64 = 3650 * 86_400;
+const MAX_SKIP_SECONDS: f64 = 3650.0 * 86_400.0;
 const MAX_DELAY_MS: u64 = 3_600_000;
 
 /// A body's members. Each is read by itself, so that an error can name it.
@@ -95,11 +95,11 @@ pub(super) fn publishing(body: &[u8]) -> Result<Command, String> {
 }
 
 pub(super) fn skip(body: &[u8]) -> Result<Command, String> {
-    let seconds: u64 = Members::parse(body, &["seconds"])?.required("seconds")?;
-    if seconds > MAX_SKIP_SECONDS {
-        return Err(format!("seconds must be at most {MAX_SKIP_SECONDS}, which is ten years"));
+    let seconds: f64 = Members::parse(body, &["seconds"])?.required("seconds")?;
+    if !(0.0..=MAX_SKIP_SECONDS).contains(&seconds) {
+        return Err(format!("seconds must be from 0 to {MAX_SKIP_SECONDS}, which is ten years"));
     }
-    Ok(Command::SkipTime(Duration::from_secs(seconds)))
+    Ok(Command::SkipTime(Duration::from_secs_f64(seconds)))
 }
 
 pub(super) fn faults(faults: &[Selector]) -> Value {

@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
 
 use super::Interceptor;
+use crate::domain::time::Timestamp;
 use crate::domain::zone::publishing::Publishing;
 
 const DOCUMENT: &str = include_str!("openapi.yaml");
@@ -34,9 +35,9 @@ pub(crate) enum Command {
     Reset,
 }
 
-/// Each command comes with the sender for its outcome.
+/// Each command comes with the sender for its outcome, which is the server's time afterwards.
 pub(crate) type Commands = mpsc::Receiver<Job>;
-type Job = (Command, oneshot::Sender<Result<(), String>>);
+type Job = (Command, oneshot::Sender<Result<Timestamp, String>>);
 
 #[derive(Debug)]
 struct Port {
@@ -90,9 +91,12 @@ impl Port {
             ("POST", "/faults") => self.add_fault(&body)?,
             ("DELETE", "/faults") => self.interceptor.clear_faults(),
             ("DELETE", "/requests") => self.interceptor.clear_requests(),
-            ("PUT", "/publishing") => self.run(bodies::publishing(&body).map_err(bad_request)?).await?,
-            ("POST", "/time/skip") => self.run(bodies::skip(&body).map_err(bad_request)?).await?,
-            ("POST", "/reset") => self.run(Command::Reset).await?,
+            ("PUT", "/publishing") => _ = self.run(bodies::publishing(&body).map_err(bad_request)?).await?,
+            ("POST", "/time/skip") => {
+                let now = self.run(bodies::skip(&body).map_err(bad_request)?).await?;
+                return Ok(Some(json!({ "time_ms": now.millis() })));
+            }
+            ("POST", "/reset") => _ = self.run(Command::Reset).await?,
             (method, path) => {
                 let message = format!("there is no control {method} {path}; /openapi.json lists them");
                 return Err(Refusal(StatusCode::NOT_FOUND, message));
@@ -113,7 +117,7 @@ impl Port {
         Ok(())
     }
 
-    async fn run(&self, command: Command) -> Result<(), Refusal> {
+    async fn run(&self, command: Command) -> Result<Timestamp, Refusal> {
         let (done, outcome) = oneshot::channel();
         // A job that cannot be sent is dropped, which closes `outcome`.
         drop(self.commands.send((command, done)).await);

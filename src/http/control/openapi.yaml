@@ -63,6 +63,7 @@ paths:
       responses:
         '204': { description: The mode applies to all changes that are not ACTIVE yet }
         '400': { $ref: '#/components/responses/Refusal' }
+        '500': { $ref: '#/components/responses/Refusal' }
   /time/skip:
     post:
       operationId: skipTime
@@ -73,7 +74,17 @@ paths:
           application/json:
             schema: { $ref: '#/components/schemas/Skip' }
       responses:
-        '204': { description: The tasks have run }
+        '200':
+          description: The tasks have run
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [time_ms]
+                properties:
+                  time_ms:
+                    type: integer
+                    description: The server's clock, in milliseconds since 1970. A skip of 0 seconds reads it.
         '400': { $ref: '#/components/responses/Refusal' }
         '500': { $ref: '#/components/responses/Refusal' }
   /reset:
@@ -81,7 +92,7 @@ paths:
       operationId: reset
       summary: >-
         Returns to the data and the clock of the start, without faults or requests, and with normal publishing.
-        It closes the API's connections. Ports and the token stay
+        It closes all connections to the API and to DNS. Ports and the token stay
       responses:
         '204': { description: The server is ready again }
         '500': { $ref: '#/components/responses/Refusal' }
@@ -124,7 +135,7 @@ components:
         skip:
           type: integer
           minimum: 0
-          description: How many matching requests pass first.
+          description: How many matching requests pass first. Those that an older fault takes do not count.
         status:
           type: integer
           minimum: 200
@@ -133,7 +144,7 @@ components:
         headers:
           type: object
           additionalProperties: { type: string }
-          description: With status, the headers of the response.
+          description: With status, the headers of the response. Your own body gets no other Content-Type.
         body:
           type: string
           description: With status, the body of the response. The default is a JSON error of the type injected_fault.
@@ -203,4 +214,4 @@ components:
       type: object
       required: [seconds]
       properties:
-        seconds: { type: integer, minimum: 0, maximum: 315360000 }
+        seconds: { type: number, minimum: 0, maximum: 315360000 }

@@ -67,7 +67,7 @@ impl SharedWorld {
     /// Holds publishing, makes it fail, or releases it. See [`World::set_publishing`].
     #[track_caller]
     pub fn set_publishing(&self, mode: Publishing) -> Call<()> {
-        self.with(async move |world| world.set_publishing(mode))
+        self.with(async move |world| world.set_publishing(mode).await)
     }
 
     /// Advances the wall clock, and runs the periodic tasks. See [`World::skip_time`].

@@ -45,6 +45,7 @@ fn scenarios() -> Vec<(&'static str, Scenario, Value)> {
         ("unused faults", unused_faults, json!([true, false, false])),
         ("no such route", no_such_route, json!([true, true])),
         ("held and failing", held_and_failing, json!(["PENDING", [], ["192.0.2.2"]])),
+        ("held zones", held_zones, json!([[], ["192.0.2.1"], 1, []])),
         ("a failed deletion", failed_deletion, json!("DELETE")),
         ("skipped time", skipped_time, json!([200, 1, 401, 0, 200])),
         ("after a reset", after_a_reset, json!([0, false, ["192.0.2.1"], [], 200])),
@@ -124,6 +125,23 @@ fn held_and_failing(subject: &Subject) -> Value {
     subject.set_publishing(Publishing::Normal);
     subject.await_status("ACTIVE");
     json!([status, while_held, subject.served("new")])
+}
+
+fn held_zones(subject: &Subject) -> Value {
+    subject.set_publishing(Publishing::Held);
+    subject.client().delete(&subject.zone()).is(202);
+    subject.client().post("/v2/zones", json!({"name": "example.net.", "email": "a@example.net"})).is(202);
+    // This also makes the name server look for changes.
+    subject.skip_time(0);
+    let while_held = (subject.ask("example.net.", RecordType::NS), subject.served("www"));
+    subject.set_publishing(Publishing::Normal);
+    subject.await_status("ACTIVE");
+    json!([
+        while_held.0,
+        while_held.1,
+        subject.ask("example.net.", RecordType::NS).len(),
+        subject.served("www")
+    ])
 }
 
 fn failed_deletion(subject: &Subject) -> Value {
@@ -219,9 +237,12 @@ impl Subject {
     }
 
     fn served(&self, label: &str) -> Vec<String> {
+        self.ask(&format!("{label}.example.org."), RecordType::A)
+    }
+
+    fn ask(&self, name: &str, kind: RecordType) -> Vec<String> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let name = format!("{label}.example.org.");
-        runtime.block_on(answer(&self.dns, &name, RecordType::A, false)).unwrap_or_default()
+        runtime.block_on(answer(&self.dns, name, kind, false)).unwrap_or_default()
     }
 
     fn add_fault(&self, fault: &Value) -> Result<(), String> {
@@ -284,7 +305,7 @@ impl Subject {
     fn skip_time(&self, seconds: u64) {
         match &self.controls {
             Controls::World(world) => block_on(world.skip_time(Duration::from_secs(seconds))).unwrap(),
-            Controls::Http { port, .. } => drop(port.post("/time/skip", json!({"seconds": seconds})).is(204)),
+            Controls::Http { port, .. } => drop(port.post("/time/skip", json!({"seconds": seconds})).is(200)),
         }
     }
 
@@ -330,7 +351,7 @@ fn each_documented_operation_answers_as_documented_and_refuses_web_pages() {
         ("DELETE", "/requests", Value::Null, 204),
         ("PUT", "/publishing", json!({"mode": "held"}), 204),
         ("PUT", "/publishing", json!({"mode": "hold"}), 400),
-        ("POST", "/time/skip", json!({"seconds": 1}), 204),
+        ("POST", "/time/skip", json!({"seconds": 1.5}), 200),
         ("POST", "/time/skip", json!({"seconds": -1}), 400),
         ("POST", "/reset", Value::Null, 204),
         ("GET", "/openapi.json", Value::Null, 200),

@@ -31,9 +31,10 @@ impl Dev {
         let folder = tempfile::tempdir().unwrap();
         let path = |name| folder.path().join(name);
         fs::create_dir(path("run")).unwrap();
-        fs::write(path("example.org.zone"), format!("{SOA}www A 192.0.2.1\n")).unwrap();
+        fs::write(path("example.org.zone"), format!("{SOA}@ NS ns.example.net.\nwww A 192.0.2.1\n")).unwrap();
         fs::write(path("example.com.zone"), format!("{SOA}www A nonsense\n")).unwrap();
         fs::write(path("large.example.zone"), format!("{SOA}$GENERATE 1-600 host$ A 192.0.2.1\n")).unwrap();
+        fs::write(path("db.unnamed"), SOA).unwrap();
         fs::create_dir(path("enabled")).unwrap();
         symlink("../example.org.zone", path("enabled/example.org.zone")).unwrap();
         let child = Command::new(env!("CARGO_BIN_EXE_ordain"))
@@ -115,6 +116,7 @@ fn mistakes_end_the_process_before_it_reports_ready() {
         ("--require-token --data-dir data", "cannot be used with"),
         ("--ephemeral --zone-file ../enabled/example.org.zone", "allow it with --include-root"),
         ("--ephemeral --zone-file ../large.example.zone", "ORDAIN__CENTRAL__QUOTAS__ZONE_RECORDSETS"),
+        ("--ephemeral --zone-file ../db.unnamed", "or give it a file name such as"),
         ("--exit-with-parent", "--ephemeral"),
         ("--require-token", "--ephemeral"),
         ("--zone-file ../example.org.zone", "--ephemeral"),
@@ -127,8 +129,11 @@ fn mistakes_end_the_process_before_it_reports_ready() {
 }
 
 #[test]
-fn advised_option_allows_a_link() {
+fn advised_option_allows_a_link_and_warnings_are_logged() {
     let mut server =
         Dev::start(&["--ephemeral", "--zone-file", "../enabled/example.org.zone", "--include-root", ".."]);
     assert_eq!(server.ready().0.get("/v2/zones").column("zones", "name"), ["example.org."]);
+    until_some("the warning about NS records", || {
+        server.read("log").find(r#""file":"../enabled/example.org.zone""#)
+    });
 }

@@ -12,8 +12,7 @@ use super::local::{LocalZone, Reading};
 use crate::cli::client::Connection;
 
 const TIMEOUT_SECONDS: u32 = 300;
-/// No command can raise a quota before the server is ready.
-const QUOTA_ADVICE: &str = "Raise it with a variable that has the quota's name, as in ORDAIN__CENTRAL__QUOTAS__ZONE_RECORDSETS=5000.";
+const QUOTA_EXCEEDED: &str = "Quota exceeded for ";
 
 /// Reads the file as `ordain zone import` does, and returns once the name server has the zone.
 pub(in crate::cli) async fn import(
@@ -35,6 +34,19 @@ pub(in crate::cli) async fn import(
     let reading = Reading::including(include_root);
     let local = LocalZone::read(file, None, &reading)?.with_soa();
     let task = files::import(&client, &local, local.name.as_ref().map(Name::as_str), &Map::new()).await?;
-    ensure!(task.is_complete(), "{}", local.localized(&task.message().replace(HOW_TO_RAISE, QUOTA_ADVICE)));
+    ensure!(task.is_complete(), "{}", local.localized(&with_own_advice(task.message())));
+    let [_, warnings] = task.findings();
+    for warning in warnings.listed {
+        tracing::warn!(file = %file.display(), "{}", local.localized(&warning.to_string()));
+    }
     files::until_imported(&client, &task).await
+}
+
+/// Replaces the advice that needs a running server, or an option that `dev` lacks.
+fn with_own_advice(message: &str) -> String {
+    let quota = message.split_once(QUOTA_EXCEEDED).and_then(|(_, rest)| rest.split('.').next());
+    let variable = format!("ORDAIN__CENTRAL__QUOTAS__{}", quota.unwrap_or("ZONES").to_ascii_uppercase());
+    message
+        .replace(HOW_TO_RAISE, &format!("Raise it with the variable {variable}."))
+        .replace("add ?name=example.org. to the request; on the command line, use --name or a", "give it a")
 }
