@@ -4,22 +4,20 @@
 #   previous.sh                  print the path of its binary: $ORDAIN_TEST_PREVIOUS, or one built once under target/
 #   previous.sh folder           print the folder under target/ that caches what is built from it
 #   previous.sh cargo COMMAND…   run a cargo command on its source
+#   previous.sh versions         print the version of each release in tests/releases.txt, oldest first
 #
-# ORDAIN_RELEASE=0.2.0, or any later release up to 0.6.0, selects it instead; $ORDAIN_TEST_PREVIOUS does not apply to it.
+# ORDAIN_RELEASE=0.2.0, or any later release, selects it instead; $ORDAIN_TEST_PREVIOUS does not apply to it.
 # The release shares this checkout's target folder, so dependencies are compiled only once.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 release=${ORDAIN_RELEASE:-0.1.0}
-case $release in
-    0.1.0) commit=0a3331d units=61 coordinator=coordinator ;;
-    0.2.0) commit=7f5765c units=62 coordinator=ordain-coordinator ;;
-    0.3.0) commit=cb0a4f6c units=63 coordinator=ordain-coordinator ;;
-    0.4.0) commit=81952c8d units=64 coordinator=ordain-coordinator ;;
-    0.5.0) commit=4d491113 units=65 coordinator=ordain-coordinator ;;
-    0.6.0) commit=1e7c3f91 units=66 coordinator=ordain-coordinator ;;
-    *) echo "There is no release $release." >&2; exit 2 ;;
-esac
+read -r line commit < <(awk -v release="$release" '$1 == release { print NR, $2 }' tests/releases.txt) ||
+    { echo "There is no release $release." >&2; exit 2; }
+# A number that no other release has; see release_cargo.
+units=$((60 + line))
+coordinator=ordain-coordinator
+[ "$release" != 0.1.0 ] || coordinator=coordinator
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 folder=$target/previous-$commit
 
@@ -50,6 +48,7 @@ release_cargo() {
 
 case ${1:-binary} in
     folder) echo "$folder" ;;
+    versions) cut -d' ' -f1 tests/releases.txt ;;
     cargo) release_cargo "${@:2}" ;;
     binary)
         if [ "$release" = 0.1.0 ] && [ -n "${ORDAIN_TEST_PREVIOUS:-}" ]; then
@@ -63,5 +62,5 @@ case ${1:-binary} in
         fi
         echo "$folder/ordain"
         ;;
-    *) echo "usage: $0 [folder | cargo COMMAND…]" >&2; exit 2 ;;
+    *) echo "usage: $0 [folder | versions | cargo COMMAND…]" >&2; exit 2 ;;
 esac

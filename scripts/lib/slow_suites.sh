@@ -20,7 +20,9 @@ install_update_clients() {
 
 build_releases() {
     local release
-    for release in 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0; do ORDAIN_RELEASE=$release scripts/lib/previous.sh || return; done
+    for release in $(scripts/lib/previous.sh versions); do
+        ORDAIN_RELEASE=$release scripts/lib/previous.sh || return
+    done
 }
 
 # Runs the broker tests again with a shared RabbitMQ 4.2, except the modules of slow fault tests.

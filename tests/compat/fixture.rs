@@ -21,7 +21,11 @@ pub(crate) const V0_3: Release = Release("0.3.0");
 pub(crate) const V0_4: Release = Release("0.4.0");
 pub(crate) const V0_5: Release = Release("0.5.0");
 pub(crate) const V0_6: Release = Release("0.6.0");
-pub(crate) const RELEASES: [Release; 6] = [V0_1, V0_2, V0_3, V0_4, V0_5, V0_6];
+
+/// Every release, oldest first.
+pub(crate) fn releases() -> impl Iterator<Item = Release> {
+    include_str!("../releases.txt").lines().map(|line| Release(line.split_once(' ').unwrap().0))
+}
 
 impl Release {
     pub(crate) fn is_since_0_3(self) -> bool {
@@ -66,12 +70,8 @@ impl Release {
 
 /// The distinct lines of a text fixture in all releases.
 pub(crate) fn released_lines(name: &str) -> BTreeSet<String> {
-    RELEASES
-        .map(|release| release.text(name))
-        .iter()
-        .flat_map(|text| text.lines())
-        .map(str::to_owned)
-        .collect()
+    let texts: Vec<String> = releases().map(|release| release.text(name)).collect();
+    texts.iter().flat_map(|text| text.lines()).map(str::to_owned).collect()
 }
 
 /// Standard output of a command that must succeed.

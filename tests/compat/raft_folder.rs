@@ -11,7 +11,7 @@ use coordinator::cluster::{
 use coordinator::{Coordinator as _, LockName, Terms, Token};
 use serde_json::{Value, json};
 
-use crate::fixture::{RELEASES, Release, V0_1, differences};
+use crate::fixture::{Release, V0_1, differences, releases};
 use crate::support::wait::{LIMIT, eventually};
 
 /// The fixture's node is the only member, and the address it has stored is not ours to contact.
@@ -62,7 +62,7 @@ async fn raft_folder_opens_with_its_members_sessions_and_shards() {
     let recorded = recorded(V0_1);
     let snapshot = recorded["snapshot"].as_u64().unwrap();
     assert!(snapshot < recorded["last_log"].as_u64().unwrap(), "the fixture has entries after its snapshot");
-    for release in RELEASES {
+    for release in releases() {
         assert_folder_opens(release).await;
     }
 }
@@ -88,7 +88,7 @@ async fn assert_folder_opens(release: Release) {
 
 #[tokio::test]
 async fn cluster_backup_can_be_restored() {
-    for release in RELEASES {
+    for release in releases() {
         assert_backup_is_restored(release).await;
     }
 }
