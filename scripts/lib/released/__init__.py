@@ -1,0 +1,1 @@
+"""The parts of scripts/check-released, whose header says what is run."""
