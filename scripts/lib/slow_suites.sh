@@ -4,8 +4,8 @@
 : "${work:?source scripts/lib/private.sh first}" "${slow_tests:?only scripts/test sources this}"
 # In the order in which they run.
 # shellcheck disable=SC2034 # scripts/test reads it.
-all_suites=(rust rabbitmq4 console api build package start-pages https api-clients tools status openstack tempest
-    faults patroni operations hosts)
+all_suites=(rust rabbitmq4 console api released build package start-pages https api-clients tools status openstack
+    tempest faults patroni operations hosts)
 ordain=$(realpath -m "${CARGO_TARGET_DIR:-target}")/debug/ordain
 
 # Like step_with, but also skipped if RabbitMQ 4 cannot be installed.
@@ -52,6 +52,8 @@ suite_api() {
     step "public Rust API" scripts/check-api
     step "the testing examples as crates of their own" tests/release/example_crate.sh --unlocked
 }
+
+suite_released() { step "the tests and documented commands of each release" scripts/check-released; }
 
 suite_build() {
     step "the server is compiled once" scripts/check-compiled-once
