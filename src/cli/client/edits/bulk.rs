@@ -209,12 +209,13 @@ fn edit_all(
 ) -> anyhow::Result<()> {
     let prints_notes = !api.wants_json();
     api.run(async |client| {
-        let session = client.get::<Session>("/session").await?;
         // A replacement changes only the caller's own recordsets, so it is right in every zone.
         let is_merge = edit.get("merge").is_some();
+        let session = if is_merge { Some(client.get::<Session>("/session").await?) } else { None };
         let is_meant = |pattern: &str, zone: &Zone| {
-            let is_own = zone.project_id == session.project_id;
-            !is_merge || is_own && (!is_reverse(&zone.name) || is_reverse(pattern))
+            session.as_ref().is_none_or(|session| {
+                zone.project_id == session.project_id && (!is_reverse(&zone.name) || is_reverse(pattern))
+            })
         };
         let Chosen { zones, skipped } = chosen(client, zones, is_meant).await?;
         if prints_notes && !skipped.is_empty() {
