@@ -40,8 +40,10 @@ def database_in_own_zone(site: Site) -> None:
     address = ADDRESSES["db1"]
     site.run("ns1", f"{TOKEN}; ordain record set example.org db1 A {address} --wait")
     site.edit(THREE, CONFIG, f"@{address}/", "@db1.example.org/")
+    # A host that starts late is behind, and answers SERVFAIL. Like a resolver, it must then ask the others.
+    resolvers = "".join(f"nameserver {ADDRESSES[host]}\n" for host in THREE)
     for host in THREE:
-        site.run(host, f"echo nameserver {ADDRESSES[host]} >/etc/resolv.conf; systemctl stop ordain")
+        site.run(host, 'echo "$RESOLVERS" >/etc/resolv.conf; systemctl stop ordain', RESOLVERS=resolvers)
     for host in THREE:
         site.run(host, "systemctl start ordain")
     guide.check(site)
