@@ -86,7 +86,6 @@ impl World {
             let zone = self.store().read(|tx| Box::pin(async move { zones::get_any(tx, id).await })).await?;
             match zone.map(|zone| zone.progress) {
                 None => Ok(true),
-                Some(progress) if progress.status == Status::Deleted => Ok(true),
                 Some(progress) if progress.action == Action::Delete => Ok(false),
                 Some(_) => {
                     let reply = self.api().send(Method::GET, &format!("/v2/zones/{id}"), None).await?;
@@ -173,7 +172,15 @@ impl Polling {
 impl ZoneWait {
     pub(super) async fn exists_and_reaches(&self, id: &str, wanted: Status) -> Result<(), Failure> {
         let parsed = parse_id(id)?;
-        let zone = self.store.read(|tx| Box::pin(async move { zones::get_any(tx, parsed).await })).await?;
+        let zone = self.store.read(|tx| {
+            Box::pin(async move {
+                match zones::get_any(tx, parsed).await? {
+                    None => zones::deleted::get(tx, parsed).await,
+                    live => Ok(live),
+                }
+            })
+        });
+        let zone = zone.await?;
         zone.ok_or_else(|| no_zone(parsed))?;
         self.reaches(id, wanted).await
     }

@@ -266,7 +266,7 @@ fn pattern_selects_neither_shared_zones_nor_reverse_zones_for_a_merge() {
     shell.expect(0, "zone merge note * b.example --dry-run", "name them: 2.0.192.in-addr.arpa.\n");
 
     // A replacement reaches the caller's own recordsets in a shared zone.
-    shell.run(0, "record set b.example app A 192.0.2.1");
-    shell.run(0, "record replace 192.0.2.1 198.51.100.7 --yes");
+    shell.run(0, "record set b.example app A 192.0.2.99");
+    shell.run(0, "record replace 192.0.2.99 198.51.100.7 --yes");
     assert_eq!(shell.json("record find 198.51.100.7")[0]["name"], "app.b.example.");
 }
