@@ -1,4 +1,4 @@
-//! Measures the CPU time of one idle hour on the paused clock, in a world with one zone. Linux only.
+//! Measures the CPU time of one idle hour on the paused clock, in a world and in a cluster with one zone. Linux only.
 //!
 //! `cargo run --example bench_idle [-- TOML]`, where TOML sets keys such as `heartbeat.interval = "10m"`.
 
@@ -12,12 +12,20 @@ const TICKS_PER_SECOND: f64 = 100.0;
 fn main() {
     run(async {
         let keys = std::env::args().nth(1).unwrap_or_default();
-        let world = World::start(Spec::all_in_one().with_toml(&keys)?).await?;
-        let zone = world.api().create_zone("example.org.").await?;
-        world.zone_reaches(&zone.id, Status::Active).await?;
+        let world = start(Spec::all_in_one().with_toml(&keys)?).await?;
         measure("World::advance", world.advance(HOUR)).await?;
-        measure("tokio::time::sleep, with every poll", tokio::time::sleep(HOUR)).await
+        measure("tokio::time::sleep, with every poll", tokio::time::sleep(HOUR)).await?;
+        world.drain().await;
+        let cluster = start(Spec::cluster().with_toml(&keys)?).await?;
+        measure("World::advance in a cluster", cluster.advance(HOUR)).await
     });
+}
+
+async fn start(spec: Spec) -> Result<World, Failure> {
+    let world = World::start(spec).await?;
+    let zone = world.api().create_zone("example.org.").await?;
+    world.await_zone(&zone.id, Status::Active).await?;
+    Ok(world)
 }
 
 async fn measure(name: &str, hour: impl Future<Output = ()>) -> Result<(), Failure> {

@@ -37,14 +37,15 @@ pub(crate) struct Controls {
     /// The deployment's clock must have this shift.
     pub(crate) shift: Shift,
     pub(super) heartbeats: Tasks,
-    pub(super) tasks: Tasks,
+    /// All periodic tasks except the heartbeats.
+    pub(crate) tasks: Tasks,
     name_servers: Arc<Mutex<Vec<Weak<Follower>>>>,
     seed: Arc<Mutex<Option<Snapshot>>>,
 }
 
 /// Periodic tasks that are running.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Tasks(Arc<Mutex<Vec<TaskWatch>>>);
+pub(crate) struct Tasks(Arc<Mutex<Vec<TaskWatch>>>);
 
 impl Tasks {
     pub(super) fn add(&self, task: TaskWatch) {
@@ -53,9 +54,12 @@ impl Tasks {
         tasks.push(task);
     }
 
+    pub(crate) fn running(&self) -> Vec<TaskWatch> {
+        self.0.lock().iter().filter(|task| !task.has_stopped()).cloned().collect()
+    }
+
     async fn run_once(&self) {
-        let tasks = self.0.lock().clone();
-        join_all(tasks.iter().map(TaskWatch::settle)).await;
+        join_all(self.running().iter().map(TaskWatch::settle)).await;
     }
 }
 

@@ -270,12 +270,6 @@ impl Deployment {
         self.assembly.state.lock().http_servers.clone()
     }
 
-    /// Returns the periodic tasks, except the heartbeats.
-    #[cfg(feature = "testing")]
-    pub(crate) fn periodic_tasks(&self) -> Vec<crate::actors::reconcile::TaskWatch> {
-        self.assembly.watched_tasks()
-    }
-
     /// Returns the API for in-process calls.
     #[must_use]
     pub const fn api(&self) -> Option<&Arc<Api>> {

@@ -10,8 +10,17 @@ use crate::support::client::Client as _;
 
 #[test]
 fn secondary_zone_is_refreshed_on_time_during_an_advance() {
+    check_refreshes(Spec::all_in_one());
+}
+
+#[test]
+fn cluster_refreshes_on_time_too() {
+    check_refreshes(Spec::cluster());
+}
+
+fn check_refreshes(spec: Spec) {
     run(async {
-        let world = World::start(Spec::all_in_one()).await?;
+        let world = World::start(spec).await?;
         let master = world.master("192.0.2.10")?;
         let text =
             "$TTL 300\n@ SOA ns.example.net. admin.example.org. 1 60 10 9000 60\n@ NS ns.example.net.\n";

@@ -74,11 +74,6 @@ impl Assembly {
         self.setup.lock().tasks.watched.push(task);
     }
 
-    #[cfg(feature = "testing")]
-    pub(in crate::deployment) fn watched_tasks(&self) -> Vec<TaskWatch> {
-        self.setup.lock().tasks.watched.clone()
-    }
-
     /// Runs `work` until `stop` is cancelled, which the shutdown does when it reaches `tier`.
     pub(super) fn spawn_until(
         &self,

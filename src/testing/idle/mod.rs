@@ -35,14 +35,14 @@ const NEVER: Timestamp = Timestamp::from_micros(i64::MAX);
 /// Signals the changes of a world's database.
 pub(super) type Changes = watch::Receiver<()>;
 
-/// Watches the store of a world whose polls depend on nothing else: no other process, and no fake of a service.
+/// Watches the store of a world whose polls depend on nothing else: no process outside it, and no fake of a service.
 pub(super) fn watch_store(spec: &Spec, store: Store) -> (Store, Option<Changes>) {
     let settings = &spec.settings;
     let is_self_contained = !spec.real_time
         && settings.transport.kind != TransportKind::Amqp
         && settings.database.url == DatabaseUrl::SqliteMemory
         && settings.coordinator.kind == CoordinatorKind::Solo
-        && ServiceName::WITHOUT_SINK.iter().all(|service| spec.own_services().contains(service));
+        && ServiceName::WITHOUT_SINK.iter().all(|service| spec.services.contains(service));
     if !is_self_contained {
         return (store, None);
     }
@@ -68,7 +68,7 @@ async fn suspend_idle_tasks(world: &World, mut changes: Changes) -> Result<(), S
         let now = world.clock().now();
         let mut suspended = Suspended(Vec::new());
         let mut until = NEVER;
-        for task in world.deployment().periodic_tasks() {
+        for task in world.net.controls.tasks.running() {
             if let Some(at) = idle_until(task.name, &due).filter(|at| *at > now) {
                 until = until.min(at);
                 task.set_suspended(true);
@@ -92,7 +92,7 @@ fn idle_until(task: &str, due: &DueTimes) -> Option<Timestamp> {
         ALIASES => due.alias,
         POOL_WORK => due.pool_work,
         ZONE_TASKS => due.job,
-        // Without Raft, there are no leases to check.
+        // Services hold leases only with a configured Raft, which even a simulated cluster lacks.
         LIVENESS => None,
         "mdns" | "update_brakes" | "database watch" | "secrets keys watch" => None,
         _ => return None,
@@ -117,7 +117,7 @@ mod tests {
     use crate::testing::{Failure, Status, run};
 
     fn count_suspended(world: &World) -> usize {
-        world.deployment().periodic_tasks().iter().filter(|task| task.is_suspended()).count()
+        world.net.controls.tasks.running().iter().filter(|task| task.is_suspended()).count()
     }
 
     /// The count also shows that `idle_until` has the tasks' present names.
