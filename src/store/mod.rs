@@ -181,7 +181,7 @@ impl Store {
         {
             return;
         }
-        std::future::pending().await
+        std::future::pending::<()>().await;
     }
 
     pub(crate) const fn vault(&self) -> &Vault {

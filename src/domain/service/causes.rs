@@ -170,7 +170,7 @@ mod tests {
                 standbys: Vec::new(),
             };
             let stored = [Finding::new(Service, "", "")].into_iter().chain(missing_standby(&replication));
-            let found = combine(Some(stored.collect()), "a", &[("", String::new()); 0]);
+            let found = combine(Some(stored.collect()), "a", &Vec::<(&str, String)>::new());
             assert_eq!(Vec::from_iter(found.iter().map(|one| one.check)), [expected], "{names}");
         }
     }

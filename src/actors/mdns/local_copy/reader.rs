@@ -32,7 +32,7 @@ impl LocalCopy {
         match sealed.map(|sealed| self.unseal(&sealed)).transpose() {
             Ok(keys) => self.keys.set(keys.unwrap_or_default()),
             Err(error) => {
-                tracing::warn!(%error, "failed to read the local copy's TSIG keys; signed requests will fail")
+                tracing::warn!(%error, "failed to read the local copy's TSIG keys; signed requests will fail");
             }
         }
         let state = self.stored.lock().state.clone();

@@ -235,11 +235,13 @@ async fn secondary_zone_expires_and_its_parent_denies_nothing() {
     assert_eq!(process.addresses("w0.kid.example.org.").await, "192.0.2.1", "the database decides again");
 }
 
+type Damage<'a> = &'a dyn Fn(&mut Vec<u8>);
+
 #[tokio::test(start_paused = true)]
 async fn damaged_file_gives_no_wrong_answer_and_is_rebuilt() {
     let find =
         |bytes: &[u8], part: &[u8]| bytes.windows(part.len()).position(|window| window == part).unwrap();
-    let damages: [(&str, &dyn Fn(&mut Vec<u8>)); 5] = [
+    let damages: [(&str, Damage<'_>); 5] = [
         ("truncated", &|bytes| bytes.truncate(bytes.len() / 2)),
         ("no database", &|bytes| bytes.fill(b'x')),
         ("another format", &|bytes| bytes[63] = 99),
