@@ -84,7 +84,7 @@ pub(super) async fn check_resumed(region: &Region) {
 }
 
 async fn answers(region: &Region, at: usize) -> bool {
-    let central = ServiceRef::<Central>::new(Arc::new(region.transport_of(at).clone()));
+    let central = ServiceRef::<Central>::new(Arc::new(region.transport_of(at)));
     for instance in region.instances(at) {
         if central.at(instance).call(&Cx::system(POLL_INTERVAL), DescribeDatabase).await.is_ok() {
             return true;

@@ -99,7 +99,7 @@ pub(super) struct Node {
     /// True while the node is partitioned from the coordinator.
     pub(super) cut: Arc<AtomicBool>,
     /// Carries its messages in the layout without a broker.
-    own_transport: InProcess,
+    own_transport: RefCell<InProcess>,
     skew: Duration,
     /// The seconds by which the clock of its next process is ahead, beyond the skew.
     pub(super) clock_error: Cell<i64>,
@@ -226,12 +226,14 @@ impl Region {
         if node.running.borrow().is_some() {
             return;
         }
+        // A killed process whose task hangs stays mounted, and must not get its successor's messages.
+        node.own_transport.replace(InProcess::through_codec());
         let life = Liveness::default();
         let now = self.clock(node.skew).now().micros() + node.clock_error.get() * 1_000_000;
         let writer = Writer::new(&node.name, Clock::following_tokio(Timestamp::from_micros(now)));
         let link = TransportLink {
             network: Arc::clone(&self.network),
-            inner: self.transport_of(at).clone(),
+            inner: self.transport_of(at),
             life: life.clone(),
             writer: Arc::clone(&writer),
         };
@@ -382,10 +384,10 @@ impl Region {
         }
     }
 
-    pub(super) fn transport_of(&self, at: usize) -> &InProcess {
+    pub(super) fn transport_of(&self, at: usize) -> InProcess {
         match self.layout {
-            Layout::Broker => &self.network.inner,
-            Layout::Hosts => &self.nodes[at].own_transport,
+            Layout::Broker => self.network.inner.clone(),
+            Layout::Hosts => self.nodes[at].own_transport.borrow().clone(),
         }
     }
 
@@ -485,7 +487,7 @@ fn nodes(layout: Layout, rng: &mut ScheduleRng, primary: &Arc<DatabaseServer>) -
         plan: Cell::new(ChaosPlan::CALM),
         db_faults: Arc::new(Mutex::new(DbFaults::CALM)),
         cut: Arc::default(),
-        own_transport: InProcess::through_codec(),
+        own_transport: RefCell::new(InProcess::through_codec()),
         skew: rng.millis(0..=MAX_SKEW_MS),
         clock_error: Cell::default(),
         early_responder: RefCell::default(),
