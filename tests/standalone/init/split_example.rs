@@ -7,7 +7,7 @@ use toml::{Table, Value};
 use super::Host;
 
 /// The example sets these too, to its own addresses, paths and limits.
-const OTHER_VALUE: [&str; 12] = [
+const OTHER_VALUE: [&str; 13] = [
     "api.drain_delay",
     "api.listen",
     "central.managed_resource_email",
@@ -19,6 +19,7 @@ const OTHER_VALUE: [&str; 12] = [
     "health.listen",
     "mdns.allow_transfer",
     "mdns.listen",
+    "mdns.nsid",
     "mdns.rate_limit.exempt",
     "pools.file",
 ];
