@@ -67,7 +67,15 @@ from pathlib import Path
 
 import pages
 from cluster.hosts import require
-from equal_hosts import damaged_copy, database_recipes, faults, local_copy, procedures, routine, unfit
+from equal_hosts import (
+    damaged_copy,
+    database_recipes,
+    faults,
+    local_copy,
+    procedures,
+    routine,
+    unfit,
+)
 from equal_hosts.site import Site
 from host import output_of
 from pages import ROOT, Failure
