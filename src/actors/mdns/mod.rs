@@ -4,7 +4,7 @@
 //! [`MdnsService::responder`] answers the same queries without sockets.
 //!
 //! Invariants:
-//! - The database is the source of truth, and memory and the [`local_copy`] only converge towards it.
+//! - The database is the source of truth, and memory and the local copy only converge towards it.
 //! - A query for a zone that is not in memory waits for it, or gets SERVFAIL.
 
 pub mod api;
