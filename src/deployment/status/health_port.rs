@@ -108,7 +108,8 @@ impl LocalHealth {
             ProcessState::Running
         };
         let mut local = asked.unwrap_or_else(|| Self::without_reply(unasked));
-        local.is_new = listed.services.iter().any(|one| one.is_new);
+        // A process whose start is stuck has sent no heartbeat yet, although it may answer DNS from its local copy.
+        local.is_new = have_all_ended || listed.services.iter().any(|one| one.is_new);
         if local.process == ProcessState::Running {
             if local.dns.is_some_and(|dns| dns.answers)
                 && let Some(at) = silent_own_address(&listed.name_servers).await
