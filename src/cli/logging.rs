@@ -23,7 +23,7 @@ pub(super) fn start(settings: &Settings, program: &str) -> anyhow::Result<Loggin
     Ok(telemetry::init_with_writer(&settings.log, file)?)
 }
 
-/// Like [`start`], but it drops lines instead of waiting for a pipe that nobody reads.
+/// Like [`start`], but it drops lines instead of waiting for a full pipe.
 pub(super) fn start_for_child(
     settings: &Settings,
     program: &str,

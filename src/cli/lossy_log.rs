@@ -1,4 +1,4 @@
-//! A log on standard error that drops lines instead of waiting, for a child process whose pipe nobody may read.
+//! A log on standard error that drops lines instead of waiting, for a child process whose pipe may stay unread.
 
 use std::fs::File;
 use std::io::{self, Write};

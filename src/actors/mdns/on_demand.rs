@@ -1,4 +1,4 @@
-//! Reads zones that queries need and memory lacks, from the database or, while that is away, from the local copy.
+//! Reads zones that queries need and memory lacks, from the database or, while that is down, from the local copy.
 //!
 //! Invariants:
 //! - Queries for one zone share a load, which continues if they time out after it has begun.

@@ -1,4 +1,4 @@
-//! The local copy: every published zone in one SQLite file, from which mdns answers while its database is away.
+//! The local copy: every published zone in one SQLite file, from which mdns answers while its database is down.
 //!
 //! [`writer`] keeps the file current, and [`reader`] puts its zones into memory.
 //!

@@ -1,4 +1,4 @@
-//! Fills memory from the copy while the database is away, and gives way to the database when it returns.
+//! Fills memory from the copy while the database is down, and gives way to the database when it returns.
 //!
 //! Invariant: the copy never replaces a zone that is in memory.
 
