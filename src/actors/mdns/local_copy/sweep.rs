@@ -69,6 +69,19 @@ impl Comparison<'_> {
         self.reconcile(stored, found, false).await
     }
 
+    /// Those of these zones that are in the file and not in the database.
+    pub(super) async fn lost(self, ids: BTreeSet<ZoneId>) -> Result<BTreeSet<ZoneId>, WriteError> {
+        if ids.is_empty() {
+            return Ok(ids);
+        }
+        let mut lost = BTreeSet::from_iter(self.copy.headers(ids).await?.into_keys());
+        let stored = Vec::from_iter(lost.iter().copied());
+        for zone in self.read(|tx| Box::pin(zone_states::of(tx, &stored))).await? {
+            lost.remove(&zone.id);
+        }
+        Ok(lost)
+    }
+
     async fn reconcile(
         self,
         stored: Vec<Header>,

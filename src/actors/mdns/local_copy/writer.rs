@@ -332,17 +332,17 @@ impl Progress {
             return Ok(());
         }
         let contacts = database.read(|tx| Box::pin(refreshes::all_contacts(tx))).await?;
-        let expiries = BTreeMap::from_iter(contacts.into_iter().filter_map(|(id, contact)| {
+        let mut expiries = BTreeMap::from_iter(contacts.into_iter().filter_map(|(id, contact)| {
             Some((id, contact.at?.plus(refresh_due::expire(contact.timers, Duration::ZERO))))
         }));
-        let changes = {
-            let old = &copy.stored.lock().expiries;
-            let ids = BTreeSet::from_iter(old.keys().chain(expiries.keys()));
-            let changed = ids.into_iter().filter(|id| old.get(id) != expiries.get(id));
-            // A running sweep may still save a lost zone, and must then know that it was secondary.
-            let changed = changed.filter(|id| self.sweep.is_none() || expiries.contains_key(id));
-            Vec::from_iter(changed.map(|id| (*id, expiries.get(id).copied())))
-        };
+        let old = copy.stored.lock().expiries.clone();
+        let lost =
+            database.lost(old.keys().filter(|id| !expiries.contains_key(id)).copied().collect()).await?;
+        // A lost zone keeps its expiry while it is in the file, because that marks it as secondary when it is saved.
+        expiries.extend(old.iter().filter(|(id, _)| lost.contains(id)));
+        let ids = BTreeSet::from_iter(old.keys().chain(expiries.keys()));
+        let changed = ids.into_iter().filter(|id| old.get(id) != expiries.get(id));
+        let changes = Vec::from_iter(changed.map(|id| (*id, expiries.get(id).copied())));
         if !changes.is_empty() {
             copy.with_file(move |file| file.put_expiries(&changes)).await?;
             copy.stored.lock().expiries = expiries;

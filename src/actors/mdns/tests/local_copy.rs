@@ -356,18 +356,37 @@ async fn lost_secondary_zone_is_kept_out_of_an_import() {
     let now = site.fx.clock.now();
     site.fx.store.transact(|tx| Box::pin(refreshes::ask(tx, id, false, now))).await.unwrap();
     site.fx.create("example.net.", 1).await;
-    drop(site.start().await);
+    let mut process = site.start().await;
     let exported = export(site.folder.path(), &site.folder.path().join("export"), PoolId::DEFAULT);
     assert!(
         matches!(&exported.unwrap().unwrap().caveats[..], [(name, _)] if name.as_str() == "example.org.")
     );
 
     site.run("DELETE FROM zones WHERE name = 'example.org.'").await;
+    // The writer reads the restored database before the follower has noticed the restore.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    process.writer.pass().await;
+    drop(process);
     let findings = site.start().await.writer.findings();
     let [only] = &findings[..] else { panic!("{findings:?}") };
     assert!(only.problem.ends_with(": example.org. (secondary)") && only.fix.contains("with its masters"));
     let saved = std::fs::read_to_string(site.folder.path().join("lost-zones/example.org.secondary")).unwrap();
     assert!(saved.starts_with("; Do not import a secondary zone"), "{saved}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn zone_that_has_become_primary_does_not_expire() {
+    let site = Site::new().await;
+    let id = site.fx.create("example.org.", 1).await;
+    site.run("UPDATE zones SET kind = 'SECONDARY', transferred_at = created_at, expire = 600").await;
+    let now = site.fx.clock.now();
+    site.fx.store.transact(|tx| Box::pin(refreshes::ask(tx, id, false, now))).await.unwrap();
+    let mut process = site.start().await;
+    site.run("UPDATE zones SET kind = 'PRIMARY'").await;
+    tokio::time::sleep(Duration::from_secs(601)).await;
+    process.follow().await;
+    drop(process);
+    assert_eq!(site.start_without_database().await.addresses("w0.example.org.").await, "192.0.2.1");
 }
 
 #[tokio::test(start_paused = true)]
