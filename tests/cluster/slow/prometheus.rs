@@ -105,7 +105,7 @@ async fn prometheus_scrapes_a_cluster() {
     );
 
     prometheus.until("up == 1", 5);
-    prometheus.until("ordain_zones{status=\"ACTIVE\"} == 1", 3);
+    prometheus.until("ordain_zones{status=\"ACTIVE\"} == 2", 3);
     prometheus.until("ordain_raft_is_leader == 1", 1);
     prometheus.until("sum(ordain_producer_shards) == 4096", 1);
     for name in shipped_names() {
