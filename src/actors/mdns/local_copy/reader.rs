@@ -143,7 +143,7 @@ impl LocalCopy {
         expired.retain(|id| zone_table.is_loaded(*id) || zone_table.is_evicted(*id));
         for id in expired {
             if let Some(Header { entry, .. }) = self.with_file(move |file| file.header(id)).await? {
-                tracing::warn!(zone = %entry.name, "secondary zone has expired while the database is away");
+                tracing::warn!(zone = %entry.name, "secondary zone has expired while the database is down");
                 self.withhold(&entry);
             }
         }

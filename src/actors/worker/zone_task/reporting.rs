@@ -61,12 +61,14 @@ impl ZoneTask {
         self.report_problems(generation, outcome != Outcome::Propagated).await;
         let zone_id = self.guard.zone();
         let message = ReportZone { zone_id, generation, outcome, answers: self.answers() };
-        let (central, cx) = (&self.core.central, context_within(&spans));
+        let central = &self.core.central;
+        let cx = context_within(&spans);
         // A report joins a list of reports unless it is traced or is about a deletion. A list carries no trace, and
         // central ends a deletion in a transaction of its own.
-        let stored = match spans.is_empty() && self.published.is_some() {
-            true => self.core.reports.send(central, &cx, message).await,
-            false => central.call(&cx, message).await,
+        let stored = if spans.is_empty() && self.published.is_some() {
+            self.core.reports.send(central, &cx, message).await
+        } else {
+            central.call(&cx, message).await
         };
         if let Err(fault) = stored {
             tracing::warn!(%zone_id, %generation, %fault, "failed to report propagation result to central");
@@ -79,7 +81,9 @@ impl ZoneTask {
         else {
             return true;
         };
-        let (ctx, zone_id, answers) = (&self.core.ctx, self.guard.zone(), propagation.answers());
+        let ctx = &self.core.ctx;
+        let zone_id = self.guard.zone();
+        let answers = propagation.answers();
         let surveys = self.restore_reports.is_survey_due(bound_pool.version());
         let copies = if surveys {
             ctx.survey_copies(&bound_pool.pool, name, *serial, &answers).await
@@ -98,7 +102,8 @@ impl ZoneTask {
     /// Reports the propagation's problems if they have changed. With `lagging`, a server that only lags has one too.
     pub(super) async fn report_problems(&mut self, generation: Generation, lagging: bool) {
         let Some((_, propagation)) = &self.propagation else { return };
-        let (zone_id, problems) = (self.guard.zone(), propagation.problems(lagging));
+        let zone_id = self.guard.zone();
+        let problems = propagation.problems(lagging);
         if problems == self.problems && !(lagging && self.restore_reports.are_answers_due()) {
             return;
         }
