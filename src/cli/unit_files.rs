@@ -57,13 +57,13 @@ pub(super) fn has_other_variables() -> bool {
 /// Parses the format of systemd's `EnvironmentFile`.
 fn parse_variables(text: &str) -> Vec<(String, String)> {
     let mut variables = Vec::new();
-    let mut rest = text.trim_start_matches('\u{feff}');
+    let mut rest = text;
     while !rest.is_empty() {
         let (line, after_line) = rest.split_once(['\n', '\r']).unwrap_or((rest, ""));
         let is_assignment = line.trim_start().starts_with("ORDAIN__") && line.contains('=');
         match rest.split_once('=') {
             Some((name, after_name)) if is_assignment => {
-                let mut characters = after_name.trim_start_matches([' ', '\t']).chars();
+                let mut characters = after_name.chars();
                 variables.push((name.trim().to_owned(), parse_value(&mut characters)));
                 rest = characters.as_str();
             }
@@ -73,25 +73,35 @@ fn parse_variables(text: &str) -> Vec<(String, String)> {
     variables
 }
 
-/// Reads up to the closing quote or, for a value without quotes, to the end of the line.
+/// Reads to the end of the line. Quoted parts are joined, and a quote after any other text is an ordinary character.
 fn parse_value(characters: &mut std::str::Chars<'_>) -> String {
-    let quote = characters.clone().next().filter(|first| matches!(first, '"' | '\''));
-    if quote.is_some() {
-        characters.next();
-    }
     let mut value = String::new();
+    loop {
+        *characters = characters.as_str().trim_start_matches([' ', '\t']).chars();
+        let quote = characters.clone().next().filter(|first| matches!(first, '"' | '\''));
+        if quote.is_none() {
+            return value + parse_part(characters, None).trim_end();
+        }
+        characters.next();
+        value += &parse_part(characters, quote);
+    }
+}
+
+/// Reads up to the closing quote or, without one, to the end of the line.
+fn parse_part(characters: &mut std::str::Chars<'_>, quote: Option<char>) -> String {
+    let mut part = String::new();
     while let Some(character) = characters.next() {
         match (quote, character) {
             (None, '\n' | '\r') | (Some('"'), '"') | (Some('\''), '\'') => break,
             (None | Some('"'), '\\') => match characters.next() {
                 None | Some('\n') => {}
-                Some(next) if quote.is_none() || matches!(next, '"' | '\\' | '`' | '$') => value.push(next),
-                Some(next) => value.extend(['\\', next]),
+                Some(next) if quote.is_none() || matches!(next, '"' | '\\' | '`' | '$') => part.push(next),
+                Some(next) => part.extend(['\\', next]),
             },
-            _ => value.push(character),
+            _ => part.push(character),
         }
     }
-    if quote.is_some() { value } else { value.trim_end().to_owned() }
+    part
 }
 
 #[cfg(test)]
@@ -102,7 +112,9 @@ mod tests {
     fn variables_are_read_as_systemd_reads_them() {
         for (text, expected) in [
             ("ORDAIN__A=b=c#d\nORDAIN__A=", vec!["b=c#d", ""]),
-            ("\u{feff} ORDAIN__A = b \r\nORDAIN__A=c\r\n", vec!["b", "c"]),
+            (" ORDAIN__A = b \r\nORDAIN__A=c\r\n", vec!["b", "c"]),
+            ("\u{feff}ORDAIN__A=b\nORDAIN__A=c", vec!["c"]),
+            ("ORDAIN__A='b' # note\nORDAIN__A='b' \"c\"d'e'\n", vec!["b# note", "bcd'e'"]),
             ("# ORDAIN__A=b\n; it's off\nOTHER=c\nORDAIN__A\nexport ORDAIN__A=d", vec![]),
             (r"ORDAIN__A='b&\c '", vec![r"b&\c "]),
             (r#"ORDAIN__A="b\"\c""#, vec![r#"b"\c"#]),
