@@ -25,6 +25,7 @@ use super::error::{ApiError, json, keystone_members};
 use super::extract::body::Streamed;
 use super::routes::Routes;
 use super::v2::HandlerResult;
+use crate::domain::time::Timestamp;
 use crate::transport::{Fault, FaultCode};
 
 const SUBJECT_TOKEN: &str = "x-subject-token";
@@ -93,9 +94,9 @@ async fn answer(api: &Api, request: &HttpRequest, given: &SignIn, status: Status
     let body = match api.verify_secret(request.head(), &given.secret).await {
         Ok(Some(verified)) => {
             given.check_scope(verified.identity.project.as_ref()).map_err(unauthorized)?;
-            view::token(&verified.identity, verified.expires_at, &base)
+            view::token(&verified.identity, verified.issued_at, verified.expires_at, &base)
         }
-        Ok(None) => view::token(&noauth::claimed(&HeaderMap::new()), None, &base),
+        Ok(None) => view::token(&noauth::claimed(&HeaderMap::new()), Timestamp::default(), None, &base),
         Err(ApiError::Unauthorized(_)) => {
             return Err(unauthorized(
                 "The secret must be a token from `ordain token create` that is still valid",

@@ -16,7 +16,12 @@ pub(super) fn version(base: &str) -> Value {
 
 /// The catalog's URL has no `/v2`, which gophercloud appends. There is no identity service in it, so that clients try
 /// no other part of Keystone.
-pub(super) fn token(holder: &Identity, expires_at: Option<Timestamp>, base: &str) -> Value {
+pub(super) fn token(
+    holder: &Identity,
+    issued_at: Timestamp,
+    expires_at: Option<Timestamp>,
+    base: &str,
+) -> Value {
     let endpoints = ["public", "internal", "admin"].map(|interface| {
         json!({"id": interface, "interface": interface, "region": REGION, "region_id": REGION, "url": base})
     });
@@ -25,6 +30,7 @@ pub(super) fn token(holder: &Identity, expires_at: Option<Timestamp>, base: &str
     // Go parses this time only with the `Z`.
     let expires_at = expires_at.map_or_else(|| NEVER.to_owned(), |at| format!("{}Z", ApiTime(at)));
     let mut members = vec![
+        ("issued_at", json!(format!("{}Z", ApiTime(issued_at)))),
         ("expires_at", json!(expires_at)),
         ("catalog", json!([{"id": "dns", "name": "designate", "type": "dns", "endpoints": endpoints}])),
     ];
