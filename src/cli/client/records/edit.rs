@@ -160,11 +160,24 @@ impl Target<'_> {
     /// Completes the typed records, except those that the recordset already has in exactly that form. An import can
     /// store a form that the API refuses for a new record, so such a record must be sent back unchanged.
     fn completed_unless_held(&self, typed: &[String], held: &[String]) -> anyhow::Result<Vec<String>> {
-        let complete = |data: &String| match held.contains(data) {
-            true => Ok(data.clone()),
-            false => names::record(&self.kind, data, &self.zone.name),
+        let complete = |data: &String| {
+            if held.contains(data) {
+                Ok(data.clone())
+            } else {
+                names::record(&self.kind, data, &self.zone.name)
+            }
         };
-        typed.iter().map(complete).collect()
+        let all: Vec<String> = typed.iter().map(complete).collect::<Result<_, _>>()?;
+        let is_valid = |text: &str| self.kind.parse().is_ok_and(|kind| read_stored(kind, text).is_ok());
+        let joined = typed.join(" ");
+        ensure!(
+            typed.len() < 2
+                || all.iter().any(|one| is_valid(one))
+                || !complete(&joined).is_ok_and(|one| is_valid(&one)),
+            "each argument is one record, so put a value with spaces in quotes: '{}'",
+            printable(&joined)
+        );
+        Ok(all)
     }
 
     fn union(&self, mut all: Vec<String>, more: &[String]) -> Vec<String> {
