@@ -7,6 +7,7 @@ use std::io::{self, IsTerminal as _};
 use anyhow::{Context as _, bail, ensure};
 use hyper::Method;
 use ordain::domain::ids::ZoneId;
+use ordain::domain::suggestion::suggest;
 use serde::Deserialize;
 
 use crate::cli::client::api::reply::{Reply, UnexpectedReply};
@@ -40,6 +41,12 @@ struct Metadata {
 }
 
 #[derive(Debug, Deserialize)]
+struct NsRecordset {
+    zone_name: String,
+    records: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
 struct Delegation {
     /// Release 0.2.0 does not send this field. The field has no default, so that such a reply fails to parse, and
     /// `confirm` asks the user instead of assuming that the parent has no DS record.
@@ -67,8 +74,29 @@ pub(in crate::cli::client) async fn delete(
         let reason = because(left.status_reason.as_deref());
         bail!("accepted, but the zone is {} and a name server may still have it{reason}", left.status);
     }
+    // Until the deletion has ended, the parent may have a delegation that Ordain will remove.
+    if wait && let Ok(Some(warning)) = lame_delegation(client, &zone).await {
+        crate::cli::warn(warning);
+    }
     let state = if wait { "is deleted" } else { "is being deleted" };
     client.print(&zone, || format!("{} {state}\n", printable(&zone.name)))
+}
+
+/// Finds NS records of the parent's owner that lead to the deleted zone's servers. Ordain removes only those it added.
+async fn lame_delegation(client: &Client, zone: &Zone) -> anyhow::Result<Option<String>> {
+    let filters = [("name", Some(zone.name.as_str())), ("type", Some("NS"))];
+    let sets = client.list::<NsRecordset>("/recordsets", &filters, ("recordsets", "id")).await?;
+    let Some(set) = sets.iter().find(|set| !set.zone_name.eq_ignore_ascii_case(&zone.name)) else {
+        return Ok(None);
+    };
+    let filters = [("name", Some(set.zone_name.as_str())), ("type", Some("NS"))];
+    let apex = client.list::<NsRecordset>("/recordsets", &filters, ("recordsets", "id")).await?;
+    let own =
+        Vec::from_iter(apex.iter().filter(|one| one.zone_name == set.zone_name).flat_map(|one| &one.records));
+    let command = suggest("ordain record delete {} {} NS", &[&set.zone_name, &zone.name]);
+    let warning =
+        format!("{} still delegates {} to its own name servers; run `{command}`", set.zone_name, zone.name);
+    Ok(set.records.iter().any(|host| own.contains(&host)).then(|| printable(&warning)))
 }
 
 /// Asks before the deletion of a zone that has records or whose DS record was offered. It also asks if a reply does not
