@@ -124,6 +124,11 @@ fn fix_for(error: &str) -> &'static str {
         "create the database, or correct its name in [database] url"
     } else if error.contains("(42501)") {
         "make the role the owner of the database and its tables, and run `GRANT CREATE ON SCHEMA public` for it"
+    } else if error.contains("(53300)") {
+        "raise `max_connections` above the sum of [database] pool_size of all processes, or lower those"
+    } else if error.contains("timed out") || error.contains("no answer within") {
+        "start PostgreSQL, or correct [database] url; behind PgBouncer, raise `default_pool_size` above the sum of \
+         [database] pool_size of all processes"
     } else {
         "start PostgreSQL, or correct [database] url"
     }

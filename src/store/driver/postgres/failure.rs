@@ -12,13 +12,22 @@ use crate::domain::error_chain::format_chain;
 use crate::store::driver::Mode;
 use crate::store::error::StoreError;
 
+const CA_AS_SERVER: &str = ": the server's certificate is that of a CA; make it again with `openssl req -x509 -addext \
+    basicConstraints=critical,CA:FALSE`, or sign one with it";
+
 /// Maps a statement or connection error.
 pub(super) fn read(error: &Error, mode: Mode) -> StoreError {
     match error.as_db_error() {
         Some(error) => from_db_error(error, mode),
         // A type mismatch is detected client-side. Any other error is a connection failure.
         None if is_type_mismatch(error) => StoreError::Statement { reason: format_chain(error) },
-        None => StoreError::Unavailable { reason: format_chain(error) },
+        None => {
+            let mut reason = format_chain(error);
+            if reason.contains("CaUsedAsEndEntity") {
+                reason += CA_AS_SERVER;
+            }
+            StoreError::Unavailable { reason }
+        }
     }
 }
 

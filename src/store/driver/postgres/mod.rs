@@ -26,6 +26,7 @@ mod copy;
 mod expiry;
 mod failure;
 mod host_order;
+mod idle;
 mod io_task;
 mod passfile;
 mod pooler;
@@ -85,6 +86,7 @@ impl PostgresDriver {
             self::pool(&connector, connections, shared)?,
             Arc::clone(&connector.expiry),
         ));
+        idle::close_spare(&pool, &connector.runtime);
         let writers = Writers::new(pool.status().max_size, connections.patience);
         let connector = Arc::new(connector);
         Ok(Self {
@@ -146,7 +148,7 @@ fn pool(connector: &Connector, connections: Connections, size: usize) -> Result<
 }
 
 async fn lease(pool: &Pool) -> Result<Object, StoreError> {
-    pool.get().await.map_err(|error| failure::pool(&error))
+    idle::get(pool).await.map_err(|error| failure::pool(&error))
 }
 
 /// Maps a PostgreSQL error raised outside a transaction.

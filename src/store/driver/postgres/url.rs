@@ -143,6 +143,10 @@ fn split_hosts(whole: &Config, common: &Config, passwords: &str) -> Result<Vec<C
     if hosts.is_empty() {
         return Err("the host is missing");
     }
+    if addresses.is_empty() && hosts.iter().any(|host| matches!(host, Host::Tcp(name) if name.contains('@')))
+    {
+        return Err("an @ in the user or the password must be written as %40");
+    }
     if (ports.len() > 1 && ports.len() != hosts.len())
         || (!addresses.is_empty() && addresses.len() != hosts.len())
     {
