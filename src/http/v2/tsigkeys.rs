@@ -70,8 +70,9 @@ impl Resource for TsigKey {
     const FILTERS: &'static [&'static str] = &["name", "algorithm", "scope"];
     const DELETE_FAILURES: &'static [u16] = &[409];
     const IS_CREDENTIAL: bool = true;
-    const EXISTING: Option<&'static str> =
-        Some("With `true`, selects the equal stored key for a secondary zone, and creates none.");
+    const EXISTING: Option<&'static str> = Some(
+        "With `true`, selects the equal stored key for a secondary zone in place of its present one, and creates none. If the present one has this name, it gets this secret.",
+    );
 
     fn check(ctx: &Ctx, given: &TsigKeyChanges) -> Result<(), ApiError> {
         let is_empty = given.secret.as_ref().is_some_and(|secret| secret.reveal().is_empty());

@@ -205,10 +205,11 @@ pub async fn tsig_keys_are_stored(bench: Bench) {
         bench.read(|tx| Box::pin(async move { tsig_keys::resource_exists(tx, scope, id).await })).await
     };
     assert!(exists(TsigScope::Pool, pool.id.uuid()).await && !exists(TsigScope::Zone, pool.id.uuid()).await);
-    let (secondary, again) = (&zone("secondary.example."), &key("A.", TsigAlgorithm::HmacSha512, 4));
+    let secondary = &zone("secondary.example.");
     bench.write(|tx| Box::pin(zones::insert(tx, secondary, at(1)))).await;
-    assert_eq!(bench.write(|tx| Box::pin(tsig_keys::equal_to(tx, again))).await, Some(a.id));
-    assert_eq!(bench.write(|tx| Box::pin(tsig_keys::equal_to(tx, same))).await, None);
+    assert_eq!(bench.write(|tx| Box::pin(tsig_keys::named(tx, "A."))).await, std::slice::from_ref(a));
+    assert_eq!(bench.write(|tx| Box::pin(tsig_keys::named(tx, "unknown"))).await, []);
+    assert_eq!(bench.read(|tx| Box::pin(tsig_keys::user_of(tx, a.id))).await, None);
     for id in [b.id, a.id] {
         bench.write(|tx| Box::pin(tsig_keys::use_for_masters(tx, secondary.id, id))).await;
     }

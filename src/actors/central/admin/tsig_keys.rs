@@ -13,7 +13,7 @@ use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::tsig_key::{TsigKey, TsigScope};
-use crate::domain::ids::TsigKeyId;
+use crate::domain::ids::{TsigKeyId, ZoneId};
 use crate::domain::page::Page;
 use crate::domain::zone::ZoneKind;
 use crate::store::repo::admin::tsig_keys;
@@ -48,7 +48,7 @@ impl Handle<SelectTsigKey> for CentralService {
             .once::<SelectTsigKey, _, _>(cx, |tx| {
                 Box::pin(async {
                     check_resource_exists(tx, &key).await?;
-                    Ok(reuse_for_secondary(tx, &key).await?.ok_or_else(refusals::tsigkey_not_found)?)
+                    Ok(self.use_for_masters(tx, cx, &key).await?.ok_or_else(refusals::tsigkey_not_found)?)
                 })
             })
             .await?;
@@ -79,26 +79,22 @@ impl Handle<FindTsigKeys> for CentralService {
 impl Handle<UpdateTsigKey> for CentralService {
     async fn handle(&self, cx: &Cx, m: UpdateTsigKey) -> Result<TsigKey, Fault> {
         self.allow_resource(cx, Rule::UpdateTsigkey, &m.id.to_string())?;
-        let now = self.clock.now();
         self.once::<UpdateTsigKey, _, _>(cx, |tx| {
             Box::pin(async {
                 let old = tsig_keys::shown(tx, m.id).await?.ok_or_else(refusals::tsigkey_not_found)?;
-                let (before, changes) = (resource::tsig_key(&old), m.changes.clone());
-                let mut key = TsigKey {
+                let changes = m.changes.clone();
+                let key = TsigKey {
                     name: changes.name.unwrap_or_else(|| old.name.clone()),
                     algorithm: changes.algorithm.unwrap_or(old.algorithm),
                     secret: changes.secret.unwrap_or_else(|| old.secret.clone()),
                     scope: changes.scope.unwrap_or(old.scope),
                     resource_id: changes.resource_id.unwrap_or(old.resource_id),
-                    ..old
+                    ..old.clone()
                 };
                 if (key.scope, key.resource_id) != (old.scope, old.resource_id) {
                     check_resource_exists(tx, &key).await?;
                 }
-                tsig_keys::update(tx, &mut key, now).await.map_err(map_duplicate)?;
-                let event = Event::of("dns.tsigkey.update", resource::tsig_key(&key)).with_previous(before);
-                self.emit(tx, cx, event, now).await?;
-                Ok(())
+                self.save_tsig_key(tx, cx, &old, key).await
             })
         })
         .await?;
@@ -109,16 +105,13 @@ impl Handle<UpdateTsigKey> for CentralService {
 impl Handle<DeleteTsigKey> for CentralService {
     async fn handle(&self, cx: &Cx, m: DeleteTsigKey) -> Result<(), Fault> {
         self.allow_resource(cx, Rule::DeleteTsigkey, &m.id.to_string())?;
-        let now = self.clock.now();
         self.once::<DeleteTsigKey, _, _>(cx, |tx| {
             Box::pin(async {
                 let key = tsig_keys::shown(tx, m.id).await?.ok_or_else(refusals::tsigkey_not_found)?;
                 if let Some(pool) = tsig_keys::pool_naming(tx, m.id).await? {
                     return Err(refusals::tsigkey_in_use(&pool).into());
                 }
-                tsig_keys::delete(tx, m.id).await?;
-                self.emit(tx, cx, Event::of("dns.tsigkey.delete", resource::tsig_key(&key)), now).await?;
-                Ok(())
+                self.delete_tsig_key(tx, cx, &key).await
             })
         })
         .await
@@ -144,19 +137,84 @@ impl CentralService {
         let get = self.store.read(|tx| Box::pin(tsig_keys::shown(tx, id)));
         get.await?.ok_or_else(refusals::tsigkey_not_found)
     }
-}
 
-/// If `key` is for a secondary zone and is stored already, gives the zone the stored one and returns its id. A master
-/// usually has one key for all its zones, but key names are unique.
-async fn reuse_for_secondary(tx: &mut dyn Tx, key: &TsigKey) -> Result<Option<TsigKeyId>, StoreError> {
-    if key.scope != TsigScope::Zone {
-        return Ok(None);
+    /// Gives the secondary zone of `key` the stored key that equals it, and returns its id. A master usually has one key
+    /// for all its zones, but key names are unique. If the zone's present key has that name, it gets the new secret.
+    async fn use_for_masters(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        key: &TsigKey,
+    ) -> Result<Option<TsigKeyId>, CentralError> {
+        let zone = zones::get_any(tx, key.resource_id.into()).await?;
+        let Some(zone) = zone.filter(|zone| zone.kind == ZoneKind::Secondary) else { return Ok(None) };
+        let mut named = tsig_keys::named(tx, &key.name).await?;
+        named.retain(|stored| stored.scope == TsigScope::Zone && key.scope == TsigScope::Zone);
+        let former = match tsig_keys::for_masters(tx, zone.id).await {
+            Err(StoreError::Corrupt { .. }) => None,
+            former => former?,
+        };
+        let equal =
+            named.iter().find(|stored| (stored.algorithm, &stored.secret) == (key.algorithm, &key.secret));
+        let Some(selected) = equal.or_else(|| former.as_ref().filter(|former| named.contains(former))) else {
+            return Ok(None);
+        };
+        if equal.is_none() {
+            self.allow_resource(cx, Rule::UpdateTsigkey, &selected.id.to_string())?;
+            let renewed =
+                TsigKey { algorithm: key.algorithm, secret: key.secret.clone(), ..selected.clone() };
+            self.save_tsig_key(tx, cx, selected, renewed).await?;
+        }
+        tsig_keys::use_for_masters(tx, zone.id, selected.id).await?;
+        let is_replaced = |former: &&TsigKey| former.id != selected.id && former.scope == TsigScope::Zone;
+        if let Some(former) = former.as_ref().filter(is_replaced) {
+            self.retire_master_key(tx, cx, former, zone.id).await?;
+        }
+        Ok(Some(selected.id))
     }
-    let zone = zones::get_any(tx, key.resource_id.into()).await?;
-    let Some(zone) = zone.filter(|zone| zone.kind == ZoneKind::Secondary) else { return Ok(None) };
-    let Some(id) = tsig_keys::equal_to(tx, key).await? else { return Ok(None) };
-    tsig_keys::use_for_masters(tx, zone.id, id).await?;
-    Ok(Some(id))
+
+    /// Keeps a key that `zone` has given up from opening that zone, and deletes it once no other zone needs it.
+    async fn retire_master_key(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        key: &TsigKey,
+        zone: ZoneId,
+    ) -> Result<(), CentralError> {
+        let is_for_other_zone = key.resource_id != zone.uuid()
+            && tsig_keys::resource_exists(tx, key.scope, key.resource_id).await?;
+        if is_for_other_zone || tsig_keys::pool_naming(tx, key.id).await?.is_some() {
+            return Ok(());
+        }
+        self.allow_resource(cx, Rule::DeleteTsigkey, &key.id.to_string())?;
+        match tsig_keys::user_of(tx, key.id).await? {
+            Some(other) => {
+                self.save_tsig_key(tx, cx, key, TsigKey { resource_id: other.uuid(), ..key.clone() }).await
+            }
+            None => self.delete_tsig_key(tx, cx, key).await,
+        }
+    }
+
+    async fn save_tsig_key(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        old: &TsigKey,
+        mut key: TsigKey,
+    ) -> Result<(), CentralError> {
+        let now = self.clock.now();
+        tsig_keys::update(tx, &mut key, now).await.map_err(map_duplicate)?;
+        let event =
+            Event::of("dns.tsigkey.update", resource::tsig_key(&key)).with_previous(resource::tsig_key(old));
+        Ok(self.emit(tx, cx, event, now).await?)
+    }
+
+    async fn delete_tsig_key(&self, tx: &mut dyn Tx, cx: &Cx, key: &TsigKey) -> Result<(), CentralError> {
+        tsig_keys::delete(tx, key.id).await?;
+        Ok(self
+            .emit(tx, cx, Event::of("dns.tsigkey.delete", resource::tsig_key(key)), self.clock.now())
+            .await?)
+    }
 }
 
 async fn check_resource_exists(tx: &mut dyn Tx, key: &TsigKey) -> Result<(), CentralError> {

@@ -11,7 +11,7 @@ use crate::cli::client::api::reply::Unread;
 use crate::cli::client::api::resources::Zone;
 use crate::cli::client::output::printable;
 
-/// Stores the key unless another zone has it already, and has the zone transferred with it.
+/// Stores the key unless another zone has it already, and has the zone transferred with it in place of its former key.
 pub(in crate::cli::client) async fn use_key(
     client: &Client,
     zone: &Zone,
@@ -21,7 +21,8 @@ pub(in crate::cli::client) async fn use_key(
         "name": key.name, "algorithm": key.algorithm.as_str(), "secret": key.secret.reveal(), "scope": "ZONE",
         "resource_id": zone.id,
     });
-    // A key that is new to the server ranks below the zone's earlier keys. The second request selects it.
+    // A key that is new to the server ranks below the zone's earlier keys. The second request selects it, or gives
+    // the zone's key of that name the new secret.
     let mut is_stored = false;
     for (path, selects) in [("/tsigkeys", false), ("/tsigkeys?existing=true", true)] {
         let Err(error) = client.call::<Unread>(Method::POST, path, Some(body.clone())).await else {
@@ -34,7 +35,8 @@ pub(in crate::cli::client) async fn use_key(
             Some(StatusCode::CONFLICT | StatusCode::NOT_FOUND) if is_stored => {}
             Some(StatusCode::CONFLICT | StatusCode::NOT_FOUND) if selects => {
                 bail!(
-                    "the server has a different TSIG key named {}; give the new key another name",
+                    "the server has a different TSIG key named {}, which this zone does not use; if the master has replaced \
+                     that key, first run `ordain zone set --tsig-key` for a zone that uses it",
                     printable(&key.name)
                 )
             }

@@ -147,15 +147,33 @@ pub(crate) async fn use_for_masters(tx: &mut dyn Tx, zone: ZoneId, key: TsigKeyI
     tx.run(sql, args![zone, key]).await.map(drop)
 }
 
-/// Returns the stored key that has the name, scope, algorithm and secret of `key`.
-pub(crate) async fn equal_to(tx: &mut dyn Tx, key: &TsigKey) -> Result<Option<TsigKeyId>, StoreError> {
+/// Returns the readable stored keys that have this name as a DNS name.
+pub(crate) async fn named(tx: &mut dyn Tx, name: &str) -> Result<Vec<TsigKey>, StoreError> {
     hold_key_names(tx).await?;
-    let plain = key.name.trim_end_matches('.').to_ascii_lowercase();
+    let plain = name.trim_end_matches('.').to_ascii_lowercase();
     let sql = format!("SELECT {COLUMNS} FROM tsig_keys k WHERE lower(k.name) IN ($1, $2)");
     let rows = tx.rows(sql, args![plain.as_str(), format!("{plain}.")]).await?;
-    let is_equal =
-        |own: &TsigKey| (own.scope, own.algorithm, &own.secret) == (key.scope, key.algorithm, &key.secret);
-    Ok(rows.into_iter().filter_map(|row| read(tx.vault(), row).ok()).find(is_equal).map(|own| own.id))
+    Ok(rows.into_iter().filter_map(|row| read(tx.vault(), row).ok()).collect())
+}
+
+/// Returns a secondary zone that has selected this key with [`use_for_masters`].
+pub(crate) async fn user_of(tx: &mut dyn Tx, key: TsigKeyId) -> Result<Option<ZoneId>, StoreError> {
+    let sql = "SELECT z.id FROM zone_master_keys m JOIN zones z ON z.id = m.zone_id \
+               WHERE m.tsigkey_id = $1 AND z.deleted = '0' AND z.kind = 'SECONDARY' ORDER BY z.id LIMIT 1";
+    tx.row(sql, args![key]).await?.map(|mut row| row.id("id")).transpose()
+}
+
+/// Returns up to `limit` of the keys that may transfer a zone: its own, newest first, and then its pool's.
+pub(crate) async fn opening(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    limit: u32,
+) -> Result<Vec<(TsigKeyId, bool)>, StoreError> {
+    let sql = "SELECT id, scope = 'ZONE' AS is_own FROM tsig_keys WHERE (scope = 'ZONE' AND resource_id = $1) \
+               OR (scope = 'POOL' AND resource_id IN (SELECT pool_id FROM zones WHERE id = $1)) \
+               ORDER BY scope DESC, created_at DESC, id LIMIT $2";
+    let rows = tx.rows(sql, args![zone, limit]).await?;
+    rows.into_iter().map(|mut row| Ok((row.id("id")?, row.bool("is_own")?))).collect()
 }
 
 /// True if a key is scoped to the pool.

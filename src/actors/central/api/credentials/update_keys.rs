@@ -17,7 +17,7 @@ rpcs! { @visibility pub(crate), Central;
     "select_tsigkey" SelectTsigKey => TsigKey, once;
 }
 
-/// Lets a secondary zone sign its transfers with the stored key that equals this one.
+/// Lets a secondary zone sign its transfers with the stored key that equals this one, or gives its present key this secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SelectTsigKey(pub(crate) CreateTsigKey);
 
