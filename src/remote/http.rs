@@ -21,7 +21,7 @@ use hyper_util::rt::{TokioExecutor, TokioTimer};
 
 use super::proxy::{Connector, Proxies, is_https};
 pub use super::proxy_error::ProxyError;
-use super::tls::ClientTls;
+use super::tls::{ClientTls, Pem};
 #[doc(hidden)]
 pub use crate::compat::names::http::{Answer, Ask};
 use crate::domain::error_chain::format_chain;
@@ -106,7 +106,10 @@ impl HttpClient {
     /// # Errors
     /// If the CA file cannot be loaded.
     pub fn new(authorities: Option<&Path>, timeout: Duration) -> Result<Self, TrustError> {
-        Self::with_tls(ClientTls { authorities, pinned: false, identity: None }, timeout)
+        Self::with_tls(
+            &ClientTls { authorities: authorities.map(Pem::file), pinned: false, identity: None },
+            timeout,
+        )
     }
 
     /// Like [`Self::new`], but also accepts a server that presents a certificate from the CA file itself, whatever
@@ -115,15 +118,18 @@ impl HttpClient {
     /// # Errors
     /// If the CA file cannot be loaded.
     pub fn pinning(authorities: Option<&Path>, timeout: Duration) -> Result<Self, TrustError> {
-        Self::with_tls(ClientTls { authorities, pinned: true, identity: None }, timeout)
+        Self::with_tls(
+            &ClientTls { authorities: authorities.map(Pem::file), pinned: true, identity: None },
+            timeout,
+        )
     }
 
-    pub(crate) fn with_tls(tls: ClientTls<'_>, timeout: Duration) -> Result<Self, TrustError> {
+    pub(crate) fn with_tls(tls: &ClientTls, timeout: Duration) -> Result<Self, TrustError> {
         Self::with_proxies(tls, timeout, Proxies::default())
     }
 
     pub(crate) fn with_proxies(
-        tls: ClientTls<'_>,
+        tls: &ClientTls,
         timeout: Duration,
         proxies: Proxies,
     ) -> Result<Self, TrustError> {

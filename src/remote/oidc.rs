@@ -19,7 +19,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::http::{HttpClient, HttpRequest, HttpResponse, TrustError};
 use super::proxy::Proxies;
-use super::tls::ClientTls;
+use super::tls::{ClientTls, Pem};
 use crate::clock::Clock;
 use crate::config::{OidcConfig, Settings};
 use crate::domain::auth::oidc::claims::{ClaimError, Claims, Expected, User};
@@ -85,7 +85,11 @@ impl Provider {
         }
         // A proxy would see, and could answer, plain HTTP.
         let proxies = if config.is_on_loopback() { Proxies::default() } else { Proxies::from_environment() };
-        let tls = ClientTls { authorities: config.ca_file.as_deref(), pinned: false, identity: None };
+        let tls = &ClientTls {
+            authorities: config.ca_file.as_deref().map(Pem::file),
+            pinned: false,
+            identity: None,
+        };
         let http =
             HttpClient::with_proxies(tls, config.timeout, proxies)?.with_response_limit(MAX_RESPONSE_BYTES);
         let redirect_uri = format!("{}/console/", settings.api.api_base_uri.trim_end_matches('/'));

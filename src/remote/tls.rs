@@ -3,7 +3,9 @@
 //! Invariant: the server's certificate is always verified, against the CA file if there is one and the system roots
 //! otherwise.
 
-use std::path::Path;
+use std::borrow::Cow;
+use std::fmt;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustls::client::WebPkiServerVerifier;
@@ -16,30 +18,68 @@ use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme
 use super::http::TrustError;
 use crate::tls::{self, any_version};
 
-/// The files of a TLS client.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct ClientTls<'a> {
+/// Certificates or a key.
+#[derive(Clone)]
+pub(crate) enum Pem {
+    File(PathBuf),
+    /// With the name of the option that holds the text.
+    Text(&'static str, String),
+}
+
+impl Pem {
+    pub(crate) fn file(path: &Path) -> Self {
+        Self::File(path.to_owned())
+    }
+
+    fn read(&self) -> Result<Cow<'_, [u8]>, TrustError> {
+        match self {
+            Self::File(path) => std::fs::read(path).map(Cow::Owned).map_err(|e| unusable(self, &e)),
+            Self::Text(_, text) => Ok(Cow::Borrowed(text.as_bytes())),
+        }
+    }
+}
+
+/// Names the place, and never shows the text.
+impl fmt::Display for Pem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::File(path) => write!(f, "{}", path.display()),
+            Self::Text(option, _) => write!(f, "the option {option}"),
+        }
+    }
+}
+
+impl fmt::Debug for Pem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")
+    }
+}
+
+/// The certificates and the key of a TLS client.
+#[derive(Debug, Clone)]
+pub(crate) struct ClientTls {
     /// The CA file, or `None` for the system roots.
-    pub(crate) authorities: Option<&'a Path>,
+    pub(crate) authorities: Option<Pem>,
     /// Also accept a server that presents one of the CA file's own certificates, whatever its name, dates and version.
     /// Appliances and NSD use self-signed certificates that fail the usual checks.
     pub(crate) pinned: bool,
     /// The client's certificate and key.
-    pub(crate) identity: Option<(&'a Path, &'a Path)>,
+    pub(crate) identity: Option<(Pem, Pem)>,
 }
 
-impl ClientTls<'_> {
-    pub(crate) fn load(self) -> Result<ClientConfig, TrustError> {
-        let source = self.authorities.unwrap_or(Path::new("the system store"));
+impl ClientTls {
+    pub(crate) fn load(&self) -> Result<ClientConfig, TrustError> {
+        let source =
+            &self.authorities.as_ref().map_or_else(|| String::from("the system store"), Pem::to_string);
         let mut roots = RootCertStore::empty();
         let mut listed = Vec::new();
-        match self.authorities {
+        match &self.authorities {
             // An empty system store is not an error: plain HTTP still works, and HTTPS fails at connection time.
             None => roots = tls::system_roots(),
-            Some(path) => {
-                listed = certificates(path)?;
+            Some(pem) => {
+                listed = certificates(pem)?;
                 for certificate in &listed {
-                    roots.add(certificate.clone()).map_err(|e| unusable(path, &e))?;
+                    roots.add(certificate.clone()).map_err(|e| unusable(pem, &e))?;
                 }
             }
         }
@@ -54,22 +94,24 @@ impl ClientTls<'_> {
         } else {
             builder.with_root_certificates(roots)
         };
-        let Some((cert, key)) = self.identity else { return Ok(builder.with_no_client_auth()) };
+        let Some((cert, key)) = &self.identity else { return Ok(builder.with_no_client_auth()) };
         let chain = certificates(cert)?;
-        let key =
-            PrivateKeyDer::from_pem_file(key).map_err(|e| unusable(key, &format!("no private key: {e}")))?;
+        let key = PrivateKeyDer::from_pem_slice(&key.read()?)
+            .map_err(|e| unusable(key, &format!("no private key: {e}")))?;
         let identity = any_version::identity(chain, key).map_err(|e| unusable(cert, &e))?;
         Ok(builder.with_client_cert_resolver(identity))
     }
 }
 
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TrustError> {
-    let found = tls::certificates(path).map_err(|e| unusable(path, &e))?;
-    if found.is_empty() { Err(unusable(path, &"no certificates found")) } else { Ok(found) }
+fn certificates(pem: &Pem) -> Result<Vec<CertificateDer<'static>>, TrustError> {
+    let found: Vec<_> = CertificateDer::pem_slice_iter(&pem.read()?)
+        .collect::<Result<_, _>>()
+        .map_err(|e| unusable(pem, &e))?;
+    if found.is_empty() { Err(unusable(pem, &"no certificates found")) } else { Ok(found) }
 }
 
-fn unusable(path: &Path, reason: &dyn std::fmt::Display) -> TrustError {
-    TrustError { file: path.display().to_string(), reason: reason.to_string() }
+fn unusable(source: &dyn fmt::Display, reason: &dyn fmt::Display) -> TrustError {
+    TrustError { file: source.to_string(), reason: reason.to_string() }
 }
 
 /// Accepts the listed certificates, and any other that passes the standard checks. The server must prove in either case

@@ -7,7 +7,15 @@ use super::Target;
 /// The options of every target.
 const COMMON: [&str; 5] = ["host", "port", "use_catalog", "dnssec", super::ownership::ADOPT_OPTION];
 /// The options of every driver that uses a REST API.
-const REST: [&str; 2] = ["timeout", "api_ca_cert"];
+const REST: [&str; 3] = ["timeout", "api_ca_cert", CA_PEM];
+
+/// The options that hold PEM text in place of a file: the trusted certificates, the client's certificate, and its key.
+pub(crate) const CA_PEM: &str = "ca_pem";
+pub(crate) const CERT_PEM: &str = "cert_pem";
+/// The end of this name has the value encrypted and masked.
+pub(crate) const KEY_PEM: &str = "key_pem_secret";
+/// The value of `api_ca_cert` in Designate's sample file.
+pub(crate) const NO_CA_FILE: &str = "changeme";
 
 /// The rndc options of a BIND 9 target. `rndc_bin_path` is accepted for Designate compatibility and ignored.
 pub(crate) const RNDC_OPTIONS: [&str; 9] = [
@@ -27,7 +35,10 @@ fn known(driver: &str) -> Option<Vec<&'static str>> {
     let (shared, own): (&[&str], &str) = match driver {
         "native" | "catalog" => (&[], ""),
         "bind9" => (&RNDC_OPTIONS, "view clean_zonefile"),
-        "nsd4" => (&[], "control_port pattern timeout ca_certs certfile keyfile verify_ssl check_hostname"),
+        "nsd4" => (
+            &[CA_PEM, CERT_PEM, KEY_PEM],
+            "control_port pattern timeout ca_certs certfile keyfile verify_ssl check_hostname",
+        ),
         "pdns4" => (&REST, "api_endpoint api_token tsigkey_name"),
         "ns1" => (&REST, "api_endpoint api_token tsigkey_name tsigkey_hash tsigkey_value"),
         "designate" => (
@@ -39,7 +50,7 @@ fn known(driver: &str) -> Option<Vec<&'static str>> {
         "infoblox" => (
             &REST,
             "wapi_host wapi_url wapi_version sslverify cert key username password dns_view network_view ns_group \
-             multi_tenant http_pool_connections http_pool_maxsize",
+             multi_tenant cert_pem key_pem_secret http_pool_connections http_pool_maxsize",
         ),
         "akamai_v2" => (
             &REST,

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 pub(crate) use self::user::UserLogin;
 use super::http::{HttpClient, HttpError, HttpRequest, HttpResponse, Token, TrustError, encoded};
-use super::tls::ClientTls;
+use super::tls::{ClientTls, Pem};
 use crate::clock::Clock;
 use crate::config::{KeystoneConfig, KeystoneOptions};
 use crate::domain::auth::credentials::{Catalogue, Revocation, Verified};
@@ -117,10 +117,13 @@ impl Keystone {
         options: KeystoneOptions,
         clock: Clock,
     ) -> Result<Self, TrustError> {
-        let identity =
-            options.cert_file.as_deref().map(|cert| (cert, options.key_file.as_deref().unwrap_or(cert)));
-        let tls = ClientTls { authorities: config.ca_file.as_deref(), pinned: false, identity };
-        Ok(Self::over(HttpClient::with_tls(tls, config.timeout)?, config, options, clock))
+        let identity = options
+            .cert_file
+            .as_deref()
+            .map(|cert| (Pem::file(cert), Pem::file(options.key_file.as_deref().unwrap_or(cert))));
+        let tls =
+            ClientTls { authorities: config.ca_file.as_deref().map(Pem::file), pinned: false, identity };
+        Ok(Self::over(HttpClient::with_tls(&tls, config.timeout)?, config, options, clock))
     }
 
     /// Creates a client that sends its requests with `http`.

@@ -29,7 +29,9 @@ use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Call, Effect, ZoneSpec};
 use crate::domain::ids::ProjectId;
 use crate::domain::pool::Target;
+use crate::domain::pool::options::{CERT_PEM, KEY_PEM};
 use crate::remote::http::encoded;
+use crate::remote::tls::Pem;
 
 /// What Designate puts into a view's name in place of an option that is not set.
 const UNSET_IN_DESIGNATE: &str = "None";
@@ -83,11 +85,12 @@ impl Infoblox {
         let mut client = RestClient::new(options)?;
         // As in Designate, `sslverify` is a boolean or the path of a CA file.
         let ca_file = options.get("sslverify").filter(|text| boolean(text).is_none());
-        client.ca_file = client.ca_file.or(ca_file.map(Into::into));
+        client.tls.authorities = client.tls.authorities.take().or(ca_file.map(|file| Pem::File(file.into())));
         options.warn_if_unverified("sslverify", "api_ca_cert");
-        client.identity =
-            options.path("cert").map(|cert| (cert.clone(), options.path("key").unwrap_or(cert)));
-        let basic_auth = if client.identity.is_some() {
+        client.tls.identity = options
+            .pem("cert", CERT_PEM)
+            .map(|cert| (cert.clone(), options.pem("key", KEY_PEM).unwrap_or(cert)));
+        let basic_auth = if client.tls.identity.is_some() {
             None
         } else {
             let login = format!("{}:{}", options.required("username")?, options.required("password")?);

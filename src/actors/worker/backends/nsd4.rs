@@ -7,7 +7,6 @@
 //! - A command's arguments contain no white space.
 
 use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,9 +22,10 @@ use super::options::{Options, invalid};
 use super::{Backend, BackendError, Call, Effect, ZoneSpec};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
+use crate::domain::pool::options::{CA_PEM, CERT_PEM, KEY_PEM};
 use crate::domain::pool::ownership::DEFAULT_NSD_PATTERN;
 use crate::domain::pool::{NSD_CONTROL_PORT, Target};
-use crate::remote::tls::ClientTls;
+use crate::remote::tls::{ClientTls, Pem};
 
 /// NSD drops control connections beyond ten, and several workers share them.
 const MAX_CONNECTIONS: usize = 2;
@@ -39,9 +39,7 @@ pub(super) struct Nsd4 {
     pattern: String,
     guard: Guard,
     timeout: Duration,
-    ca_file: PathBuf,
-    cert_file: PathBuf,
-    key_file: PathBuf,
+    credentials: ClientTls,
     /// Loaded at the first command, because pools are validated on machines that lack the files.
     tls: OnceCell<Arc<rustls::ClientConfig>>,
 }
@@ -57,25 +55,29 @@ impl Nsd4 {
         }
         options.warn_if_unverified("verify_ssl", "ca_certs");
         options.warn_if_unverified("check_hostname", "ca_certs");
-        let file = |name: &str, default: &str| options.path(name).unwrap_or_else(|| default.into());
+        let pem =
+            |file, text, default: &str| options.pem(file, text).unwrap_or_else(|| Pem::File(default.into()));
+        let authorities = pem("ca_certs", CA_PEM, "/etc/nsd/nsd_server.pem");
+        let cert = pem("certfile", CERT_PEM, "/etc/nsd/nsd_control.pem");
+        let key = pem("keyfile", KEY_PEM, "/etc/nsd/nsd_control.key");
         Ok(Self {
             at: HostPort::new(host, port),
             server_name: ServerName::try_from(host.to_owned()).map_err(|_| invalid("host", host))?,
             pattern: pattern.to_owned(),
             guard: Guard::new(target),
             timeout: options.timeout("timeout")?,
-            ca_file: file("ca_certs", "/etc/nsd/nsd_server.pem"),
-            cert_file: file("certfile", "/etc/nsd/nsd_control.pem"),
-            key_file: file("keyfile", "/etc/nsd/nsd_control.key"),
+            credentials: ClientTls {
+                authorities: Some(authorities),
+                pinned: true,
+                identity: Some((cert, key)),
+            },
             tls: OnceCell::new(),
         })
     }
 
     async fn run(&self, command: &str) -> Result<String, BackendError> {
         let load = async || {
-            let identity = Some((self.cert_file.as_path(), self.key_file.as_path()));
-            let tls = ClientTls { authorities: Some(&self.ca_file), pinned: true, identity };
-            let mut config = tls.load().map_err(BackendError::misconfigured)?;
+            let mut config = self.credentials.load().map_err(BackendError::misconfigured)?;
             // NSD issues session tickets, but fails a handshake that uses one.
             config.resumption = rustls::client::Resumption::disabled();
             Ok::<_, BackendError>(Arc::new(config))

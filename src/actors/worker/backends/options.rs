@@ -4,7 +4,6 @@
 //! secret.
 
 use std::net::{IpAddr, SocketAddr};
-use std::path::PathBuf;
 use std::time::Duration;
 
 use hyper::Uri;
@@ -14,6 +13,8 @@ use super::BackendError;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::Target;
 pub(super) use crate::domain::pool::boolean;
+use crate::domain::pool::options::NO_CA_FILE;
+use crate::remote::tls::Pem;
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_TIMEOUT: Duration = Duration::from_secs(60);
@@ -30,8 +31,10 @@ impl<'t> Options<'t> {
         self.get(name).ok_or_else(|| BackendError::misconfigured(format!("the option {name} is missing")))
     }
 
-    pub(super) fn path(self, name: &str) -> Option<PathBuf> {
-        self.get(name).map(PathBuf::from)
+    /// The file that one option names, or else the text that another holds.
+    pub(super) fn pem(self, file: &str, text: &'static str) -> Option<Pem> {
+        let named = self.get(file).filter(|file| *file != NO_CA_FILE).map(|file| Pem::File(file.into()));
+        named.or_else(|| Some(Pem::Text(text, self.get(text)?.to_owned())))
     }
 
     pub(super) fn flag(self, name: &str) -> Result<Option<bool>, BackendError> {

@@ -5,7 +5,6 @@
 //! - No request is sent while the target is paused for its rate limit.
 //! - Certificate files are read at the first request, because pools are validated on machines that lack them.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -18,6 +17,7 @@ use tokio::sync::OnceCell;
 use super::BackendError;
 use super::options::Options;
 use super::rate_limit::RateLimit;
+use crate::domain::pool::options::CA_PEM;
 use crate::remote::http::{HttpClient, HttpRequest, HttpResponse};
 use crate::remote::proxy::Proxies;
 use crate::remote::tls::ClientTls;
@@ -32,9 +32,7 @@ const MAX_MESSAGE_CHARS: usize = 300;
 
 #[derive(Debug)]
 pub(super) struct RestClient {
-    pub(super) ca_file: Option<PathBuf>,
-    /// The client's certificate and key.
-    pub(super) identity: Option<(PathBuf, PathBuf)>,
+    pub(super) tls: ClientTls,
     pub(super) timeout: Duration,
     pub(super) rate_limit: RateLimit,
     client: OnceCell<HttpClient>,
@@ -49,12 +47,10 @@ pub(super) struct Response {
 }
 
 impl RestClient {
-    /// Reads the options `timeout` and `api_ca_cert`.
+    /// Reads the options `timeout`, and `api_ca_cert` or `ca_pem`.
     pub(super) fn new(options: Options<'_>) -> Result<Self, BackendError> {
         Ok(Self {
-            // Designate's sample file has this placeholder.
-            ca_file: options.get("api_ca_cert").filter(|file| *file != "changeme").map(PathBuf::from),
-            identity: None,
+            tls: ClientTls { authorities: options.pem("api_ca_cert", CA_PEM), pinned: true, identity: None },
             timeout: options.timeout("timeout")?,
             rate_limit: RateLimit::default(),
             client: OnceCell::new(),
@@ -63,9 +59,7 @@ impl RestClient {
 
     pub(super) async fn http(&self) -> Result<&HttpClient, BackendError> {
         let load = async || {
-            let identity = self.identity.as_ref().map(|(cert, key)| (cert.as_path(), key.as_path()));
-            let tls = ClientTls { authorities: self.ca_file.as_deref(), pinned: true, identity };
-            let client = HttpClient::with_proxies(tls, self.timeout, Proxies::from_environment())
+            let client = HttpClient::with_proxies(&self.tls, self.timeout, Proxies::from_environment())
                 .map_err(BackendError::misconfigured)?;
             Ok(client.with_response_limit(MAX_RESPONSE_BYTES))
         };

@@ -104,6 +104,15 @@ impl Key {
         }
     }
 
+    /// The options with which a target holds this key itself.
+    pub(crate) fn to_options(&self) -> [(&'static str, String); 3] {
+        [
+            ("rndc_key_name", self.name.clone()),
+            ("rndc_key_algorithm", format!("hmac-{:?}", self.algorithm).to_ascii_lowercase()),
+            ("rndc_key_secret", STANDARD.encode(&self.secret)),
+        ]
+    }
+
     #[must_use]
     pub const fn algorithm(&self) -> Algorithm {
         self.algorithm

@@ -128,14 +128,15 @@ impl RndcClient {
     async fn key(&self) -> Result<Arc<Key>, RndcError> {
         match &self.config.key {
             KeySource::Given(key) => Ok(Arc::clone(key)),
-            KeySource::File(path) => {
-                let text = read_with_includes(path).await?;
-                let key = key_from_text(&text, &self.config.host)
-                    .map_err(|source| RndcError::KeyFile { path: path.clone(), source })?;
-                Ok(Arc::new(key))
-            }
+            KeySource::File(path) => read_key(path, &self.config.host).await.map(Arc::new),
         }
     }
+}
+
+/// Reads the key for the server `host` from an `rndc.key` or `rndc.conf` file.
+pub(crate) async fn read_key(path: &Path, host: &str) -> Result<Key, RndcError> {
+    let text = read_with_includes(path).await?;
+    key_from_text(&text, host).map_err(|source| RndcError::KeyFile { path: path.to_owned(), source })
 }
 
 /// Concatenates a file and its includes. Relative paths are resolved against the including file's directory.
