@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use super::aliases::AliasLookups;
 use super::api::Worker;
-use super::audit::Listings;
-use super::backends::pool_cache::PoolCache;
+use super::audit::{Listings, OutsideWatch};
+use super::backends::ZoneSpec;
+use super::backends::pool_cache::{BoundPool, PoolCache};
 use super::propagate::context::PropagationContext;
 use super::publish::announce::ListSupport;
 use super::publish::queue::PublishQueue;
@@ -18,6 +19,7 @@ use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
 use crate::config::RecoveryConfig;
 use crate::domain::ids::InstanceId;
+use crate::domain::pool::{Pool, ns_addresses};
 use crate::sync::fair_limit::FairLimit;
 use crate::telemetry::Telemetry;
 use crate::transport::ServiceRef;
@@ -37,6 +39,7 @@ pub(super) struct WorkerContext {
     pub(super) permits: FairLimit,
     pub(super) secondaries: Secondaries,
     pub(super) listings: Listings,
+    pub(super) outside: OutsideWatch,
     pub(super) aliases: AliasLookups,
     pub(super) reports: Reports,
     pub(super) central: ServiceRef<Central>,
@@ -44,4 +47,16 @@ pub(super) struct WorkerContext {
     pub(super) workers: ServiceRef<Worker>,
     pub(super) telemetry: Telemetry,
     pub(super) publishing: PublishingSwitch,
+}
+
+impl WorkerContext {
+    /// Caches a freshly read pool. Its secondaries expect NOTIFY from an address that it lists.
+    pub(super) fn bind_pool(&self, pool: Pool, catalog: Option<ZoneSpec>) -> Arc<BoundPool> {
+        let masters =
+            pool.targets.iter().flat_map(|target| &target.masters).filter_map(|at| at.host.parse().ok());
+        self.ctx
+            .exchange
+            .add_notify_sources(ns_addresses::listed(&pool).into_values().flatten().chain(masters).collect());
+        self.pool_cache.put(pool, catalog)
+    }
 }

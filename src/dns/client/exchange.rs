@@ -71,6 +71,10 @@ pub trait Exchange: Send + Sync + fmt::Debug {
     /// Names the addresses on which this process serves zones. Secondaries expect NOTIFY from one of those.
     #[doc(hidden)]
     fn set_notify_sources(&self, _addresses: Vec<IpAddr>) {}
+
+    /// Like [`Self::set_notify_sources`], for the addresses of a pool, of which only some may be this host's.
+    #[doc(hidden)]
+    fn add_notify_sources(&self, _addresses: Vec<IpAddr>) {}
 }
 
 /// Wraps an exchange to sign every request with one key.

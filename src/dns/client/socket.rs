@@ -20,6 +20,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use hickory_proto::op::{Message, OpCode, ResponseCode};
 use nix::libc;
+use nix::sys::socket::SockaddrStorage;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, UdpSocket};
@@ -38,6 +39,8 @@ const MAX_SOCKETS: usize = 1024;
 const MAX_SOCKETS_IF_SILENT: usize = 8;
 /// The most server and opcode pairs that are tracked.
 const MAX_SERVERS: usize = 4096;
+/// The source addresses that one NOTIFY tries, besides the system's choice.
+const MAX_SOURCES: usize = 3;
 /// No larger UDP payload size is ever advertised.
 const MAX_DATAGRAM: usize = 4096;
 
@@ -105,6 +108,16 @@ impl Exchange for SocketExchange {
     fn set_notify_sources(&self, addresses: Vec<IpAddr>) {
         *self.notify_sources.lock() = addresses;
     }
+
+    fn add_notify_sources(&self, addresses: Vec<IpAddr>) {
+        let own = own_addresses();
+        let mut sources = self.notify_sources.lock();
+        for address in addresses.into_iter().filter(|address| own.contains(address)) {
+            if !sources.contains(&address) {
+                sources.push(address);
+            }
+        }
+    }
 }
 
 #[async_trait]
@@ -168,36 +181,55 @@ async fn ask_any(
     let limit = request.timeout / u32::try_from(addresses.len()).unwrap_or(u32::MAX).max(1);
     let mut outcome = None;
     for address in addresses {
-        // The system's choice of the source comes second. The server may allow only that address, or have no route
-        // back to the preferred one.
-        if let Some(source) = preferred_source(*address, sources).await
-            && let Ok(Ok(answer)) =
-                timeout(limit / 2, ask_at(*address, Some(source), request, question, answers)).await
-            && answer.metadata.response_code == ResponseCode::NoError
-        {
-            return Some(Ok(answer));
+        let sources = in_order(*address, sources).await;
+        let limit = limit / u32::try_from(sources.len()).unwrap_or(u32::MAX).max(1);
+        let mut refusal = None;
+        for source in sources {
+            let asked = timeout(limit, ask_at(*address, source, request, question, answers)).await;
+            match asked.unwrap_or(Err(ExchangeError::TimedOut { limit })) {
+                Ok(answer) if answer.metadata.response_code == ResponseCode::NoError => {
+                    return Some(Ok(answer));
+                }
+                Ok(answer) => refusal = Some(answer),
+                Err(error) => outcome = Some(Err(error)),
+            }
         }
-        let asked = timeout(limit, ask_at(*address, None, request, question, answers)).await;
-        let answer = asked.unwrap_or(Err(ExchangeError::TimedOut { limit }));
-        let is_answer = answer.is_ok();
-        outcome = Some(answer);
-        if is_answer {
-            break;
+        if refusal.is_some() {
+            return refusal.map(Ok);
         }
     }
     outcome
 }
 
-/// The first of `sources` that can reach `server`. `None` if the system chooses one of them by itself.
-async fn preferred_source(server: SocketAddr, sources: &[IpAddr]) -> Option<IpAddr> {
+/// The addresses to send from, until the server accepts one. `None` is the system's choice, which comes last unless it
+/// is one of `sources`: the server may allow only that address, or have no route back to the others.
+async fn in_order(server: SocketAddr, sources: &[IpAddr]) -> Vec<Option<IpAddr>> {
     let can_reach = |ip: &&IpAddr| {
         !ip.is_unspecified()
             && ip.is_ipv4() == server.is_ipv4()
             && ip.is_loopback() == server.ip().is_loopback()
     };
-    let first = sources.iter().find(can_reach)?;
-    let chosen = udp_socket(server, None).await.ok()?.local_addr().ok()?;
-    (!sources.contains(&chosen.ip())).then_some(*first)
+    let mut ordered = Vec::from_iter(sources.iter().filter(can_reach).take(MAX_SOURCES).copied().map(Some));
+    if ordered.is_empty() {
+        return vec![None];
+    }
+    let chosen = udp_socket(server, None).await.and_then(|socket| socket.local_addr()).ok().map(|at| at.ip());
+    ordered.retain(|source| *source != chosen);
+    let is_expected = chosen.is_some_and(|ip| sources.contains(&ip));
+    ordered.insert(if is_expected { 0 } else { ordered.len() }, None);
+    ordered
+}
+
+/// The addresses of this host's interfaces. That an address can be bound proves nothing, because hosts with a floating
+/// address often allow any.
+fn own_addresses() -> Vec<IpAddr> {
+    let addresses =
+        nix::ifaddrs::getifaddrs().into_iter().flatten().filter_map(|interface| interface.address);
+    let ip = |address: SockaddrStorage| {
+        let v4 = address.as_sockaddr_in().map(|at| IpAddr::V4(at.ip()));
+        v4.or_else(|| address.as_sockaddr_in6().map(|at| IpAddr::V6(at.ip())))
+    };
+    addresses.filter_map(ip).collect()
 }
 
 async fn udp_socket(server: SocketAddr, source: Option<IpAddr>) -> io::Result<UdpSocket> {

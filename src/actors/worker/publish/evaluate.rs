@@ -80,7 +80,7 @@ async fn evaluate(
     for pool in pools {
         let catalog = catalogs.iter().find(|(of, ..)| *of == pool.id);
         let catalog = catalog.map(|(_, id, name)| ZoneSpec { id: *id, name: name.clone() });
-        bound.insert(pool.id, core.pool_cache.put(pool, catalog));
+        bound.insert(pool.id, core.bind_pool(pool, catalog));
     }
     for zone in follow_ups {
         // If the worker is full, recovery publishes the zone.
