@@ -1,8 +1,8 @@
-//! Keeps the NS and DS records of hosted child zones in their signed parents, by the rules of
-//! [`crate::domain::zone::delegation`].
+//! Keeps the NS and DS records of hosted child zones in the parents that need them, by the rules of
+//! [`crate::domain::zone::delegation`]. A parent needs them if it is signed, or has an outside name server.
 //!
 //! A delegation is compared when its child is published, and when the parent's recordsets at its name change. All of a
-//! zone's delegations are compared when it changes its pool or project, and in each of its DNSSEC steps.
+//! zone's delegations are compared when it changes its pool, project or name servers, and in each of its DNSSEC steps.
 //!
 //! Invariants:
 //! - Every function compares what is stored with the state of the zones, so calling one again changes nothing.
@@ -19,13 +19,14 @@ use crate::domain::dns::name::Name;
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::delegation::Delegation;
+use crate::domain::zone::generation::Generation;
 use crate::domain::zone::managed::{self, Wanted};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::{delegations, dnssec, zones};
 use crate::store::{Store, StoreError, Tx};
 
-/// Updates the delegation of the zone `name` in each signed zone above it. Returns the zones that changed.
+/// Updates the delegation of the zone `name` in each zone above it. Returns the zones that changed.
 pub(crate) async fn update_parents(
     tx: &mut dyn Tx,
     name: &Name,
@@ -85,13 +86,34 @@ pub(crate) async fn update_around(
     mut children: Vec<Name>,
     now: Timestamp,
 ) -> Result<(), StoreError> {
-    if is_signed(tx, zone).await?
-        && let Some(mut zone) = zones::lock(tx, zone.id).await?
-    {
-        update_all(tx, &mut zone, true, now).await?;
-    }
+    update_within(tx, zone.id, now).await?;
     children.push(zone.name.clone());
     update_above(tx, &zone.name, &children, now).await.map(drop)
+}
+
+/// Updates all delegations in a primary zone.
+pub(crate) async fn update_within(tx: &mut dyn Tx, id: ZoneId, now: Timestamp) -> Result<(), StoreError> {
+    let Some(mut zone) = zones::lock(tx, id).await?.filter(is_live_primary) else { return Ok(()) };
+    let is_signed = is_signed(tx, &zone).await?;
+    update_all(tx, &mut zone, is_signed, now).await
+}
+
+/// Adds the delegations that releases before 0.7.0 have left out of zones with extra name servers.
+pub(crate) async fn add_missing(store: &Store, clock: Clock) -> Result<(), StoreError> {
+    for id in store.read(|tx| Box::pin(delegations::incomplete_parents(tx))).await? {
+        store.transact(|tx| Box::pin(update_within(tx, id, clock.now()))).await?;
+    }
+    Ok(())
+}
+
+/// Like [`update_edited`], for an unsigned zone that is being propagated. Returns true if it may have changed.
+pub(crate) async fn update_unsigned(store: &Store, zone: &Zone, clock: Clock) -> Result<bool, StoreError> {
+    let names = match zone.progress.propagated {
+        Generation::NEVER => store.read(|tx| Box::pin(delegations::names(tx, zone))).await?,
+        after => store.read(|tx| Box::pin(delegations::changed_names(tx, zone, after))).await?,
+    };
+    Ok(!names.is_empty()
+        && store.transact(|tx| Box::pin(update(tx, zone, &names, None, clock.now()))).await?)
 }
 
 /// Updates the delegations whose recordsets were changed since `zone` was last published, for example by its owner.
@@ -103,7 +125,7 @@ pub(crate) async fn update_edited(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) 
     Ok(())
 }
 
-/// Updates all delegations in a locked zone or, if it is no longer signed, removes them.
+/// Updates all delegations in a locked zone or, if it needs none, removes them.
 pub(crate) async fn update_all(
     tx: &mut dyn Tx,
     parent: &mut Zone,
@@ -112,7 +134,20 @@ pub(crate) async fn update_all(
 ) -> Result<(), StoreError> {
     let names = delegations::names(tx, parent).await?;
     let (stored, wanted) = derive(tx, parent, &names).await?;
-    write(tx, parent, stored, if is_signed { wanted } else { Vec::new() }, now).await
+    let is_needed = is_signed || has_outside_server(tx, parent).await?;
+    write(tx, parent, stored, if is_needed { wanted } else { Vec::new() }, now).await
+}
+
+async fn needs_delegations(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
+    Ok(is_signed(tx, zone).await? || has_outside_server(tx, zone).await?)
+}
+
+async fn has_outside_server(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
+    Ok(is_live_primary(zone) && delegations::has_outside_server(tx, zone).await?)
+}
+
+fn is_live_primary(zone: &Zone) -> bool {
+    zone.kind == ZoneKind::Primary && !zone.progress.is_deleting()
 }
 
 pub(crate) async fn is_signed(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
@@ -159,7 +194,7 @@ async fn update_above(
     Ok(changed)
 }
 
-/// Updates the delegations of `names` in `parent`, if that is signed. Returns true if it may have changed.
+/// Updates the delegations of `names` in `parent`, if that needs any. Returns true if it may have changed.
 async fn update(
     tx: &mut dyn Tx,
     parent: &Zone,
@@ -168,7 +203,7 @@ async fn update(
     now: Timestamp,
 ) -> Result<bool, StoreError> {
     // Most calls find nothing to do, and should not wait for a busy parent.
-    if !is_signed(tx, parent).await? {
+    if !needs_delegations(tx, parent).await? {
         return Ok(false);
     }
     let (stored, wanted) = derive(tx, parent, names).await?;
@@ -179,7 +214,7 @@ async fn update(
         zones::limit_lock_waits(tx, limit).await?;
     }
     let Some(mut parent) = zones::lock(tx, parent.id).await? else { return Ok(false) };
-    if !is_signed(tx, &parent).await? {
+    if !needs_delegations(tx, &parent).await? {
         return Ok(false);
     }
     let (stored, wanted) = derive(tx, &parent, names).await?;
@@ -187,7 +222,7 @@ async fn update(
     Ok(true)
 }
 
-/// The NS and DS recordsets that `parent` has at `names`, and the managed ones that it should have while signed.
+/// The NS and DS recordsets that `parent` has at `names`, and the managed ones that it should have if it needs any.
 async fn derive(
     tx: &mut dyn Tx,
     parent: &Zone,

@@ -50,6 +50,7 @@ pub(crate) use self::admin::deployment::Membership;
 pub(crate) use self::admin::findings::FindingsReader;
 pub(crate) use self::admin::overview::read_overview;
 use self::batching::{Queues, ZoneQueue};
+pub(crate) use self::delegations::add_missing as add_missing_delegations;
 pub(crate) use self::dnssec::restored_keys::take_over_keys;
 pub(crate) use self::notifications::Emitter;
 pub(crate) use self::policy::remote as remote_policy;

@@ -65,18 +65,22 @@ fn is_at(name: &Name, listed: &BTreeMap<String, BTreeSet<IpAddr>>, at: &HostPort
     }
 }
 
+/// The name in the pool's NS records that is that of the server `at`, or is listed with its address.
+pub(crate) fn listed_name<'p>(pool: &'p Pool, at: &HostPort) -> Option<&'p Name> {
+    let listed = listed(pool);
+    pool.ns_in_order().into_iter().map(|ns| &ns.hostname).find(|name| is_at(name, &listed, at))
+}
+
 /// The name that the pool's NS records give the server `at`, as far as the pool shows it.
 pub(crate) fn name_of<'p>(pool: &'p Pool, at: &HostPort) -> Option<&'p Name> {
-    let listed = listed(pool);
-    let names = pool.ns_in_order().into_iter().map(|ns| &ns.hostname);
-    let by_address = |at: &HostPort| names.clone().find(|name| is_at(name, &listed, at));
+    let by_address = |at: &HostPort| listed_name(pool, at);
     if let Some(name) = by_address(at) {
         return Some(name);
     }
     // The built-in server has the first name. It may be polled on loopback, or on one address behind a NAT.
     let (built_in, others): (Vec<_>, Vec<_>) =
         pool.targets.iter().partition(|target| target.driver == "native");
-    let first = names.clone().next().filter(|_| !built_in.is_empty())?;
+    let first = &pool.ns_in_order().into_iter().next().filter(|_| !built_in.is_empty())?.hostname;
     let may_be_first = |at: &HostPort| {
         by_address(at).is_none_or(|name| name == first)
             && others.iter().all(|target| target.notify_at() != *at)

@@ -3,11 +3,12 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::dnssec::State;
-use super::recordsets;
+use super::{pools, recordsets};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dnssec::lifecycle::Lifecycle;
 use crate::domain::ids::{ProjectId, ZoneId};
+use crate::domain::pool::outside;
 use crate::domain::zone::Zone;
 use crate::domain::zone::delegation::{Child, Delegation};
 use crate::domain::zone::generation::Generation;
@@ -16,7 +17,7 @@ use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::row::Row;
 use crate::store::sql::Query;
-use crate::store::value::args;
+use crate::store::value::{Value, args};
 
 /// Maximum names per statement.
 const BATCH_SIZE: usize = 512;
@@ -28,6 +29,37 @@ pub(crate) async fn names(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<Name>, Sto
                FROM recordsets WHERE zone_id = $1 AND kind IN ($3, $4) AND name <> '' AND managed \
                AND name_key <> $2";
     read_names(tx.rows(sql, args![zone.id, zone.name.key(), RecordType::Ns, RecordType::DS]).await?)
+}
+
+/// True if the zone's NS records name a server that need not have the zone's children.
+pub(crate) async fn has_outside_server(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
+    let sql = "SELECT EXISTS (SELECT 1 FROM zone_extra_ns WHERE zone_id = $1) AS has_extra, \
+               EXISTS (SELECT 1 FROM pool_also_notifies WHERE pool_id = $2) AS notifies";
+    let Some(mut row) = tx.row(sql, args![zone.id, zone.pool_id]).await? else { return Ok(false) };
+    if row.bool("has_extra")? {
+        return Ok(true);
+    }
+    Ok(row.bool("notifies")?
+        && pools::get(tx, zone.pool_id).await?.as_ref().is_some_and(outside::has_name_server))
+}
+
+/// Those of these zones that have a child.
+pub(crate) async fn parents_among(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<Vec<ZoneId>, StoreError> {
+    if zones.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut query = Query::new("SELECT DISTINCT parent_id FROM zones WHERE deleted = '0' AND parent_id IN ");
+    query.bind_set(zones.iter().copied().map(Value::from).collect());
+    tx.rows(query.sql, query.args).await?.into_iter().map(|mut row| row.id("parent_id")).collect()
+}
+
+/// The zones with extra name servers that have no NS records for a child of their own pool and project.
+pub(crate) async fn incomplete_parents(tx: &mut dyn Tx) -> Result<Vec<ZoneId>, StoreError> {
+    let sql = "SELECT DISTINCT p.id FROM zone_extra_ns x CROSS JOIN zones p CROSS JOIN zones c \
+               WHERE p.id = x.zone_id AND c.parent_id = p.id AND p.deleted || '' = '0' AND c.deleted = '0' \
+               AND c.pool_id = p.pool_id AND c.project_id = p.project_id AND NOT EXISTS \
+               (SELECT 1 FROM recordsets r WHERE r.zone_id = p.id AND r.name_key = c.name_key AND r.kind = 'NS')";
+    tx.rows(sql, args![]).await?.into_iter().map(|mut row| row.id("id")).collect()
 }
 
 /// The names of a zone's direct children.

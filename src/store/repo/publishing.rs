@@ -31,10 +31,12 @@ pub struct PublishContext {
     pub soa: Option<Recordset>,
 }
 
-/// Whether a zone and its parent have a DNSSEC state.
+/// Whether a zone has a DNSSEC state, and whether it and its parent may delegate their children.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Signing {
     pub(crate) own: bool,
+    pub(crate) has_extra_ns: bool,
+    /// The parent has a DNSSEC state or extra name servers.
     pub(crate) parent: bool,
 }
 
@@ -62,7 +64,9 @@ pub(crate) async fn load(
     let mut related = Query::new(&format!(
         "SELECT z.id AS seen_id, c.worker, c.expires_at AS claim_end, z.published_ttl <> z.ttl AS has_new_ttl, \
          p.created_at AS pool_created_at, p.version AS pool_version, \
-         d.zone_id IS NOT NULL AS signed, e.zone_id IS NOT NULL AS parent_signed, {}, {} FROM zones z {} \
+         d.zone_id IS NOT NULL AS signed, x.zone_id IS NOT NULL AS has_extra_ns, \
+         e.zone_id IS NOT NULL OR y.zone_id IS NOT NULL AS parent_delegates, {}, {} FROM zones z {} \
+         LEFT JOIN zone_extra_ns x ON x.zone_id = z.id LEFT JOIN zone_extra_ns y ON y.zone_id = z.parent_id \
          LEFT JOIN dnssec_zones d ON d.zone_id = z.id LEFT JOIN dnssec_zones e ON e.zone_id = z.parent_id \
          LEFT JOIN zone_claims c ON c.zone_id = z.id",
         recordsets::COLUMNS,
@@ -90,7 +94,11 @@ pub(crate) async fn load(
         // The caller is a service, so only the zone shows whose work this is.
         operation::add_project(zone.project_id.as_ref());
         let mut related = related.remove(&zone.id).ok_or_else(|| StoreError::corrupt("id", "no row"))?;
-        let signing = Signing { own: related.bool("signed")?, parent: related.bool("parent_signed")? };
+        let signing = Signing {
+            own: related.bool("signed")?,
+            has_extra_ns: related.bool("has_extra_ns")?,
+            parent: related.bool("parent_delegates")?,
+        };
         let mut check = serial_checks::read(&zone, &mut related)?;
         check.is_due |= is_restored;
         let claim_end = related.time_opt("claim_end")?;

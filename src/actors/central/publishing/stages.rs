@@ -37,6 +37,7 @@ impl Publishing {
         run.record_restore().await?;
         let signed = run.sign().await;
         run.claim_signed(&signed).await?;
+        run.update_edited_delegations().await?;
         run.update_delegations().await?;
         Ok(run.reply)
     }
@@ -111,7 +112,18 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Updates the signed parents of the claimed zones, which the worker then publishes too.
+    /// Updates the delegations that the changes of unsigned parents have touched.
+    async fn update_edited_delegations(&mut self) -> Result<(), StoreError> {
+        let Publishing { store, clock, .. } = self.publishing;
+        for zone in &self.remaining.parents {
+            self.reply
+                .follow_ups
+                .extend(delegations::update_unsigned(store, zone, *clock).await?.then_some(zone.id));
+        }
+        Ok(())
+    }
+
+    /// Updates the parents of the claimed zones, which the worker then publishes too.
     async fn update_delegations(&mut self) -> Result<(), StoreError> {
         let Publishing { store, clock, .. } = self.publishing;
         let children = &self.remaining.children;

@@ -19,7 +19,7 @@ use crate::actors::central::api::work::{ClaimedZone, PublishZones, Published, Se
 use crate::actors::central::repair::serials::apply;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::pool::{Pool, catalog};
+use crate::domain::pool::{Pool, catalog, outside};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::publication::{Decision, Facts, Request, decide, soa_text};
 use crate::domain::zone::recordset::Recordset;
@@ -36,8 +36,10 @@ use crate::store::{StoreError, Tx};
 pub(super) struct Remaining {
     /// Signed zones with changes to publish.
     pub(super) to_sign: Vec<ZoneId>,
-    /// The claimed zones that may have a signed parent, whose delegations a later stage updates.
+    /// The claimed zones whose parents may delegate them. A later stage updates those delegations.
     pub(super) children: Vec<Name>,
+    /// The claimed zones that are unsigned and delegate their children. The signer updates those of signed zones.
+    pub(super) parents: Vec<Zone>,
     /// Nothing was done, because a restore must be recorded first.
     pub(super) is_restored: bool,
 }
@@ -171,8 +173,12 @@ impl Publishing {
                 (decision, Some(pool)) => {
                     // A zone that is being deleted counts as a child even if its parent is unsigned. A signed zone
                     // further up may still delegate it, from the time before that parent was created.
-                    let is_child =
-                        signing.parent || (zone.parent_id.is_some() && zone.progress.is_deleting());
+                    let has_outside_server = outside::has_name_server(&pool.pool);
+                    let is_child = signing.parent
+                        || (zone.parent_id.is_some() && (zone.progress.is_deleting() || has_outside_server));
+                    if !signing.own && (signing.has_extra_ns || has_outside_server) {
+                        remaining.parents.push(zone.clone());
+                    }
                     remaining.children.extend(is_child.then(|| zone.name.clone()));
                     reply.follow_ups.extend((decision == Decision::ClaimAndAskAgain).then_some(id));
                     let next = NextSerial { soa, check, keeps_ttl: !new_ttls.contains(&id) };

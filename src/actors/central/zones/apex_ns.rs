@@ -9,6 +9,7 @@ use std::net::IpAddr;
 
 use crate::actors::central::api::apex::{GetZoneNs, UpdateZoneNs, ZoneNs};
 use crate::actors::central::api::details::GetNameserverNames;
+use crate::actors::central::delegations;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::zone_access::{lock_visible, visible, writable};
@@ -87,7 +88,9 @@ impl CentralService {
         extra_ns::put(tx, zone.id, &ExtraNs { hosts: m.extra.clone(), ..old }).await?;
         let (mut writer, now) = (ZoneWriter::new(zone), self.clock.now());
         writer.change_by(self, cx, now).put_pool_ns(tx, &pool).await?;
-        let zone = writer.save(tx, now).await?;
+        let mut zone = writer.save(tx, now).await?;
+        let is_signed = delegations::is_signed(tx, &zone).await?;
+        delegations::update_all(tx, &mut zone, is_signed, now).await?;
         Ok(describe(tx, &zone, may_add).await?)
     }
 }

@@ -1,6 +1,7 @@
-//! The delegation of a hosted child zone: what a signed parent should hold, and what its owner must correct.
+//! The delegation of a hosted child zone: what its parent should hold, and what its owner must correct.
 //!
-//! A signed zone proves that a name without NS records is no zone, so validators would reject an undelegated child.
+//! A signed zone proves that a name without NS records is no zone, so validators would reject an undelegated child. An
+//! outside name server that has only the parent would deny the child's names.
 //!
 //! Invariants:
 //! - The result depends only on the present state of the zones, not on the event that led to it.
@@ -77,7 +78,7 @@ impl Delegation {
         self.sets.iter().filter(|set| matches!(set.kind, RecordType::Ns | RecordType::DS))
     }
 
-    /// The managed recordsets that a signed parent should have at the name.
+    /// The managed recordsets that a parent which delegates its children should have at the name.
     pub(crate) fn wanted(&self, parent: &Zone) -> Vec<Wanted> {
         let Some((child, mode)) = self.source(parent) else { return Vec::new() };
         // A tenant's NS records may lead to other servers, which do not have the child's keys.
