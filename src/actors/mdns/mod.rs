@@ -118,7 +118,11 @@ impl MdnsService {
             )) as _
         });
         let allowed = config.allow_transfer.clone();
-        let may_transfer = move |peer: &Peer| allowed.iter().any(|net| net.contains(peer.address.ip()));
+        let pools = Arc::clone(&zone_table);
+        let may_transfer = move |peer: &Peer| {
+            let address = peer.address.ip();
+            allowed.iter().any(|net| net.contains(address)) || pools.filter().is_secondary(address)
+        };
         let authority = Authority::new(zone_table, may_transfer, config.max_udp_size)
             .only_signed(config.query_enforce_tsig);
         let notify_handler = worker.map(|worker| {

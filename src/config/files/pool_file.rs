@@ -19,8 +19,8 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dnssec::{Denial, POOL_ATTRIBUTE};
 use crate::domain::ids::{PoolId, TargetId, TsigKeyId, ZoneId};
-use crate::domain::pool::options::{self, RNDC_OPTIONS};
-use crate::domain::pool::{Target, catalog, ns_addresses};
+use crate::domain::pool::options::{self, CA_PEM, CERT_PEM, KEY_PEM, RNDC_OPTIONS};
+use crate::domain::pool::{MAX_PRIORITY, Target, catalog, joining, ns_addresses, visibility};
 
 /// The names of the drivers that Ordain includes.
 pub const BUILT_IN_DRIVERS: [&str; 10] =
@@ -191,13 +191,17 @@ fn pool(s: &mut Section<'_>, drivers: &[&str]) -> Option<PoolSpec> {
         s.check("attributes", key != POOL_ATTRIBUTE || Denial::from_text(value).is_some(), || {
             format!("{POOL_ATTRIBUTE} must be one of {}", Denial::NAMES.join(", "))
         });
-        s.check("attributes", !ns_addresses::is_attribute(key) || ns_addresses::parse(value).is_some(), || {
+        s.check("attributes", !joining::is_attribute(key) || joining::parse(value).is_some(), || {
+            format!("{key} must be a name with a final dot and its entry in nameservers, such as \"ns1.example.org. 192.0.2.53\"")
+        });
+        let lists_addresses = ns_addresses::is_attribute(key) || visibility::is_transfer_attribute(key);
+        s.check("attributes", !lists_addresses || ns_addresses::parse(value).is_some(), || {
             format!("{key} must be a name with a final dot and its addresses, such as \"ns1.example.org. 192.0.2.53\"")
         });
     }
     let ns_records = s.items("ns_records", |s| {
         let hostname = s.required("hostname");
-        let priority = s.within("priority", 1u16, 1..=10_000, "");
+        let priority = s.within("priority", 1u16, 1..=MAX_PRIORITY, "");
         Some(NsRecordSpec { hostname: hostname?, priority })
     });
     check_unique(s, "ns_records", ns_records.iter().flatten().map(|record| record.hostname.key()));
@@ -240,7 +244,10 @@ fn target(s: &mut Section<'_>, drivers: &[&str]) -> Option<TargetSpec> {
     check_unique(s, "masters", &masters);
     let options = s.texts("options").unwrap_or_default();
     for (name, value) in &options {
-        s.check("options", value.chars().count() <= 255, || format!("{name} has more than 255 characters"));
+        let is_pem = [CA_PEM, CERT_PEM, KEY_PEM].contains(&name.as_str());
+        s.check("options", is_pem || value.chars().count() <= 255, || {
+            format!("{name} has more than 255 characters")
+        });
         s.check("options", !(is_secret_option(name) && value == HIDDEN), || {
             format!("{name} is redacted ({HIDDEN}); `ordain pool generate` prints the real value")
         });

@@ -12,7 +12,7 @@ use super::pool_file::CatalogSpec;
 pub use crate::compat::names::opens_doors;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::TsigKeyId;
-use crate::domain::pool::{Pool, Target};
+use crate::domain::pool::{Pool, Target, joining};
 
 /// The placeholder for a redacted option value.
 pub const HIDDEN: &str = "***";
@@ -85,6 +85,7 @@ fn catalog(zone: &CatalogSpec) -> Mapping {
 }
 
 fn write(pool: &Pool) -> Map {
+    let pool = joining::declared(pool);
     Map::default()
         .with("id", pool.id.to_string())
         .with("name", pool.name.as_str())

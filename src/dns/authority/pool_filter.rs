@@ -6,6 +6,7 @@
 //! - No other lock is taken while the lock in here is held.
 
 use std::collections::HashMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -39,6 +40,11 @@ impl PoolFilter {
 
     pub(crate) fn set_visibility(&self, visibility: Arc<Visibility>) {
         self.visibility.store(visibility);
+    }
+
+    /// See [`Visibility::is_secondary`].
+    pub(crate) fn is_secondary(&self, address: IpAddr) -> bool {
+        self.visibility.load().is_secondary(address)
     }
 
     /// `None` if a request with this scope does not see the zone. Among zones of one name, the lowest rank wins.

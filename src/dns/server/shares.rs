@@ -111,7 +111,9 @@ impl Responder {
             IpAddr::V4(address) => address == std::net::Ipv4Addr::LOCALHOST,
             IpAddr::V6(address) => address.is_loopback(),
         };
-        is_local || self.listed.iter().any(|network| network.contains(address))
+        is_local
+            || self.listed.iter().any(|network| network.contains(address))
+            || self.authority().zone_table().filter().is_secondary(address)
     }
 
     pub(super) fn claim(&self, peer: &Peer, is_verified: bool, topic: Topic) -> Claim {

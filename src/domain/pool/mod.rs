@@ -6,8 +6,10 @@
 pub(crate) mod catalog;
 pub(crate) mod definition;
 pub(crate) mod designate;
+pub(crate) mod joining;
 pub(crate) mod ns_addresses;
 pub(crate) mod options;
+pub(crate) mod outside;
 pub(crate) mod ownership;
 pub(crate) mod push;
 pub mod scheduler;
@@ -26,6 +28,8 @@ use super::time::Timestamp;
 
 /// The default port of NSD's control protocol.
 pub(crate) const NSD_CONTROL_PORT: u16 = 8952;
+/// Of an NS record.
+pub(crate) const MAX_PRIORITY: u16 = 10_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pool {
@@ -92,11 +96,19 @@ pub struct AlsoNotify {
 }
 
 impl Pool {
-    /// The addresses that get NOTIFY but are not polled, so that their failure is no reported problem.
+    /// The addresses that get NOTIFY but are not polled, so that no change waits for them.
     pub(crate) fn not_watched(&self) -> Vec<String> {
         let notified = self.also_notifies.iter().map(|other| &other.at);
         let unpolled = notified.filter(|at| self.nameservers.iter().all(|server| server.at != **at));
         unpolled.map(ToString::to_string).collect()
+    }
+
+    /// The target's server, if that is another Ordain which the pool polls. A deletion need not wait for it, because the
+    /// workers' probes repeat the deletion.
+    pub(crate) fn joined_server(&self, target: &Target) -> Option<&Nameserver> {
+        let is_ordain =
+            target.driver == "designate" && target.flag(super::dnssec::served::TARGET_OPTION) == Some(true);
+        self.nameservers.iter().find(|server| is_ordain && server.at == target.notify_at())
     }
 
     /// A new pool without servers, which belongs to no project.

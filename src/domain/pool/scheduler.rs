@@ -131,6 +131,8 @@ pub fn suits(pool: &BTreeMap<String, String>, wanted: &BTreeMap<String, String>)
 fn is_setting(attribute: &str) -> bool {
     [dnssec::POOL_ATTRIBUTE, OWN_SERIALS_ATTRIBUTE].contains(&attribute)
         || super::ns_addresses::is_attribute(attribute)
+        || super::joining::is_attribute(attribute)
+        || super::visibility::is_transfer_attribute(attribute)
 }
 
 /// Compares two values as strings, or as booleans if both parse as one.

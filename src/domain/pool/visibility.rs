@@ -4,21 +4,38 @@
 //! - Without a list, these are the default pool and the pools with a `native` target. A list replaces that rule.
 //! - For a name in several visible pools the default pool wins, and then the pool that is listed first.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
+use super::ns_addresses;
 use crate::domain::ids::PoolId;
 
 /// The list entry that matches every pool.
 pub(crate) const ALL_POOLS: &str = "*";
 
-/// What decides whether a pool is visible.
+/// True for an attribute that adds a server's addresses to `[mdns] allow_transfer`, such as
+/// `allow_transfer_1: "ns4.example.org. 198.51.100.4"`.
+pub(crate) fn is_transfer_attribute(key: &str) -> bool {
+    key.starts_with("allow_transfer_")
+}
+
+/// The addresses that a pool's attributes allow to transfer zones.
+pub(crate) fn secondaries(attributes: &BTreeMap<String, String>) -> BTreeSet<IpAddr> {
+    let values = attributes.iter().filter(|(key, _)| is_transfer_attribute(key));
+    values.filter_map(|(_, value)| ns_addresses::parse(value)).flat_map(|(_, addresses)| addresses).collect()
+}
+
+/// What decides whether a pool is visible, and to whom it is transferred.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PoolSummary {
     pub(crate) id: PoolId,
     pub(crate) name: String,
     pub(crate) has_native_target: bool,
+    /// See [`secondaries`].
+    #[serde(default)]
+    pub(crate) secondaries: BTreeSet<IpAddr>,
 }
 
 /// The pools that exist, and which of them unsigned requests see.
@@ -33,6 +50,8 @@ pub(crate) struct Visibility {
     default_rank: Option<usize>,
     /// For pools that are newer than `pools`.
     unknown_rank: Option<usize>,
+    /// Those of the visible pools.
+    secondaries: BTreeSet<IpAddr>,
 }
 
 impl Visibility {
@@ -49,7 +68,11 @@ impl Visibility {
             || ranks.get(&default).is_some_and(Option::is_some)
             || listed(&|entry| is_id_of(entry, default)).is_some();
         let (default_rank, unknown_rank) = (shows_default.then_some(0), listed(&|_| false));
-        Self { default, list, pools, ranks, default_rank, unknown_rank }
+        let mut this =
+            Self { default, list, pools, ranks, default_rank, unknown_rank, secondaries: BTreeSet::new() };
+        let visible = this.pools.iter().filter(|pool| this.rank(pool.id).is_some());
+        this.secondaries = visible.flat_map(|pool| pool.secondaries.iter().copied()).collect();
+        this
     }
 
     /// Shows every pool, and prefers the one with Designate's default id.
@@ -68,6 +91,11 @@ impl Visibility {
             return self.default_rank;
         }
         self.ranks.get(&pool).copied().unwrap_or(self.unknown_rank)
+    }
+
+    /// True if a visible pool allows this address to transfer zones.
+    pub(crate) fn is_secondary(&self, address: IpAddr) -> bool {
+        self.secondaries.contains(&address.to_canonical())
     }
 
     pub(crate) const fn default_pool(&self) -> PoolId {
@@ -106,7 +134,12 @@ mod tests {
 
     #[test]
     fn list_replaces_the_default_rule() {
-        let pool = |id, name: &str| PoolSummary { id, name: name.into(), has_native_target: name == "own" };
+        let pool = |id, name: &str| PoolSummary {
+            id,
+            name: name.into(),
+            has_native_target: name == "own",
+            secondaries: BTreeSet::new(),
+        };
         let pools =
             [pool(PoolId::random(), "main"), pool(PoolId::random(), "own"), pool(PoolId::DEFAULT, "corp")];
         let ids = [pools[0].id, pools[1].id, pools[2].id, PoolId::random()];
@@ -126,5 +159,25 @@ mod tests {
         }
         let mistyped = Visibility::new(ids[0], Some(vec!["crop".into()]), pools.to_vec());
         assert_eq!(mistyped.unmatched().collect::<Vec<_>>(), ["crop"]);
+    }
+
+    #[test]
+    fn only_a_visible_pool_allows_its_secondaries() {
+        let pool = |id, address: &str| {
+            let attributes = [(String::from("allow_transfer_1"), format!("ns.example. {address}"))].into();
+            PoolSummary {
+                id,
+                name: String::new(),
+                has_native_target: false,
+                secondaries: secondaries(&attributes),
+            }
+        };
+        let pools = vec![pool(PoolId::DEFAULT, "192.0.2.1"), pool(PoolId::random(), "192.0.2.2")];
+        let visibility = Visibility::new(PoolId::DEFAULT, None, pools);
+        let addresses = ["192.0.2.1", "::ffff:192.0.2.1", "192.0.2.2", "192.0.2.3"];
+        assert_eq!(
+            addresses.map(|ip| visibility.is_secondary(ip.parse().unwrap())),
+            [true, true, false, false]
+        );
     }
 }

@@ -36,6 +36,7 @@ pub mod imports;
 pub mod journal;
 pub(crate) mod journal_usage;
 pub(crate) mod key_holds;
+pub(crate) mod lagging;
 pub mod nameserver_states;
 pub(crate) mod next_versions;
 pub(crate) mod occlusion;

@@ -36,6 +36,18 @@ pub async fn begin(tx: &mut dyn Tx, pool: PoolId, version: u64, now: Timestamp) 
     Ok(())
 }
 
+/// Leaves the rollout of this pool version to a producer, which need not wait for it.
+pub(crate) async fn hand_over(
+    tx: &mut dyn Tx,
+    pool: PoolId,
+    version: u64,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    tx.run("UPDATE pool_work SET due_at = $1 WHERE pool_id = $2 AND version = $3", args![now, pool, version])
+        .await
+        .map(drop)
+}
+
 /// True if the rollout of this pool version is unfinished.
 pub async fn is_unfinished(tx: &mut dyn Tx, pool: PoolId, version: u64) -> Result<bool, StoreError> {
     let sql = "SELECT 1 AS n FROM pool_work WHERE pool_id = $1 AND version = $2";

@@ -15,8 +15,8 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::soa;
 use crate::domain::ids::{PoolId, TargetId};
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::pool::visibility::PoolSummary;
-use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool, Target, ns_addresses};
+use crate::domain::pool::visibility::{self, PoolSummary};
+use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool, Target, ns_addresses, outside};
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
@@ -86,13 +86,14 @@ pub async fn versions(tx: &mut dyn Tx) -> Result<Vec<(PoolId, u64)>, StoreError>
 
 /// Returns what the built-in name server needs to know of every pool, by name.
 pub(crate) async fn summaries(tx: &mut dyn Tx) -> Result<Vec<PoolSummary>, StoreError> {
-    let sql = "SELECT p.id, p.name, EXISTS (SELECT 1 FROM pool_targets t WHERE t.pool_id = p.id \
+    let sql = "SELECT p.id, p.name, p.attributes, EXISTS (SELECT 1 FROM pool_targets t WHERE t.pool_id = p.id \
                AND t.driver = 'native') AS has_native FROM pools p ORDER BY p.name";
     let read = |mut row: Row| {
         Ok(PoolSummary {
             id: row.id("id")?,
             name: row.text("name")?,
             has_native_target: row.bool("has_native")?,
+            secondaries: visibility::secondaries(&row.json("attributes")?),
         })
     };
     tx.rows(sql, args![]).await?.into_iter().map(read).collect()
@@ -160,6 +161,21 @@ pub(crate) async fn ids(tx: &mut dyn Tx) -> Result<Vec<PoolId>, StoreError> {
         .collect()
 }
 
+/// Returns the ids of the pools that may have an attribute whose key begins with `prefix`.
+pub(crate) async fn with_attribute(tx: &mut dyn Tx, prefix: &str) -> Result<Vec<PoolId>, StoreError> {
+    let rows = tx
+        .rows("SELECT id FROM pools WHERE attributes LIKE $1 ORDER BY id", args![format!("%\"{prefix}%")])
+        .await?;
+    rows.into_iter().map(|mut row| row.id("id")).collect()
+}
+
+/// Returns the addresses in each pool's `also_notifies`. It reads no secret.
+pub(crate) async fn also_notified(tx: &mut dyn Tx) -> Result<Vec<(PoolId, HostPort)>, StoreError> {
+    let rows =
+        tx.rows("SELECT pool_id, host, port FROM pool_also_notifies ORDER BY host, port", args![]).await?;
+    rows.into_iter().map(|mut row| Ok((row.id("pool_id")?, address(&mut row)?))).collect()
+}
+
 /// Deletes a pool and its parts, and returns whether it existed. The caller must check that it has no zones.
 pub async fn delete(tx: &mut dyn Tx, id: PoolId) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM pools WHERE id = $1", args![id]).await? > 0)
@@ -167,7 +183,9 @@ pub async fn delete(tx: &mut dyn Tx, id: PoolId) -> Result<bool, StoreError> {
 
 /// True if this change of a pool has all its zones propagated again.
 pub(crate) fn starts_rollout(old: &Pool, new: &Pool) -> bool {
-    ns_set_changed(old, new) || targets_changed(old, new)
+    ns_set_changed(old, new)
+        || targets_changed(old, new)
+        || outside::has_name_server(old) != outside::has_name_server(new)
 }
 
 /// True if the names in the NS set or their addresses differ.

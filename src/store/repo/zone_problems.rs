@@ -32,10 +32,11 @@ pub(crate) async fn active_zones(
     let sql = "SELECT z.id, z.name, z.serial FROM zone_problems p CROSS JOIN zones z \
                WHERE z.id = p.zone_id AND p.source = $1 AND z.deleted = '0' AND z.status = 'ACTIVE' \
                ORDER BY p.zone_id LIMIT $2";
-    let read = |mut row: crate::store::Row| {
-        Ok((row.id("id")?, row.name("name")?, Serial::new(row.number("serial")?)))
-    };
-    tx.rows(sql, args![json(&source)?, i64::from(limit)]).await?.into_iter().map(read).collect()
+    tx.rows(sql, args![json(&source)?, i64::from(limit)])
+        .await?
+        .into_iter()
+        .map(super::lagging::version)
+        .collect()
 }
 
 /// Adds a problem, or replaces the text of its source's.

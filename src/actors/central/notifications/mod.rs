@@ -232,6 +232,10 @@ impl Notices {
         Self(Emitter::new(config, host).map(Arc::new))
     }
 
+    pub(super) const fn of(emitter: Option<Arc<Emitter>>) -> Self {
+        Self(emitter)
+    }
+
     /// Queues a pool event in `tx`.
     pub(super) async fn emit_pool_event(
         &self,

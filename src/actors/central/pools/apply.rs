@@ -11,16 +11,17 @@ use futures::future::BoxFuture;
 use thiserror::Error;
 
 pub use crate::actors::central::notifications::Notices;
-use crate::actors::central::publishing;
+use crate::actors::central::{delegations, publishing};
 
 use super::catalog;
 use crate::actors::central::writer::ZoneWriter;
 use crate::clock::Clock;
 use crate::config::files::pool_file::{CatalogSpec, PoolSpec};
 use crate::domain::ids::{AlsoNotifyId, NameserverId, NsRecordId, PoolId, ZoneId};
-use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool};
+use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool, joining};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::ZoneKind;
+use crate::store::repo::delegations::parents_among;
 use crate::store::repo::{fences, pool_work, pools, zones};
 use crate::store::{Store, StoreError, Tx};
 
@@ -230,7 +231,7 @@ impl Fence {
     pub(crate) const NONE: Self = Self { resource: UPDATE_FENCE, token: None };
 
     /// Fails if the token is stale.
-    async fn claim(self, tx: &mut dyn Tx) -> Result<(), StoreError> {
+    pub(super) async fn claim(self, tx: &mut dyn Tx) -> Result<(), StoreError> {
         match self.token {
             Some(token) => fences::claim(tx, self.resource, token).await,
             None => Ok(()),
@@ -238,7 +239,7 @@ impl Fence {
     }
 }
 
-async fn put(
+pub(super) async fn put(
     tx: &mut dyn Tx,
     wanted: &Pool,
     catalog: Option<&CatalogSpec>,
@@ -303,9 +304,9 @@ async fn delete(
 /// Overlays `spec` on the stored pool.
 pub(crate) fn merge(spec: &PoolSpec, old: Option<&Pool>, new_id: PoolId, now: Timestamp) -> Pool {
     let id = old.map(|pool| pool.id).or(spec.id).unwrap_or(new_id);
-    let base = old.cloned().unwrap_or_else(|| Pool::empty(id, spec.name.clone(), now));
+    let base = old.map_or_else(|| Pool::empty(id, spec.name.clone(), now), joining::declared);
     // These IDs apply only to new rows; existing rows keep theirs.
-    Pool {
+    let declared = Pool {
         name: spec.name.clone(),
         description: spec.description.clone().or(base.description),
         attributes: spec.attributes.clone().unwrap_or(base.attributes),
@@ -332,7 +333,8 @@ pub(crate) fn merge(spec: &PoolSpec, old: Option<&Pool>, new_id: PoolId, now: Ti
             list.iter().map(|at| AlsoNotify { id: AlsoNotifyId::random(), at: at.clone() }).collect()
         }),
         ..base
-    }
+    };
+    joining::withheld(declared, old)
 }
 
 /// Whether two pools are equal apart from IDs, versions, timestamps and any order that is not stored.
@@ -397,6 +399,9 @@ async fn sync_batch(
             zones::schedule(tx, zone.id, 0, Timestamp::default()).await?;
             changed.push(zone.id);
         }
+    }
+    for parent in parents_among(tx, batch).await? {
+        delegations::update_within(tx, parent, now).await?;
     }
     match batch.last() {
         Some(last) => {

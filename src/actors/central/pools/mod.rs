@@ -3,6 +3,7 @@
 pub mod apply;
 pub mod catalog;
 pub(crate) mod handlers;
+mod joining;
 pub mod recheck;
 pub(crate) mod resume;
 #[doc(hidden)]

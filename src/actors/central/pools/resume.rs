@@ -1,4 +1,4 @@
-//! Handler for [`ResumePools`], which finishes interrupted pool updates.
+//! Handler for [`ResumePools`], which finishes interrupted pool updates and admits joining name servers.
 //!
 //! Invariants: work resumes after the last committed batch, under the caller's fencing token.
 
@@ -20,8 +20,9 @@ impl Handle<ResumePools> for CentralService {
         let idle = self.store.read(|tx| {
             Box::pin(async move { Ok::<_, CentralError>(pool_work::due(tx, now).await?.is_none()) })
         });
+        let fence = Fence { resource: RESOURCE, token: Some(token) };
         if idle.await? {
-            return Ok(false);
+            return self.admit_servers(fence).await.map_err(fault);
         }
         let due = self
             .store
@@ -35,7 +36,6 @@ impl Handle<ResumePools> for CentralService {
             })
             .await?;
         let Some((work, pool)) = due else { return Ok(false) };
-        let fence = Fence { resource: RESOURCE, token: Some(token) };
         let limit = usize::try_from(m.batches).unwrap_or(usize::MAX);
         match apply::sync_ns_records(&self.store, self.clock, &pool, fence, work.after, limit).await {
             Ok(zones) => {
@@ -48,8 +48,14 @@ impl Handle<ResumePools> for CentralService {
             }
             // The newer update has recorded its own pending work.
             Err(PoolUpdateError::Overtaken { .. }) => Ok(true),
-            Err(PoolUpdateError::Store(error)) => Err(CentralError::from(error).into()),
-            Err(error) => Err(Fault::internal("unknown", error.to_string())),
+            Err(error) => Err(fault(error)),
         }
+    }
+}
+
+fn fault(error: PoolUpdateError) -> Fault {
+    match error {
+        PoolUpdateError::Store(error) => CentralError::from(error).into(),
+        error => Fault::internal("unknown", error.to_string()),
     }
 }

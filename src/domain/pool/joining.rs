@@ -1,0 +1,117 @@
+//! Name servers that are in a pool, and enter its NS records only once they serve all zones.
+//!
+//! A pool file marks such a server with an attribute that has its name and the address at which it is polled, such as
+//! `ns_joining_1: "ns4.example.org. 198.51.100.4"`.
+//!
+//! Invariant: a stored pool has the attribute exactly while it lacks the server's NS record. So a file may keep the
+//! attribute, and applying that file again changes nothing.
+
+use super::{Nameserver, NsRecord, Pool};
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
+use crate::domain::ids::NsRecordId;
+
+pub(crate) const ATTRIBUTE_PREFIX: &str = "ns_joining_";
+
+pub(crate) fn is_attribute(key: &str) -> bool {
+    key.starts_with(ATTRIBUTE_PREFIX)
+}
+
+/// Parses an attribute's value.
+pub(crate) fn parse(value: &str) -> Option<(Name, HostPort)> {
+    let (name, address) = value.split_once(' ')?;
+    Some((Name::parse(name).ok()?, address.trim().parse().ok()?))
+}
+
+/// The servers of a stored pool that wait for their NS records.
+pub(crate) fn servers(pool: &Pool) -> Vec<(Name, &Nameserver)> {
+    let values = pool.attributes.iter().filter(|(key, _)| is_attribute(key));
+    let polled = |(name, at)| Some((name, pool.nameservers.iter().find(|server| server.at == at)?));
+    values.filter_map(|(_, value)| parse(value)).filter_map(polled).collect()
+}
+
+/// Returns a stored pool as a file declares it, with the NS records that are withheld.
+pub(crate) fn declared(stored: &Pool) -> Pool {
+    let mut pool = stored.clone();
+    for (name, _) in servers(stored) {
+        add_record(&mut pool, name);
+    }
+    pool
+}
+
+/// Returns a declared pool as it is to be stored. A new pool has no zones to wait for.
+pub(crate) fn withheld(mut declared: Pool, stored: Option<&Pool>) -> Pool {
+    let is_new =
+        |name: &Name| has_record(&declared, name) && stored.is_some_and(|old| !has_record(old, name));
+    let names = Vec::from_iter(servers(&declared).into_iter().map(|(name, _)| name).filter(is_new));
+    declared.ns_records.retain(|record| !names.contains(&record.hostname));
+    retain_attributes(&mut declared, |name| names.contains(name));
+    declared
+}
+
+/// Gives a server of a stored pool its NS record.
+pub(crate) fn admit(pool: &mut Pool, name: &Name) {
+    add_record(pool, name.clone());
+    retain_attributes(pool, |other| other != name);
+}
+
+fn retain_attributes(pool: &mut Pool, keeps: impl Fn(&Name) -> bool) {
+    pool.attributes
+        .retain(|key, value| !is_attribute(key) || parse(value).is_some_and(|(name, _)| keeps(&name)));
+}
+
+fn has_record(pool: &Pool, name: &Name) -> bool {
+    pool.ns_records.iter().any(|record| record.hostname == *name)
+}
+
+fn add_record(pool: &mut Pool, hostname: Name) {
+    if !has_record(pool, &hostname) {
+        let last = pool.ns_records.iter().map(|record| record.priority).max().unwrap_or(0);
+        let priority = last.saturating_add(1).min(super::MAX_PRIORITY);
+        pool.ns_records.push(NsRecord { id: NsRecordId::random(), hostname, priority });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::domain::pool::ns_addresses::tests::pool;
+
+    /// A pool that polls both servers, with the first `records` of their NS records.
+    fn with(records: usize, is_marked: bool) -> Pool {
+        let mut pool = pool("native", &["192.0.2.1", "192.0.2.2"]);
+        pool.ns_records.truncate(records);
+        pool.attributes
+            .extend(is_marked.then(|| ("ns_joining_1".into(), "ns2.example.org. 192.0.2.2".into())));
+        pool
+    }
+
+    fn shape(pool: &Pool) -> (usize, bool) {
+        (pool.ns_records.len(), pool.attributes.contains_key("ns_joining_1"))
+    }
+
+    #[test]
+    fn only_a_marked_record_that_is_new_is_withheld() {
+        for (case, file, stored, expected) in [
+            ("joins", (2, true), Some((1, false)), (1, true)),
+            ("still waits", (2, true), Some((1, true)), (1, true)),
+            ("was admitted", (2, true), Some((2, false)), (2, false)),
+            ("has no mark", (2, false), Some((1, true)), (2, false)),
+            ("leaves", (1, true), Some((2, false)), (1, false)),
+            ("leaves while it waits", (1, true), Some((1, true)), (1, false)),
+            ("is in a new pool", (2, true), None, (2, false)),
+        ] {
+            let stored = stored.map(|(records, is_marked)| with(records, is_marked));
+            assert_eq!(shape(&withheld(with(file.0, file.1), stored.as_ref())), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn waiting_server_is_declared_and_admitted_as_the_last() {
+        let mut stored = with(1, true);
+        assert_eq!(shape(&declared(&stored)), (2, true));
+        admit(&mut stored, &Name::parse("ns2.example.org.").unwrap());
+        assert_eq!(shape(&stored), (2, false));
+        assert_eq!(stored.ns_records[1].priority, 2);
+    }
+}
