@@ -320,7 +320,7 @@ impl ZoneTask {
     /// its members show whether it has arrived. It takes no permit, because those members may hold all of them.
     async fn announce_catalog(&mut self, work: &PendingWork) {
         let PendingWork { zone, bound_pool, .. } = work;
-        let mut notifier = NotifySender::new(Arc::clone(&self.core.ctx), zone.name.clone());
+        let mut notifier = NotifySender::new(Arc::clone(&self.core.ctx), zone.id, zone.name.clone());
         notifier.set_version(zone.soa.as_ref().and_then(|text| soa_record(&zone.name, text)));
         notifier.notify_catalog_followers(bound_pool);
         notifier.notify_non_targets(bound_pool);

@@ -7,6 +7,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::master_health::MasterHealth;
+use super::outside_notify::AcceptedKeys;
 use super::tsig::SignerCache;
 use crate::actors::worker::central_client::CentralClient;
 use crate::config::WorkerConfig;
@@ -28,6 +29,7 @@ pub(crate) struct PropagationContext {
     pub(crate) central: CentralClient,
     pub(crate) exchange: Arc<dyn Exchange>,
     pub(crate) signers: SignerCache,
+    pub(crate) accepted_keys: AcceptedKeys,
     /// Responsiveness of the mdns servers that the pool targets transfer from.
     pub(crate) masters: MasterHealth,
     pub(crate) config: WorkerConfig,

@@ -6,6 +6,7 @@ mod newer_copies;
 pub(crate) mod notify;
 pub(crate) mod observer;
 pub(crate) mod orphans;
+pub(super) mod outside_notify;
 pub(crate) mod pending;
 mod problems;
 pub(crate) mod propagation;

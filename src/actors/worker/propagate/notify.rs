@@ -15,24 +15,41 @@ use crate::actors::worker::backends::pool_cache::BoundPool;
 use crate::dns::client::{Notify, NotifyPolicy};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
-use crate::domain::ids::TsigKeyId;
+use crate::domain::ids::{TsigKeyId, ZoneId};
 use crate::domain::pool::Nameserver;
+use crate::domain::pool::outside::Notified;
 use crate::sync::spawn::SpawnBoxed as _;
 
 /// Attempts per NOTIFY. The timeout doubles each time, for 15 times the first timeout in total.
 const MAX_ATTEMPTS: u32 = 4;
 
+/// What a NOTIFY is signed with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Signature {
+    /// As the pool says.
+    Given(Option<TsigKeyId>),
+    /// With whichever key of the zone an outside secondary accepts.
+    Unknown,
+}
+
 #[derive(Debug)]
 pub(crate) struct NotifySender {
     ctx: Arc<PropagationContext>,
+    zone: ZoneId,
     message: Notify,
-    recipients: Vec<(HostPort, Option<TsigKeyId>, AbortHandle)>,
+    recipients: Vec<(HostPort, Signature, AbortHandle)>,
     transfer_request: Option<AbortHandle>,
 }
 
 impl NotifySender {
-    pub(crate) fn new(ctx: Arc<PropagationContext>, zone: Name) -> Self {
-        Self { ctx, message: Notify { zone, soa: None }, recipients: Vec::new(), transfer_request: None }
+    pub(crate) fn new(ctx: Arc<PropagationContext>, zone: ZoneId, name: Name) -> Self {
+        Self {
+            ctx,
+            zone,
+            message: Notify { zone: name, soa: None },
+            recipients: Vec::new(),
+            transfer_request: None,
+        }
     }
 
     /// Switches to a new version and notifies all previous recipients again.
@@ -40,12 +57,16 @@ impl NotifySender {
         self.message.soa = soa;
         for (addr, key, handle) in std::mem::take(&mut self.recipients) {
             handle.abort();
-            self.notify_once(addr, key);
+            self.add(addr, key);
         }
     }
 
     /// Notifies `addr`, unless it was already notified of this version.
     pub(crate) fn notify_once(&mut self, addr: HostPort, key: Option<TsigKeyId>) {
+        self.add(addr, Signature::Given(key));
+    }
+
+    fn add(&mut self, addr: HostPort, key: Signature) {
         // Views on one server are distinguished by their keys.
         if !self.recipients.iter().any(|(known, by, _)| (known, by) == (&addr, &key)) {
             let handle = self.spawn_notify(addr.clone(), key);
@@ -70,7 +91,12 @@ impl NotifySender {
             }
         }
         for extra in &pool.pool.also_notifies {
-            self.notify_once(extra.at.clone(), None);
+            // A server that the pool also lists without a key gets only one NOTIFY.
+            let is_notified =
+                self.recipients.iter().any(|(at, key, _)| *at == extra.at && *key == Signature::Given(None));
+            if !is_notified {
+                self.add(extra.at.clone(), Signature::Unknown);
+            }
         }
     }
 
@@ -78,9 +104,9 @@ impl NotifySender {
     pub(crate) fn repeat(&mut self, current: &[&Nameserver]) {
         for at in 0..self.recipients.len() {
             let Some((addr, key, handle)) = self.recipients.get(at) else { return };
-            if handle.is_finished()
-                && !current.iter().any(|server| (&server.at, &server.tsigkey_id) == (addr, key))
-            {
+            let has_key =
+                |server: &Nameserver| [Signature::Given(server.tsigkey_id), Signature::Unknown].contains(key);
+            if handle.is_finished() && !current.iter().any(|server| server.at == *addr && has_key(server)) {
                 let handle = self.spawn_notify(addr.clone(), *key);
                 if let Some(entry) = self.recipients.get_mut(at) {
                     entry.2 = handle;
@@ -109,15 +135,28 @@ impl NotifySender {
         self.transfer_request = Some(self.ctx.tasks.spawn_boxed(task).abort_handle());
     }
 
-    fn spawn_notify(&self, addr: HostPort, key: Option<TsigKeyId>) -> AbortHandle {
-        let (ctx, message) = (Arc::clone(&self.ctx), self.message.clone());
+    fn spawn_notify(&self, addr: HostPort, key: Signature) -> AbortHandle {
+        let ctx = Arc::clone(&self.ctx);
+        let zone = self.zone;
+        let message = self.message.clone();
         let policy = NotifyPolicy {
             attempts: MAX_ATTEMPTS,
             first_timeout: ctx.config.notify_timeout,
             tcp: ctx.config.all_tcp,
         };
         let task = async move {
-            let sending = ctx.notify(&addr, key, &message, policy);
+            let sending = async {
+                match key {
+                    Signature::Given(key) => {
+                        ctx.notify(&addr, key, &message, policy).await.map_err(|error| error.to_string())
+                    }
+                    Signature::Unknown => match ctx.notify_outside(&addr, zone, &message, policy).await {
+                        Notified::Accepted => Ok(()),
+                        Notified::Refused(response) => Err(response),
+                        Notified::Silent => Err(String::from("no response")),
+                    },
+                }
+            };
             if let Some(Err(error)) = ctx.stop.run_until_cancelled(sending).await {
                 tracing::debug!(zone = %message.zone, server = %addr.host, port = addr.port, %error, "notify failed");
             }

@@ -3,9 +3,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::Central;
+use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
+use crate::domain::ids::{TsigKeyId, ZoneId};
 use crate::domain::pool::Nameserver;
 use crate::domain::service::alarm::{Failure, LastBackup};
 use crate::rpcs;
@@ -14,6 +15,8 @@ use crate::transport::Open;
 rpcs! { @visibility pub(crate), Central;
     "find_server_probes" FindServerProbes => Open<Vec<ServerProbe>>, repeatable;
     "report_server"      ReportServer     => (), repeatable;
+    "find_outside_servers" FindOutsideServers => Open<Vec<OutsideServer>>, repeatable;
+    "find_notify_keys"   FindNotifyKeys   => Open<Vec<Option<TsigKeyId>>>, repeatable;
     "get_last_backup"    GetLastBackup    => Open<Option<LastBackup>>, repeatable;
 }
 
@@ -32,7 +35,27 @@ pub(crate) struct ServerProbe {
     /// Some of the zones that have become ACTIVE without this server, with their serials.
     #[serde(default)]
     pub(crate) unconfirmed: Vec<(ZoneId, Name, Serial)>,
+    /// Some of the zones whose deletion has ended without this server.
+    #[serde(default)]
+    pub(crate) deleted: Vec<(ZoneId, Name, Serial)>,
 }
+
+/// Returns the servers in the pools' `also_notifies`. Only services may send it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FindOutsideServers;
+
+/// An item of the reply to [`FindOutsideServers`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct OutsideServer {
+    pub(crate) at: HostPort,
+    /// The zones of its pools that were published last, with their serials.
+    pub(crate) zones: Vec<(ZoneId, Name, Serial)>,
+}
+
+/// Returns the keys with which an outside secondary may expect a zone's NOTIFY, the likeliest first. `None` stands for
+/// no key. Only services may send it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FindNotifyKeys(pub(crate) ZoneId);
 
 /// Reports the result of a probe. Only services may send it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -33,6 +33,7 @@ async fn master_is_unresponsive_until_it_answers_again() {
     let ctx = PropagationContext {
         signers: SignerCache::new(CentralClient::over(&store), Clock::system()),
         masters: MasterHealth::default(),
+        accepted_keys: Default::default(),
         central: CentralClient::over(&store),
         exchange: Arc::new(net.clone()),
         config: Config::default().worker,

@@ -34,7 +34,7 @@ impl Propagation {
         if !servers.any(|(server, known)| is_unaware(server.answer) && !has_driver(&known.at)) {
             return;
         }
-        NotifySender::new(Arc::clone(&self.ctx), catalog.name.clone())
+        NotifySender::new(Arc::clone(&self.ctx), catalog.id, catalog.name.clone())
             .notify_catalog_followers(&self.bound_pool);
         if !self.bound_pool.begin_catalog_renewal() {
             return;

@@ -73,6 +73,7 @@ impl Fixture {
         let ctx = Arc::new(PropagationContext {
             signers: SignerCache::new(CentralClient::over(&store), Clock::system()),
             masters: MasterHealth::default(),
+            accepted_keys: Default::default(),
             central: CentralClient::over(&store),
             exchange: Arc::new(net.clone()),
             config,
