@@ -40,6 +40,7 @@ use self::central_client::CentralClient;
 use self::context::WorkerContext;
 use self::propagate::context::PropagationContext;
 use self::propagate::master_health::MasterHealth;
+use self::propagate::outside_notify::AcceptedKeys;
 use self::propagate::tsig::SignerCache;
 use self::publish::announce::ListSupport;
 use self::publish::queue::PublishQueue;
@@ -105,6 +106,7 @@ impl WorkerService {
             signers: SignerCache::new(central.clone(), dependencies.clock),
             central,
             masters: MasterHealth::default(),
+            accepted_keys: AcceptedKeys::default(),
             config: config.clone(),
             threshold_wait: settings.threshold.threshold_wait,
             tasks: TaskTracker::new(),
@@ -122,6 +124,7 @@ impl WorkerService {
             permits: FairLimit::new(Limits { running_per_key: limit, ..Limits::NONE }),
             secondaries,
             listings: audit::Listings::default(),
+            outside: audit::OutsideWatch::default(),
             aliases: aliases::AliasLookups::default(),
             reports: reports::Reports::default(),
             central: dependencies.central,

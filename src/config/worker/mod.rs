@@ -65,7 +65,7 @@ section! {
     pub(crate) struct ThresholdConfig {
         /// How long a change waits for all name servers before threshold_percentage of them are enough. A server
         /// that misses this time is reported until it has the change. With 0s, the threshold applies at once.
-        /// Otherwise a zone's deletion needs every target.
+        /// Otherwise a zone's deletion needs every target but those of `ordain pool add-server`.
         pub(crate) threshold_wait: Duration = get(Duration::ZERO);
     }
 }

@@ -4,19 +4,23 @@
 //! - While all is well, nothing is written.
 //! - Times are those of the database's host.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use crate::actors::central::CentralService;
-use crate::actors::central::api::alarms::{FindServerProbes, GetLastBackup, ReportServer, ServerProbe};
+use crate::actors::central::api::alarms::{
+    FindNotifyKeys, FindOutsideServers, FindServerProbes, GetLastBackup, OutsideServer, ReportServer,
+    ServerProbe,
+};
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
+use crate::domain::ids::{NameserverId, TsigKeyId};
 use crate::domain::service::alarm::{self, BACKUP, Failure, LastBackup};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::Source;
-use crate::store::repo::admin::{alarms, backups, statuses};
-use crate::store::repo::{identity, zone_problems};
+use crate::store::repo::admin::{alarms, backups, statuses, tsig_keys};
+use crate::store::repo::{identity, lagging, pools, zone_problems, zones};
 use crate::store::{Store, StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
@@ -25,6 +29,12 @@ use crate::transport::{Cx, Fault, Handle, Open};
 const SAMPLE_SIZE: usize = 3;
 /// The zones whose problems one probe can end. Central locks them in one transaction.
 const MAX_UNCONFIRMED: u32 = 100;
+/// The zones for which an outside secondary is asked soon after their change. The audit covers the others.
+const RECENT_ZONES: u32 = 100;
+const MAX_NOTIFY_KEYS: u32 = 8;
+/// How long a server may have been down before a probe found that.
+const UNNOTICED_TIME: Duration = Duration::from_secs(300);
+const ZONES_PER_TRANSACTION: u32 = 500;
 
 impl Handle<FindServerProbes> for CentralService {
     async fn handle(&self, cx: &Cx, _: FindServerProbes) -> Result<Open<Vec<ServerProbe>>, Fault> {
@@ -44,7 +54,8 @@ async fn probes(tx: &mut dyn Tx) -> Result<Vec<ServerProbe>, StoreError> {
         let has_failed = recorded.contains_key(&alarms::subject(one.server.id));
         let unconfirmed =
             zone_problems::active_zones(tx, Source::Nameserver(one.server.id), MAX_UNCONFIRMED).await?;
-        probes.push(ServerProbe { server: one.server, zones, has_failed, unconfirmed });
+        let deleted = lagging::missed_deletions(tx, one.server.id, MAX_UNCONFIRMED).await?;
+        probes.push(ServerProbe { server: one.server, zones, has_failed, unconfirmed, deleted });
     }
     Ok(probes)
 }
@@ -54,7 +65,54 @@ impl Handle<ReportServer> for CentralService {
         expect_worker(cx)?;
         let (subject, own) = (alarms::subject(m.server.id), self.clock.now());
         let (subject, failure) = (subject.as_str(), m.failure.as_ref());
+        if failure.is_none() {
+            repeat_missed(&self.store, m.server.id).await?;
+        }
         Ok(self.store.transact(|tx| Box::pin(store_result(tx, subject, failure, own))).await?)
+    }
+}
+
+/// Has the zones propagated again that a server has missed while it failed, without their backoff.
+async fn repeat_missed(store: &Store, server: NameserverId) -> Result<(), StoreError> {
+    let subject = alarms::subject(server);
+    let Some(since) = store.read(|tx| Box::pin(alarms::failing_since(tx, &subject))).await? else {
+        return Ok(());
+    };
+    let since = since.minus(UNNOTICED_TIME);
+    let mut after = None;
+    loop {
+        let missed = store
+            .read(|tx| Box::pin(lagging::missed(tx, server, since, after, ZONES_PER_TRANSACTION)))
+            .await?;
+        let Some(last) = missed.last() else { return Ok(()) };
+        after = Some(*last);
+        store.transact(|tx| Box::pin(zones::propagate_again(tx, &missed))).await?;
+    }
+}
+
+impl Handle<FindOutsideServers> for CentralService {
+    async fn handle(&self, cx: &Cx, _: FindOutsideServers) -> Result<Open<Vec<OutsideServer>>, Fault> {
+        expect_worker(cx)?;
+        Ok(Open(self.store.read(|tx| Box::pin(outside_servers(tx))).await?))
+    }
+}
+
+async fn outside_servers(tx: &mut dyn Tx) -> Result<Vec<OutsideServer>, StoreError> {
+    let mut servers = BTreeMap::<_, Vec<_>>::new();
+    for (pool, at) in pools::also_notified(tx).await? {
+        servers.entry(at).or_default().extend(lagging::last_published(tx, pool, RECENT_ZONES).await?);
+    }
+    Ok(servers.into_iter().map(|(at, zones)| OutsideServer { at, zones }).collect())
+}
+
+impl Handle<FindNotifyKeys> for CentralService {
+    async fn handle(&self, cx: &Cx, m: FindNotifyKeys) -> Result<Open<Vec<Option<TsigKeyId>>>, Fault> {
+        expect_worker(cx)?;
+        let keys = self.store.read(|tx| Box::pin(tsig_keys::opening(tx, m.0, MAX_NOTIFY_KEYS))).await?;
+        let scoped =
+            |to_zone| keys.iter().filter(move |(_, is_own)| *is_own == to_zone).map(|(id, _)| Some(*id));
+        // A pool's keys are usually those of its own servers.
+        Ok(Open(scoped(true).chain([None]).chain(scoped(false)).collect()))
     }
 }
 

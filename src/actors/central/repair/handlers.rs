@@ -23,6 +23,7 @@ use crate::domain::service::servers::sources;
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
+use crate::domain::zone::problem::Source;
 use crate::domain::zone::serial_check::Cause;
 use crate::domain::zone::status::Status;
 use crate::domain::zone::task::TaskKind;
@@ -112,7 +113,12 @@ async fn repair(tx: &mut dyn Tx, m: &RepairZones, now: Timestamp) -> Result<Vec<
     }
     let mut repaired = Vec::new();
     for audited in &m.zones {
-        let Some((mut zone, check)) = serial_checks::lock(tx, audited.id).await? else { continue };
+        let Some((mut zone, check)) = serial_checks::lock(tx, audited.id).await? else {
+            for (server, _) in audited.answers.iter().filter(|(_, answer)| *answer == Answer::NoZone) {
+                zone_problems::remove(tx, audited.id, Source::Nameserver(*server)).await?;
+            }
+            continue;
+        };
         if zone.progress.status != Status::Active || zone.serial != audited.serial {
             continue;
         }

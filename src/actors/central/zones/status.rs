@@ -23,11 +23,12 @@ use crate::domain::ids::ZoneId;
 use crate::domain::pool::threshold::Answer;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
+use crate::domain::zone::problem::{MISSED_DELETION, Problem, Source};
 use crate::domain::zone::serial_check::SerialCheck;
 use crate::domain::zone::status::{Outcome, Verdict};
 use crate::store::repo::delegations::child_names;
 use crate::store::repo::nameserver_states::{self, NameserverState};
-use crate::store::repo::{claims, serial_checks, zone_problems, zones};
+use crate::store::repo::{claims, pools, serial_checks, zone_problems, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -180,6 +181,7 @@ async fn apply_reports(
             Verdict::Gone(progress) => {
                 zone.progress = progress;
                 remove(tx, &zone, now).await?;
+                note_missed_deletion(tx, &zone, report, now).await?;
             }
         }
     }
@@ -194,6 +196,30 @@ async fn remove(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) -> Result<(), Stor
     zones::mark_gone(tx, zone, now).await?;
     if !children.is_empty() {
         delegations::update_around(tx, zone, children, now).await?;
+    }
+    Ok(())
+}
+
+/// Records the joined servers that a deletion has not waited for, so that the workers' probes repeat it there.
+async fn note_missed_deletion(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    report: &ReportZone,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    if report.answers.iter().all(|(_, answer)| *answer == Answer::NoZone) {
+        return Ok(());
+    }
+    let Some(pool) = pools::get(tx, zone.pool_id).await? else { return Ok(()) };
+    for server in pool.targets.iter().filter_map(|target| pool.joined_server(target)) {
+        if !report.answers.contains(&(server.id, Answer::NoZone)) {
+            let problem = Problem {
+                source: Source::Nameserver(server.id),
+                summary: MISSED_DELETION.to_owned(),
+                detail: None,
+            };
+            zone_problems::put(tx, zone.id, &problem, now).await?;
+        }
     }
     Ok(())
 }

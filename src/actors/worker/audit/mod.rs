@@ -4,7 +4,9 @@
 //! - A server that does not answer is counted, but changes no zone.
 //! - A difference is reported only after central has confirmed that the zone did not change meanwhile.
 
+mod catch_up;
 mod deleted_zones;
+mod outside;
 mod probes;
 mod signatures;
 mod unknown_zones;
@@ -17,6 +19,7 @@ use futures::future::join_all;
 use futures::stream::{self, StreamExt as _};
 use tokio::time::{Instant, timeout_at};
 
+pub(super) use self::outside::OutsideWatch;
 use self::signatures::BAD_SIGNATURES;
 pub(super) use self::unknown_zones::Listings;
 use super::WorkerService;
@@ -82,7 +85,7 @@ impl WorkerService {
             .into_iter()
             .map(|(pool, catalog)| match cached.get(&pool.id).filter(|bound| bound.pool == pool) {
                 Some(bound) => Arc::clone(bound),
-                None => self.core.pool_cache.put(pool, catalog.map(|(id, name)| ZoneSpec { id, name })),
+                None => self.core.bind_pool(pool, catalog.map(|(id, name)| ZoneSpec { id, name })),
             })
             .collect()
     }
@@ -109,6 +112,13 @@ impl WorkerService {
         let (mut differing, mut to_verify) = (Vec::new(), Vec::new());
         for (at, &(id, ref name, _, serial)) in zones.into_iter().enumerate() {
             let answers = by_server.iter().map(|answers| answer_at(answers, at));
+            for (server, answer) in
+                pool.also_notifies.iter().zip(answers.clone().skip(pool.nameservers.len()))
+            {
+                if matches!(answer, Answer::Serial(served) if serial.is_newer_than(served)) {
+                    self.core.outside.add(&server.at, id, name, serial);
+                }
+            }
             let answers: Vec<_> = pool.nameservers.iter().zip(answers).collect();
             let mut differs = false;
             for (server, answer) in &answers {

@@ -172,7 +172,7 @@ impl Propagation {
             servers: bound_pool.pool.nameservers.iter().map(server).collect(),
             pushes: FuturesUnordered::new(),
             polls: FuturesUnordered::new(),
-            notifier: NotifySender::new(Arc::clone(&ctx), zone.name.clone()),
+            notifier: NotifySender::new(Arc::clone(&ctx), zone.id, zone.name.clone()),
             repeat: Backoff::new(RENOTIFY_FIRST_DELAY, RENOTIFY_MAX_DELAY),
             renotify_at: None,
             failovers: Failovers::new(),
@@ -307,10 +307,13 @@ impl Propagation {
     }
 
     fn take_reached(&mut self, threshold: u8) -> Option<PendingVersion> {
-        // The audit repairs a missed change, but nothing repeats a deletion that has ended. Without a
-        // `threshold_wait`, the threshold alone decides, as in Designate.
+        // The audit repairs a missed change, but a deletion that has ended is repeated only on a joined server. Without
+        // a `threshold_wait`, the threshold alone decides, as in Designate.
         let done = if self.removes() && !self.ctx.threshold_wait.is_zero() {
-            self.targets.iter().all(|progress| *progress == Progress::Done)
+            let pool = &self.bound_pool.pool;
+            let mut targets = pool.targets.iter().zip(&self.targets);
+            targets
+                .all(|(target, progress)| *progress == Progress::Done || pool.joined_server(target).is_some())
         } else {
             self.meets_threshold(|progress| progress == Progress::Done)
         };

@@ -58,6 +58,12 @@ pub(crate) async fn expire(tx: &mut dyn Tx, subject: &str, now: Timestamp) -> Re
     tx.run("UPDATE alarms SET expires_at = $1 WHERE subject = $2", args![now, subject]).await.map(drop)
 }
 
+/// Returns when a recorded failure began.
+pub(crate) async fn failing_since(tx: &mut dyn Tx, subject: &str) -> Result<Option<Timestamp>, StoreError> {
+    let row = tx.row("SELECT since FROM alarms WHERE subject = $1", args![subject]).await?;
+    row.map(|mut row| row.time("since")).transpose()
+}
+
 /// Returns when each recorded failure expires, by subject.
 pub(crate) async fn recorded(tx: &mut dyn Tx) -> Result<BTreeMap<String, Timestamp>, StoreError> {
     let rows = tx.rows("SELECT subject, expires_at FROM alarms", args![]).await?;

@@ -56,7 +56,8 @@ pub(crate) struct AuditPage {
 }
 
 /// Has zones that differ on a name server propagated again. Returns those that had not changed since they were read.
-/// If all given answers show a zone's serial, its problems with those servers end instead.
+/// If all given answers show a zone's serial, its problems with those servers end instead. So do those of a
+/// deleted zone with the servers that lack it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RepairZones {
     /// Their fencing tokens are checked in the transaction. Empty for the zones of [`FindRecentZones`], which no producer
