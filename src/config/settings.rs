@@ -59,6 +59,8 @@ pub struct Settings {
     pub notification_quorum_queue: Option<bool>,
     /// Single sign-on to the web console.
     pub(crate) oidc: OidcConfig,
+    /// `[pools] check_interval`
+    pub(crate) pool_check_interval: Duration,
     /// The PowerDNS API.
     pub powerdns: PowerdnsConfig,
     /// The forwarding header that the API trusts.
@@ -164,10 +166,13 @@ impl Settings {
         });
         let (log, log_file) =
             root.section("log", "Logging.", |s| (LogConfig::read(s), LogFileConfig::read(s)));
-        let pools_file = root.section("pools", "Name server pools.", |s| {
+        let (pools_file, pool_check_interval) = root.section("pools", "Name server pools.", |s| {
             let about = "Pool file, applied when central starts and on SIGHUP. Also the default file of \
                          `ordain pool update`.";
-            s.optional("file", "/etc/ordain/pools.yaml", about)
+            let file = s.optional("file", "/etc/ordain/pools.yaml", about);
+            let about =
+                "Interval between the checks that the pools' servers can take changes. 0s turns them off.";
+            (file, s.get("check_interval", Duration::from_secs(3600), about))
         });
         Self {
             config: Config {
@@ -202,6 +207,7 @@ impl Settings {
             mdns_tls,
             notification_quorum_queue,
             oidc,
+            pool_check_interval,
             powerdns,
             proxies,
             searches,

@@ -8,7 +8,7 @@ use crate::actors::central::api::deployment::DescribeDatabase;
 use crate::actors::central::api::services::FindServiceStatuses;
 use crate::clock::Clock;
 use crate::deployment::comparison::{Comparison, own_user};
-use crate::deployment::{ServiceName, policy, pool_history, pools};
+use crate::deployment::{ServiceName, policy, pool_history, pools, stored_pools};
 use crate::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
 use crate::domain::service::check::Check;
 use crate::domain::service::differences;
@@ -103,6 +103,9 @@ async fn pool_file(process: &Process<'_>) -> Report {
     else {
         return report;
     };
+    if limited(stored_pools::ignores_files(store)).await == Ok(true) {
+        return Report::skipped(POOL_FILE, "it is ignored, because the database alone keeps the pools");
+    }
     // Another check reports an invalid pool file.
     let Some(specs) = std::fs::read_to_string(file).ok().and_then(|text| pools::read(&text).ok()) else {
         return report;

@@ -18,6 +18,7 @@ mod fail_over;
 mod file_access;
 mod listeners;
 mod ns_names;
+pub(super) mod periodic;
 mod pools;
 mod public_addresses;
 mod report;

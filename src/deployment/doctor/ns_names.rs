@@ -20,6 +20,19 @@ pub(super) async fn check(process: &Process<'_>, surveys: &[PoolSurvey]) -> Repo
         .await
 }
 
+/// Checks only the names outside the deployment's zones. Its findings cover the others.
+pub(super) async fn check_elsewhere(process: &Process<'_>, pool: &Pool) -> Report {
+    let mut report = Report::default();
+    let Some(store) = &process.store else { return report };
+    for ns in &pool.ns_records {
+        if matches!(limited(store.read(|tx| Box::pin(in_own_zones(tx, pool, &ns.hostname)))).await, Ok(None))
+        {
+            report.add(check_name(process, pool, &ns.hostname).await);
+        }
+    }
+    report
+}
+
 async fn check_name(process: &Process<'_>, pool: &Pool, name: &Name) -> Report {
     let place = format!("pool {}, NS {name}", pool.name);
     if name.as_str() == native_pool::NAMESERVER {

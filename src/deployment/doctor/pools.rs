@@ -11,7 +11,7 @@ use crate::actors::central::api::survey::SurveyPools;
 use crate::actors::central::pools::apply;
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
-use crate::deployment::{ServiceName, pools};
+use crate::deployment::{ServiceName, pools, stored_pools};
 use crate::domain::ids::PoolId;
 use crate::domain::pool::survey::PoolSurvey;
 use crate::domain::service::check::Check;
@@ -41,8 +41,14 @@ pub(super) async fn check(process: &Process<'_>) -> Report {
         }
     };
     if central {
-        let unapplied = unapplied(process, &all);
-        all.extend(unapplied);
+        let ignores_files = match &process.store {
+            Some(store) => limited(stored_pools::ignores_files(store)).await == Ok(true),
+            None => false,
+        };
+        if !ignores_files {
+            let unapplied = unapplied(process, &all);
+            all.extend(unapplied);
+        }
         let ids: Vec<PoolId> = all.iter().map(|survey| survey.pool.id).collect();
         if let Some(warning) = pools::missing_default(process.settings, &ids, "in the database") {
             report.add(warning.into());

@@ -1,11 +1,11 @@
-//! Queries the public addresses of a cluster's hosts that the workers do not poll, because they use a private address
-//! or one of another IP version.
+//! Queries the public addresses of a cluster's hosts and of joined servers that the workers do not poll, because they
+//! use a private address or one of another IP version.
 
 use std::net::IpAddr;
 
 use futures::future::join_all;
 
-use super::{Process, Report, all, servers};
+use super::{Process, Report, all, servers, transfers};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::survey::PoolSurvey;
 use crate::domain::pool::{Nameserver, ns_addresses};
@@ -14,12 +14,12 @@ use crate::domain::service::check::Check;
 const CHECK: Check = Check::NsNames;
 
 pub(super) async fn check(process: &Process<'_>, surveys: &[PoolSurvey]) -> Report {
-    if !process.settings.has_raft_and_postgres() {
-        return Report::default();
-    }
-    let is_built_in =
-        |survey: &&PoolSurvey| survey.pool.targets.iter().any(|target| target.driver == "native");
-    all(surveys.iter().filter(is_built_in).map(|survey| check_pool(process, survey))).await
+    let has_several = |survey: &&PoolSurvey| {
+        let targets = &survey.pool.targets;
+        targets.iter().any(|target| target.driver == "native")
+            && (process.settings.has_raft_and_postgres() || targets.iter().any(transfers::is_joined))
+    };
+    all(surveys.iter().filter(has_several).map(|survey| check_pool(process, survey))).await
 }
 
 async fn check_pool(process: &Process<'_>, survey: &PoolSurvey) -> Report {

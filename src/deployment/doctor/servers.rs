@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::{Process, Report, all, limited, pools, transfers};
 use crate::actors::worker::backends::{Backends, ZoneSpec};
 use crate::clock::Clock;
-use crate::dns::client::{Exchange, PollAnswer, Signed, SocketExchange, poll_serial};
+use crate::dns::client::{Exchange, PollAnswer, Signed, SocketExchange, poll_serial, time_left};
 use crate::dns::tsig::{Key, SignedBy};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -27,8 +27,6 @@ const ATTEMPTS: u32 = 3;
 const RETRY_DELAY: Duration = Duration::from_millis(700);
 
 pub(super) async fn check(process: &Process<'_>, surveys: &[PoolSurvey]) -> Report {
-    let targets =
-        || surveys.iter().flat_map(|survey| survey.pool.targets.iter().map(move |one| (survey, one)));
     let servers =
         surveys.iter().flat_map(|survey| survey.pool.nameservers.iter().map(move |one| (survey, one)));
     let masters = surveys.iter().flat_map(|survey| {
@@ -39,12 +37,50 @@ pub(super) async fn check(process: &Process<'_>, surveys: &[PoolSurvey]) -> Repo
         masters.into_iter().map(move |master| (survey, master))
     });
     let (controls, servers, masters) = tokio::join!(
-        all(targets().map(|(survey, target)| control_channel(survey, target))),
+        all(surveys.iter().map(|survey| check_targets(process, survey))),
         all(servers.map(|(survey, server)| name_server(process, survey, server))),
         all(masters.map(|(survey, at)| master(process, survey, at))),
     );
-    let settings = targets().map(|(survey, target)| bind_settings(&describe(survey, target), target));
+    let targets = surveys.iter().flat_map(|survey| survey.pool.targets.iter().map(move |one| (survey, one)));
+    let settings = targets.map(|(survey, target)| bind_settings(&describe(survey, target), target));
     Report::from_iter([controls, servers, masters, settings.collect()])
+}
+
+/// Checks that each target accepts commands, and reaches its masters.
+pub(super) async fn check_targets(process: &Process<'_>, survey: &PoolSurvey) -> Report {
+    let targets = || survey.pool.targets.iter();
+    let (controls, refreshes) = tokio::join!(
+        all(targets().map(|target| control_channel(survey, target))),
+        all(targets().map(|target| last_refresh(process, survey, target))),
+    );
+    Report::from_iter([controls, refreshes])
+}
+
+/// A server's copy of a zone expires sooner than its master's by the time since it last reached a master.
+async fn last_refresh(process: &Process<'_>, survey: &PoolSurvey, target: &Target) -> Report {
+    let is_polled = survey.pool.nameservers.iter().any(|server| server.at == target.notify_at());
+    let Some(zone) = survey.samples.first().filter(|_| is_polled && !target.masters.is_empty()) else {
+        return Report::default();
+    };
+    let exchange = SocketExchange::default();
+    let ask = async |at: &HostPort| {
+        time_left(&exchange, at, &zone.name, process.settings.worker.poll_timeout).await
+    };
+    let Some(own) = ask(&target.notify_at()).await else { return Report::default() };
+    for master in &target.masters {
+        let Some(of_master) = ask(master).await else { continue };
+        let age = of_master.until_expiry.saturating_sub(own.until_expiry);
+        if age <= own.refresh_and_retry.saturating_mul(2) {
+            break;
+        }
+        let problem = format!("{} has missed two refreshes of {}", describe(survey, target), zone.name);
+        return Report::problem(
+            MASTERS,
+            problem,
+            "let it reach its masters over UDP and TCP; its log has the cause",
+        );
+    }
+    Report::default()
 }
 
 /// Names the setting that BIND needs to leave a frozen master. No rndc command shows it, so it cannot be checked.

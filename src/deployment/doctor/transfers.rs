@@ -9,8 +9,9 @@ use crate::deployment::ServiceName;
 use crate::dns::client::ExchangeError;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::Target;
+use crate::domain::pool::options::CA_PEM;
 use crate::domain::pool::survey::PoolSurvey;
-use crate::domain::pool::visibility::{PoolSummary, Visibility};
+use crate::domain::pool::visibility::{self, PoolSummary, Visibility};
 use crate::domain::service::check::Check;
 
 const CHECK: Check = Check::Transfers;
@@ -18,13 +19,17 @@ const CHECK: Check = Check::Transfers;
 const OWN_SERVERS: [&str; 4] = ["bind9", "catalog", "nsd4", "pdns4"];
 
 pub(super) async fn check(process: &Process<'_>, surveys: &[PoolSurvey]) -> Report {
-    let targets = surveys.iter().flat_map(|survey| survey.pool.targets.iter().map(move |one| (survey, one)));
-    let targets = targets.filter(|(_, target)| !["native", "fake"].contains(&target.driver.as_str()));
     let (allowed, native) = tokio::join!(
-        all(targets.map(|(survey, target)| may_transfer(process.settings, survey, target))),
+        check_targets(process.settings, surveys),
         all(surveys.iter().map(|survey| native_ports(process, survey))),
     );
     Report::from_iter([allowed, native])
+}
+
+pub(super) async fn check_targets(settings: &Settings, surveys: &[PoolSurvey]) -> Report {
+    let targets = surveys.iter().flat_map(|survey| survey.pool.targets.iter().map(move |one| (survey, one)));
+    let targets = targets.filter(|(_, target)| !["native", "fake"].contains(&target.driver.as_str()));
+    all(targets.map(|(survey, target)| may_transfer(settings, survey, target))).await
 }
 
 async fn may_transfer(settings: &Settings, survey: &PoolSurvey, target: &Target) -> Report {
@@ -52,7 +57,12 @@ async fn may_transfer(settings: &Settings, survey: &PoolSurvey, target: &Target)
     }
     let has_native_target = pool.targets.iter().any(|target| target.driver == "native");
     let name = pool.name.trim_end_matches(super::pools::UNAPPLIED).to_owned();
-    let summary = PoolSummary { id: pool.id, name, has_native_target };
+    let summary = PoolSummary {
+        id: pool.id,
+        name,
+        has_native_target,
+        secondaries: visibility::secondaries(&pool.attributes),
+    };
     let visibility =
         Visibility::new(settings.central.default_pool_id, settings.mdns_options.pools.clone(), vec![summary]);
     if visibility.rank(pool.id).is_none() {
@@ -75,16 +85,21 @@ async fn may_transfer(settings: &Settings, survey: &PoolSurvey, target: &Target)
     if addresses.iter().any(|ip| settings.mdns.allow_transfer.iter().any(|network| network.contains(*ip))) {
         return Report::passed(CHECK, format!("{place} is in [mdns] allow_transfer"));
     }
+    if addresses.iter().any(|ip| visibility.is_secondary(*ip)) {
+        return Report::passed(CHECK, format!("{place} is in an attribute allow_transfer of the pool"));
+    }
     let addresses = addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let fix = format!("add {addresses} to [mdns] allow_transfer and restart mdns, or {sign}");
     Report::problem(CHECK, format!("{place} is not in [mdns] allow_transfer"), fix)
 }
 
-/// Whether `ordain pool add-server` wrote the target, which names the certificate after the server. Another
+/// Whether `ordain pool add-server` wrote the target, which holds the certificate or names it after the server. Another
 /// `designate` target may be a cloud whose workers transfer from any address.
-fn is_joined(target: &Target) -> bool {
+pub(super) fn is_joined(target: &Target) -> bool {
     let files = target.description.as_ref().zip(target.options.get("api_ca_cert"));
-    target.driver == "designate" && files.is_some_and(|(name, file)| file.ends_with(&format!("/{name}.pem")))
+    let has_own_file = files.is_some_and(|(name, file)| file.ends_with(&format!("/{name}.pem")));
+    let holds_certificate = target.options.contains_key(CA_PEM) && target.options.contains_key("auth_token");
+    target.driver == "designate" && (has_own_file || holds_certificate)
 }
 
 /// Another port is right if it leads to an mdns all the same, which only a query can show.

@@ -55,6 +55,10 @@ pub(super) struct Setup {
     pub(super) file_findings: Vec<Finding>,
     /// The problems of the name server's local copy.
     pub(super) copy_findings: Vec<Finding>,
+    /// The problems that the periodic checks of the pools have found.
+    pub(super) pool_findings: Vec<Finding>,
+    /// The problems of the outside secondaries, as this process's worker sees them.
+    pub(super) outside_findings: Vec<Finding>,
     /// Why the last reload has failed. The next start would probably fail too.
     pub(super) failed_reload: Option<Finding>,
     /// The lasting problems of the Raft cluster, as this process's producer sees it.
@@ -103,6 +107,7 @@ impl Setup {
             });
         }
         let findings = self.file_findings.iter().chain(&self.failed_reload).chain(&self.raft_findings);
+        let findings = findings.chain(&self.pool_findings).chain(&self.outside_findings);
         for finding in findings.chain(&self.copy_findings).chain(&self.tasks.findings) {
             told.add_finding(finding.clone());
         }

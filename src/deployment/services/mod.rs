@@ -18,6 +18,7 @@ mod host_agreement;
 mod local_copy;
 pub(super) mod mdns;
 mod mounts;
+mod pool_checks;
 mod producer;
 pub(super) mod raft_refusals;
 mod secret_keys;

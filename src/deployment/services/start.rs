@@ -74,13 +74,15 @@ impl Start {
         assembly.setup.lock().is_equal_host = has_raft && ServiceName::WITHOUT_SINK.iter().copied().all(runs);
         assembly.watch_files(services.to_vec());
         assembly.follow_permissions_with_mounts();
+        let findings_store = assembly.watch_findings();
+        assembly.watch_pools(services.to_vec(), Arc::clone(&findings_store));
         Self {
             central: condition(ServiceName::Central),
             mdns: condition(ServiceName::Mdns),
             worker: condition(ServiceName::Worker),
             producer: condition(ServiceName::Producer),
             api: condition(ServiceName::Api),
-            findings_store: assembly.watch_findings(),
+            findings_store,
             mounted: CancellationToken::new(),
             pools_applied: CancellationToken::new(),
             assembly,

@@ -33,6 +33,7 @@ impl Assembly {
         let service = WorkerService::from_settings(&self.config, dependencies);
         let service = Arc::new(service.map_err(|error| invalid_ca_file(&error))?);
         self.watch_task(service.probe_servers(self.config.heartbeat_interval));
+        self.watch_outside_servers(Arc::clone(&service));
         let observed = Arc::clone(&service);
         self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
         // Registered before the mount, so that propagation continues until the worker stops receiving messages.

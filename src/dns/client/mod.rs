@@ -6,6 +6,7 @@
 mod addresses;
 mod beacon;
 mod exchange;
+mod expire;
 mod notify;
 mod parent;
 mod poll;
@@ -22,6 +23,7 @@ pub(crate) use self::beacon::{challenge, is_answering, sight};
 #[cfg(feature = "testing")]
 pub(crate) use self::exchange::written;
 pub use self::exchange::{DnsRequest, Exchange, ExchangeError, Signed};
+pub(crate) use self::expire::time_left;
 pub use self::notify::{Notify, NotifyError, NotifyPolicy, notify};
 pub(crate) use self::parent::parent_ds;
 pub use self::poll::{PollAnswer, poll_serial};

@@ -10,7 +10,8 @@ use super::replication::{Protection, Replication};
 use super::{fault_kinds, open_apis};
 
 const DATABASE_FIX: &str = "start or repair the database, or free space on its disk, and Ordain resumes by itself; \
-    if it runs, check that its name resolves; if it refuses the login, correct the password in [database] url, and \
+    if it runs, check that its name resolves, and that `max_connections`, or a pooler's `default_pool_size`, is above \
+    the sum of [database] pool_size of all processes; if it refuses the login, correct the password in [database] url, and \
     restart the process once `ordain doctor` reaches the database";
 const CLOCK_FIX: &str =
     "synchronize both clocks with NTP (`timedatectl set-ntp true`), and Ordain resumes by itself";

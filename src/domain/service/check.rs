@@ -102,6 +102,11 @@ checks! {
             "A periodic task has failed for a minute, although its process is healthy. Or `[producer] enabled_tasks` omits `recovery`.";
         Propagation "propagation" Warning
             "For a minute, a name server has lacked a change, or a target has not accepted a command.";
+        PoolCheck "pool check" Warning
+            "Two [hourly checks](#hourly-checks) in a row have found that a server cannot take changes, or cannot be found.";
+        OutsideSecondary "outside secondary" Warning
+            "For a minute, a server in `also_notifies` has been silent, has refused NOTIFY for a zone that it serves, or \
+             has stayed behind.";
         NsNames "NS names" Warning
             "A name server in the NS records has not joined the pool, or its zone gives it no address or an unlisted one.";
         Disk "disk" Warning
@@ -116,7 +121,8 @@ checks! {
         Settings "settings" Warning "A setting that must agree differs between hosts, five minutes after their last restart.";
         Policy "policy" Warning "The policy differs between processes, five minutes after its last change.";
         PoolFile "pool file" Warning
-            "A central's pool file is outdated, or has not been reloaded a minute after the pool has changed.";
+            "A central's pool file is outdated, or has not been reloaded a minute after the pool has changed. Or a \
+             file was edited although the database keeps the pools.";
         Updates "updates" Warning "An mdns of an earlier release accepts dynamic updates despite maintenance mode or a rate limit.";
         Overdue "overdue" Warning
             "A change, the refresh of a secondary zone or the lookup of an ALIAS has waited five minutes for a worker.";

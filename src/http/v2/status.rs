@@ -189,7 +189,7 @@ struct PoolView<'a> {
     id: PoolId,
     name: &'a str,
     nameservers: Vec<ServerView<'a>>,
-    /// The addresses that are only under `also_notifies`. Ordain does not notice their failure.
+    /// The addresses that are only under `also_notifies`. No change waits for them, and only the findings show their trouble.
     not_watched: Vec<String>,
 }
 
