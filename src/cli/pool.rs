@@ -11,11 +11,13 @@ use ordain::actors::central::pools::apply::{self, Change, Notices, Options};
 use ordain::actors::central::pools::summary::Before;
 use ordain::actors::central::pools::{catalog, recheck};
 use ordain::clock::Clock;
-use ordain::config::Config;
 use ordain::config::files::pool_file::{CatalogSpec, PoolSpec};
 use ordain::config::files::pool_text;
+use ordain::config::{Config, DatabaseUrl};
 use ordain::deployment::verify::Verifier;
-use ordain::deployment::{Dependencies, StartError, open_store, read_pools, record_pool_file, singleton};
+use ordain::deployment::{
+    Dependencies, StartError, open_store, read_pools, record_pool_file, singleton, stored_pools,
+};
 use ordain::domain::ids::PoolId;
 use ordain::domain::pool::Pool;
 use ordain::store::Store;
@@ -23,12 +25,19 @@ use ordain::store::repo;
 
 use super::Configured;
 
+const EDIT: &str = "`ordain pool generate --file FILE` writes a file to edit and to pass as --file";
+
 #[derive(Debug, Subcommand)]
 pub(super) enum PoolCommand {
     /// Create and update pools to match a pool file.
     Update(Update),
-    /// Add a second server to one that `ordain init` set up. Reads its join code from standard input.
+    /// Keep the pools in PostgreSQL alone, with their certificates and keys. All hosts then ignore their pool files.
+    UseDatabase(Configured),
+    /// Add a second server to one that `ordain init` set up, or an edge to a cluster. Reads its join code from standard
+    /// input.
     AddServer(super::init::AddServer),
+    /// Remove a server that `add-server` has added.
+    RemoveServer(super::init::RemoveServer),
     /// Replace the first server's address in the files that `ordain init` wrote. Run it on every server.
     ChangeAddress(super::init::ChangeAddress),
     /// Print a pool in pool file format, with secrets masked.
@@ -116,7 +125,12 @@ impl PoolCommand {
                 let config = update.from.load()?;
                 super::run_in_system(async move { update.apply(&config).await })
             }
+            Self::UseDatabase(from) => {
+                let config = from.load()?;
+                super::run_in_system(async move { use_database(&config).await })
+            }
             Self::AddServer(add) => add.run(),
+            Self::RemoveServer(remove) => remove.run(),
             Self::ChangeAddress(change) => change.run(),
             Self::Show(show) => {
                 let config = show.from.load()?;
@@ -183,11 +197,22 @@ impl Verify {
 
 impl Update {
     async fn apply(&self, config: &Config) -> anyhow::Result<()> {
-        let file = self.file.as_ref().or(config.pools_file.as_ref());
-        let file = file.context("no pool file: pass --file or set one in [pools] of the configuration")?;
-        let specs = read_pools(&super::read(file)?)?;
-        let before = Before::read(&open_for_update(config, self.dry_run).await?, &specs).await?;
-        let changes = apply_specs(config, file, &specs, self.dry_run, self.delete).await?;
+        let file = self.file.as_ref().or(config.pools_file.as_ref()).with_context(|| {
+            format!("no pool file: pass --file or set one in [pools] of the configuration; {EDIT}")
+        })?;
+        let mut specs = read_pools(&super::read(file)?)?;
+        let store = open_for_update(config, self.dry_run).await?;
+        let ignores_files = stored_pools::ignores_files(&store).await?;
+        if ignores_files {
+            anyhow::ensure!(
+                self.file.is_some(),
+                "the database alone keeps the pools, so the [pools] file may be old; {EDIT}"
+            );
+            stored_pools::embed_files(&mut specs).await?;
+        }
+        let before = Before::read(&store, &specs).await?;
+        let recorded = Some(file.as_path()).filter(|_| !ignores_files);
+        let changes = apply_specs(config, recorded, &specs, self.dry_run, self.delete).await?;
         for change in &changes {
             super::print_stdout(before.describe(change, self.dry_run))?;
         }
@@ -198,10 +223,30 @@ impl Update {
     }
 }
 
-/// Applies a pool file under the cluster's lock. With `delete`, other pools are deleted.
+/// Moves the files that the stored pools name into the database, and has every host ignore its pool file.
+async fn use_database(config: &Config) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        matches!(config.database.url, DatabaseUrl::Postgres(_)),
+        "a server on SQLite has only one pool file, and keeps it"
+    );
+    let store = open(config).await?;
+    let mut specs = read_pools(&generate(config).await?)?;
+    anyhow::ensure!(!specs.is_empty(), "the database has no pool yet; start Ordain first");
+    stored_pools::embed_files(&mut specs).await.context("nothing was changed")?;
+    // First, or a host that starts now would apply its file again.
+    stored_pools::ignore_files(&store).await?;
+    apply_specs(config, None, &specs, false, false).await?;
+    super::print_stdout(
+        "The database alone keeps the pools now, and every host ignores its pool file.\n\
+         To change them, run `ordain pool generate --file FILE`, edit it, and run `ordain pool update --file FILE`.\n",
+    )
+}
+
+/// Applies pools under the cluster's lock, and records the `file` that they come from. With `delete`, other pools are
+/// deleted.
 pub(super) async fn apply_specs(
     config: &Config,
-    file: &Path,
+    file: Option<&Path>,
     specs: &[PoolSpec],
     dry_run: bool,
     delete: bool,
@@ -221,7 +266,7 @@ pub(super) async fn apply_specs(
     let apply = async |token| {
         let changes =
             apply::apply(&store, Clock::system(), specs, Options { token, ..options.clone() }).await?;
-        if !dry_run {
+        if let Some(file) = file.filter(|_| !dry_run) {
             record_pool_file(&store, config, file, specs, &changes).await?;
         }
         Ok::<_, StartError>(changes)

@@ -6,7 +6,7 @@ use anyhow::{Context as _, bail, ensure};
 
 use super::comparison::own_user;
 use super::services::raft_refusals::refusal;
-use super::{cluster, doctor, open_store, pool_history, pools, status};
+use super::{cluster, doctor, open_store, pool_history, pools, status, stored_pools};
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
 use crate::config::Settings;
@@ -81,7 +81,9 @@ pub async fn why_stale(settings: &Settings) -> anyhow::Result<Option<String>> {
     if let Some(disagreement) = key_check::recheck(&store, Role::Writer).await? {
         return Ok(Some(disagreement.finding().problem));
     }
-    for spec in pools::specs(settings, &Backends::standard(Clock::system()))?.unwrap_or_default() {
+    let ignores_files = stored_pools::ignores_files(&store).await?;
+    let specs = pools::specs(settings, &Backends::standard(Clock::system()))?.filter(|_| !ignores_files);
+    for spec in specs.unwrap_or_default() {
         let applied = store.read(|tx| Box::pin(deployment::definitions(tx, &spec.name))).await?;
         let digest = pool_history::digest(&spec);
         // The definition in force comes first. One that is not listed is new, and waits for its host to start.

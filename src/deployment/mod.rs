@@ -40,6 +40,8 @@ mod stale_sessions;
 mod startup_retry;
 #[doc(hidden)]
 pub mod status;
+#[doc(hidden)]
+pub mod stored_pools;
 mod telemetry;
 mod token_floor;
 #[doc(hidden)]

@@ -46,6 +46,13 @@ fn definition(config: &Config, file: &Path, digest: String) -> Definition {
     }
 }
 
+/// True if this definition has ever been in force.
+pub(super) async fn was_applied(store: &Store, spec: &PoolSpec) -> Result<bool, StoreError> {
+    let applied = store.read(|tx| Box::pin(deployment::definitions(tx, &spec.name))).await?;
+    let digest = digest(spec);
+    Ok(applied.iter().any(|one| one.digest == digest))
+}
+
 /// Whether `spec`, from the configured `file`, must be skipped because its pool has a newer definition.
 pub(super) async fn is_outdated(
     store: &Store,

@@ -2,13 +2,15 @@
 //!
 //! Invariants:
 //! - Several processes may reconcile concurrently.
-//! - A definition that a newer file has replaced is not applied again.
+//! - A definition that a newer file has replaced is not applied again. No file is applied once the database alone keeps
+//!   the pools.
 //! - A process with neither a pool file nor a name server leaves the pools unchanged.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use super::{Dependencies, StartError, native_pool, pool_history};
+use super::{Dependencies, StartError, native_pool, pool_history, stored_pools};
+use crate::actors::central::add_missing_delegations;
 use crate::actors::central::pools::apply::{self, Change, Notices, Options, PoolUpdateError};
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
@@ -67,6 +69,10 @@ pub(super) async fn reconcile(
     listening: &[SocketAddr],
     token: Option<u64>,
 ) -> Result<BTreeMap<String, String>, StartError> {
+    add_missing_delegations(store, dependencies.clock).await?;
+    if stored_pools::ignores_files(store).await? {
+        return ignore_file(store, dependencies, config).await;
+    }
     let (mut digests, mut specs) = (BTreeMap::new(), Vec::new());
     let Some((file, listed)) = config.pools_file.as_deref().zip(self::specs(config, &dependencies.backends)?)
     else {
@@ -85,6 +91,23 @@ pub(super) async fn reconcile(
     }
     if apply_specs(store, dependencies, config, &specs, token).await? {
         pool_history::record_pool_file(store, config, file, &specs, &[]).await?;
+    }
+    Ok(digests)
+}
+
+/// Returns [`setup::IGNORED`] for each pool that was edited in a file which is no longer applied.
+async fn ignore_file(
+    store: &Store,
+    dependencies: &Dependencies,
+    config: &Config,
+) -> Result<BTreeMap<String, String>, StartError> {
+    let mut digests = BTreeMap::new();
+    for spec in specs(config, &dependencies.backends)?.unwrap_or_default() {
+        if !pool_history::was_applied(store, &spec).await? {
+            let finding = setup::ignored_file_finding(&config.node.host, &spec.name);
+            tracing::warn!(problem = finding.problem, fix = finding.fix, "pool left unchanged");
+            digests.insert(spec.name, setup::IGNORED.to_owned());
+        }
     }
     Ok(digests)
 }

@@ -226,7 +226,7 @@ async fn update(config: &Config, file: &Path, delete: bool, dry_run: bool) -> an
     // The first new pool gets the default pool's id, which in Designate belongs to the pool of this name.
     specs.sort_by_key(|spec| spec.name != "default");
     let known: Vec<_> = pool::list(config).await?.into_iter().map(|(pool, _)| pool).collect();
-    let changes = pool::apply_specs(config, file, &specs, dry_run, delete).await?;
+    let changes = pool::apply_specs(config, Some(file), &specs, dry_run, delete).await?;
     let mut text = String::from("Updating Pools Configuration\n****************************\n");
     if dry_run {
         text += "The following changes will occur:\n*********************************\n";

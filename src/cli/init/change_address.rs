@@ -1,5 +1,5 @@
 //! `ordain pool change-address`: follows the first server, or a cluster's host, to a new address, in the files of one
-//! server.
+//! server. A pool in the database changes at the first run.
 //!
 //! Invariants: no file changes unless all are valid afterwards. Running the command again completes a run that was
 //! interrupted.
@@ -11,10 +11,10 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use ordain::deployment::read_pools;
 
-use super::cluster::Hosts;
+use super::cluster::{self, Hosts};
 use super::name_server::{self, LocalAddresses};
-use super::{PACKAGE_CONFIG, absolute, edit, files, own_records, systemd};
-use crate::cli::{print_stdout, read};
+use super::{PACKAGE_CONFIG, absolute, files, own_records, pool_editor, systemd};
+use crate::cli::{pool, print_stdout, read, run_in_system};
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct ChangeAddress {
@@ -36,16 +36,23 @@ impl ChangeAddress {
             "give two different addresses of one IP version"
         );
         let config_text = read(&config_file)?;
-        let settings = edit::parse_config(&config_text).with_context(|| config_file.display().to_string())?;
+        let settings = cluster::settings_of_any_site(&config_file)?;
         let config = &settings.config;
-        let pool_file = config.pools_file.clone().context("the configuration has no [pools] file")?;
-        let pool_text = read(&pool_file)?;
+        // The database may have moved with the host.
+        let moved = cluster::settings_after(&config_file, &replaced(&config_text, old, new))
+            .context("nothing was changed")?;
+        let (reachable, pool_file) = match pool_editor::file_of(config) {
+            Err(_) if moved.database.url != config.database.url => (&moved, pool_editor::file_of(&moved)?),
+            found => (&settings, found?),
+        };
+        let pool_text = pool_file.map_or_else(|| run_in_system(pool::generate(reachable)), read)?;
+        let pool_place =
+            pool_file.map_or_else(|| String::from("the pool"), |file| file.display().to_string());
 
         let has = |text: &str, ip: IpAddr| words(text).any(|(word, _)| address_in(word) == Some(ip));
         let targets: Vec<_> =
             read_pools(&pool_text)?.into_iter().flat_map(|pool| pool.targets.unwrap_or_default()).collect();
-        let is_secondary =
-            settings.masters.allow_masters.is_some() && config_file.with_file_name("join-code").exists();
+        let is_secondary = config_file.with_file_name("join-code").exists();
         let is_second_servers = |ip: IpAddr| {
             let mut endpoints = targets.iter().filter_map(|target| target.options.get("endpoint"));
             endpoints.any(|url| has(url, ip)) || is_secondary && has(&pool_text, ip)
@@ -61,9 +68,8 @@ impl ChangeAddress {
         );
         ensure!(
             [old, new].into_iter().any(|ip| has(&config_text, ip) || has(&pool_text, ip)),
-            "neither {} nor {} has {old}",
-            config_file.display(),
-            pool_file.display()
+            "neither {} nor {pool_place} has {old}",
+            config_file.display()
         );
         ensure!(
             !config.mdns.listen.iter().any(|at| at.ip() == old) || LocalAddresses::read()?.has(new),
@@ -79,13 +85,17 @@ impl ChangeAddress {
                 "{new} already belongs to a host of the cluster"
             );
             let new_hosts = replaced(&hosts, old, new);
-            edits.push((&hosts_file, hosts, new_hosts));
+            edits.push((hosts_file.as_path(), hosts, new_hosts));
         }
         let (new_config, new_pools) = (replaced(&config_text, old, new), replaced(&pool_text, old, new));
-        edit::parse_config(&new_config).context("nothing was changed")?;
-        read_pools(&new_pools).context("nothing was changed")?;
+        let specs = read_pools(&new_pools).context("nothing was changed")?;
 
-        edits.extend([(&config_file, config_text, new_config), (&pool_file, pool_text, new_pools)]);
+        if pool_file.is_none() && new_pools != pool_text {
+            run_in_system(pool::apply_specs(reachable, None, &specs, false, false))?;
+            print_stdout(format_args!("Replaced {old} by {new} in the pool.\n"))?;
+        }
+        edits.push((&config_file, config_text, new_config));
+        edits.extend(pool_file.map(|file| (file, pool_text, new_pools)));
         for (file, before, after) in edits {
             if before != after {
                 files::write_like(file, &after, file)?;
@@ -105,7 +115,7 @@ impl ChangeAddress {
         } else if !is_secondary {
             print_stdout("Make a new backup once the server runs: earlier ones have the old address.\n")?;
         }
-        own_records::expect_current(&config_file, &pool_file)
+        own_records::expect_current(&config_file, &moved, &specs)
     }
 }
 

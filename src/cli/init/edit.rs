@@ -1,9 +1,9 @@
-//! Adds a secondary server to the text of the pool file and of the configuration, and keeps their comments.
+//! Adds a server to the text of the pool file and of the configuration, and keeps their comments.
 //!
 //! Invariant: an edited file is parsed again, and must differ from the old one by exactly the additions.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
-use std::path::Path;
 
 use anyhow::{Context as _, anyhow, ensure};
 use ipnet::IpNet;
@@ -14,9 +14,17 @@ use ordain::deployment::read_pools;
 use serde::Deserialize;
 use toml::Spanned;
 
-use super::join_code::JoinCode;
 use super::name_server::NameServer;
-use super::templates::{self, host_port, list, quoted};
+use super::remove;
+use super::templates::{self, list};
+
+/// The beginnings of the pool's attributes that are about one server each.
+pub(super) const NS_ADDRESSES: &str = "ns_addresses_";
+pub(super) const NS_JOINING: &str = "ns_joining_";
+pub(super) const ALLOW_TRANSFER: &str = "allow_transfer_";
+
+/// Lines of a pool file, by the key that they belong below.
+pub(super) type Additions = BTreeMap<&'static str, String>;
 
 /// Reads a configuration without the environment, which is not the service's.
 pub(super) fn parse_config(text: &str) -> anyhow::Result<Settings> {
@@ -64,37 +72,13 @@ pub(super) fn allow_transfer(
     Ok(Some(edited))
 }
 
-/// Returns the pool file with the server, or `None` if it has the server already.
-pub(super) fn add_to_pool(
-    text: &str,
-    server: &NameServer,
-    code: &JoinCode,
-    certificate: &Path,
-) -> anyhow::Result<Option<String>> {
-    let old = only_pool(text)?;
-    let (endpoint, host) = (format!("https://{}", code.api), server.host());
-    if let Some(target) =
-        old.targets.iter().flatten().find(|one| one.options.get("endpoint") == Some(&endpoint))
-    {
-        let is_same = target.options.get("auth_token") == Some(&code.token);
-        ensure!(is_same, "it has {endpoint} with another token; if that server was rebuilt, pass --replace");
-        return Ok(None);
-    }
-    let mut additions = server_entries(&old, server, code.dns)
-        .map_err(|conflict| anyhow!("{conflict}; pass --replace, or use another name"))?;
-    additions.push(("targets", target(server, code, certificate)));
-    with_entries(text, &additions, host).map(Some)
-}
-
 /// Returns the pool file with the lines of `additions` below their keys. `host` is for the error.
-pub(super) fn with_entries(text: &str, additions: &[(&str, String)], host: &str) -> anyhow::Result<String> {
-    let old = only_pool(text)?;
-    let snippet: String = additions.iter().map(|(key, lines)| format!("  {key}:\n{lines}")).collect();
-    let expected = merged(old, only_pool(&format!("- name: new\n{snippet}"))?);
+pub(super) fn with_entries(text: &str, additions: &Additions, host: &str) -> anyhow::Result<String> {
+    let expected = merged(only_pool(text)?, additions)?;
     let edited = additions.iter().try_fold(text.to_owned(), |text, (key, lines)| append(&text, key, lines));
     let edited = edited.filter(|edited| only_pool(edited).is_ok_and(|pool| pool == expected));
     edited.with_context(|| {
-        let keys = Vec::from_iter(additions.iter().map(|(key, _)| *key)).join(", ");
+        let keys = Vec::from_iter(additions.keys().copied()).join(", ");
         format!(
             "{host} can be added only if these keys have one indented entry on each line below them: {keys}"
         )
@@ -112,15 +96,15 @@ pub(super) fn server_entries(
     pool: &PoolSpec,
     server: &NameServer,
     dns: SocketAddr,
-) -> anyhow::Result<Vec<(&'static str, String)>> {
-    let mut found = Vec::new();
+) -> anyhow::Result<Additions> {
+    let mut found = Additions::new();
     let ns_records = pool.ns_records.as_deref().unwrap_or_default();
     if !ns_records.iter().any(|ns| ns.hostname == server.name) {
         let last = ns_records.iter().map(|ns| usize::from(ns.priority)).max().unwrap_or(0);
-        found.push(("ns_records", templates::ns_record(server, last + 1)));
+        found.insert("ns_records", templates::ns_record(server, last + 1));
     }
-    let attributes = pool.attributes.clone().unwrap_or_default();
-    if let Some(listed) = attributes.values().find(|value| server.is_named_in(value)) {
+    let mut listed = pool.attributes.iter().flatten().filter(|(key, _)| key.starts_with(NS_ADDRESSES));
+    if let Some((_, listed)) = listed.find(|(_, value)| remove::is_about(value, &server.name)) {
         let is_listed = |ip: &IpAddr| listed.split(' ').any(|word| word.parse::<IpAddr>().ok() == Some(*ip));
         ensure!(
             server.addresses.iter().any(is_listed),
@@ -128,38 +112,30 @@ pub(super) fn server_entries(
             server.joined_addresses(", ")
         );
     } else {
-        let unused =
-            (1..=attributes.len()).find(|number| !attributes.contains_key(&format!("ns_addresses_{number}")));
-        found.push(("attributes", templates::ns_addresses(server, unused.unwrap_or(attributes.len() + 1))));
+        add_attribute(&mut found, pool, NS_ADDRESSES, server, &server.joined_addresses(" "));
     }
     let is_polled = |host: &str, port| host.parse::<IpAddr>().ok() == Some(dns.ip()) && port == dns.port();
     if !pool.nameservers.iter().flatten().any(|one| is_polled(&one.at.host, one.at.port)) {
-        found.push(("nameservers", templates::nameserver(dns)));
+        found.insert("nameservers", templates::nameserver(dns));
     }
     Ok(found)
 }
 
-fn target(server: &NameServer, code: &JoinCode, certificate: &Path) -> String {
-    let (name, master) = (quoted(server.host()), host_port(code.primary));
-    let (host, port) = (quoted(code.dns.ip()), code.dns.port());
-    let (endpoint, token) = (quoted(format_args!("https://{}", code.api)), quoted(&code.token));
-    let certificate = quoted(certificate.display());
-    format!(
-        "    - type: designate
-      description: {name}
-      masters: [{master}]
-      options:
-        host: {host}
-        port: {port}
-        endpoint: {endpoint}
-        auth_token: {token}
-        api_ca_cert: {certificate}
-        dnssec: true
-"
-    )
+/// Adds an attribute about the server, with the first number that the pool has not used after `prefix`.
+pub(super) fn add_attribute(
+    additions: &mut Additions,
+    pool: &PoolSpec,
+    prefix: &str,
+    server: &NameServer,
+    value: &str,
+) {
+    let is_used =
+        |number: &usize| pool.attributes.iter().any(|all| all.contains_key(&format!("{prefix}{number}")));
+    let number = (1..usize::MAX).find(|number| !is_used(number)).unwrap_or_default();
+    additions.entry("attributes").or_default().push_str(&templates::attribute(prefix, number, server, value));
 }
 
-fn merged(mut pool: PoolSpec, more: PoolSpec) -> PoolSpec {
+pub(super) fn merged(mut pool: PoolSpec, additions: &Additions) -> anyhow::Result<PoolSpec> {
     fn extend<C: Default + IntoIterator + Extend<<C as IntoIterator>::Item>>(
         all: &mut Option<C>,
         more: Option<C>,
@@ -168,11 +144,13 @@ fn merged(mut pool: PoolSpec, more: PoolSpec) -> PoolSpec {
             all.get_or_insert_default().extend(more);
         }
     }
+    let snippet: String = additions.iter().map(|(key, lines)| format!("  {key}:\n{lines}")).collect();
+    let more = only_pool(&format!("- name: new\n{snippet}"))?;
     extend(&mut pool.ns_records, more.ns_records);
     extend(&mut pool.attributes, more.attributes);
     extend(&mut pool.nameservers, more.nameservers);
     extend(&mut pool.targets, more.targets);
-    pool
+    Ok(pool)
 }
 
 /// Inserts lines at the end of the block below a key of the pool. A missing key is added at the end of the file.

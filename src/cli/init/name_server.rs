@@ -26,16 +26,11 @@ pub(in crate::cli) struct NameServer {
 impl NameServer {
     /// The name without its final dot.
     pub(super) fn host(&self) -> &str {
-        self.name.as_str().trim_end_matches('.')
+        host_of(&self.name)
     }
 
     pub(super) fn joined_addresses(&self, separator: &str) -> String {
         Vec::from_iter(self.addresses.iter().map(IpAddr::to_string)).join(separator)
-    }
-
-    /// True if this value of a pool's attribute lists the server's addresses.
-    pub(super) fn is_named_in(&self, attribute: &str) -> bool {
-        attribute.split(' ').next() == Some(self.name.as_str())
     }
 
     /// Its first address in the family of `other`.
@@ -68,6 +63,11 @@ impl From<NameServer> for String {
     fn from(server: NameServer) -> Self {
         format!("{}={}", server.host(), server.joined_addresses(","))
     }
+}
+
+/// A name without its final dot.
+pub(super) fn host_of(name: &Name) -> &str {
+    name.as_str().trim_end_matches('.')
 }
 
 pub(super) fn host_name(text: &str) -> Result<Name, String> {

@@ -5,18 +5,22 @@
 use std::path::Path;
 
 use anyhow::ensure;
-use ordain::deployment::{read_pools, status};
+use ordain::config::Settings;
+use ordain::config::files::pool_file::PoolSpec;
+use ordain::deployment::status;
 use ordain::domain::suggestion::suggest;
 
-use super::edit;
-use crate::cli::{read, run_in_system, warn};
+use crate::cli::{run_in_system, warn};
 
 /// Fails with the commands that correct such records, because resolvers would go on asking the old address.
-pub(super) fn expect_current(config_file: &Path, pool_file: &Path) -> anyhow::Result<()> {
-    let (settings, pools) = (edit::parse_config(&read(config_file)?)?, read_pools(&read(pool_file)?)?);
+pub(super) fn expect_current(
+    config_file: &Path,
+    settings: &Settings,
+    pools: &[PoolSpec],
+) -> anyhow::Result<()> {
     let mut outdated = Vec::new();
     run_in_system(async {
-        match status::outdated_addresses(&settings, &pools).await {
+        match status::outdated_addresses(settings, pools).await {
             Ok(found) => outdated = found,
             Err(error) => warn(format_args!(
                 "run `ordain status` to check the name servers' records, which were not read: {error:#}"

@@ -1,39 +1,29 @@
-//! Takes a joined server out of the text of the pool file, so that another of its name can take its place.
+//! Takes a joined server out of a pool, and entries out of the text of a pool file.
 //!
-//! Invariant: the edited file is parsed again, and must differ from the old one by exactly that server's target, its
-//! addresses and its entry under `nameservers`. Its NS record stays.
+//! Invariant: an edited file is parsed again, and must differ from the old one by exactly the removed entries.
 
 use std::net::IpAddr;
 
 use anyhow::ensure;
 use ordain::config::files::pool_file::{PoolSpec, TargetSpec};
-use ordain::domain::dns::host_port::HostPort;
+use ordain::domain::dns::name::Name;
 
-use super::edit::only_pool;
-use super::join_code::JoinCode;
-use super::name_server::NameServer;
+use super::edit::{NS_ADDRESSES, only_pool};
+use super::name_server::host_of;
+use super::pool_editor::PoolEditor;
 
-/// Returns the pool file without the server's predecessor, and the addresses that only that one had.
-pub(super) fn predecessor(
-    text: &str,
-    server: &NameServer,
-    code: &JoinCode,
-) -> anyhow::Result<(String, Vec<IpAddr>)> {
-    let old = only_pool(text)?;
-    let is_named = |target: &TargetSpec| is_target_of(target, server);
-    let target = old.targets.iter().flatten().find(|target| is_named(target));
-    if target.is_some_and(|target| target.options.get("auth_token") == Some(&code.token)) {
-        return Ok((text.to_owned(), Vec::new()));
-    }
-    let at: Option<HostPort> = target.map(|target| target.to_target().notify_at());
-    let edited = without_entries(text, server.host(), |pool| {
-        pool.targets.iter_mut().for_each(|all| all.retain(|target| !is_named(target)));
+/// Removes a server's target, its attributes and its entry under `nameservers`. Its NS record stays. Returns the
+/// addresses that only this server had.
+pub(super) fn server(pool: &mut PoolEditor, name: &Name) -> anyhow::Result<Vec<IpAddr>> {
+    let old = pool.spec()?;
+    let at = target_of(&old, name).map(|target| target.to_target().notify_at());
+    pool.remove(host_of(name), |pool| {
+        pool.targets.iter_mut().for_each(|all| all.retain(|target| !is_target_of(target, name)));
         pool.nameservers.iter_mut().for_each(|all| all.retain(|one| Some(&one.at) != at.as_ref()));
-        pool.attributes.iter_mut().for_each(|all| all.retain(|_, value| !server.is_named_in(value)));
+        pool.attributes.iter_mut().for_each(|all| all.retain(|_, value| !is_about(value, name)));
     })?;
-    let in_use = addresses(&only_pool(&edited)?);
-    let is_retired = |ip: &IpAddr| !in_use.contains(ip) && !code.sources.contains(ip);
-    Ok((edited, addresses(&old).into_iter().filter(is_retired).collect()))
+    let in_use = addresses(&pool.spec()?);
+    Ok(addresses(&old).into_iter().filter(|ip| !in_use.contains(ip)).collect())
 }
 
 /// Returns the pool file without the entries that `remove` takes out of a pool. `host` is for the error.
@@ -68,33 +58,30 @@ pub(super) fn without_entries(
     Ok(edited)
 }
 
-/// Fails if a joining server has the first server's name, whose addresses it would take over.
-pub(super) fn expect_other_than_first(text: &str, server: &NameServer) -> anyhow::Result<()> {
-    let pool = only_pool(text)?;
-    let first = pool.ns_records.iter().flatten().min_by_key(|ns| ns.priority);
-    let has_joined = pool.targets.iter().flatten().any(|target| is_target_of(target, server));
-    ensure!(
-        has_joined || first.is_none_or(|ns| ns.hostname != server.name),
-        "that is the first server's name; set the second server up again with another name in --ns"
-    );
-    Ok(())
+/// The target with which a server of this name has joined.
+pub(super) fn target_of<'p>(pool: &'p PoolSpec, name: &Name) -> Option<&'p TargetSpec> {
+    pool.targets.iter().flatten().find(|target| is_target_of(target, name))
 }
 
-/// The token with which a server of this name has joined.
-pub(super) fn token_of(text: &str, server: &NameServer) -> anyhow::Result<Option<String>> {
-    let pool = only_pool(text)?;
-    let target = pool.targets.iter().flatten().find(|target| is_target_of(target, server));
-    Ok(target.and_then(|target| target.options.get("auth_token")).cloned())
+pub(super) fn is_target_of(target: &TargetSpec, name: &Name) -> bool {
+    target.driver == "designate" && target.description.as_deref() == Some(host_of(name))
 }
 
-pub(super) fn is_target_of(target: &TargetSpec, server: &NameServer) -> bool {
-    target.driver == "designate" && target.description.as_deref() == Some(server.host())
+/// True if this value of a pool's attribute begins with the server's name.
+pub(super) fn is_about(attribute: &str, name: &Name) -> bool {
+    attribute.split(' ').next() == Some(name.as_str())
 }
 
-fn addresses(pool: &PoolSpec) -> Vec<IpAddr> {
-    let listed = pool.attributes.iter().flatten().flat_map(|(_, value)| value.split(' '));
-    let polled = pool.nameservers.iter().flatten().map(|one| one.at.host.as_str());
-    listed.chain(polled).filter_map(|word| word.parse().ok()).collect()
+/// The addresses in the attributes that begin with `prefix`.
+pub(super) fn listed_addresses(pool: &PoolSpec, prefix: &str) -> Vec<IpAddr> {
+    let values = pool.attributes.iter().flatten().filter(|(key, _)| key.starts_with(prefix));
+    values.flat_map(|(_, value)| value.split(' ')).filter_map(|word| word.parse().ok()).collect()
+}
+
+/// The addresses of the pool's name servers.
+pub(super) fn addresses(pool: &PoolSpec) -> Vec<IpAddr> {
+    let polled = pool.nameservers.iter().flatten().filter_map(|one| one.at.host.parse().ok());
+    listed_addresses(pool, NS_ADDRESSES).into_iter().chain(polled).collect()
 }
 
 fn starts_entry(line: &str) -> bool {

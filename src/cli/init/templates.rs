@@ -7,11 +7,17 @@ use std::net::{IpAddr, SocketAddr};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ipnet::IpNet;
+use ordain::domain::dns::host_port::HostPort;
 
 use super::Setup;
+use super::edit::NS_ADDRESSES;
 use super::name_server::{NameServer, from_here};
 
 const MAX_NSID_LENGTH: usize = 128;
+const SECONDARY: &str = "[central.quotas]
+# The first server's quotas decide.
+zones = -1
+";
 
 /// Quotes text for TOML and YAML. It must have no control characters.
 pub(super) fn quoted(text: impl Display) -> String {
@@ -20,6 +26,13 @@ pub(super) fn quoted(text: impl Display) -> String {
 
 pub(super) fn list<T: Display>(items: impl IntoIterator<Item = T>) -> String {
     format!("[{}]", Vec::from_iter(items.into_iter().map(quoted)).join(", "))
+}
+
+/// True if Ordain leaves the public port 53 to another program. A proxy there would forward anyone's requests for
+/// transfers from this host's own addresses.
+pub(super) fn may_have_proxy(server: &NameServer, listeners: &[SocketAddr]) -> bool {
+    let is_public = |at: &SocketAddr| at.port() == HostPort::DNS && !at.ip().is_loopback();
+    !listeners.iter().any(is_public) && !server.addresses.iter().all(IpAddr::is_loopback)
 }
 
 pub(super) fn config(setup: &Setup) -> String {
@@ -36,11 +49,21 @@ pub(super) fn config(setup: &Setup) -> String {
     let servers = setup.others.iter().chain([&setup.own]).flat_map(|server| server.addresses.iter().copied());
     let listeners = setup.dns.iter().map(|at| from_here(*at).ip());
     let trusted: BTreeSet<IpAddr> = servers.chain(listeners).chain(setup.primary.map(|at| at.ip())).collect();
-    let trusted = trusted.into_iter().filter(|ip| !ip.is_loopback()).map(|ip| IpNet::from(ip).to_string());
-    let trusted = list(["127.0.0.0/8", "::1/128"].map(String::from).into_iter().chain(trusted));
+    let networks = |addresses: &BTreeSet<IpAddr>, has_loopback: bool| {
+        let loopback = ["127.0.0.0/8", "::1/128"].map(String::from).into_iter().filter(|_| has_loopback);
+        let others = addresses.iter().filter(|ip| !(has_loopback && ip.is_loopback()));
+        list(loopback.chain(others.map(|ip| IpNet::from(*ip).to_string())))
+    };
+    let exempt = networks(&trusted, true);
+    let allowed = if may_have_proxy(&setup.own, &setup.dns) {
+        let is_own = |ip: &IpAddr| setup.local.has(*ip) || setup.own.addresses.contains(ip);
+        networks(&trusted.iter().copied().filter(|ip| !is_own(ip)).collect(), false)
+    } else {
+        exempt.clone()
+    };
     let (console, role) = match setup.primary {
         None => (true, first(setup)),
-        Some(primary) => (false, secondary(primary)),
+        Some(_) => (false, String::from(SECONDARY)),
     };
     let key = quoted(format_args!(
         "key-{:08x}:{}",
@@ -78,15 +101,15 @@ trusted_proxy_header = "X-Forwarded-For"
 [mdns]
 # The name server. If you change an address or a port, change it under `nameservers` in the pool file too.
 listen = {dns}
-# The addresses that may transfer whole zones.
-allow_transfer = {trusted}
+# The addresses that may transfer whole zones. If a DNS proxy forwards queries from one of them, anyone may.
+allow_transfer = {allowed}
 # What `dig +nsid` shows. It tells apart the servers behind one address.
 nsid = {nsid}
 
 [mdns.rate_limit]
 # Keeps forged queries from turning this server into an amplifier.
 responses_per_second = 100
-exempt = {trusted}
+exempt = {exempt}
 
 {role}
 [secrets]
@@ -132,6 +155,11 @@ zone_records = 100000
 recordset_records = 500
 api_export_size = 100000
 
+[worker]
+# A change is ACTIVE once all name servers have it or, after the wait, at least half of them.
+threshold_percentage = 50
+threshold_wait = \"3s\"
+
 [delegation]
 # Recursive resolvers, through which Ordain finds out what the registrars have published.
 resolvers = {resolvers}
@@ -149,20 +177,6 @@ time_threshold = \"90d\"
     )
 }
 
-fn secondary(primary: SocketAddr) -> String {
-    let masters = list([IpNet::from(primary.ip())]);
-    format!(
-        "[worker.xfr]
-# The first server, from which all zones come.
-allow_masters = {masters}
-
-[central.quotas]
-# The first server's quotas decide.
-zones = -1
-"
-    )
-}
-
 pub(super) fn pools<'a>(
     servers: impl Iterator<Item = &'a NameServer>,
     polled: impl Iterator<Item = SocketAddr>,
@@ -170,7 +184,9 @@ pub(super) fn pools<'a>(
     let numbered = Vec::from_iter(servers.zip(1..));
     let servers = || numbered.iter().copied();
     let ns_records: String = servers().map(|(server, number)| ns_record(server, number)).collect();
-    let addresses: String = servers().map(|(server, number)| ns_addresses(server, number)).collect();
+    let addresses: String = servers()
+        .map(|(server, number)| attribute(NS_ADDRESSES, number, server, &server.joined_addresses(" ")))
+        .collect();
     let polled: String = polled.map(nameserver).collect();
     format!(
         "# Written by `ordain init`: the name servers of all zones. Reload the service after a change.
@@ -192,9 +208,9 @@ pub(super) fn ns_record(server: &NameServer, priority: usize) -> String {
     format!("    - {{ hostname: {}, priority: {priority} }}\n", quoted(&server.name))
 }
 
-pub(super) fn ns_addresses(server: &NameServer, number: usize) -> String {
-    let value = quoted(format_args!("{} {}", server.name, server.joined_addresses(" ")));
-    format!("    ns_addresses_{number}: {value}\n")
+/// The line of an attribute that says something about one server.
+pub(super) fn attribute(prefix: &str, number: usize, server: &NameServer, value: &str) -> String {
+    format!("    {prefix}{number}: {}\n", quoted(format_args!("{} {value}", server.name)))
 }
 
 pub(super) fn nameserver(at: SocketAddr) -> String {

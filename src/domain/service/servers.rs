@@ -9,7 +9,8 @@ use crate::domain::suggestion::suggest;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::{Problem, Source};
 
-const RELOAD: &str = "run `systemctl reload ordain` (or `ordain@central`) on each host of central";
+const RELOAD: &str =
+    "apply that file with `ordain pool update` (`ordain pool generate` writes one if you keep none)";
 /// How a stored [`ProbeFailure`] says that it is about the key.
 const BAD_KEY: &str = "cannot be queried with its TSIG key";
 
@@ -138,8 +139,9 @@ fn alarm_finding(pool: &Pool, server: &Nameserver, alarm: &Alarm) -> Finding {
     let fix = match failure.check() {
         Check::TsigKey => KEY_FIX,
         _ => {
-            "start or repair it (`ordain doctor` tests it), or remove it from the pool file (its entry in \
-              `nameservers`, its target, its NS record and its addresses)"
+            "start or repair it (`ordain doctor` tests it), or run `ordain pool remove-server NAME` for a \
+              joined server, or remove it from the pool file (its entry in `nameservers`, its target, its NS record \
+              and its addresses)"
         }
     };
     let problem = format!("{place} {}, since {}{error}", failure.summary, alarm.since.to_text());

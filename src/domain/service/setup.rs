@@ -18,6 +18,8 @@ use crate::domain::time::Timestamp;
 pub(crate) const SOLO: &str = "solo";
 /// Stands for the digest of a pool's definition that was not applied because it is outdated.
 pub(crate) const OUTDATED: &str = "outdated";
+/// Stands for the digest of a definition that was edited although the deployment ignores pool files.
+pub(crate) const IGNORED: &str = "ignored";
 
 /// Above the longest time that a heartbeat normally takes.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(10);
@@ -62,6 +64,15 @@ pub(crate) fn pool_finding(host: &str, pool: &str) -> Finding {
     ).about(format!("{host} {pool}"))
 }
 
+pub(crate) fn ignored_file_finding(host: &str, pool: &str) -> Finding {
+    Finding::new(
+        Check::PoolFile,
+        format!("the [pools] file on {host} has a change of the pool {pool}, but the database alone keeps the pools"),
+        "run `ordain pool generate --file FILE`, make the change there, and run `ordain pool update --file FILE`; then \
+         remove [pools] from that host's configuration, and restart it",
+    ).about(format!("{host} {pool}"))
+}
+
 /// Says on which host a process has found a problem with its own files.
 pub(crate) fn on_host(finding: Finding, host: &str) -> Finding {
     Finding::new(finding.check, format!("on {host}, {}", finding.problem), finding.fix)
@@ -97,7 +108,9 @@ pub(crate) fn findings(
             add(finding.clone().about(subject));
         }
         for (pool, digest) in &reported.pools {
-            if digest == OUTDATED || pools.get(pool).is_some_and(|current| current != digest) {
+            if digest == IGNORED {
+                add(ignored_file_finding(host, pool));
+            } else if digest == OUTDATED || pools.get(pool).is_some_and(|current| current != digest) {
                 add(pool_finding(host, pool));
             }
         }

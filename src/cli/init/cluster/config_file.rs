@@ -13,7 +13,7 @@ use toml_edit::{DocumentMut, Item, Table, TableLike, Value};
 use super::dns_port;
 use super::hosts::{Host, Hosts};
 use crate::cli::init::name_server::LocalAddresses;
-use crate::cli::init::{Init, absolute, edit};
+use crate::cli::init::{Init, absolute, edit, templates};
 use crate::cli::{read, unit_files, warn};
 
 /// The lists of listen addresses, other than those of plain DNS and Raft.
@@ -43,14 +43,17 @@ impl ConfigFile {
 
     /// Reads a configuration, with the keys that the service gets from the file `environment` beside it.
     pub(super) fn read_with_environment(file: &Path) -> anyhow::Result<Self> {
-        let mut config = Self::parse(&read(file)?)?;
+        Self::parse(&read(file)?)?.with_environment_beside(file)
+    }
+
+    pub(super) fn with_environment_beside(mut self, file: &Path) -> anyhow::Result<Self> {
         let variables = unit_files::variables_beside(file)
             .with_context(|| format!("cannot read the file `environment` beside {}", file.display()))?;
         for (name, value) in variables {
             let key = name.trim_start_matches("ORDAIN__").to_lowercase().replace("__", ".");
-            config.set(&key, value.as_str())?;
+            self.set(&key, value.as_str())?;
         }
-        Ok(config)
+        Ok(self)
     }
 
     pub(super) fn text(&self) -> String {
@@ -64,6 +67,15 @@ impl ConfigFile {
     /// The configured certificates and keys that belong to one host, each with its configuration key.
     pub(super) fn own_files(&self) -> impl Iterator<Item = (&str, &str)> {
         OWN_FILES.into_iter().filter_map(|key| Some((key, self.get(key)?.as_str()?)))
+    }
+
+    /// For a cluster whose database alone keeps the pools.
+    pub(super) fn remove_pool_file(&mut self) {
+        let Some(section) = self.0.get_mut("pools").and_then(Item::as_table_like_mut) else { return };
+        section.remove("file");
+        if section.is_empty() {
+            self.0.remove("pools");
+        }
     }
 
     /// Turns the configuration of a single server into the one that all hosts of a new cluster share.
@@ -101,11 +113,18 @@ impl ConfigFile {
         self.set_list("coordinator.raft.peers", new.all.iter().map(|host| host.raft))?;
         let network = |ip: &IpAddr| IpNet::from(*ip).to_string();
         let retired = Vec::from_iter(old.addresses().difference(&new.addresses()).map(network));
-        for key in ["mdns.allow_transfer", "mdns.rate_limit.exempt"] {
+        let listeners = self.strings("mdns.listen");
+        let listeners =
+            Vec::from_iter(listeners.iter().filter_map(|text| ordain::config::listen_address(text).ok()));
+        // All hosts have the same list, so a host behind a proxy would be in its own.
+        let allows_hosts = !new.all.iter().any(|host| templates::may_have_proxy(&host.server, &listeners));
+        for (key, lists_hosts) in [("mdns.allow_transfer", allows_hosts), ("mdns.rate_limit.exempt", true)] {
             let mut networks = self.strings(key);
             networks.retain(|one| !retired.contains(one));
             for added in new.addresses().difference(&old.addresses()).map(network) {
-                if !networks.contains(&added) {
+                if !lists_hosts {
+                    networks.retain(|one| *one != added);
+                } else if !networks.contains(&added) {
                     networks.push(added);
                 }
             }

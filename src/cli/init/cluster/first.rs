@@ -4,8 +4,10 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
+use ordain::actors::central::pools::apply::{self, Options};
+use ordain::clock::Clock;
 use ordain::config::{DatabaseUrl, Settings};
-use ordain::deployment::{check_certificate, host_setup};
+use ordain::deployment::{check_certificate, host_setup, stored_pools};
 use ordain::domain::auth::static_token::SecretToken;
 use ordain::domain::suggestion::suggest;
 use ordain::store::Store;
@@ -13,10 +15,11 @@ use ordain::store::Store;
 use super::config_file::ConfigFile;
 use super::hosts::{Host, Hosts};
 use super::join_file::{JoinFile, database_ca_file};
-use super::{UNCHANGED, check_listeners, dns_port, is_set_up, pool_file, settings_of};
+use super::{UNCHANGED, check_listeners, dns_port, host_token, is_set_up, pool, settings_of};
 use crate::cli::init::files::{self, Access, NewFiles};
 use crate::cli::init::name_server::{LocalAddresses, from_here};
-use crate::cli::init::{Init, database, edit, prompt_for_secret, summary, systemd, templates};
+use crate::cli::init::pool_editor::PoolEditor;
+use crate::cli::init::{Init, edit, prompt_for_secret, summary, systemd, templates};
 use crate::cli::{archive, read, run_in_system, warn};
 
 /// Fewer hosts have no majority after the loss of one.
@@ -72,23 +75,25 @@ fn create(init: &Init, hosts: &Hosts, own: &Host) -> anyhow::Result<String> {
     let others = hosts.all.iter().filter(|host| *host != own);
     let servers = Vec::from_iter([own].into_iter().chain(others).map(|host| host.server.clone()));
     let setup = init.to_setup(servers, false)?;
-    let config = configure(init, &templates::config(&setup), hosts, own)?;
+    let mut config = configure(init, &templates::config(&setup), hosts, own)?;
+    config.remove_pool_file();
     let settings = config.settings()?;
     let port = dns_port(&settings)?;
     let polled = hosts.all.iter().map(|host| SocketAddr::new(host.raft.ip(), port));
-    let pools = templates::pools(hosts.all.iter().map(|host| &host.server), polled);
-    edit::only_pool(&pools)?;
+    let pool = edit::only_pool(&templates::pools(hosts.all.iter().map(|host| &host.server), polled))?;
 
     let token = SecretToken::of(rand::random());
     let mut files = NewFiles::new(&init.data_dir);
     files.add(setup.secret_file(), format!("{}\n", token.reveal()), Access::Operator);
-    files.add(setup.pool_file(), pools, Access::ServiceReads);
     files.add(Hosts::file_beside(&init.config), hosts.to_text()?, Access::ServiceReads);
     files.add(init.config.clone(), config.text(), Access::ServiceReads);
     files.create_after(|| {
         run_in_system(async {
             let store = host_setup::create_deployment(&settings).await?;
-            database::put_token(&store, "admin", "admin", &token).await
+            stored_pools::ignore_files(&store).await?;
+            apply::apply(&store, Clock::system(), &[pool], Options::default()).await?;
+            host_token::revoke(&store, own, hosts).await?;
+            host_token::put(&store, "admin", own, &token).await
         })
     })?;
     Ok(format!("{}{}", files.summary(), summary::access_and_registrar(&setup, &token)))
@@ -107,14 +112,15 @@ fn convert(init: &Init, hosts: &Hosts, own: &Host) -> anyhow::Result<String> {
     run_in_system(host_setup::expect_copy(&old, &settings)).context(UNCHANGED)?;
     // The server has polled itself at addresses such as loopback, which mean another server on the other hosts.
     let former = Vec::from_iter(old.mdns.listen.iter().copied().map(from_here));
-    let pools = pool_file::with_host(&read(pool_path)?, own, dns_port(&settings)?, &former)
+    let mut editor = PoolEditor::of_file(pool_path)?;
+    pool::add_host(&mut editor, own, dns_port(&settings)?, &former)
         .with_context(|| format!("cannot edit {}", pool_path.display()))?;
 
     // The configuration is last, so that an interrupted run can be repeated.
     let kept = init.config.with_extension("toml.sqlite");
     files::write_like(&kept, &old_text, &init.config)?;
     files::write_like(&Hosts::file_beside(&init.config), &hosts.to_text()?, &init.config)?;
-    files::write_like(pool_path, &pools, pool_path)?;
+    editor.save(&settings)?;
     files::write_like(&init.config, &config.text(), &init.config)?;
     if init.is_packaged()
         && systemd::has_backup_timer()

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::config_file::ConfigFile;
 use super::hosts::Hosts;
 use crate::cli::archive::{self, Archive};
+use crate::cli::init::pool_editor;
 use crate::cli::{read, read_text};
 
 const FORMAT: u32 = 1;
@@ -53,6 +54,9 @@ impl JoinFile {
         }
         let mut config = ConfigFile::read_with_environment(config_file)?;
         config.change_hosts(&present, &hosts)?;
+        if pool_editor::file_of(&config.settings()?.config)?.is_none() {
+            config.remove_pool_file();
+        }
         let settings = config.settings()?;
         let archive = Archive::collect(config_file, &settings)?;
         ensure!(archive.problems.is_empty(), "cannot make a join file: {}", archive.problems.join("; "));

@@ -15,6 +15,8 @@ use crate::store::value::args;
 
 /// The definitions that are kept for each pool.
 const MAX_DEFINITIONS: i64 = 1000;
+/// A definition of this pool says that pool files are ignored. No real pool has the empty name.
+const NO_FILES: &str = "";
 
 /// Gives the database an id, unless it has one.
 pub(crate) async fn ensure_id(tx: &mut dyn Tx) -> Result<(), StoreError> {
@@ -72,7 +74,9 @@ const fn whole_schema(dialect: Dialect) -> &'static str {
 /// database has any table of the user's.
 pub(crate) async fn is_used(tx: &mut dyn Tx, has_schema: bool) -> Result<bool, StoreError> {
     let sql = if has_schema {
-        "SELECT 1 AS n FROM pools UNION ALL SELECT 1 FROM service_statuses LIMIT 1"
+        // `ordain init` stores a pool before any server runs.
+        "SELECT 1 AS n FROM pools WHERE NOT EXISTS (SELECT 1 FROM pool_definitions WHERE pool = '') \
+         UNION ALL SELECT 1 FROM zones UNION ALL SELECT 1 FROM service_statuses LIMIT 1"
     } else {
         // An interrupted migration leaves its empty history.
         "SELECT 1 AS n FROM pg_tables WHERE schemaname = current_schema() AND tablename NOT LIKE '%schema_history' LIMIT 1"
@@ -132,6 +136,20 @@ pub(crate) async fn state(tx: &mut dyn Tx, now: Timestamp) -> Result<DatabaseSta
         now: Some(statuses::now(tx, now).await?),
         is_standby,
     })
+}
+
+/// True if the database alone keeps the pools.
+pub(crate) async fn ignores_pool_files(tx: &mut dyn Tx) -> Result<bool, StoreError> {
+    Ok(!definitions(tx, NO_FILES).await?.is_empty())
+}
+
+pub(crate) async fn ignore_pool_files(tx: &mut dyn Tx) -> Result<(), StoreError> {
+    put_definition(
+        tx,
+        NO_FILES,
+        &Definition { host: String::new(), digest: String::new(), modified_at: None },
+    )
+    .await
 }
 
 /// Returns the definitions of a pool, the one in force first.
