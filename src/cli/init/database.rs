@@ -48,8 +48,18 @@ pub(in crate::cli) async fn put_token(
     project: &str,
     secret: &SecretToken,
 ) -> anyhow::Result<()> {
+    put_token_with_id(store, StaticTokenId::random(), name, project, secret).await
+}
+
+pub(super) async fn put_token_with_id(
+    store: &Store,
+    id: StaticTokenId,
+    name: &str,
+    project: &str,
+    secret: &SecretToken,
+) -> anyhow::Result<()> {
     let token = &StaticToken {
-        id: StaticTokenId::random(),
+        id,
         name: name.to_owned(),
         user: None,
         project: Some(ProjectId::new(project)),

@@ -7,14 +7,15 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
 use ordain::config::Settings;
-use ordain::deployment::host_setup;
+use ordain::deployment::{host_setup, open_store};
 use ordain::domain::dns::name::Name;
 
 use super::config_file::ConfigFile;
-use super::hosts::{Hosts, PrivateAddress};
+use super::hosts::{Host, Hosts, PrivateAddress};
 use super::join_file::JoinFile;
-use super::{UNCHANGED, dns_port, pool_file, raft, settings_of};
+use super::{UNCHANGED, dns_port, host_token, pool, raft, settings_of};
 use crate::cli::init::name_server::{self, NameServer};
+use crate::cli::init::pool_editor::PoolEditor;
 use crate::cli::init::{absolute, files};
 use crate::cli::{default_files, print_stdout, read, run_in_system, warn};
 
@@ -33,7 +34,7 @@ pub(in crate::cli) enum HostCommand {
         #[command(flatten)]
         location: Location,
     },
-    /// Add hosts that have joined to this host's files, and so to the NS records. Run it on every host.
+    /// Add hosts that have joined to this host's files, and to the pool's NS records. Run it on every host.
     AddHost {
         /// The names and public addresses.
         #[arg(required = true, value_name = "NAME=ADDRESSES")]
@@ -44,7 +45,7 @@ pub(in crate::cli) enum HostCommand {
         #[command(flatten)]
         location: Location,
     },
-    /// Take hosts out of this host's files, and so out of the NS records. Run it on every host.
+    /// Take hosts out of this host's files and the pool's NS records, and revoke their admin tokens. Run it on every host.
     RemoveHost {
         /// The full names.
         #[arg(required = true, value_name = "NAME", value_parser = name_server::host_name)]
@@ -75,14 +76,13 @@ impl HostCommand {
     }
 }
 
-/// The three files of this host that name the cluster's hosts.
+/// The files of this host that name the cluster's hosts, and the pool.
 struct HostFiles {
     config_path: PathBuf,
     config: ConfigFile,
     /// Those of the service, which its environment may complete.
     settings: Settings,
-    pool_path: PathBuf,
-    pools: String,
+    pool: PoolEditor,
     hosts: Hosts,
 }
 
@@ -92,8 +92,7 @@ impl HostFiles {
         let hosts = Hosts::read_beside(&config_path)?;
         let config = ConfigFile::parse(&read(&config_path)?)?;
         let settings = settings_of(&config_path)?;
-        let pool_path = settings.pools_file.clone().context("the configuration has no [pools] file")?;
-        Ok(Self { pools: read(&pool_path)?, config_path, config, settings, pool_path, hosts })
+        Ok(Self { pool: PoolEditor::open(&settings)?, config_path, config, settings, hosts })
     }
 
     fn write_join_file(&self, file: &Path, added: Hosts) -> anyhow::Result<()> {
@@ -129,8 +128,8 @@ impl HostFiles {
                 host.name(),
                 host.raft
             );
-            self.pools = pool_file::with_host(&self.pools, &host, dns_port(settings)?, &[])
-                .with_context(|| format!("cannot edit {}", self.pool_path.display()))?;
+            pool::add_host(&mut self.pool, &host, dns_port(settings)?, &[])
+                .with_context(|| format!("cannot edit {}", self.pool.place()))?;
         }
         self.write(&hosts)
     }
@@ -144,18 +143,41 @@ impl HostFiles {
                 warn(format_args!("{name} is not a host of this cluster, or was removed already"));
                 continue;
             };
-            self.pools = pool_file::without_host(&self.pools, host, dns_port(&self.settings)?)
-                .with_context(|| format!("cannot edit {}", self.pool_path.display()))?;
+            pool::remove_host(&mut self.pool, host, dns_port(&self.settings)?)
+                .with_context(|| format!("cannot edit {}", self.pool.place()))?;
+        }
+        for host in self.hosts.all.iter().filter(|host| names.contains(&host.server.name)) {
+            self.revoke_token(host)?;
         }
         self.write(&hosts)
     }
 
+    fn revoke_token(&self, host: &Host) -> anyhow::Result<()> {
+        let name = host.name();
+        match run_in_system(async {
+            host_token::revoke(&open_store(&self.settings).await?, host, &self.hosts).await
+        }) {
+            Ok(revoked) if revoked.is_empty() => return Ok(()),
+            Ok(revoked) => print_stdout(host_token::describe(&revoked, host))?,
+            Err(error) => {
+                warn(format_args!("revoke the admin token of {name} with `ordain token revoke`: {error:#}"))
+            }
+        }
+        print_stdout(format_args!(
+            "Once {name} has stopped, erase its configuration's folder, which has the database's password and the \
+             secrets keys.\nIts address records stay until you delete them.\n"
+        ))
+    }
+
     fn write(mut self, hosts: &Hosts) -> anyhow::Result<()> {
         self.config.change_hosts(&self.hosts, hosts)?;
+        if self.pool.is_changed() {
+            self.pool.save(&self.settings)?;
+            print_stdout(format_args!("Changed {}.\n", self.pool.place()))?;
+        }
         // The list of hosts is last, so that an interrupted run can be repeated.
         for (path, text) in [
             (&self.config_path, self.config.text()),
-            (&self.pool_path, self.pools),
             (&Hosts::file_beside(&self.config_path), hosts.to_text()?),
         ] {
             if read(path)? != text {

@@ -14,9 +14,10 @@ use ordain::domain::suggestion::suggest;
 use super::config_file::ConfigFile;
 use super::hosts::Hosts;
 use super::join_file::{JoinFile, RENEW};
-use super::{UNCHANGED, check_listeners, is_set_up, settings_of};
+use super::{UNCHANGED, check_listeners, host_token, is_set_up, settings_of};
 use crate::cli::init::files::{Access, NewFiles};
 use crate::cli::init::name_server::LocalAddresses;
+use crate::cli::init::pool_editor::PoolEditor;
 use crate::cli::init::{Init, database, edit};
 use crate::cli::{read, run_in_system};
 
@@ -72,7 +73,11 @@ pub(super) fn run(init: &Init, file: &Path) -> anyhow::Result<String> {
     run_in_system(check(&settings, &join.deployment)).context(UNCHANGED)?;
     check_listeners(&settings)?;
     check_certificate(&settings)?;
-    let pools = read_pools(&read(settings.pools_file.as_ref().context("the cluster has no [pools] file")?)?)?;
+    let pool = PoolEditor::open(&settings)?;
+    let pools = match pool.file() {
+        Some(file) => read_pools(&read(file)?)?,
+        None => vec![pool.spec()?],
+    };
     let mut ns_records = pools.iter().flat_map(|pool| pool.ns_records.iter().flatten());
     let is_in_ns_records = ns_records.any(|ns| ns.hostname == own.server.name);
 
@@ -85,12 +90,12 @@ pub(super) fn run(init: &Init, file: &Path) -> anyhow::Result<String> {
     files.add(token_file.clone(), format!("{}\n", token.reveal()), Access::Operator);
     files.add(Hosts::file_beside(&init.config), join.hosts.to_text()?, Access::ServiceReads);
     files.add(init.config.clone(), config.text(), Access::ServiceReads);
-    // The name is unique, so that a token of the host's former self, which clients may use, stays valid.
-    let name =
-        format!("admin-{}-{:08x}", own.name().split('.').next().unwrap_or_default(), rand::random::<u32>());
+    let mut revoked = Vec::new();
     files.create_after(|| {
         run_in_system(async {
-            database::put_token(&open_store(&settings).await?, &name, "admin", &token).await
+            let store = open_store(&settings).await?;
+            revoked = host_token::revoke(&store, own, &join.hosts).await?;
+            host_token::put(&store, &host_token::new_name(own), own, &token).await
         })
     })?;
     let mut text = format!(
@@ -99,6 +104,9 @@ pub(super) fn run(init: &Init, file: &Path) -> anyhow::Result<String> {
         own.name(),
         token_file.display()
     );
+    if !revoked.is_empty() {
+        text += &host_token::describe(&revoked, own);
+    }
     if !is_in_ns_records {
         text += &format!(
             "It is in no NS record yet. Once it runs, run this on each host in turn:\n  \
