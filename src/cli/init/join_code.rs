@@ -29,6 +29,9 @@ pub(super) struct JoinCode {
     pub(super) token: String,
     /// The self-signed certificate of its API, in PEM.
     pub(super) certificate: String,
+    /// False for a server that release 0.6.0 or earlier has set up, whose `allow_masters` has only `primary`.
+    #[serde(default)]
+    pub(super) takes_any_master: bool,
 }
 
 impl JoinCode {
@@ -53,6 +56,7 @@ impl JoinCode {
             primary,
             token: token.reveal().to_owned(),
             certificate: certified.cert.pem(),
+            takes_any_master: true,
         };
         Ok((code, certified.signing_key.serialize_pem()))
     }

@@ -15,8 +15,10 @@ mod join_code;
 mod listeners;
 mod name_server;
 mod own_records;
+mod pool_editor;
 mod rebuild;
 mod remove;
+mod remove_server;
 mod resolvers;
 mod summary;
 mod systemd;
@@ -42,6 +44,7 @@ use self::files::{Access, NewFiles};
 use self::join_code::JoinCode;
 pub(super) use self::name_server::from_here;
 use self::name_server::{LocalAddresses, NameServer};
+pub(super) use self::remove_server::RemoveServer;
 
 const PACKAGE_CONFIG: &str = "/etc/ordain/ordain.toml";
 const API_PORT: u16 = 9001;
@@ -55,7 +58,8 @@ pub(super) struct Init {
     /// first is this host, except with --cluster. Without the option, a terminal is asked.
     #[arg(long = "ns", value_name = "NAME=ADDRESSES")]
     name_servers: Vec<NameServer>,
-    /// Set up a second server, which copies the zones of the first one at this address, and print its join code.
+    /// Set up a second server or an edge, which copies the zones of the first server or of the cluster's host at this
+    /// address, and print its join code.
     #[arg(long, value_name = "ADDRESS[:PORT]", value_parser = name_server::dns_address)]
     secondary_of: Option<SocketAddr>,
     /// Set up the first of three to five equal hosts, which --ns lists, and write a join file for the others. Reads the

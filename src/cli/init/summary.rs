@@ -69,8 +69,9 @@ fn join_command(setup: &Setup, server: &str) -> String {
 
 pub(super) fn secondary(setup: &Setup, code: &str) -> String {
     format!(
-        "On the first server, run `ordain pool add-server` and paste this join code. It is a secret, and is also in\n\
-         {}:\n\n{code}\n\nThe first server must be able to reach TCP port {} here.\n\n",
+        "On the first server, or on any host of the cluster, run `ordain pool add-server` and paste this join code.\n\
+         It is a secret, and is also in {}:\n\n{code}\n\n\
+         The first server, or every host, must be able to reach TCP port {} here.\n\n",
         setup.secret_file().display(),
         setup.api.port()
     )

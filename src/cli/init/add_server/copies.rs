@@ -1,5 +1,6 @@
 //! Brings the new server's copies of the zones up to date, once it is in the pool.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
@@ -10,7 +11,7 @@ use ordain::deployment::Dependencies;
 use ordain::deployment::verify::Verifier;
 use ordain::dns::client::{PollAnswer, SocketExchange, poll_serial};
 use ordain::domain::dns::host_port::HostPort;
-use ordain::domain::ids::PoolId;
+use ordain::domain::ids::{PoolId, ZoneId};
 use ordain::domain::pool::Pool;
 use ordain::domain::zone::status::Status;
 use ordain::domain::zone::{Zone, ZoneKind};
@@ -19,7 +20,9 @@ use ordain::store::{Store, StoreError, Tx};
 use tokio::time::{Instant, sleep};
 
 use super::{POLL_INTERVAL, PROBE_TIMEOUT};
+use crate::cli::init::edit::NS_JOINING;
 use crate::cli::init::name_server::NameServer;
+use crate::cli::init::remove::is_about;
 use crate::cli::print_stdout;
 
 const PAGE_SIZE: u32 = 500;
@@ -55,7 +58,7 @@ pub(super) async fn report_unknown_zones(store: Store, config: &Config) -> anyho
     Ok(problems)
 }
 
-/// Waits until the server has every zone. `old_token` is that of the server which it replaces: at the same address,
+/// Waits until the server has every zone, with its NS record. `old_token` is that of the server which it replaces: at the same address,
 /// only the token shows whether the service has applied the new pool file.
 pub(super) async fn await_zones(
     store: &Store,
@@ -67,6 +70,7 @@ pub(super) async fn await_zones(
     limit: Duration,
 ) -> anyhow::Result<()> {
     let (deadline, host) = (Instant::now() + limit, server.host());
+    let mut confirmed = BTreeSet::new();
     loop {
         let pool = store.read(|tx| Box::pin(pool_with(tx, config, dns))).await?;
         let targets = pool.iter().flat_map(|pool| &pool.targets);
@@ -77,39 +81,64 @@ pub(super) async fn await_zones(
         }
         let served = if is_old_pool || has_old_copies {
             Err(String::from(NOT_APPLIED))
+        } else if pool.as_ref().is_some_and(|pool| is_joining(pool, server)) {
+            // Only the error needs the reason, whose search takes a query for each zone.
+            let is_last = Instant::now() >= deadline;
+            let lacking = if is_last {
+                served_zones(store, config, dns, &mut BTreeSet::new()).await?.err()
+            } else {
+                None
+            };
+            Err(format!("not in the NS records yet: {}", lacking.as_deref().unwrap_or("a producer must run")))
         } else {
-            served_zones(store, config, dns).await?
+            served_zones(store, config, dns, &mut confirmed).await?
         };
         match served {
             Ok(1) => return print_stdout(format_args!("{host} serves the zone.\n")),
             Ok(count) => return print_stdout(format_args!("{host} serves all {count} zones.\n")),
             Err(reason) if Instant::now() >= deadline => bail!(
                 "{host} is in the pool, but {reason}. Ordain keeps trying; see `ordain zone show` and the logs of both \
-                 servers, and check that {host} can reach this server's DNS port over TCP"
+                 servers, and check that {host} can reach its masters' DNS port over TCP"
             ),
             Err(_) => sleep(POLL_INTERVAL).await,
         }
     }
 }
 
-/// The number of the default pool's zones if the server has the current version of each, or else what is missing.
+fn is_joining(pool: &Pool, server: &NameServer) -> bool {
+    pool.attributes.iter().any(|(key, value)| key.starts_with(NS_JOINING) && is_about(value, &server.name))
+}
+
+/// The number of the default pool's zones if the server has the current version of each, or else what is missing. A
+/// zone that is `confirmed` once stays so, because a busy pool always has some zone that is PENDING.
 async fn served_zones(
     store: &Store,
     config: &Config,
     server: &HostPort,
+    confirmed: &mut BTreeSet<ZoneId>,
 ) -> anyhow::Result<Result<usize, String>> {
-    let Some(zones) = store.read(|tx| Box::pin(zones_of_pool(tx, config, server))).await? else {
+    let Some(mut zones) = store.read(|tx| Box::pin(zones_of_pool(tx, config, server))).await? else {
         return Ok(Err(String::from(NOT_APPLIED)));
     };
     let exchange = SocketExchange::default();
+    // A secondary zone whose master fails has nothing for any server.
+    zones.retain(|zone| zone.kind != ZoneKind::Secondary || zone.progress.status != Status::Error);
+    let mut inactive = None;
     for zone in &zones {
+        if confirmed.contains(&zone.id) {
+            continue;
+        }
         if zone.progress.status != Status::Active {
-            return Ok(Err(format!("the zone {} is {}", zone.name, zone.progress.status.as_str())));
+            inactive.get_or_insert(zone);
+            continue;
         }
         match poll_serial(&exchange, server, &zone.name, false, PROBE_TIMEOUT).await {
-            PollAnswer::Serial(serial) if !zone.serial.is_newer_than(serial) => {}
+            PollAnswer::Serial(serial) if !zone.serial.is_newer_than(serial) => confirmed.insert(zone.id),
             _ => return Ok(Err(format!("it does not serve the current version of {}", zone.name))),
-        }
+        };
+    }
+    if let Some(zone) = inactive {
+        return Ok(Err(format!("the zone {} is {}", zone.name, zone.progress.status.as_str())));
     }
     Ok(Ok(zones.len()))
 }

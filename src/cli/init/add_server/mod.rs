@@ -1,9 +1,10 @@
-//! `ordain pool add-server`: adds a secondary server to the pool of the first one.
+//! `ordain pool add-server`: adds a secondary server to the pool of the first one, or as an edge to that of a cluster.
 //!
-//! Invariants: no file changes unless the new server answers and accepts its token. Running the command again with
-//! the same code changes no file, and completes a run that was interrupted. No zone is deleted from the new server.
+//! Invariants: nothing changes unless the new server answers and accepts its token. Running the command again with
+//! the same code changes no pool, and completes a run that was interrupted. No zone is deleted from the new server.
 
 mod copies;
+mod entries;
 mod prepare;
 
 use std::net::SocketAddr;
@@ -12,14 +13,17 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
+use ordain::config::files::pool_file::PoolSpec;
 use ordain::deployment::open_store;
 use ordain::domain::dns::host_port::HostPort;
 
 use self::copies::{await_zones, renew_copies, report_unknown_zones};
+use self::entries::Entries;
 use self::prepare::{create_children, probe};
 use super::join_code::JoinCode;
 use super::name_server::{LocalAddresses, NameServer};
-use super::{PACKAGE_CONFIG, absolute, edit, files, own_records, prompt, remove, summary, systemd};
+use super::pool_editor::PoolEditor;
+use super::{PACKAGE_CONFIG, absolute, cluster, edit, files, own_records, prompt, remove, summary, systemd};
 use crate::cli::{print_stdout, read, run_in_system};
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -27,8 +31,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct AddServer {
-    /// The configuration that `ordain init` wrote. With the default, ordain.service is reloaded or restarted, and the
-    /// command waits until the new server has every zone.
+    /// The configuration that `ordain init` wrote. With the default and a pool file, ordain.service is reloaded or
+    /// restarted. The command then waits until the new server has every zone, as it does on a cluster.
     #[arg(long, env = "ORDAIN_CONFIG", value_name = "FILE", default_value_os_t = crate::cli::default_files::of_init())]
     config: PathBuf,
     /// Time limit for that wait.
@@ -42,89 +46,104 @@ pub(in crate::cli) struct AddServer {
 impl AddServer {
     pub(in crate::cli) fn run(self) -> anyhow::Result<()> {
         let config_file = absolute(&self.config)?;
-        let config_text = read(&config_file)?;
-        let config =
-            edit::parse_config(&config_text).with_context(|| config_file.display().to_string())?.config;
-        let pool_file = config.pools_file.clone().context("the configuration has no [pools] file")?;
-        let pool_text = read(&pool_file)?;
-        let mut code = JoinCode::decode(&prompt("Join code of the second server: ")?)?;
+        let settings = cluster::settings_of_any_site(&config_file)?;
+        let config = &settings.config;
+        let mut pool = PoolEditor::open(config)?;
+        cluster::expect_one_pool(&config_file, &pool)?;
+        let code = JoinCode::decode(&prompt("Join code of the new server: ")?)?;
         let server: NameServer =
             code.server.parse().map_err(|problem| anyhow!("invalid join code: {problem}"))?;
-        code.primary = own_address(code.primary, &config.mdns.listen, &pool_text)?;
-
-        let certificate = config_file.with_file_name(format!("{}.pem", server.host()));
-        let cannot_edit = |file: &Path| format!("cannot add {} to {}", server.host(), file.display());
-        remove::expect_other_than_first(&pool_text, &server).with_context(|| cannot_edit(&pool_file))?;
-        let old_token = remove::token_of(&pool_text, &server)?.filter(|token| *token != code.token);
-        let (pool_text, retired) = match self.replace {
-            true => {
-                remove::predecessor(&pool_text, &server, &code).with_context(|| cannot_edit(&pool_file))?
-            }
-            false => (pool_text, Vec::new()),
+        let before = pool.spec()?;
+        let masters = match cluster::masters_of_edge(&config_file, &settings, &server, &code)? {
+            Some(hosts) => hosts,
+            None => vec![own_address(code.primary, &config.mdns.listen, &before)?],
         };
-        let new_pools = edit::add_to_pool(&pool_text, &server, &code, &certificate)
-            .with_context(|| cannot_edit(&pool_file))?;
-        let new_config = edit::allow_transfer(&config_text, &code.sources, &retired)
-            .with_context(|| cannot_edit(&config_file))?;
-        let is_free = certificate.symlink_metadata().is_err() || read(&certificate)? == code.certificate;
-        ensure!(
-            is_free || self.replace,
-            "{} holds another certificate; pass --replace if its server is gone",
-            certificate.display()
-        );
-        let mut has_copies = false;
-        run_in_system(async {
-            has_copies = probe(&server, &code).await?;
-            Ok(())
-        })
-        .context("nothing was changed")?;
-        if new_pools.is_some() {
-            run_in_system(create_children(&config, &server, &code)).context("no file was changed")?;
+        let certificate = config_file.with_file_name(format!("{}.pem", server.host()));
+        let entries = Entries {
+            server: &server,
+            code: &code,
+            masters: &masters,
+            certificate: &certificate,
+            replaces: self.replace,
+        };
+        let old_token =
+            remove::target_of(&before, &server.name).and_then(|target| target.options.get("auth_token"));
+        let old_token = old_token.filter(|token| **token != code.token).map(String::as_str);
+
+        let retired = entries.add_to(&mut pool)?;
+        let mut new_config = None;
+        if pool.file().is_some() {
+            new_config = edit::allow_transfer(&read(&config_file)?, &code.sources, &retired)
+                .with_context(|| format!("cannot add {} to {}", server.host(), config_file.display()))?;
+            let is_free = certificate.symlink_metadata().is_err() || read(&certificate)? == code.certificate;
+            ensure!(
+                is_free || self.replace,
+                "{} holds another certificate; pass --replace if its server is gone",
+                certificate.display()
+            );
+        }
+        let has_copies = run_in_system(probe(&server, &code)).context("nothing was changed")?;
+        if pool.is_changed() {
+            run_in_system(create_children(config, &server, &code, &masters))
+                .context("the pool was not changed")?;
         }
 
         // In this order, the files are usable after each step.
-        files::write_like(&certificate, &code.certificate, &pool_file)?;
-        for (file, text) in [(&config_file, &new_config), (&pool_file, &new_pools)] {
-            if let Some(text) = text {
-                files::write_like(file, text, file)?;
-                print_stdout(format_args!("Added {} to {}.\n", server.host(), file.display()))?;
-            }
+        if let Some(file) = pool.file() {
+            files::write_like(&certificate, &code.certificate, file)?;
+        } else {
+            // The pool may have changed during the requests to the server.
+            pool = PoolEditor::open(config)?;
+            entries.add_to(&mut pool)?;
         }
-        // After an interrupted run, the service may have an older configuration than the file.
-        let needs_restart = new_config.is_some() || new_pools.is_none();
+        if let Some(text) = &new_config {
+            files::write_like(&config_file, text, &config_file)?;
+            print_stdout(format_args!("Added {} to {}.\n", server.host(), config_file.display()))?;
+        }
+        if pool.is_changed() {
+            pool.save(config)?;
+            print_stdout(format_args!("Added {} to {}.\n", server.host(), pool.place()))?;
+        }
+        let is_packaged = config_file == Path::new(PACKAGE_CONFIG);
+        if is_packaged && pool.file().is_some() {
+            // After an interrupted run, the service may have an older configuration than the file.
+            let needs_restart = new_config.is_some() || !pool.is_changed();
+            systemd::run(&[if needs_restart { "restart" } else { "reload-or-restart" }])?;
+        }
         let (host, dns) = (server.host(), host_port(code.dns));
         let mut problems = 0;
-        if config_file == Path::new(PACKAGE_CONFIG) {
-            systemd::run(&[if needs_restart { "restart" } else { "reload-or-restart" }])?;
+        if is_packaged || pool.file().is_none() {
             crate::cli::database_name::print(&config.database.url);
             run_in_system(async {
-                let (store, limit) = (open_store(&config).await?, Duration::from_secs(self.timeout.into()));
-                await_zones(&store, &config, &server, &dns, old_token.as_deref(), has_copies, limit).await?;
+                let (store, limit) = (open_store(config).await?, Duration::from_secs(self.timeout.into()));
+                await_zones(&store, config, &server, &dns, old_token, has_copies, limit).await?;
                 if has_copies {
-                    problems = report_unknown_zones(store, &config).await?;
+                    problems = report_unknown_zones(store, config).await?;
                 }
                 Ok(())
             })?;
         } else if has_copies {
             run_in_system(async {
-                let store = open_store(&config).await?;
-                if new_pools.is_some() || !renew_copies(&store, &config, &server, &dns).await? {
+                let store = open_store(config).await?;
+                if pool.is_changed() || !renew_copies(&store, config, &server, &dns).await? {
                     return print_stdout(format_args!(
                         "{host} already has zones, which may be outdated. Restart this server, and then run this \
                          command again to replace them.\n"
                     ));
                 }
-                problems = report_unknown_zones(store, &config).await?;
+                problems = report_unknown_zones(store, config).await?;
                 Ok(())
             })?;
         } else {
-            print_stdout(format_args!("Restart this server. {host} then gets every zone.\n"))?;
+            print_stdout(format_args!(
+                "Restart this server. {host} then gets every zone, and after that its NS records.\n"
+            ))?;
         }
         print_stdout(format_args!(
             "At the registrar, add this name server:\n{}",
             summary::registrar_line(&server)
         ))?;
-        own_records::expect_current(&config_file, &pool_file)?;
+        own_records::expect_current(&config_file, &settings, &[pool.spec()?])?;
         ensure!(
             problems == 0,
             "{host} is in the pool, but may give wrong answers until the problems above are solved"
@@ -133,12 +152,14 @@ impl AddServer {
     }
 }
 
-/// Returns the address that the new server transfers from. That server accepts only the IP address that it was `given`.
-fn own_address(given: SocketAddr, listeners: &[SocketAddr], pool_text: &str) -> anyhow::Result<SocketAddr> {
+/// Returns the address that the new server transfers from. A server of release 0.6.0 accepts only the IP address
+/// that it was `given`.
+fn own_address(given: SocketAddr, listeners: &[SocketAddr], pool: &PoolSpec) -> anyhow::Result<SocketAddr> {
     let address = given.ip().to_string();
+    let mut masters = pool.targets.iter().flatten().flat_map(|target| &target.masters);
     let is_local = LocalAddresses::read()?.has(given.ip());
     ensure!(
-        is_local || pool_text.split([' ', '"', '\n']).any(|word| word == address),
+        is_local || remove::addresses(pool).contains(&given.ip()) || masters.any(|at| at.host == address),
         "the second server was set up with --secondary-of {address}, which is not an address of this server"
     );
     // The join command that `init` prints has the port of that time, which a move from BIND changes. Port 53 and any

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 
 use anyhow::{Context as _, bail, ensure};
 use hyper::{Method, StatusCode};
@@ -62,6 +63,7 @@ pub(super) async fn create_children(
     config: &Config,
     server: &NameServer,
     code: &JoinCode,
+    masters: &[SocketAddr],
 ) -> anyhow::Result<()> {
     let (host, pool) = (server.host(), config.central.default_pool_id);
     let stored = async {
@@ -79,9 +81,10 @@ pub(super) async fn create_children(
     });
     children.sort_by_key(|name| Reverse(name.label_count()));
 
-    let ((client, token), master) = (api_client(code)?, host_port(code.primary).to_string());
+    let (client, token) = api_client(code)?;
+    let masters = Vec::from_iter(masters.iter().map(|at| host_port(*at).to_string()));
     for name in &children {
-        let body = serde_json::json!({ "name": name.as_str(), "type": "SECONDARY", "masters": [&master] });
+        let body = serde_json::json!({ "name": name.as_str(), "type": "SECONDARY", "masters": masters });
         let request = HttpRequest {
             method: Method::POST,
             url: format!("https://{}/v2/zones", code.api),

@@ -52,6 +52,11 @@ impl Host {
         self.server.host()
     }
 
+    /// Its private address, or else its first public one in the family of `other`.
+    pub(super) fn address_like(&self, other: IpAddr, is_private: bool) -> Option<IpAddr> {
+        if is_private { Some(self.raft.ip()) } else { self.server.address_like(other).ok() }
+    }
+
     /// The public addresses, and the private one.
     pub(super) fn addresses(&self) -> BTreeSet<IpAddr> {
         self.server.addresses.iter().copied().chain([self.raft.ip()]).collect()

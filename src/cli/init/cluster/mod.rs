@@ -7,22 +7,27 @@
 mod commands;
 mod config_file;
 mod first;
+mod host_token;
 mod hosts;
 mod join;
 mod join_file;
-mod pool_file;
+mod pool;
 mod raft;
 
+use std::net::SocketAddr;
 use std::path::Path;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use ordain::config::{CoordinatorKind, Settings};
 
 pub(in crate::cli) use self::commands::HostCommand;
 use self::config_file::ConfigFile;
 pub(super) use self::hosts::{Hosts, PrivateAddress};
-use super::{Init, listeners, summary};
-use crate::cli::{database_name, print_stdout, run_in_system, warn};
+use super::join_code::JoinCode;
+use super::name_server::NameServer;
+use super::pool_editor::PoolEditor;
+use super::{Init, edit, listeners, summary};
+use crate::cli::{database_name, print_stdout, read, run_in_system, warn};
 
 const UNCHANGED: &str = "nothing was changed";
 
@@ -48,6 +53,61 @@ pub(super) fn run(init: &Init) -> anyhow::Result<()> {
 /// The settings with which the service runs.
 fn settings_of(config: &Path) -> anyhow::Result<Settings> {
     ConfigFile::read_with_environment(config)?.settings()
+}
+
+/// The settings of a cluster's host, or of a single server.
+pub(super) fn settings_of_any_site(config: &Path) -> anyhow::Result<Settings> {
+    settings_after(config, &read(config)?).with_context(|| config.display().to_string())
+}
+
+/// The settings that the service would have if the file `config` had this text.
+pub(super) fn settings_after(config: &Path, text: &str) -> anyhow::Result<Settings> {
+    if Hosts::file_beside(config).exists() {
+        ConfigFile::parse(text)?.with_environment_beside(config)?.settings()
+    } else {
+        edit::parse_config(text)
+    }
+}
+
+/// Fails on a cluster whose hosts have pool files, because a command would change only this host's.
+pub(super) fn expect_one_pool(config: &Path, pool: &PoolEditor) -> anyhow::Result<()> {
+    ensure!(
+        pool.file().is_none() || !Hosts::file_beside(config).exists(),
+        "{UNCHANGED}: each host of this cluster has a pool file of its own. Upgrade all hosts, and then run `ordain pool \
+         use-database` once, while the database is up"
+    );
+    Ok(())
+}
+
+/// Where an edge reaches each host. Returns `None` if this is no cluster.
+pub(super) fn masters_of_edge(
+    config: &Path,
+    settings: &Settings,
+    edge: &NameServer,
+    code: &JoinCode,
+) -> anyhow::Result<Option<Vec<SocketAddr>>> {
+    if !Hosts::file_beside(config).exists() {
+        return Ok(None);
+    }
+    let hosts = Hosts::read_beside(config)?.all;
+    let name = edge.host();
+    let given = code.primary.ip();
+    ensure!(
+        hosts.iter().all(|host| host.name() != name),
+        "{name} is a host of the cluster; set the edge up again with another name in --ns"
+    );
+    ensure!(
+        code.takes_any_master,
+        "an earlier release has set {name} up for only one master; set it up again with this one"
+    );
+    ensure!(
+        hosts.iter().any(|host| host.addresses().contains(&given)),
+        "{name} was set up with --secondary-of {given}, which is not an address of a host of this cluster"
+    );
+    let is_private = hosts.iter().all(|host| !host.server.addresses.contains(&given));
+    let port = dns_port(settings)?;
+    let addresses = hosts.iter().filter_map(|host| host.address_like(given, is_private));
+    Ok(Some(addresses.map(|ip| SocketAddr::new(ip, port)).collect()))
 }
 
 /// The port on which all hosts answer DNS.
