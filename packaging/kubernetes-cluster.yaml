@@ -122,7 +122,8 @@ spec:
   # `peers` and `nameservers` in the ConfigMap list every pod.
   replicas: 3
   serviceName: ordain-peers
-  # Raft forms only once all pods run. An update still replaces one pod at a time.
+  # Raft forms only once all pods run. An update replaces one pod at a time, but does not wait for a pod that was
+  # unready before. So start an update or `kubectl rollout restart` only while all pods are ready.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app.kubernetes.io/name: ordain}
@@ -174,6 +175,9 @@ spec:
             - name: ORDAIN__MDNS__COOKIE_SECRETS
               valueFrom:
                 secretKeyRef: {name: ordain, key: COOKIE_SECRETS}
+          # Without requests, the pod is among the first to be evicted. See docs/explanation/sizing.md for large sites.
+          resources:
+            requests: {cpu: 100m, memory: 256Mi}
           ports:
             - {name: api, containerPort: 9001}
             - {name: health, containerPort: 9002}

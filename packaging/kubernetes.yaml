@@ -27,6 +27,9 @@ spec:
         - name: ordain
           # Replace it with the name under which you pushed the image.
           image: localhost/ordain
+          # Without requests, the pod is among the first to be evicted. See docs/explanation/sizing.md for large sites.
+          resources:
+            requests: {cpu: 100m, memory: 256Mi}
           ports:
             - {name: api, containerPort: 9001}
             - {name: health, containerPort: 9002}
