@@ -19,6 +19,8 @@ from pages import ROOT, Failure
 WORK = Path("/run/kubernetes")
 # A further field, such as another probe, needs code here.
 CONTAINER_FIELDS = {"name", "image", "args", "env", "ports", "readinessProbe", "securityContext", "volumeMounts"}
+# Only the scheduler reads the requests.
+CONTAINER_FIELDS |= {"resources"}
 
 
 def require(condition: object, problem: str) -> None:
