@@ -448,3 +448,34 @@ async fn planner_hints_apply_only_to_own_transaction() {
         assert_eq!(rows.await.unwrap()[0].text("planning").unwrap(), planning);
     }
 }
+
+#[tokio::test]
+async fn idle_connections_are_given_back() {
+    let postgres = Postgres::shared();
+    let url = postgres.database().await;
+    let store = open(&url).await;
+    let watcher = postgres.client(url.split(['/', '?']).nth(3).unwrap()).await;
+    let held = async || {
+        let sql = "SELECT count(*) - 1 FROM pg_stat_activity WHERE datname = current_database()";
+        watcher.query_one(sql, &[]).await.unwrap().get::<_, i64>(0)
+    };
+    let all_open = tokio::sync::Barrier::new(9);
+    let read = || {
+        store.read(|tx| {
+            Box::pin(async {
+                tx.execute("SELECT 1".into(), Vec::new()).await?;
+                all_open.wait().await;
+                all_open.wait().await;
+                Ok::<_, StoreError>(())
+            })
+        })
+    };
+    let count = async {
+        all_open.wait().await;
+        assert!(held().await >= 8);
+        all_open.wait().await;
+    };
+    let (outcomes, ()) = tokio::join!(futures::future::join_all((0..8).map(|_| read())), count);
+    assert!(outcomes.iter().all(Result::is_ok));
+    until_async("the spare connections to close", async || held().await <= 3).await;
+}

@@ -13,9 +13,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use deadpool_postgres::Connect;
-use futures::StreamExt as _;
 use futures::future::{BoxFuture, join, join_all};
 use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex, oneshot};
 use tokio::task::JoinHandle;
@@ -23,6 +23,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_postgres::config::{Host, LoadBalanceHosts, TargetSessionAttrs};
 use tokio_postgres::{Client, Config, Error, NoTls};
 use tokio_postgres_rustls::MakeRustlsConnect;
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::expiry::Expiry;
@@ -278,7 +279,11 @@ impl Connector {
         let (timeline, progress) = (self.timeline.clone(), self.progress.clone());
         let opening = runtime.clone().spawn_boxed(async move {
             let (own, own_receiver) = oneshot::channel();
-            let superseded = timeline.clone().superseded(own_receiver);
+            // A pooler accepts the login and queues the first statement. The connection would wait for its answer.
+            let abandoned = CancellationToken::new();
+            let closes = abandoned.clone().drop_guard();
+            let superseded =
+                abandoned.run_until_cancelled_owned(timeline.clone().superseded(own_receiver)).map(drop);
             let (client, task) = match tls {
                 Some(tls) => {
                     let (client, connection) = config.connect(tls).await?;
@@ -296,6 +301,7 @@ impl Connector {
             if let Some(progress) = progress {
                 progress.record(&client).await?;
             }
+            closes.disarm();
             Ok((client, task))
         });
         match AbortOnDropHandle::new(opening).await {

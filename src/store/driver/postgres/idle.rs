@@ -3,9 +3,12 @@
 
 use std::time::Duration;
 
-use deadpool_postgres::{Object, Pool, PoolError};
+use deadpool_postgres::{Object, Pool, PoolError, Status};
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use tokio::runtime::Handle;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
+use tokio_postgres::error::SqlState;
 
 use crate::sync::spawn::SpawnBoxed as _;
 
@@ -34,21 +37,38 @@ pub(super) fn close_spare(pool: &Pool, runtime: &Handle) {
     });
 }
 
-/// Like [`Pool::get`], which would wait for a new connection even while others fall idle.
+/// Like [`Pool::get`], which would wait for a new connection even while others fall idle, and fail at the server's limit.
 pub(super) async fn get(pool: &Pool) -> Result<Object, PoolError> {
-    let returned = async {
-        loop {
-            sleep(LOOK_INTERVAL).await;
-            if count(pool) > 0 {
-                return pool.get().await;
+    let deadline = Instant::now() + pool.timeouts().wait.unwrap_or_default();
+    let attempt = |pool: Pool| async move { pool.get().await };
+    let mut attempts = FuturesUnordered::from_iter([attempt(pool.clone())]);
+    let outcome = loop {
+        tokio::select! {
+            biased;
+            Some(outcome) = attempts.next() => {
+                let can_wait = || pool.status().size > 0 && Instant::now() < deadline;
+                if !outcome.as_ref().is_err_and(|error| is_at_limit(error) && can_wait()) {
+                    break outcome;
+                }
+            }
+            () = sleep(LOOK_INTERVAL) => {
+                let Status { size, max_size, .. } = pool.status();
+                let is_last = attempts.is_empty() && Instant::now() >= deadline;
+                if is_last || (size < max_size && count(pool) > 0) {
+                    attempts.push(attempt(pool.clone()));
+                }
             }
         }
     };
-    tokio::select! {
-        biased;
-        first = pool.get() => first,
-        returned = returned => returned,
+    if !attempts.is_empty() {
+        // They keep their slots, so that the server never sees more connections than the pool's size.
+        Handle::current().spawn_boxed(attempts.for_each(async |spare| drop(spare)));
     }
+    outcome
+}
+
+fn is_at_limit(error: &PoolError) -> bool {
+    matches!(error, PoolError::Backend(error) if error.code() == Some(&SqlState::TOO_MANY_CONNECTIONS))
 }
 
 /// The number of idle connections. The pool's status would subtract the callers that wait for a new one.
