@@ -149,8 +149,12 @@ async fn read_all(tx: &mut dyn Tx, reader: FindingsReader) -> Result<(Vec<Findin
         backups::last(tx).await?,
     );
     // On another port, a proxy may stand in front of the name server, with addresses of its own.
-    let built_in =
-        freshness::servers(&pools).into_iter().flatten().filter(|at| at.port == DNS_PORT).collect();
+    let mut built_in = Vec::from_iter(freshness::servers(&pools).into_iter().flatten());
+    built_in.retain(|at| at.port == DNS_PORT);
+    // A target's server is another program, even on this host.
+    for target in pools.iter().flat_map(|pool| &pool.targets).filter(|target| target.driver != "native") {
+        built_in.retain(|at| *at != target.notify_at());
+    }
     let details = Details { built_in, ..details };
     Ok((reader.read(tx, now).await?, details))
 }
