@@ -12,7 +12,7 @@ use ordain::deployment::{read_pools, stored_pools};
 use super::{edit, files, remove};
 use crate::cli::{inspect, pool, read, run_in_system};
 
-const NO_FILE: &str = "the configuration has no [pools] file";
+const NO_FILE: &str = "the configuration has no [pools] file, and neither it nor its file `environment` names a cluster's database";
 
 pub(super) enum PoolEditor {
     /// The only pool of a file, whose comments stay.

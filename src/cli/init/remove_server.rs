@@ -66,8 +66,8 @@ impl RemoveServer {
             }
         }
         print_stdout(format_args!(
-            "Stop Ordain on {host} now: it gets no more changes. Remove it at the registrar, and delete its address \
-             records once the NS records' TTL has passed.\n"
+            "Stop Ordain on {host}: it gets no more changes, so the registrar must no longer list it. Delete its \
+             address records once the NS records' TTL has passed.\n"
         ))
     }
 }

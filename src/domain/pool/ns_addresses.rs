@@ -111,7 +111,7 @@ pub(crate) fn not_joined(pool: &Pool) -> Vec<Finding> {
             pool.name
         );
         let fix = "join it with `ordain pool add-server`; or, in the pool file, list a secondary that you set up by \
-                   hand under `nameservers`, or remove the name, and run `systemctl reload ordain`";
+                   hand under `nameservers`, or remove the name, and apply that file with `ordain pool update`";
         found.push(Finding::new(Check::NsNames, problem, fix).about(format!("{} {name}", pool.name)));
     }
     found

@@ -105,7 +105,7 @@ checks! {
         PoolCheck "pool check" Warning
             "Two [hourly checks](#hourly-checks) in a row have found that a server cannot take changes, or cannot be found.";
         OutsideSecondary "outside secondary" Warning
-            "For a minute, a server in `also_notifies` has been silent, has refused NOTIFY for a zone that it serves, or \
+            "For a minute after a change, a server in `also_notifies` has been silent, has refused NOTIFY for a zone that it serves, or \
              has stayed behind.";
         NsNames "NS names" Warning
             "A name server in the NS records has not joined the pool, or its zone gives it no address or an unlisted one.";
