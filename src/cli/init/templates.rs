@@ -56,8 +56,11 @@ pub(super) fn config(setup: &Setup) -> String {
     };
     let exempt = networks(&trusted, true);
     let allowed = if may_have_proxy(&setup.own, &setup.dns) {
+        // A proxy reaches a listener on loopback from loopback, and another from any address of this host.
+        let is_on_loopback = setup.dns.iter().all(|at| at.ip().is_loopback());
         let is_own = |ip: &IpAddr| setup.local.has(*ip) || setup.own.addresses.contains(ip);
-        networks(&trusted.iter().copied().filter(|ip| !is_own(ip)).collect(), false)
+        let may_be_proxy = |ip: &IpAddr| ip.is_loopback() || (!is_on_loopback && is_own(ip));
+        networks(&trusted.iter().copied().filter(|ip| !may_be_proxy(ip)).collect(), false)
     } else {
         exempt.clone()
     };
