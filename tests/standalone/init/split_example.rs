@@ -7,7 +7,7 @@ use toml::{Table, Value};
 use super::Host;
 
 /// The example sets these too, to its own addresses, paths and limits.
-const OTHER_VALUE: [&str; 13] = [
+const OTHER_VALUE: [&str; 15] = [
     "api.drain_delay",
     "api.listen",
     "central.managed_resource_email",
@@ -22,6 +22,8 @@ const OTHER_VALUE: [&str; 13] = [
     "mdns.nsid",
     "mdns.rate_limit.exempt",
     "pools.file",
+    "worker.threshold_percentage",
+    "worker.threshold_wait",
 ];
 
 /// The values of a table by their dotted keys.
