@@ -86,3 +86,69 @@ async fn join_command_with_an_earlier_port_still_works() {
     first.as_admin("zone create example.org --wait");
     assert!(!ask(&ns2, "example.org.", RecordType::SOA).await.is_empty());
 }
+
+#[tokio::test]
+async fn server_enters_the_ns_records_once_it_serves_all_zones_and_leaves_with_one_command() {
+    let first = Host::new();
+    first.init(0, "--ns ns1.example.org=127.0.0.1");
+    let mut ns1 = first.start();
+    first.as_admin("zone create example.org --wait");
+    let single = first.read("etc/pools.yaml");
+    let (second, mut ns2) = start_second(&first);
+    first.run(0, "pool add-server", &second.read("etc/join-code"));
+    ns2.kill();
+    ns1.kill();
+    ns1.start_again();
+    first.as_admin("zone create example.net --wait");
+    for zone in ["example.org.", "example.net."] {
+        assert_eq!(ask(&ns1, zone, RecordType::NS).await, ["ns1.example.org."]);
+    }
+
+    ns2.start_again();
+    until_async("two NS records", async || ask(&ns1, "example.org.", RecordType::NS).await.len() == 2).await;
+    assert!(!ask(&ns2, "example.net.", RecordType::SOA).await.is_empty());
+
+    first.run(0, "pool remove-server ns2.example.org", "");
+    assert_eq!(first.read("etc/pools.yaml"), single);
+    assert!(!first.path("etc/ns2.example.org.pem").exists());
+    assert!(first.run(1, "pool remove-server ns2.example.org", "").contains("removed already"));
+}
+
+#[test]
+fn proxy_on_the_same_host_opens_no_transfers() {
+    let host = Host::new();
+    host.init(0, "--ns ns1.example.org=192.0.2.5 --ns ns2.example.org=192.0.2.6");
+    let config: toml::Table = host.read("etc/ordain.toml").parse().unwrap();
+    assert_eq!(config["mdns"]["allow_transfer"].to_string(), r#"["192.0.2.5/32", "192.0.2.6/32"]"#);
+}
+
+#[tokio::test]
+async fn dead_second_server_blocks_no_client_and_is_caught_up() {
+    let first = Host::new();
+    first.init(0, "--ns ns1.example.org=127.0.0.1");
+    let mut ns1 = first.start();
+    let (second, mut ns2) = start_second(&first);
+    first.run(0, "pool add-server", &second.read("etc/join-code"));
+    ns1.kill();
+    ns1.set("ORDAIN__HEARTBEAT__INTERVAL", "1s".into());
+    ns1.start_again();
+    for zone in ["example.org", "old.example"] {
+        first.as_admin(&format!("zone create {zone} --wait"));
+    }
+    until_async("two NS records", async || ask(&ns2, "old.example.", RecordType::NS).await.len() == 2).await;
+
+    ns2.kill();
+    for change in
+        ["record set example.org www A 192.0.2.1", "zone create new.example", "zone delete old.example"]
+    {
+        first.as_admin(&format!("{change} --wait"));
+    }
+
+    ns2.start_again();
+    until_async("all three changes", async || {
+        ask(&ns2, "www.example.org.", RecordType::A).await == ["192.0.2.1"]
+            && !ask(&ns2, "new.example.", RecordType::SOA).await.is_empty()
+            && ask(&ns2, "old.example.", RecordType::SOA).await.is_empty()
+    })
+    .await;
+}

@@ -253,7 +253,6 @@ async fn second_server_gets_old_new_and_signed_zones() {
     first.as_admin("zone create example.net --wait");
     first.as_admin("record set example.org www A 192.0.2.1 --wait");
     assert_eq!(ask(&ns2, "www.example.org.", RecordType::A).await, ["192.0.2.1"]);
-    assert_eq!(ask(&ns2, "ns2.example.org.", RecordType::A).await, ["127.0.0.1"]);
     let keys = ask(&ns2, "example.org.", RecordType::DNSKEY).await;
     assert!(!keys.is_empty() && keys == ask(&ns1, "example.org.", RecordType::DNSKEY).await);
     for zone in ["example.org.", "example.net.", "sub.example.org."] {
@@ -262,6 +261,7 @@ async fn second_server_gets_old_new_and_signed_zones() {
         })
         .await;
     }
+    assert_eq!(ask(&ns2, "ns2.example.org.", RecordType::A).await, ["127.0.0.1"]);
     until_async("all zones", async || first.as_admin("zone list").matches("ACTIVE").count() == 4).await;
     let allowing = |networks: &str| {
         let mut doctor = Command::new(program());
