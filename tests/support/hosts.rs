@@ -12,6 +12,7 @@ use ordain::domain::dns::host_port::HostPort;
 use super::dns::answer;
 use super::part::{Part, Surroundings, program};
 use super::ports::free_port;
+use super::postgres::Postgres;
 
 /// A host, whose commands run in its folder.
 pub(crate) struct Host {
@@ -48,8 +49,24 @@ pub(crate) fn cluster_of(hosts: &[Host]) -> String {
 /// Sets up the hosts on this database, and returns their processes once they are healthy.
 pub(crate) fn start_cluster(hosts: &[Host], database: &str) -> Vec<Part> {
     hosts[0].init(&cluster_of(hosts), database).unwrap();
+    join_and_start(hosts, &hosts[0].read("cluster.join"))
+}
+
+/// Like [`start_cluster`], but each host has a pool file, as release 0.6.0 set them up.
+pub(crate) async fn start_cluster_with_pool_files(hosts: &[Host], database: &str) -> Vec<Part> {
+    let first = &hosts[0];
+    first.init(&cluster_of(hosts), database).unwrap();
+    first.run("pool generate --file pools.yaml").unwrap();
+    let section = format!("\n[pools]\nfile = {:?}\n", first.path("pools.yaml"));
+    std::fs::write(first.path("ordain.toml"), first.read("ordain.toml") + &section).unwrap();
+    let client = Postgres::shared().client(database.split(['/', '?']).nth(3).unwrap()).await;
+    assert_eq!(client.execute("DELETE FROM pool_definitions WHERE pool = ''", &[]).await.unwrap(), 1);
+    join_and_start(hosts, &first.run("cluster join-file -").unwrap())
+}
+
+fn join_and_start(hosts: &[Host], join_file: &str) -> Vec<Part> {
     for host in &hosts[1..] {
-        host.init("--join -", &hosts[0].read("cluster.join")).unwrap();
+        host.init("--join -", join_file).unwrap();
     }
     let mut processes = Vec::from_iter(hosts.iter().map(Host::start));
     processes.iter_mut().for_each(Part::until_ready);
@@ -79,13 +96,18 @@ impl Host {
         std::fs::create_dir(&self.folder).unwrap();
     }
 
+    /// Other hosts reach an edge's API at the edge's public address.
+    pub(crate) fn make_api_public(&mut self) {
+        self.api.set_ip(self.dns.ip());
+    }
+
     pub(crate) fn move_to(&mut self, ip: &str) {
         self.dns.set_ip(ip.parse().unwrap());
         self.raft.set_ip(self.dns.ip());
     }
 
     /// Returns stdout if the command succeeds, and otherwise all that it has printed.
-    fn execute(&self, arguments: &str, input: &str) -> Result<String, String> {
+    pub(crate) fn execute(&self, arguments: &str, input: &str) -> Result<String, String> {
         let mut command = Command::new(program());
         command.args(arguments.split(' ')).current_dir(&self.folder).env("ORDAIN_CONFIG", "ordain.toml");
         command.env("ORDAIN_URL", format!("http://{}", self.api));

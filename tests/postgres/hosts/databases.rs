@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RecordType;
 
-use crate::support::hosts::{Host, empty_hosts, start_cluster};
+use crate::support::hosts::{Host, empty_hosts, start_cluster, start_cluster_with_pool_files};
 use crate::support::part::Part;
 use crate::support::postgres::Postgres;
 use crate::support::producers;
@@ -83,7 +83,7 @@ async fn host_without_the_clusters_database_takes_no_write_and_no_shard() {
 #[tokio::test]
 async fn host_without_a_pool_file_leaves_the_pool_alone() {
     let hosts = empty_hosts::<3>();
-    let mut processes = start_cluster(&hosts, &Postgres::shared().database().await);
+    let mut processes = start_cluster_with_pool_files(&hosts, &Postgres::shared().database().await).await;
     restart_with(&hosts[0], &mut processes[0], "[pools]\nfile", "[pools]\n#file");
     processes[0].until_ready();
     let status = hosts[0].run("status").unwrap_or_else(|text| text);

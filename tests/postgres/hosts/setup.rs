@@ -137,7 +137,10 @@ async fn server_on_sqlite_becomes_a_cluster_whose_hosts_can_change() {
     assert_refused(fourth.init("--join -", &stale), "stale: the pool default has changed");
     assert_refused(third.run("cluster join-file -"), "this host's files are stale");
 
-    first.run("cluster remove-host ns2.example.org ns3.example.org").unwrap();
+    let printed = first.run("cluster remove-host ns2.example.org ns3.example.org").unwrap();
+    assert_eq!(printed.matches("Revoked the admin token").count(), 2, "{printed}");
+    until("the removed host's token to end", || second.as_admin("zone list").is_err());
+    first.as_admin("zone list").unwrap();
     assert_eq!(first.read("pools.yaml"), single_pool);
     assert!(!first.read("ordain.toml").contains("127.0.0.3"));
 }
@@ -149,6 +152,8 @@ async fn host_is_rebuilt_at_a_new_address_from_one_whose_url_is_in_its_environme
     let mut processes = start_cluster(&hosts, &url);
     hosts[0].as_admin("zone create example.org --wait").unwrap();
     processes[2].kill();
+    std::fs::write(hosts[0].path("lost.token"), hosts[2].read("admin.token")).unwrap();
+    hosts[0].run("zone list --token-file lost.token").unwrap();
     hosts[2].lose_disk();
     hosts[2].move_to("127.0.0.9");
     assert_refused(hosts[0].run("pool change-address 127.0.0.3 127.0.0.2"), "already belongs to a host");
@@ -174,6 +179,8 @@ async fn host_is_rebuilt_at_a_new_address_from_one_whose_url_is_in_its_environme
     })
     .await;
     until("all problems to end", || hosts[2].run("status").is_ok());
+    hosts[2].as_admin("zone list").unwrap();
+    until("the lost host's token to end", || hosts[0].run("zone list --token-file lost.token").is_err());
 }
 
 #[tokio::test]
