@@ -164,3 +164,44 @@ fn dnssec_steps_wait_until_copies_on_extra_servers_have_expired() {
         Ok(())
     });
 }
+
+#[test]
+fn parent_delegates_its_children_while_it_has_an_outside_server() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (owner, admin) = callers(&world);
+        let parent = create(&world, &owner, ORIGIN).await?;
+        let delegates = async |wanted: &[&str]| {
+            let found = async || {
+                let sets = owner.in_zone(&parent).read("/recordsets?type=NS&sort_key=name").await;
+                let sets = sets["recordsets"].as_array().unwrap().iter();
+                let live = sets.filter(|set| set["name"] != ORIGIN && set["action"] != "DELETE");
+                Ok(live.map(|set| set["name"].as_str().unwrap()).eq(wanted.iter().copied()))
+            };
+            world.until(&format!("the delegations {wanted:?}"), found).await
+        };
+        let early = create(&world, &owner, "a.example.org.").await?;
+        delegates(&[]).await?;
+        set(&admin, &parent, &[OUTSIDE]).await;
+        delegates(&["a.example.org."]).await?;
+        create(&world, &owner, "b.example.org.").await?;
+        delegates(&["a.example.org.", "b.example.org."]).await?;
+        remove(&world, &owner, &early).await?;
+        delegates(&["b.example.org."]).await?;
+        set(&admin, &parent, &[]).await;
+        delegates(&[]).await?;
+
+        // The pool names the outside server instead.
+        let pool = |more: &str| {
+            format!(
+                "[{{name: default, ns_records: [{{hostname: {OWN}}}, {{hostname: {OUTSIDE}}}], also_notifies: [{more}]}}]"
+            )
+        };
+        apply_pools(&world, &pool("{host: ns.example.net, port: 53}")).await?;
+        delegates(&["b.example.org."]).await?;
+        create(&world, &owner, "c.example.org.").await?;
+        delegates(&["b.example.org.", "c.example.org."]).await?;
+        apply_pools(&world, &pool("")).await?;
+        delegates(&[]).await
+    });
+}

@@ -75,6 +75,35 @@ fn equal_tsig_key_is_shared_only_with_secondary_zones() {
 }
 
 #[test]
+fn key_of_a_master_gets_a_new_secret_and_a_replaced_one_ends() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (owner, admin) = callers(&world);
+        let mut zones = Vec::new();
+        for name in ["a.example.", "b.example."] {
+            let body = json!({"name": name, "type": "SECONDARY", "masters": ["192.0.2.1"]});
+            zones.push(owner.post("/v2/zones", body).await.is(202)["id"].clone());
+        }
+        let key = |zone: usize, name: &str, secret: &str| json!({"name": name, "algorithm": "hmac-sha256", "secret": secret, "scope": "ZONE", "resource_id": zones[zone]});
+        let existing = "/v2/tsigkeys?existing=true";
+        let id = admin.post("/v2/tsigkeys", key(0, "xfr", SECRET)).await.is(201).id();
+        let path = format!("/v2/tsigkeys/{id}");
+        admin.post(existing, key(1, "xfr", SECRET)).await.is(201);
+        assert_eq!(admin.post(existing, key(1, "xfr", "b3RoZXI=")).await.is(201).id(), id);
+        assert_eq!(admin.read(&path).await["secret"], "b3RoZXI=");
+
+        world.advance(Duration::from_secs(1)).await;
+        // The second zone still needs the key, which no longer opens the first.
+        admin.post("/v2/tsigkeys", key(0, "next", SECRET)).await.is(201);
+        admin.post(existing, key(0, "next", SECRET)).await.is(201);
+        assert_eq!(admin.read(&path).await["resource_id"], zones[1]);
+        admin.post(existing, key(1, "next", SECRET)).await.is(201);
+        admin.get(&path).await.is(404);
+        Ok(())
+    });
+}
+
+#[test]
 fn given_secret_needs_its_algorithm_and_is_not_returned() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;

@@ -1,8 +1,10 @@
 //! SOA timers, extra NS records and a zone of one label, set from the command line and read from BIND 9.
 
+use hickory_proto::op::{Message, OpCode};
 use hickory_proto::rr::RecordType;
 use ordain::domain::dns::host_port::HostPort;
 use serde_json::json;
+use tokio::net::UdpSocket;
 
 use crate::support::bind::{Bind, KEY_NAME, pool_of};
 use crate::support::client::Client as _;
@@ -10,7 +12,7 @@ use crate::support::dns::{answer, ask};
 use crate::support::dnssec::{output, transfer, verify};
 use crate::support::server::{Server, run};
 use crate::support::update::create_zone;
-use crate::support::wait::until;
+use crate::support::wait::{until, until_async};
 
 const POOL_NS: &str = "ns1.example.org.";
 
@@ -82,4 +84,38 @@ async fn outside_secondary_transfers_with_a_zone_key_and_gets_notify() {
     }
     let refusal = command(&server, &format!("zone ns example.com --remove {POOL_NS}")).unwrap_err();
     assert!(refusal.contains("not among the name servers that were added"), "{refusal}");
+}
+
+/// The slow suite `hosts` has Knot and NSD, which refuse a NOTIFY without the key.
+#[tokio::test]
+async fn outside_secondary_gets_a_signed_notify_and_gets_it_again_after_a_start() {
+    let binds = Bind::start_many(1);
+    let folder = tempfile::tempdir().unwrap();
+    let outside = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let port = outside.local_addr().unwrap().port();
+    let notify = format!("  also_notifies: [{{host: 127.0.0.1, port: {port}}}]\n");
+    let settings = "worker.poll_timeout = \"1s\"\n";
+    let mut server = Server::serve(folder.path(), settings, |mdns| pool_of(&binds, &[mdns]) + &notify);
+    let zone = create_zone(&server, "example.com.");
+    let key = json!({"name": "outside-key", "algorithm": "hmac-sha256", "secret": binds[0].secret(), "scope": "ZONE",
+                     "resource_id": zone.rsplit('/').next()});
+    server.post("/v2/tsigkeys", &key).is(201);
+    let has_signed_notify = async || {
+        let mut datagram = [0; 512];
+        while let Ok(length) = outside.try_recv(&mut datagram) {
+            let is_notify =
+                Message::from_vec(&datagram[..length]).unwrap().metadata.op_code == OpCode::Notify;
+            if is_notify && String::from_utf8_lossy(&datagram[..length]).contains("outside-key") {
+                return true;
+            }
+        }
+        false
+    };
+    command(&server, "record set example.com www A 192.0.2.1 --wait").unwrap();
+    until_async("a signed NOTIFY", &has_signed_notify).await;
+
+    server.kill();
+    while has_signed_notify().await {}
+    server.start_again();
+    until_async("the repeated NOTIFY", &has_signed_notify).await;
 }
