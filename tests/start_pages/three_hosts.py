@@ -14,7 +14,7 @@ PID namespaces. Its output and its hosts' logs are in target/hosts/SCENARIO.
 - `routine`: An import, a drill, a database whose name the cluster serves, and a pool file edited on one host.
 - `killed`, `frozen`, `cut_off`, `cut_from_database`, `rebuilt`: That fault hits each host in turn. Changes must
   become ACTIVE, 24 secondary zones must be refreshed without NOTIFY, and the first problem of `ordain status` must
-  name the host.
+  name the host. A rebuild must revoke the host's token.
 - `broker`: The guide with one RabbitMQ node, and each of those faults once.
 - `fail_over`: A synchronous standby is promoted, while one host reaches only the former primary. That host must
   take no write, and must come to answer SERVFAIL.

@@ -63,11 +63,11 @@ def require_served(hosts: Iterable[str], kind: str, names: Iterable[str], *value
 
 
 class Clients:
-    """All use the first host's first token. No write and no query is repeated."""
+    """All use one token, which belongs to no host. No write and no query is repeated."""
 
     def __init__(self, site: Site, first: str = "ns1") -> None:
         self.site = site
-        self.token = site.file(first, "/etc/ordain/admin.token").read_text().strip()
+        self.token = site.run(first, "ordain token create clients --project admin --roles admin").strip()
         self.stop = threading.Event()
         self.threads: list[Future] = []
         self.numbers = itertools.count()

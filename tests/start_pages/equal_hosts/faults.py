@@ -51,6 +51,7 @@ def cut_from_database(site: Site, host: str) -> Iterator[None]:
 
 @contextmanager
 def rebuilt(site: Site, host: str) -> Iterator[None]:
+    token = guide.token_of(site, host)
     site.destroy(host)
     yield
     survivor = others(host)[0]
@@ -59,6 +60,7 @@ def rebuilt(site: Site, host: str) -> Iterator[None]:
     site.follow(survivor, HOSTS, "Rebuild a lost host")
     site.copy(survivor, f"{HOME}/cluster.join", host)
     site.follow(host, HOSTS, "Rebuild a lost host", 2)
+    guide.await_revoked(site, token)
 
 
 FAULTS = (rebuilt, cut_off, cut_from_database, frozen, killed)

@@ -66,6 +66,16 @@ def check(site: Site, hosts: tuple[str, ...] = THREE) -> None:
         site.run(host, "ordain zone list --token-file /etc/ordain/admin.token")
 
 
+def token_of(site: Site, host: str) -> str:
+    return site.file(host, "/etc/ordain/admin.token").read_text().strip()
+
+
+def await_revoked(site: Site, token: str, hosts: tuple[str, ...] = THREE) -> None:
+    script = "curl --silent --write-out '\\n%{http_code}' --header \"X-Auth-Token: $TOKEN\" 127.0.0.1:9001/v2/zones"
+    for host in hosts:
+        until(lambda host=host: site.run(host, script, r"^401\Z", TOKEN=token))
+
+
 def await_name_servers(hosts: tuple[str, ...]) -> None:
     """Waits until each host names exactly these hosts as name servers, and knows their addresses."""
     until(lambda: require_served(hosts, "NS", [ZONE], *(f"{host}.{ZONE}" for host in hosts)))

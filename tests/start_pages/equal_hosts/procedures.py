@@ -46,7 +46,7 @@ def open_api(site: Site) -> None:
     """A client on another machine uses one token with every host."""
     options = pages.span(CLUSTER, "--api ").replace("FILE", "/etc/ssl/host.pem", 1).replace("FILE", "/etc/ssl/host.key")
     guide.set_up(site, servers.start_database(site), options=options)
-    token = site.file("ns3", "/etc/ordain/admin.token").read_text().strip()
+    token = guide.token_of(site, "ns3")
     site.install("ns4")
     for host in THREE:
         url = f"https://{host}.example:9001"
@@ -82,6 +82,8 @@ def shrink(clients: Clients) -> None:
     site, heading = clients.site, "Return to three hosts"
     in_turn(clients, FIVE, heading, 1)
     guide.await_name_servers(THREE)
+    for host in FIVE[3:]:
+        guide.await_revoked(site, guide.token_of(site, host))
     # Resolvers still ask the leaving hosts, so those must stay current.
     names = list(clients.acknowledged)
     until(lambda: require_served(FIVE, "A", names, ADDRESS))
