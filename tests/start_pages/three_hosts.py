@@ -11,7 +11,7 @@ PID namespaces. Its output and its hosts' logs are in target/hosts/SCENARIO.
   ORDAIN_HOSTS_PREVIOUS   the package or binary of release 0.6.0, instead of one from scripts/lib/previous.sh
 
 - `set_up`, `open_api`: The guide, its commands a second time, and the API with TLS.
-- `routine`: An import, a drill, a database whose name the cluster serves, and a pool file edited on one host.
+- `routine`: An import, a drill, a database whose name the cluster serves, and a change of the pool on one host.
 - `killed`, `frozen`, `cut_off`, `cut_from_database`, `rebuilt`: That fault hits each host in turn. Changes must
   become ACTIVE, 24 secondary zones must be refreshed without NOTIFY, and the first problem of `ordain status` must
   name the host. A rebuild must revoke the host's token.
@@ -21,8 +21,9 @@ PID namespaces. Its output and its hosts' logs are in target/hosts/SCENARIO.
 - `former_primary`: The same with an asynchronous standby, and a restart of that host. Writes pause during the
   promotion.
 - `no_database`: PostgreSQL crashes, and one host restarts without it. All must answer every query.
-- `five_and_back`, `transport`, `from_sqlite`, `upgrade`: The procedures; the upgrade starts from 0.6.0. Hosts in
-  service must take every write.
+- `five_and_back`, `transport`, `from_sqlite`, `upgrade`: The procedures; hosts in service must take every write.
+  `from_sqlite` then edits its pool files. `upgrade` starts from 0.6.0, edits nothing, and then switches the pool to
+  the database.
 - `restore`: Two dumps are restored under the running hosts, and one restore is undone. `ordain status` must report
   the zone that a dump lacks, until the guide's command has imported it.
 - `standby`: The guide's standby is added, lost and copied again, and promoted a minute after the primary's loss.
@@ -40,7 +41,9 @@ clients, a validating Unbound that knows only the hosts' public addresses must r
 - `emptied_database`: A host restarts beside an empty database, and must answer. A dump is restored, and then an
   empty database accepted.
 - `bad_setting`: A host fails to start, starts with a wrong DNS address or Raft secret, and is stopped.
-- `removed_member`: A host that was replaced at another address boots again. It must change nothing.
+- `removed_member`: A host that was replaced at another address boots again. It must change nothing, and its token
+  must be revoked.
+- `removed_member_with_files`: The same in a cluster that 0.6.0 has set up, where each host has a pool file.
 
 The scenarios for the local copy compare each host's responses and TSIG-signed transfers with those from before the
 fault. They have signed zones, a secondary zone and a private pool, and use the same Unbound.
@@ -84,6 +87,8 @@ TIMEOUT = 1500
 LOGS = ROOT / "target/hosts"
 SCENARIOS = faults.SCENARIOS | procedures.SCENARIOS | unfit.SCENARIOS | routine.SCENARIOS
 SCENARIOS |= local_copy.SCENARIOS | damaged_copy.SCENARIOS | database_recipes.SCENARIOS
+SCENARIOS |= balancer.SCENARIOS | pooler.SCENARIOS
+FROM_PREVIOUS_RELEASE = {"upgrade", "removed_member_with_files"}
 
 
 def put_package(file: str, folder: Path) -> None:
@@ -121,7 +126,7 @@ def run(file: str, names: list[str]) -> None:
         output_of(ROOT / "scripts/lib/install.sh", "patroni")
     with tempfile.TemporaryDirectory() as packages:
         put_package(file, Path(packages, "current"))
-        if "upgrade" in names:
+        if FROM_PREVIOUS_RELEASE & set(names):
             put_package(previous_release(), Path(packages, "previous"))
         with ThreadPoolExecutor(int(os.environ.get("ORDAIN_HOSTS_JOBS", "2"))) as pool:
             results = {name: pool.submit(passes, name, packages) for name in names}

@@ -9,6 +9,8 @@ from pages import CLUSTER
 from equal_hosts.clients import ADDRESS, ZONE, require_served
 from equal_hosts.site import ADDRESSES, THREE, Site
 
+UPGRADE, UPGRADE_HEADING = "docs/rolling-upgrade.md", "Upgrade equal hosts"
+
 
 def with_options(command: str, options: str) -> str:
     require(len(re.split(r"(?<!\\)\n|[;&|]", command.strip())) == 1, f"more than one command: {command}")
@@ -41,7 +43,16 @@ def set_up(site: Site, database: str, broker: str = "", options: str = "", relea
     check(site)
 
 
-def await_ok(site: Site, hosts: tuple[str, ...] = THREE) -> None:
+def upgrade_host(site: Site, host: str) -> None:
+    site.download(host, "current")
+    site.follow(host, UPGRADE, UPGRADE_HEADING)
+
+
+def await_upgraded(site: Site, host: str) -> None:
+    until(lambda: site.follow(host, UPGRADE, UPGRADE_HEADING, 2, prints=r"\AOK"))
+
+
+def await_ok(site: Site, hosts: tuple[str, ...] = THREE, edges: int = 0) -> None:
     """Waits until exactly these hosts vote, and `ordain status` is OK on each."""
 
     def check_voters() -> None:
@@ -52,7 +63,8 @@ def await_ok(site: Site, hosts: tuple[str, ...] = THREE) -> None:
 
     until(check_voters)
     # A name server's problem changes the first line only once it is a minute old.
-    until(lambda: site.run(hosts[0], "ordain status", rf"^Name servers\n(.*: no problem\n){{{len(hosts)}}}\S"))
+    name_servers = rf"^Name servers\n(.*: no problem\n){{{len(hosts) + edges}}}(.*an outside secondary.*\n)*\S"
+    until(lambda: site.run(hosts[0], "ordain status", name_servers))
     for host in hosts:
         until(lambda host=host: site.run(host, "ordain status", r"\AOK"))
 

@@ -7,12 +7,11 @@ from cluster.example import PASSWORD
 from cluster.hosts import require, until
 from pages import CLUSTER, FIRST_SERVER, HOSTS
 
-from equal_hosts import guide, servers
+from equal_hosts import guide, pool, servers
 from equal_hosts.clients import ADDRESS, SIGNED_ZONE, ZONE, Clients, dig, require_served
 from equal_hosts.faults import add_secondary_zones, await_refresh
 from equal_hosts.site import ADDRESSES, CONFIG, FIVE, HOME, SERVICE_PID, THREE, Site
 
-UPGRADE = "docs/rolling-upgrade.md"
 THRESHOLD_WAIT = 3
 # A section of the configuration, up to the next one.
 TRANSPORT_SECTIONS = r"(?m)(^\[transport.*\n(?:(?!\[).*\n)*)+"
@@ -157,27 +156,36 @@ def from_sqlite(site: Site) -> None:
     clients.compare()
     require_served(THREE, "DNSKEY", [SIGNED_ZONE], *(key for _, _, key in keys))
     site.run("ns1", timers, r"\A\Z")
+    pool.change_in_files(site)
+    site.follow("ns1", HOSTS, heading, 4, prints="The database alone keeps the pools")
+    guide.check(site)
 
 
 def upgrade(site: Site) -> None:
-    heading = "Upgrade equal hosts"
     checksum = f"cksum </proc/{SERVICE_PID}/exe"
     guide.set_up(site, servers.start_database(site), release="previous")
     clients = Clients(site)
     master = add_secondary_zones(clients)
+
+    def files() -> list[str]:
+        return [site.run(host, "sha256sum /etc/ordain/*") for host in THREE]
+
+    before = files(), pool.stored(site, "ns1")
     with clients.running():
         for host in THREE:
             previous = site.run(host, checksum)
-            site.download(host, "current")
             with clients.without(host):
-                site.follow(host, UPGRADE, heading)
+                guide.upgrade_host(site, host)
             require(site.run(host, checksum) != previous, f"{host} still runs the previous release")
-            until(lambda host=host: site.follow(host, UPGRADE, heading, 2, prints=r"\AOK"))
+            guide.await_upgraded(site, host)
             for writer in THREE:
                 clients.time_until_active(writer, THREE, one_may_lag_after=0)
             master.change()
             await_refresh(master, THREE)
     clients.compare()
+    guide.check(site)
+    require((files(), pool.stored(site, "ns1")) == before, "the upgrade has changed a file, or the pool")
+    pool.switch_to_database(site)
     guide.check(site)
 
 

@@ -1,14 +1,12 @@
 """The scenario with an operator's jobs after the set-up."""
 
 import pages
-from cluster.hosts import until
 
-from equal_hosts import guide, servers
+from equal_hosts import guide, pool, servers
 from equal_hosts.clients import ADDRESS, require_served
 from equal_hosts.site import ADDRESSES, CONFIG, HOME, THREE, Site
 
 BACKUP = "docs/backup-postgresql.md"
-POOLS = "/etc/ordain/pools.yaml"
 TOKEN = "export ORDAIN_TOKEN=$(cat /etc/ordain/admin.token)"
 ZONE_FILE = f"$TTL 60\n@ SOA old.example. admin 1 3600 600 1209600 60\n@ NS old.example.\nmail A {ADDRESS}\n"
 
@@ -49,25 +47,11 @@ def database_in_own_zone(site: Site) -> None:
     guide.check(site)
 
 
-def pool_key_on_one_host(site: Site) -> None:
-    """A file that only lacks a key changes no pool, and must still not pass for the current file."""
-    edit = f"echo '  also_notifies: [{{host: 192.0.2.20, port: 53}}]' >>{POOLS}; systemctl reload ordain"
-    site.run("ns1", edit)
-    until(lambda: site.run("ns1", "ordain pool show", "192.0.2.20"))
-    site.run("ns2", "systemctl restart ordain")
-    site.run("ns2", "! ordain doctor", "file on ns2.example.org has an outdated definition")
-    for host in THREE[1:]:
-        site.run(host, edit)
-    servers_listed = r"\AOK[\s\S]*^Name servers\n(.*: no problem\n){3}.*192\.0\.2\.20.*not watched"
-    for host in THREE:
-        until(lambda host=host: site.run(host, "ordain status", servers_listed))
-
-
 def routine(site: Site) -> None:
     database = set_up_with_existing_zone(site)
     drill(site, database)
     database_in_own_zone(site)
-    pool_key_on_one_host(site)
+    pool.change_in_database(site)
 
 
 SCENARIOS = {"routine": routine}

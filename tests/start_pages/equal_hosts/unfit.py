@@ -12,7 +12,7 @@ import pages
 from cluster.hosts import require, until
 from pages import HOSTS
 
-from equal_hosts import guide, servers
+from equal_hosts import guide, pool, servers
 from equal_hosts.clients import (
     ADDRESS,
     NO_ANSWER,
@@ -151,9 +151,9 @@ def no_private_network(site: Site) -> None:
         require_servfail()
         resolver.judge(unfit=(UNFIT,))
 
-    with site.cut(UNFIT, "db1"), site.cut(UNFIT, *FIT, addresses=PRIVATE_ADDRESSES), ThreadPoolExecutor() as pool:
+    with site.cut(UNFIT, "db1"), site.cut(UNFIT, *FIT, addresses=PRIVATE_ADDRESSES), ThreadPoolExecutor() as threads:
         # A change can wait for a lock of the lost host, which must not count against the minute.
-        suspended = pool.submit(within, MINUTE, f"{UNFIT} answers SERVFAIL", require_servfail)
+        suspended = threads.submit(within, MINUTE, f"{UNFIT} answers SERVFAIL", require_servfail)
         for host in FIT:
             until(lambda host=host: zones.change(host))
         suspended.result()
@@ -167,7 +167,7 @@ def no_private_network(site: Site) -> None:
                 until(lambda host=host: require_unhealthy(site, host, "database"))
             throughout(SECONDS, require_yielding)
 
-        list(pool.map(lambda host: stop(site, host), FIT))
+        list(threads.map(lambda host: stop(site, host), FIT))
         within(SECONDS, f"{UNFIT} answers as the last host", lambda: require_answers(UNFIT, before))
         current, resolver.names = resolver.names, before
         resolver.judge(unfit=FIT)
@@ -390,10 +390,8 @@ def replace(site: Site, lost: str, successor: str) -> None:
     site.follow(successor, HOSTS, heading, 2)
 
 
-def removed_member(site: Site) -> None:
-    zones = set_up(site)
-    resolver = zones.resolver
-    old, successor = "ns1", "ns4"
+def boot_replaced_host(zones: Zones, old: str, *, has_pool_files: bool) -> None:
+    site, resolver, successor = zones.site, zones.resolver, "ns4"
     members = (*others(old), successor)
 
     def await_ok() -> None:
@@ -406,6 +404,7 @@ def removed_member(site: Site) -> None:
 
     def check() -> None:
         require_addresses()
+        require(pool.stored(site, successor) == new_pool, "the removed host has changed the pool")
         resolver.judge()
         code, text = zones.post(old, ZONE)
         require(code in (503, NO_ANSWER), f"the removed host answers a write with {code} {text}")
@@ -416,6 +415,9 @@ def removed_member(site: Site) -> None:
     resolver.hosts, resolver.names[f"{old}.{ZONE}"] = members, ADDRESSES[successor]
     until(require_addresses)
     await_ok()
+    pool.require_files(site, (old, *members), exist=has_pool_files)
+    guide.await_revoked(site, guide.token_of(site, old), members)
+    new_pool = pool.stored(site, successor)
 
     site.connect(old)
     start(site, old)
@@ -426,8 +428,28 @@ def removed_member(site: Site) -> None:
     check()
 
 
+def removed_member(site: Site) -> None:
+    boot_replaced_host(set_up(site), "ns1", has_pool_files=False)
+
+
+def removed_member_with_files(site: Site) -> None:
+    guide.set_up(site, servers.start_database(site), release="previous")
+    for host in THREE:
+        guide.upgrade_host(site, host)
+        guide.await_upgraded(site, host)
+    # Release 0.6.0 has not recorded that the token `admin` is the first host's, so no command can revoke that one.
+    boot_replaced_host(Zones(site), "ns2", has_pool_files=True)
+
+
 # The longest come first.
 SCENARIOS = {
     scenario.__name__: scenario
-    for scenario in (wrong_clock, emptied_database, no_private_network, removed_member, bad_setting)
+    for scenario in (
+        wrong_clock,
+        emptied_database,
+        no_private_network,
+        removed_member_with_files,
+        removed_member,
+        bad_setting,
+    )
 }
