@@ -11,7 +11,7 @@ use tokio::task::AbortHandle;
 
 use super::context::PropagationContext;
 use crate::actors::worker::backends::ZoneSpec;
-use crate::actors::worker::backends::pool_cache::BoundPool;
+use crate::actors::worker::backends::pool_cache::{BoundPool, BoundTarget};
 use crate::dns::client::{Notify, NotifyPolicy};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -115,10 +115,8 @@ impl NotifySender {
         }
     }
 
-    /// Asks the targets that may ignore a NOTIFY to transfer the zone, unless the previous request is still running.
-    pub(crate) fn request_transfers(&mut self, pool: &BoundPool, zone: &ZoneSpec) {
-        let targets: Vec<_> =
-            pool.targets.iter().filter(|bound| bound.needs_transfer_request()).cloned().collect();
+    /// Asks these targets to transfer the zone, unless the previous request is still running.
+    pub(crate) fn request_transfers(&mut self, targets: Vec<Arc<BoundTarget>>, zone: &ZoneSpec) {
         if targets.is_empty() || self.transfer_request.as_ref().is_some_and(|running| !running.is_finished())
         {
             return;

@@ -38,6 +38,7 @@ use crate::actors::worker::backends::pool_cache::BoundPool;
 use crate::actors::worker::backends::{BackendError, ZoneSpec};
 use crate::dns::client::PollAnswer;
 use crate::domain::dns::serial::Serial;
+use crate::domain::pool::Target;
 use crate::domain::pool::threshold::{Answer, Consensus, Wanted, weigh};
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::serial_check::has_own_serials;
@@ -98,6 +99,8 @@ enum Progress {
 #[derive(Debug)]
 struct Server {
     answer: Answer,
+    /// Its answer when NOTIFY was last repeated.
+    earlier_answer: Option<Answer>,
     /// Whether the last poll got any response.
     answers: bool,
     /// The last poll, unless the server was in the wanted state.
@@ -158,6 +161,7 @@ impl Propagation {
         let threshold_from = Instant::now() + ctx.threshold_wait;
         let server = |_: &_| Server {
             answer: Answer::Unknown,
+            earlier_answer: None,
             answers: false,
             unwanted: None,
             is_left_behind: false,
@@ -420,7 +424,22 @@ impl Propagation {
         let current: Vec<_> = current.map(|(known, _)| known).collect();
         self.notifier.repeat(&current);
         if self.action == PushAction::Ensure && current.len() < self.servers.len() {
-            self.notifier.request_transfers(&self.bound_pool, &self.zone);
+            let pool = &self.bound_pool.pool;
+            let targets = self.bound_pool.targets.iter().filter(|bound| bound.needs_transfer_request());
+            // The request makes the server transfer the whole zone. Another Ordain follows NOTIFY, unless it is stuck.
+            let is_spared = |target: &Target| {
+                let mut servers = pool.nameservers.iter().zip(&self.servers);
+                servers.any(|(known, server)| {
+                    let is_moving = server.earlier_answer != Some(server.answer);
+                    let follows = is_moving && pool.joined_server(target).is_some();
+                    known.at == target.notify_at() && (follows || self.pending.satisfied_by(server.answer))
+                })
+            };
+            let lagging = targets.filter(|bound| !is_spared(&bound.target)).cloned().collect();
+            self.notifier.request_transfers(lagging, &self.zone);
+        }
+        for server in &mut self.servers {
+            server.earlier_answer = Some(server.answer);
         }
         self.repeat_catalog();
     }

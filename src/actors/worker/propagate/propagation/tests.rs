@@ -4,6 +4,7 @@ mod adoption;
 mod deletion;
 mod failover;
 mod nsd;
+mod transfer_requests;
 
 use std::collections::BTreeMap;
 

@@ -1,0 +1,52 @@
+//! Which servers are asked through their API to transfer a zone.
+
+use super::*;
+
+/// Counts the requests.
+#[derive(Debug, Default)]
+struct Requests(Mutex<usize>);
+
+#[async_trait::async_trait]
+impl Backend for Requests {
+    async fn ensure_zone(&self, _zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        Ok(Effect::Unchanged)
+    }
+
+    async fn ensure_absent(&self, _zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
+        Ok(Effect::Unchanged)
+    }
+
+    async fn retransfer(&self, _zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        *self.0.lock() += 1;
+        Ok(Effect::Changed)
+    }
+
+    fn needs_transfer_request(&self) -> bool {
+        true
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_server_that_lags_is_asked_and_another_ordain_only_if_it_is_stuck() {
+    for (is_ordain, is_current, expected) in
+        [(false, true, [0, 0]), (true, true, [0, 0]), (false, false, [1, 2]), (true, false, [0, 1])]
+    {
+        let mut fx = Fixture::new(2, |_| {}).await;
+        let requests = Arc::new(Requests::default());
+        let shared = Arc::clone(&requests);
+        fx.pool.targets.truncate(1);
+        fx.pool.targets[0].driver = "designate".to_owned();
+        fx.pool.targets[0].options.insert("dnssec".to_owned(), is_ordain.to_string());
+        fx.pool_cache = PoolCache::new(Backends::default().with("designate", move |_| Ok(shared.clone())));
+        fx.publish(10);
+        fx.server(0).add_zone(&fx.zone.name);
+        sleep(Duration::from_millis(10)).await;
+        fx.server(0).behave(if is_current { ServerBehaviour::Normal } else { ServerBehaviour::Silent });
+        fx.server(1).behave(ServerBehaviour::Silent);
+        let mut propagation = fx.begin(1, 10);
+        for (seconds, wanted) in [3, 5].into_iter().zip(expected) {
+            assert!(timeout(Duration::from_secs(seconds), propagation.next_report()).await.is_err());
+            assert_eq!(*requests.0.lock(), wanted, "Ordain: {is_ordain}, current: {is_current}");
+        }
+    }
+}
