@@ -1,6 +1,6 @@
 //! Brings the new server's copies of the zones up to date, once it is in the pool.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
@@ -11,8 +11,10 @@ use ordain::deployment::Dependencies;
 use ordain::deployment::verify::Verifier;
 use ordain::dns::client::{PollAnswer, SocketExchange, poll_serial};
 use ordain::domain::dns::host_port::HostPort;
+use ordain::domain::dns::serial::Serial;
 use ordain::domain::ids::{PoolId, ZoneId};
 use ordain::domain::pool::Pool;
+use ordain::domain::zone::generation::Generation;
 use ordain::domain::zone::status::Status;
 use ordain::domain::zone::{Zone, ZoneKind};
 use ordain::store::repo::{pool_work, pools, zones};
@@ -70,7 +72,7 @@ pub(super) async fn await_zones(
     limit: Duration,
 ) -> anyhow::Result<()> {
     let (deadline, host) = (Instant::now() + limit, server.host());
-    let mut confirmed = BTreeSet::new();
+    let mut awaited = BTreeMap::new();
     loop {
         let pool = store.read(|tx| Box::pin(pool_with(tx, config, dns))).await?;
         let targets = pool.iter().flat_map(|pool| &pool.targets);
@@ -85,13 +87,13 @@ pub(super) async fn await_zones(
             // Only the error needs the reason, whose search takes a query for each zone.
             let is_last = Instant::now() >= deadline;
             let lacking = if is_last {
-                served_zones(store, config, dns, &mut BTreeSet::new()).await?.err()
+                served_zones(store, config, dns, &mut BTreeMap::new()).await?.err()
             } else {
                 None
             };
             Err(format!("not in the NS records yet: {}", lacking.as_deref().unwrap_or("a producer must run")))
         } else {
-            served_zones(store, config, dns, &mut confirmed).await?
+            served_zones(store, config, dns, &mut awaited).await?
         };
         match served {
             Ok(1) => return print_stdout(format_args!("{host} serves the zone.\n")),
@@ -109,13 +111,20 @@ fn is_joining(pool: &Pool, server: &NameServer) -> bool {
     pool.attributes.iter().any(|(key, value)| key.starts_with(NS_JOINING) && is_about(value, &server.name))
 }
 
-/// The number of the default pool's zones if the server has the current version of each, or else what is missing. A
-/// zone that is `confirmed` once stays so, because a busy pool always has some zone that is PENDING.
+/// What the server must have of one zone. The goal does not move, because a busy zone may never be ACTIVE.
+#[derive(Clone, Copy)]
+enum Awaited {
+    Propagation(Generation),
+    Serial(Serial),
+    Nothing,
+}
+
+/// The number of the default pool's zones if the server has each as of the first call, or else what is missing.
 async fn served_zones(
     store: &Store,
     config: &Config,
     server: &HostPort,
-    confirmed: &mut BTreeSet<ZoneId>,
+    awaited: &mut BTreeMap<ZoneId, Awaited>,
 ) -> anyhow::Result<Result<usize, String>> {
     let Some(mut zones) = store.read(|tx| Box::pin(zones_of_pool(tx, config, server))).await? else {
         return Ok(Err(String::from(NOT_APPLIED)));
@@ -125,17 +134,19 @@ async fn served_zones(
     zones.retain(|zone| zone.kind != ZoneKind::Secondary || zone.progress.status != Status::Error);
     let mut inactive = None;
     for zone in &zones {
-        if confirmed.contains(&zone.id) {
-            continue;
+        let goal = awaited.entry(zone.id).or_insert(Awaited::Propagation(zone.progress.generation));
+        if let Awaited::Propagation(generation) = *goal {
+            if zone.progress.status != Status::Active && zone.progress.propagated < generation {
+                inactive.get_or_insert(zone);
+                continue;
+            }
+            *goal = Awaited::Serial(zone.serial);
         }
-        if zone.progress.status != Status::Active {
-            inactive.get_or_insert(zone);
-            continue;
-        }
+        let Awaited::Serial(wanted) = *goal else { continue };
         match poll_serial(&exchange, server, &zone.name, false, PROBE_TIMEOUT).await {
-            PollAnswer::Serial(serial) if !zone.serial.is_newer_than(serial) => confirmed.insert(zone.id),
+            PollAnswer::Serial(serial) if !wanted.is_newer_than(serial) => *goal = Awaited::Nothing,
             _ => return Ok(Err(format!("it does not serve the current version of {}", zone.name))),
-        };
+        }
     }
     if let Some(zone) = inactive {
         return Ok(Err(format!("the zone {} is {}", zone.name, zone.progress.status.as_str())));
