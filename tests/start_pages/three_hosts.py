@@ -28,6 +28,9 @@ PID namespaces. Its output and its hosts' logs are in target/hosts/SCENARIO.
   the zone that a dump lacks, until the guide's command has imported it.
 - `standby`: The guide's standby is added, lost and copied again, and promoted a minute after the primary's loss.
 - `patroni`: The example's three database hosts switch over, and then lose their primary.
+- `balancer`: The guide's HAProxy must give right links and client addresses, verify the hosts' certificates, follow
+  their health, and fail no write in a rolling restart.
+- `pooler`: The hosts work behind PgBouncer's default pool. If the pool is too small, the commands must name the limit.
 
 During faults and procedures, each host gets one write and ten queries a second, and none is retried. Hosts in
 service must answer every query. Afterwards each host must serve every acknowledged change, with valid signatures,
@@ -71,10 +74,12 @@ from pathlib import Path
 import pages
 from cluster.hosts import require
 from equal_hosts import (
+    balancer,
     damaged_copy,
     database_recipes,
     faults,
     local_copy,
+    pooler,
     procedures,
     routine,
     unfit,
@@ -135,7 +140,7 @@ def run(file: str, names: list[str]) -> None:
 
 
 def check_coverage() -> None:
-    guides = (pages.CLUSTER, pages.HOSTS, database_recipes.STANDBY)
+    guides = (pages.CLUSTER, pages.HOSTS, database_recipes.STANDBY, balancer.GUIDE)
     places = {block.place for page in guides for block in pages.blocks(page)}
     followed = {line for name in SCENARIOS for line in (LOGS / name / "followed").read_text().splitlines()}
     skipped = [f"{place}: no scenario runs it" for place in places if str(place) not in followed]
