@@ -218,6 +218,8 @@ def check_health_path(client: Client) -> None:
     await_in_use(client, THREE)
     site.run("db1", "systemctl start postgresql")
     service.await_healthy(site)
+    # The heartbeats that the outage has delayed arrive one by one.
+    until(lambda: site.run("ns1", "ordain status", r"^Services.*\n(  \S+:( \w+ UP,?){5}\n){3}"))
 
 
 def restart_under_writes(client: Client) -> None:
