@@ -1,4 +1,4 @@
-"""The two layouts of scripts/cluster, with Ordain's own tokens and a pool file on each central."""
+"""The two layouts of scripts/cluster, with Ordain's own tokens."""
 
 import json
 import os
@@ -8,7 +8,7 @@ import shutil
 import signal
 import tomllib
 from abc import abstractmethod
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -48,7 +48,7 @@ class Cluster(Site):
 
     def set_up(self) -> None:
         self.create()
-        own = {"auth.strategy": "token", "producer.inbox_trim.interval": f"{self.heartbeat * 1000:.0f}ms"}
+        own = {"auth.strategy": "token", "producer.inbox_trim.interval": self.one_heartbeat()}
         for name in self.processes:
             self.configure(name, self.common_settings() | own)
         self.token = self.admin("ordain token create rows --project admin --roles admin").strip()
@@ -108,18 +108,10 @@ class Cluster(Site):
     def send(self, name: str, number: signal.Signals) -> None:
         os.kill(int((self.work / f"{name}.pid").read_text()), number)
 
-    def edit_pool(self, old: str, new: str, but: str = "") -> None:
-        """Changes the pool file and reloads it, on one central after the other."""
-        before = self.admin("ordain pool generate")
-        for name in self.running("central"):
-            if name != but:
-                edit(Path(self.settings(name)["pools.file"]), old, new)
-                self.send(name, signal.SIGHUP)
-        wait_until("the pool has changed", lambda: self.admin("ordain pool generate") != before)
-
 
 class Split(Cluster):
-    """Separate services, with RabbitMQ and BIND, as in examples/split. Each process has a host name of its own."""
+    """Separate services, with RabbitMQ and BIND, as in examples/split. Each process has a host name of its own,
+    and each central a pool file."""
 
     NAME = "split"
     MAIN = "central1"
@@ -151,9 +143,18 @@ class Split(Cluster):
         for name in ("ns1", "ns2"):
             self.client(f"ordain record set {ZONE} {name} A 127.0.0.1 --wait")
 
+    def edit_pool(self, old: str, new: str, but: str = "") -> None:
+        """Changes the pool file and reloads it, on one central after the other."""
+        before = self.admin("ordain pool generate")
+        for name in self.running("central"):
+            if name != but:
+                edit(Path(self.settings(name)["pools.file"]), old, new)
+                self.send(name, signal.SIGHUP)
+        wait_until("the pool has changed", lambda: self.admin("ordain pool generate") != before)
+
 
 class Hosts(Cluster):
-    """The three equal hosts of `ordain init --cluster`, without a broker."""
+    """The three equal hosts of `ordain init --cluster`, without a broker. The database alone keeps their pool."""
 
     NAME = "hosts"
     MAIN = "ns1"
@@ -164,3 +165,9 @@ class Hosts(Cluster):
             health = f"127.0.0.1:{self.ports[f'{name}_health']}"
             api = f"http://127.0.0.1:{self.ports[name]}"
             self.processes[name] = Process(self.work / name / "ordain.toml", self.work / f"{name}.log", health, api)
+
+    def change_pool(self, change: Callable[[str], str]) -> None:
+        file = self.work / "edited.yaml"
+        self.admin(f"ordain pool generate --file {file}")
+        file.write_text(change(file.read_text()))
+        self.admin(f"ordain pool update --file {file}")

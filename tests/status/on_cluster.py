@@ -2,8 +2,6 @@
 
 import base64
 import os
-import shutil
-import signal
 import time
 
 from clusters import Cluster, write_config
@@ -21,15 +19,6 @@ def database_dead(site: Cluster) -> Steps:
     fix = yield
     fix.says("start or repair the database")
     site.start("postgres")
-
-
-def pool_file_outdated(site: Cluster) -> Steps:
-    name = site.running("central")[-1]
-    site.edit_pool("priority: 2", "priority: 4", but=name)
-    fix = yield
-    fix.says("copy the current file there")
-    shutil.copy(site.settings(site.MAIN)["pools.file"], site.settings(name)["pools.file"])
-    site.send(name, signal.SIGHUP)
 
 
 def expect_held_back(port: str) -> None:
@@ -135,7 +124,3 @@ def rolling_change(site: Cluster) -> None:
         if name == site.MAIN:
             # The operator tries the first host out, for longer than any other failure may last unreported.
             time.sleep(QUIET_HEARTBEATS * site.heartbeat)
-
-
-def reload_pool(site: Cluster) -> None:
-    site.edit_pool("- name: default\n", "- name: default\n  description: reloaded\n")

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from clusters import Hosts
 from rows import Remedy, Steps, expect_no_dns
-from sites import run
+from sites import Failure, run
 
 
 def all_killed(site: Hosts) -> Steps:
@@ -80,3 +80,9 @@ def copy_unwritable(site: Hosts) -> Steps:
     fix = yield
     fix.says("Ordain resumes by itself")
     copy.rmdir()
+
+
+def update_pool(site: Hosts) -> None:
+    site.change_pool(lambda text: text.replace("priority: 3", "priority: 4"))
+    if "priority: 4" not in (pool := site.admin("ordain pool generate", "ns3")):
+        raise Failure(f"the pool has not changed: {pool}")

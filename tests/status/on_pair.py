@@ -9,10 +9,11 @@ import time
 import tomllib
 from pathlib import Path
 
-from rows import Steps, apply_as_told
+from rows import Remedy, Steps, apply_as_told, expect_to_stay_ok, limit
 from sites import (
     ROOT,
     ZONE,
+    Failure,
     Pair,
     Process,
     Settings,
@@ -23,12 +24,20 @@ from sites import (
     wait_until,
 )
 
-POOLS = Pair.ETC / "pools.yaml"
+POOLS = Pair.POOLS
 SECONDARY = "secondary.example"
+# In seconds, as `ordain init` writes it.
+THRESHOLD_WAIT = 3
+# What a few requests and transfers may take on a busy machine.
+SOON = 15
 
 
 def serves(address: str, query: str, text: str) -> None:
     wait_until(f"{address} has {text} for {query}", lambda: text in attempt(f"dig @{address} {query} +short").stdout)
+
+
+def answer(address: str, query: str) -> str:
+    return run(f"dig @{address} {query} +short")
 
 
 def new_secrets_key(name: str) -> str:
@@ -50,6 +59,42 @@ def second_dead(site: Pair) -> Steps:
     site.admin(fix.command("ordain pool recheck"))
 
 
+def second_returns(site: Pair) -> Steps:
+    """No client waits for the dead server. After its start, it must get what it has missed without a command."""
+    site.client("ordain zone create deleted.example --wait")
+    serves(site.SECOND, "deleted.example NS", "ns2")
+    site.stop("ns2", signal.SIGKILL)
+    start = time.monotonic()
+    site.change("--wait")
+    site.client("ordain zone create created.example --wait")
+    site.client("ordain zone delete deleted.example --wait")
+    if (elapsed := time.monotonic() - start) > 3 * THRESHOLD_WAIT + SOON:
+        raise Failure(f"three changes have taken {elapsed:.0f} s")
+    fix = yield
+    fix.says("start or repair it")
+    site.start("ns2")
+
+    def differences() -> list[str]:
+        queries = (f"www.{ZONE}", f"{ZONE} SOA", "created.example SOA", "deleted.example SOA")
+        return [query for query in queries if answer(site.SECOND, query) != answer(site.FIRST, query)]
+
+    try:
+        wait_until("ns2 has caught up", lambda: not differences(), site.heartbeat + SOON)
+    except Failure as failure:
+        raise Failure(f"{failure}; it differs in {differences()}") from failure
+    yield
+    site.client("ordain zone delete created.example --wait")
+
+
+def second_removed_by_command(site: Pair) -> Steps:
+    site.stop("ns2", signal.SIGKILL)
+    fix = yield
+    site.admin(fix.command("ordain pool remove-server").replace("NAME", f"ns2.{ZONE}"))
+    wait_until("ns2 has left the NS records", lambda: answer(site.FIRST, f"{ZONE} NS") == f"ns1.{ZONE}.\n")
+    yield
+    site.admin("ordain pool add-server", stdin=site.new_server("ns2", site.SECOND))
+
+
 def second_removed(site: Pair) -> Steps:
     site.stop("ns2", signal.SIGKILL)
     fix = yield
@@ -62,6 +107,7 @@ def second_removed(site: Pair) -> Steps:
     )
     apply_as_told(site, "ns1", fix)
     yield
+    expect_to_stay_ok(site)
     site.start("ns2")
     POOLS.write_text(before)
     site.restart("ns1")
@@ -99,20 +145,61 @@ def not_joined(site: Pair) -> Steps:
     POOLS.write_text(before)
     (site.ETC / f"ns3.{ZONE}.pem").unlink()
     site.restart("ns1")
-    site.stop("ns3")
+    site.remove_third()
 
 
-def second_token(site: Pair) -> Steps:
+def join_stalled(site: Pair) -> Steps:
+    """The new server takes only one zone, and must stay out of the NS records until it serves all."""
+    zones = (ZONE, "stalled.example")
+    site.client(f"ordain zone create {zones[1]} --wait")
+    code = site.new_server("ns3", site.THIRD)
+    site.restart("ns3", {"central.quotas.zones": 1})
+    if not attempt("ordain pool add-server --timeout 3", site.env(), code).returncode:
+        raise Failure("`ordain pool add-server` has succeeded")
+    fix = yield
+    if listing := [zone for zone in zones if "ns3" in answer(site.FIRST, f"{zone} NS")]:
+        raise Failure(f"ns3 lacks a zone, but is in the NS records of {listing}")
+    fix.says("repair it")
+    site.restart("ns3", {"central.quotas.zones": None})
+    site.admin(fix.command("ordain pool recheck"))
+    wait_until("ns3 is in the NS records", lambda: "ns3" in answer(site.FIRST, f"{ZONE} NS"), limit(site))
+    if lacking := [zone for zone in zones if not answer(site.THIRD, f"{zone} SOA")]:
+        raise Failure(f"ns3 is in the NS records, but lacks {lacking}")
+    yield
+    site.admin(f"ordain pool remove-server ns3.{ZONE}")
+    site.remove_third()
+    site.client(f"ordain zone delete {zones[1]} --wait")
+
+
+def revoke_token_of_second(site: Pair) -> None:
     name = site.admin("ordain token list", "ns2").split()[0]
     site.admin(f"ordain token revoke {name}", "ns2")
     # This empties its cache of tokens.
     site.restart("ns2")
-    site.client("ordain zone create token.example")
-    fix = yield
+
+
+def replace_second_as_told(site: Pair, fix: Remedy) -> None:
     site.stop("ns2")
     site.admin(fix.command("ordain pool add-server --replace"), stdin=site.new_server("ns2", site.SECOND))
+
+
+def second_token(site: Pair) -> Steps:
+    revoke_token_of_second(site)
+    site.client("ordain zone create token.example")
+    fix = yield
+    replace_second_as_told(site, fix)
     site.admin(fix.command("ordain pool recheck"))
     serves(site.SECOND, "token.example NS", "ns2")
+
+
+def second_token_without_change(site: Pair) -> Steps:
+    """No zone changes, so only the periodic check of the pool can find it."""
+    site.restart("ns1", {"pools.check_interval": site.one_heartbeat()})
+    revoke_token_of_second(site)
+    fix = yield
+    replace_second_as_told(site, fix)
+    yield
+    site.restart("ns1", {"pools.check_interval": None})
 
 
 def second_certificate(site: Pair) -> Steps:

@@ -3,6 +3,7 @@
 import json
 import re
 import shutil
+import signal
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -188,6 +189,61 @@ def rndc_key(site: Split) -> Steps:
     site.admin(fix.command("ordain pool recheck"))
 
 
+def rndc_key_without_change(site: Split) -> Steps:
+    """No zone changes, so only the periodic check of the pool can find it."""
+    workers, key = site.running("worker"), site.work / "bind2.key"
+    for name in workers:
+        site.configure(name, {"pools.check_interval": site.one_heartbeat()})
+        site.restart(name)
+    right = key.read_text()
+    key.write_text(key_statement("ordain", new_secret()))
+    fix = yield
+    fix.says("rndc_key_file")
+    key.write_text(right)
+    site.admin(fix.command("ordain pool update"))
+    yield
+    for name in workers:
+        site.configure(name, {"pools.check_interval": None})
+        site.restart(name)
+
+
+def pool_file_outdated(site: Split) -> Steps:
+    name = site.running("central")[-1]
+    site.edit_pool("priority: 2", "priority: 4", but=name)
+    fix = yield
+    fix.says("copy the current file there")
+    shutil.copy(site.settings(site.MAIN)["pools.file"], site.settings(name)["pools.file"])
+    site.send(name, signal.SIGHUP)
+
+
+def pool_file_ignored(site: Split) -> Steps:
+    name, change = "central2", ("priority: 1", "priority: 3")
+    own, generated = Path(site.settings(name)["pools.file"]), site.work / "generated.yaml"
+    site.admin("ordain pool use-database")
+    before = site.admin("ordain pool generate")
+    edit(own, *change)
+    site.send(name, signal.SIGHUP)
+    fix = yield
+    if site.admin("ordain pool generate") != before:
+        raise Failure("the edited file was applied")
+    site.admin(fix.command("ordain pool generate").replace("FILE", str(generated)))
+    edit(generated, *change)
+    site.admin(fix.command("ordain pool update").replace("FILE", str(generated)))
+    fix.says("remove [pools] from that host's configuration, and restart it")
+    with_file = site.configure(name, {"pools.file": None})
+    site.restart(name)
+    yield
+    # The workers now use the rndc keys from the database.
+    site.client("ordain zone create ignored.example --wait")
+    site.client("ordain zone delete ignored.example --wait")
+    # No command leads back to pool files, which other rows need.
+    site.sql("DELETE FROM pool_definitions WHERE pool = ''")
+    edit(own, *reversed(change))
+    site.admin("ordain pool update")
+    site.configure(name, with_file)
+    site.restart(*site.running("central"))
+
+
 def version_bind(site: Split) -> Steps:
     tenant = site.admin("ordain token create tenant --project tenant").strip()
     site.client("ordain zone create version.bind.", tenant)
@@ -237,3 +293,7 @@ def restart_bind(site: Split) -> None:
     site.change()
     site.start("bind1")
     site.change("--wait")
+
+
+def reload_pool(site: Split) -> None:
+    site.edit_pool("- name: default\n", "- name: default\n  description: reloaded\n")

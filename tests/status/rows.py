@@ -47,9 +47,11 @@ Steps = Generator[None, Remedy, None]
 
 
 def apply_as_told(site: Pair | Cluster, name: str, fix: Remedy) -> None:
-    """Reloads or restarts a process, whichever the remedy says."""
+    """Reloads a process, applies its pool file or restarts it, whichever the remedy says."""
     if "`systemctl reload" in fix.text:
         site.send(name, signal.SIGHUP)
+    elif "`ordain pool update`" in fix.text:
+        site.admin("ordain pool update", name)
     else:
         fix.says("`systemctl restart")
         site.restart(name)
@@ -96,6 +98,15 @@ def await_ok(site: Site, readers: dict[str, Callable[[Site], list[Entry]]] = REA
         if time.monotonic() > deadline:
             raise Failure(f"not OK after {limit(site):.0f} s: {left}")
         time.sleep(1)
+
+
+def expect_to_stay_ok(site: Site) -> None:
+    """For a remedy that could cause another problem, which is reported only after its threshold."""
+    end = time.monotonic() + QUIET_HEARTBEATS * site.heartbeat
+    while time.monotonic() < end:
+        if found := status(site):
+            raise Failure(f"the remedy has led to {listed(found)}")
+        pause(site)
 
 
 def begin(site: Site) -> None:

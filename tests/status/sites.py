@@ -46,11 +46,11 @@ def run(command: str, env: dict[str, str] | None = None, stdin: str = "") -> str
     return done.stdout
 
 
-def wait_until(what: str, holds: Callable[[], object]) -> None:
-    deadline = time.monotonic() + TIMEOUT
+def wait_until(what: str, holds: Callable[[], object], seconds: float = TIMEOUT) -> None:
+    deadline = time.monotonic() + seconds
     while not holds():
         if time.monotonic() > deadline:
-            raise Failure(f"waited {TIMEOUT} s until {what}")
+            raise Failure(f"waited {seconds:.0f} s until {what}")
         time.sleep(0.2)
 
 
@@ -130,6 +130,9 @@ class Site(ABC):
         timers["worker.propagation_timeout"] = 5 + 55 * scale
         return {key: f"{seconds * 1000:.0f}ms" for key, seconds in timers.items()} | {"log.format": "json"}
 
+    def one_heartbeat(self) -> str:
+        return f"{self.heartbeat * 1000:.0f}ms"
+
     def certificate(self, cert: Path, key: Path, days_left: int = 200, *, is_authority: bool = False) -> None:
         """Writes a certificate with a life of 300 days, and its key."""
         names = "DNS:localhost,IP:127.0.0.1,IP:127.0.0.2,IP:127.0.0.3,IP:198.51.100.53"
@@ -192,13 +195,11 @@ class Pair(Site):
     MAIN = "ns1"
     FIRST, SECOND, THIRD = "192.0.2.53", "198.51.100.53", "203.0.113.53"
     ETC, DATA = Path("/etc/ordain"), Path("/var/lib/ordain")
+    POOLS = ETC / "pools.yaml"
 
     def set_up(self) -> None:
         self.children: dict[str, subprocess.Popen[bytes]] = {}
-        for address in (self.FIRST, self.SECOND, self.THIRD):
-            run(f"ip address add {address} dev lo")
-            # A further server accepts a NOTIFY only from the first one's address.
-            run(f"ip route replace local {address} dev lo src {self.FIRST} table local")
+        run(f"ip address add {self.FIRST} dev lo")
         os.environ["UNIT_STATE"] = str(self.work)
         shutil.copy(ROOT / "tests/support/programs/systemctl.py", "/usr/local/sbin/systemctl")
         shutil.copy(ROOT / "packaging/systemd/ordain.service", "/lib/systemd/system")
@@ -221,6 +222,9 @@ class Pair(Site):
 
     def new_server(self, name: str, address: str) -> str:
         """Sets up and starts a further server without any data. Returns its join code."""
+        run(f"ip address replace {address} dev lo")
+        # A further server accepts a NOTIFY only from the first one's address.
+        run(f"ip route replace local {address} dev lo src {self.FIRST} table local")
         folder = self.work / name
         shutil.rmtree(folder, ignore_errors=True)
         folder.mkdir()
@@ -232,6 +236,11 @@ class Pair(Site):
         self.add(name, process)
         self.start(name)
         return (folder / "join-code").read_text()
+
+    def remove_third(self) -> None:
+        """Its address must go too, or `ordain status` would take it for one of the first server."""
+        self.stop("ns3")
+        run(f"ip address delete {self.THIRD}/32 dev lo")
 
     def configure(self, name: str, settings: Settings) -> None:
         """Uses variables, so that the file stays as `ordain init` wrote it."""
@@ -272,3 +281,9 @@ class Pair(Site):
         self.stop(name)
         self.configure(name, settings or {})
         self.start(name, health)
+
+    def change_pool(self, change: Callable[[str], str]) -> None:
+        before = self.admin("ordain pool generate")
+        self.POOLS.write_text(change(self.POOLS.read_text()))
+        self.send(self.MAIN, signal.SIGHUP)
+        wait_until("the pool has changed", lambda: self.admin("ordain pool generate") != before)

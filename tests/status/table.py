@@ -2,6 +2,7 @@
 
 import on_cluster as cluster
 import on_hosts as hosts
+import on_outside as outside
 import on_pair as pair
 import on_raft as raft
 import on_split as split
@@ -13,6 +14,7 @@ CRITICAL, WARNING = "CRITICAL", "WARNING"
 NS2 = r"198\.51\.100\.53"
 BIND2 = r"127\.0\.0\.1:2000[89]"
 NS3 = r"ns3|127\.0\.0\.3"
+OUTSIDE = ":5310"
 PRODUCERS = ("producer1", "producer2", "producer3")
 # The last Raft member of either layout, and any member.
 MEMBER3 = rf"producer3|127\.0\.0\.1:20016|{NS3}"
@@ -28,12 +30,22 @@ TABLE: list[Row] = [
            absent=dict.fromkeys(("api", "metric", "log"), "the only process is dead")),
     Broken("second-server-dead", Pair, pair.second_dead, "name server", CRITICAL, NS2, instead=CONTROL),
     Broken("second-server-removed", Pair, pair.second_removed, "name server", CRITICAL, NS2, instead=CONTROL),
+    Broken("second-server-removed-by-command", Pair, pair.second_removed_by_command, "name server", CRITICAL, NS2,
+           instead=CONTROL),
+    Broken("second-server-returns", Pair, pair.second_returns, "name server", CRITICAL, NS2, also=("propagation",),
+           instead=CONTROL),
     Broken("reload-failed", Pair, pair.reload_failed, "files", WARNING, "nameserver"),
     Broken("second-server-stale", Pair, pair.second_stale, "propagation", WARNING, NS2, instead={"doctor": "transfers"}),
     Broken("second-server-token", Pair, pair.second_token, "propagation", WARNING, NS2, r"401|token(?!\.example)", instead=CONTROL),
+    Broken("second-server-token-without-change", Pair, pair.second_token_without_change, "pool check", WARNING, NS2,
+           "401|token", instead=CONTROL, is_single=True),
     Broken("second-server-certificate", Pair, pair.second_certificate, "propagation", WARNING, NS2,
            r"certificate(?!\.example)", instead=CONTROL),
     Broken("server-not-joined", Pair, pair.not_joined, "NS names", WARNING, "ns3", "has not joined"),
+    Broken("join-stalled", Pair, pair.join_stalled, "propagation", WARNING, r"203\.0\.113\.53", "(?i)quota"),
+    Broken("outside-refuses-notify", Pair, outside.refuses_notify, "outside secondary", WARNING, OUTSIDE, "refuses",
+           is_single=True),
+    Broken("outside-dead", Pair, outside.dead, "outside secondary", WARNING, OUTSIDE, "answers neither", is_single=True),
     Broken("master-dead", Pair, pair.master_dead, "secondary zones", WARNING, r"secondary\.example", "5300"),
     Broken("master-went-back", Pair, pair.master_went_back, "secondary zones", WARNING, r"secondary\.example", "serial"),
     Broken("api-certificate", Pair, pair.api_certificate, "certificates", WARNING, "api.tls_cert_file", "about to expire"),
@@ -78,6 +90,11 @@ TABLE: list[Row] = [
     # Both zones end in ERROR. `doctor` then asks for the one with the lower id, which may be the one that BIND never got.
     Broken("rndc-key", Split, split.rndc_key, "propagation", WARNING, BIND2, "key", instead=CONTROL, doctor_on="worker",
            probed_effect=r"not authoritative for rndc\.example"),
+    Broken("rndc-key-without-change", Split, split.rndc_key_without_change, "pool check", WARNING, BIND2, "key",
+           instead=CONTROL, doctor_on="worker", is_single=True),
+    Broken("pool-file-outdated", Split, split.pool_file_outdated, "pool file", WARNING, "central2"),
+    Broken("pool-file-ignored", Split, split.pool_file_ignored, "pool file", WARNING, "central2", "database alone",
+           is_single=True),
     Broken("tsig-key", Split, split.tsig_key, "TSIG key", CRITICAL, BIND2, "BADSIG", doctor_on="worker"),
     Broken("version-bind", Split, split.version_bind, "zones", WARNING, r"version\.bind", doctor_on="worker"),
     Broken("raft-identity-copied", Split, raft.identity_copied, "instance", WARNING, MEMBER3, also=("coordinator", "health")),
@@ -86,6 +103,7 @@ TABLE: list[Row] = [
     Harmless("plain-commands", Split, split.plain_commands),
     Harmless("forced-transfer-to-bind", Split, split.retransfer),
     Harmless("bind-restart", Split, split.restart_bind),
+    Harmless("pool-reload-on-centrals", Split, split.reload_pool),
 
     Broken("no-host", Hosts, hosts.all_killed, "service", CRITICAL, r"Ordain is not running|127\.0\.0\.[123]:2000[346]",
            absent=dict.fromkeys(("api", "metric", "log"), "every process is dead"), probed_effect=SILENT,
@@ -98,10 +116,13 @@ TABLE: list[Row] = [
            at_first=PART_OF_NS3, during_repair="ns3.* has lost its state_path"),
     Broken("raft-member-gone", Hosts, hosts.member_gone, "coordinator", WARNING, NS3, "does not answer", also=("name server",)),
     Broken("copy-unwritable", Hosts, hosts.copy_unwritable, "local copy", WARNING, NS3, "zones.db", is_single=True),
+    Broken("outside-refuses-notify", Hosts, outside.refuses_notify, "outside secondary", WARNING, f"on ns1.*{OUTSIDE}",
+           "refuses", is_single=True),
+    Broken("outside-dead", Hosts, outside.dead, "outside secondary", WARNING, OUTSIDE, "answers neither", is_single=True),
+    Harmless("pool-update", Hosts, hosts.update_pool),
 
     # These rows run on both layouts.
     Broken("database-dead", Cluster, cluster.database_dead, "database", CRITICAL, "(?i)database|postgres"),
-    Broken("pool-file-outdated", Cluster, cluster.pool_file_outdated, "pool file", WARNING, "central2|ns3"),
     Broken("stray-process", Cluster, cluster.stray_process, "coordinator", WARNING, "stray", "do not share",
            also=("health", "instance")),
     Broken("task-failing", Cluster, cluster.task_failing, "task", WARNING, "inbox.trim"),
@@ -127,5 +148,4 @@ TABLE: list[Row] = [
     Broken("raft-certificate", Cluster, raft.certificate, "certificates", WARNING, "raft.cert_file", MEMBER3),
     Harmless("rolling-restart", Cluster, cluster.rolling_restart),
     Harmless("rolling-change", Cluster, cluster.rolling_change),
-    Harmless("pool-reload-on-centrals", Cluster, cluster.reload_pool),
 ]
