@@ -59,6 +59,11 @@ fault. They have signed zones, a secondary zone and a private pool, and use the 
 - `damaged_copy`: A host is killed while it writes its copy. The file is then truncated, replaced with that of
   another deployment, and made read-only. That deployment imports what `ordain db export-copy` wrote.
 
+`edges` adds an edge behind a round trip of 100 ms, and BIND, Knot and NSD as outside secondaries that only NOTIFY keeps
+current. The edge must enter no NS record before it has every zone. Under writes, each host is killed in turn, and the
+edge is cut off for a minute. All seven servers must then equal the API, and Unbound must resolve a subzone through each.
+The edge must also answer without any host. At the end, an edge with an anycast address is added, and the first removed.
+
 Each host has its own namespaces and disk. A script stands in for systemd, and restarts no crashed process.
 """
 
@@ -77,6 +82,7 @@ from equal_hosts import (
     balancer,
     damaged_copy,
     database_recipes,
+    edges,
     faults,
     local_copy,
     pooler,
@@ -90,7 +96,7 @@ from pages import ROOT, Failure
 
 TIMEOUT = 1500
 LOGS = ROOT / "target/hosts"
-SCENARIOS = faults.SCENARIOS | procedures.SCENARIOS | unfit.SCENARIOS | routine.SCENARIOS
+SCENARIOS = edges.SCENARIOS | faults.SCENARIOS | procedures.SCENARIOS | unfit.SCENARIOS | routine.SCENARIOS
 SCENARIOS |= local_copy.SCENARIOS | damaged_copy.SCENARIOS | database_recipes.SCENARIOS
 SCENARIOS |= balancer.SCENARIOS | pooler.SCENARIOS
 FROM_PREVIOUS_RELEASE = {"upgrade", "removed_member_with_files"}
@@ -140,7 +146,7 @@ def run(file: str, names: list[str]) -> None:
 
 
 def check_coverage() -> None:
-    guides = (pages.CLUSTER, pages.HOSTS, database_recipes.STANDBY, balancer.GUIDE)
+    guides = (pages.CLUSTER, pages.HOSTS, database_recipes.STANDBY, edges.GUIDE, balancer.GUIDE)
     places = {block.place for page in guides for block in pages.blocks(page)}
     followed = {line for name in SCENARIOS for line in (LOGS / name / "followed").read_text().splitlines()}
     skipped = [f"{place}: no scenario runs it" for place in places if str(place) not in followed]

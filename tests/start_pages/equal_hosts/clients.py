@@ -160,15 +160,18 @@ class Clients:
             require(answers(host) or self.is_excused(host, start), f"{host} failed a query at {time.strftime('%T')}")
 
     @contextmanager
-    def running(self, hosts: tuple[str, ...] = THREE, *, may_refuse: bool = False) -> Iterator[None]:
+    def running(
+        self, hosts: tuple[str, ...] = THREE, *, may_refuse: bool = False, also_queried: tuple[str, ...] = ()
+    ) -> Iterator[None]:
         """Requires that hosts without an excuse answer every query, and take every write unless `may_refuse`."""
         self.stop.clear()
         self.refusals.clear()
         self.slowest = 0
         before = len(self.acknowledged)
-        with ThreadPoolExecutor(2 * len(hosts)) as pool:
+        with ThreadPoolExecutor(2 * len(hosts) + len(also_queried)) as pool:
             loops = (self.keep_writing, self.keep_querying)
             self.threads = [pool.submit(loop, host) for loop in loops for host in hosts]
+            self.threads += [pool.submit(self.keep_querying, server) for server in also_queried]
             try:
                 yield
             finally:

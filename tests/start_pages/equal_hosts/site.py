@@ -8,10 +8,11 @@ import signal
 import socket
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
+from typing import TypeVar
 
 import pages
 from cluster.hosts import Network, require
@@ -27,6 +28,11 @@ ADDRESSES = {
     "db2": "192.0.2.32",
     "db3": "192.0.2.33",
     "mq1": "192.0.2.41",
+    "bind": "192.0.2.61",
+    "knot": "192.0.2.62",
+    "nsd": "192.0.2.63",
+    "edge4": "198.51.100.4",
+    "edge5": "198.51.100.5",
 }
 PRIVATE_ADDRESSES = {host: f"198.51.100.{host[-1]}" for host in THREE}
 HOME = "/var/tmp"
@@ -34,6 +40,8 @@ CONFIG = "/etc/ordain/ordain.toml"
 SERVICE_PID = "$(cat /var/log/pid)"
 UNUSED_HARDWARE_ADDRESS = "02:00:00:00:00:ff"
 LIBC = ctypes.CDLL(None)
+
+Result = TypeVar("Result")
 
 
 def others(host: str) -> tuple[str, ...]:
@@ -120,14 +128,16 @@ class Site(Network):
 
     def socket_on(self, host: str) -> socket.socket:
         """Returns a TCP socket in the host's network, where the API listens on loopback."""
+        return self.in_network_of(host, socket.socket)
 
-        def create() -> socket.socket:
+    def in_network_of(self, host: str, function: Callable[[], Result]) -> Result:
+        def call() -> Result:
             if not (pid := self.pids.get(host)):
                 raise OSError(f"{host} does not exist")
             with Path(f"/proc/{pid}/ns/net").open("rb") as namespace:
                 require(LIBC.setns(namespace.fileno(), 0) == 0, f"cannot enter the network of {host}")
-            return socket.socket()
+            return function()
 
         # Only this thread changes its namespace.
         with ThreadPoolExecutor(1) as thread:
-            return thread.submit(create).result()
+            return thread.submit(call).result()
