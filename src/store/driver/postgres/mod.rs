@@ -127,7 +127,8 @@ impl PostgresDriver {
 
 fn pool(connector: &Connector, connections: Connections, size: usize) -> Result<Pool, StoreError> {
     let config = ManagerConfig { recycling_method: RecyclingMethod::Fast };
-    let manager = Manager::from_connect(tokio_postgres::Config::new(), connector.clone(), config);
+    let manager =
+        Manager::from_connect(tokio_postgres::Config::new(), idle::Paced::new(connector.clone()), config);
     let expiry = Arc::clone(&connector.expiry);
     Pool::builder(manager)
         .max_size(size)
