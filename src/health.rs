@@ -38,6 +38,7 @@ struct Shared {
 #[derive(Debug, Clone, Copy, Default)]
 struct Dns {
     answers: bool,
+    has_no_zone: bool,
     /// When it last read the changes in its database. `None` if it has only its local copy.
     read_at: Option<Instant>,
     /// The state of the local copy, and when that was recorded.
@@ -123,8 +124,16 @@ impl Health {
     }
 
     /// Records that the name server has just read the changes in its database.
-    pub(crate) fn confirm_dns_data(&self) {
-        self.0.dns.lock().get_or_insert_default().read_at = Some(Instant::now());
+    pub(crate) fn confirm_dns_data(&self, zone_count: usize) {
+        let mut dns = self.0.dns.lock();
+        let dns = dns.get_or_insert_default();
+        dns.read_at = Some(Instant::now());
+        dns.has_no_zone = zone_count == 0;
+    }
+
+    /// True if queries should come here. A server without zones, such as a rebuilt edge, would refuse all of them.
+    pub(crate) fn serves_zones(&self) -> bool {
+        self.0.dns.lock().is_some_and(|dns| dns.answers && !dns.has_no_zone)
     }
 
     pub(crate) fn set_local_copy(&self, state: Option<CopyState>) {
@@ -139,7 +148,7 @@ impl Health {
 
     /// The state of the name server, unless the process has none, or it has no data yet.
     pub(crate) fn dns(&self) -> Option<DnsState> {
-        let Dns { answers, read_at, local_copy } = (*self.0.dns.lock())?;
+        let Dns { answers, read_at, local_copy, .. } = (*self.0.dns.lock())?;
         let local_copy = local_copy.map(|(state, at)| CopyState {
             age_seconds: state.age_seconds + at.elapsed().as_secs(),
             ..state

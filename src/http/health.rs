@@ -3,7 +3,7 @@
 //! ```text
 //! /healthcheck          readiness: all dependencies are available, and the traffic check passes
 //! /healthcheck/traffic  for load balancers: not withdrawn (as during shutdown) and not disabled by file
-//! /healthcheck/dns      for anycast and DNS balancers: the name server answers, and the traffic check passes
+//! /healthcheck/dns      for anycast and DNS balancers: the name server answers for a zone, and the traffic check passes
 //! /healthcheck/live     liveness: the process responds
 //! ```
 //!
@@ -133,7 +133,7 @@ async fn traffic(request: HttpRequest, check: web::Data<HealthCheck>) -> HttpRes
 
 async fn dns(request: HttpRequest, check: web::Data<HealthCheck>) -> HttpResponse {
     let mut results = check.traffic_checks().await;
-    let is_healthy = check.health.dns().is_some_and(|dns| dns.answers);
+    let is_healthy = check.health.serves_zones();
     let reason = String::from(if is_healthy { "OK" } else { "NO DNS" });
     results.push(CheckResult { part: "dns", details: String::new(), reason, is_healthy });
     check.answer(&request, results)

@@ -184,6 +184,11 @@ impl MdnsService {
         Ok(self.loader.zone_table().len())
     }
 
+    /// The number of zones, in memory or not.
+    pub(crate) fn zone_count(&self) -> usize {
+        self.loader.zone_table().listed()
+    }
+
     /// Returns the change feed poller, to be run by a [`crate::actors::reconcile::Reconciler`].
     #[must_use]
     pub const fn follower(&self) -> &Arc<Follower> {

@@ -63,7 +63,7 @@ impl Assembly {
         server.admitted.cancel();
         self.fitness.report(Guard::Admission, None);
         retry_with_backoff(condition, || async { Ok(service.begin().await?) }).await?;
-        self.health.confirm_dns_data();
+        self.health.confirm_dns_data(service.zone_count());
         let store = server.store.clone().with_own_pause();
         let limit_poller = Arc::new(self.update_limit_poller(&store, &service.limiter, has_api));
         retry_with_backoff(condition, || async { Ok(limit_poller.poll().await?) }).await?;
@@ -109,16 +109,16 @@ impl Assembly {
             controls.add_name_server(&follower);
         }
         self.repeat(Tier::Mdns, service.sample_queries());
-        self.mount(Tier::Mdns, Mdns::endpoint(), service, mdns::api::all_routes).await?;
+        self.mount(Tier::Mdns, Mdns::endpoint(), Arc::clone(&service), mdns::api::all_routes).await?;
         let cadence = Cadence::every(self.config.mdns.follow_interval);
         let following = Periodic::new(
             Follower::NAME,
             cadence,
-            (follower, self.health.clone()),
-            |(follower, health), cx| {
+            (follower, service, self.health.clone()),
+            |(follower, service, health), cx| {
                 Box::pin(async move {
                     follower.pass(cx).await?;
-                    health.confirm_dns_data();
+                    health.confirm_dns_data(service.zone_count());
                     Ok(Next::at_once_if(follower.has_more()))
                 })
             },

@@ -126,10 +126,12 @@ async fn first_server_requires_its_token_and_serves_a_team() {
     let server = host.start();
     let get = |path| host.api.get(path).status;
     assert_eq!((get("/v2/zones"), get("/console/")), (401, 200));
+    assert_eq!(get("/healthcheck/dns"), 503, "it has no zone");
     let hosts: String = (0..1100).map(|number| format!("host{number} A 192.0.2.1\n")).collect();
     let head = "$ORIGIN example.org.\n$TTL 300\n@ SOA ns1 admin 1 3600 600 86400 300\n";
     std::fs::write(host.path("big.zone"), format!("{head}{hosts}")).unwrap();
     host.as_admin("zone import big.zone --wait");
+    until_async("the DNS health check", async || get("/healthcheck/dns") == 200).await;
     assert!(host.run(1, "zone import etc --token-file etc/admin.token", "").contains("as in etc/*"));
     std::fs::write(host.path("notepad"), format!("\u{feff}{}\r\n", host.read("etc/admin.token").trim()))
         .unwrap();
