@@ -20,7 +20,11 @@ use crate::store::repo::admin::deployment;
 /// If the database is unavailable or in use.
 pub async fn create_deployment(settings: &Settings) -> anyhow::Result<Store> {
     let (store, schema) = connect(settings).await.context("nothing was changed")?;
-    let is_used = store.read(|tx| Box::pin(deployment::is_used(tx, schema.is_some()))).await?;
+    let mut is_used = store.read(|tx| Box::pin(deployment::is_used(tx, schema.is_some()))).await?;
+    if schema == Some(Store::latest_version()) {
+        // An interrupted run can be repeated.
+        is_used &= !store.read(|tx| Box::pin(deployment::has_only_a_pool(tx))).await?;
+    }
     let location = own_user(settings).location;
     if is_used && schema.is_none() {
         bail!(

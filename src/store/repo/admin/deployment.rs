@@ -74,9 +74,7 @@ const fn whole_schema(dialect: Dialect) -> &'static str {
 /// database has any table of the user's.
 pub(crate) async fn is_used(tx: &mut dyn Tx, has_schema: bool) -> Result<bool, StoreError> {
     let sql = if has_schema {
-        // `ordain init` stores a pool before any server runs.
-        "SELECT 1 AS n FROM pools WHERE NOT EXISTS (SELECT 1 FROM pool_definitions WHERE pool = '') \
-         UNION ALL SELECT 1 FROM zones UNION ALL SELECT 1 FROM service_statuses LIMIT 1"
+        "SELECT 1 AS n FROM pools UNION ALL SELECT 1 FROM service_statuses LIMIT 1"
     } else {
         // An interrupted migration leaves its empty history.
         "SELECT 1 AS n FROM pg_tables WHERE schemaname = current_schema() AND tablename NOT LIKE '%schema_history' LIMIT 1"
@@ -136,6 +134,12 @@ pub(crate) async fn state(tx: &mut dyn Tx, now: Timestamp) -> Result<DatabaseSta
         now: Some(statuses::now(tx, now).await?),
         is_standby,
     })
+}
+
+/// True if `ordain init` has stored its pool, and no server has run yet.
+pub(crate) async fn has_only_a_pool(tx: &mut dyn Tx) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 AS n FROM zones UNION ALL SELECT 1 FROM service_statuses LIMIT 1";
+    Ok(ignores_pool_files(tx).await? && tx.row(sql, args![]).await?.is_none())
 }
 
 /// True if the database alone keeps the pools.
