@@ -1,16 +1,30 @@
-//! Makes `--wait` also wait for the addresses of aliases. The server adds them in a later change of the zone, once it
-//! has looked up the target.
+//! `--wait` for changed recordsets, and for the addresses of aliases. The server adds those in a later change of the
+//! zone, once it has looked up the target.
 
 use anyhow::ensure;
 use tokio::time::{Instant, sleep};
 
 use super::edit::is_forbidden;
 use super::record::alias_note;
-use crate::cli::client::api::resources::{AppliedChange, Recordset};
+use crate::cli::client::api::reply::Reply;
+use crate::cli::client::api::resources::{AppliedChange, Progress, Recordset};
 use crate::cli::client::output::printable;
 use crate::cli::client::{Client, FIRST_POLL_DELAY, MAX_POLL_DELAY};
 
 impl Client {
+    /// Returns true once each of these recordsets is ACTIVE or gone, and false if they do not show that.
+    async fn until_all_done(&self, paths: Vec<String>) -> bool {
+        // Most zones are ACTIVE by then, which saves the requests.
+        sleep(MAX_POLL_DELAY * 2).await;
+        for path in &paths {
+            let is_done = |set: Reply<Progress>| ["ACTIVE", "DELETED"].contains(&set.status.as_str());
+            if !self.poll(path).await.is_ok_and(|found| found.is_none_or(is_done)) {
+                return false;
+            }
+        }
+        !paths.is_empty()
+    }
+
     /// Waits until the name servers have a zone's changes, and the addresses of the aliases that `changes` have
     /// written. If `changes` is `None`, it waits for all aliases of the zone.
     pub(in crate::cli::client) async fn until_served(
@@ -18,7 +32,14 @@ impl Client {
         zone: &str,
         changes: Option<&[AppliedChange]>,
     ) -> anyhow::Result<()> {
-        self.until_active(zone).await?;
+        let written = changes.unwrap_or_default().iter();
+        let paths = written.map(|change| format!("{zone}/recordsets/{}", change.recordset.id));
+        // A zone that others change all the time is never ACTIVE.
+        tokio::select! {
+            biased;
+            active = self.until_active(zone) => drop(active?),
+            true = self.until_all_done(paths.collect()) => {}
+        }
         let is_alias =
             |change: &&AppliedChange| change.recordset.kind == "ALIAS" && change.result != "deleted";
         let ids: Option<Vec<String>> = changes
