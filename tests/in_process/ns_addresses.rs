@@ -84,6 +84,20 @@ fn addresses_follow_the_pool_and_are_handed_over_when_the_name_leaves() {
 }
 
 #[test]
+fn name_that_returns_gets_its_new_addresses() {
+    run(async {
+        let ns2 = "ns2.example.org. 192.0.2.2";
+        let world = start(&["ns1.example.org. 192.0.2.1", ns2]).await?;
+        let zone = &world.api().create_zone("example.org.").await?.id;
+        set_pool(&world, &[ns2]).await?;
+        assert_eq!(served(&world, zone, NS1).await?, ["192.0.2.1"]);
+        set_pool(&world, &["ns1.example.org. 192.0.2.11", ns2]).await?;
+        assert_eq!(served(&world, zone, NS1).await?, ["192.0.2.11"]);
+        Ok(())
+    });
+}
+
+#[test]
 fn import_keeps_the_files_own_records_and_warns_of_wrong_ones() {
     run(async {
         let servers = [

@@ -30,7 +30,7 @@ pub(super) fn expect_current(
     })?;
     ensure!(
         outdated.is_empty(),
-        "the files are changed, but resolvers still get a wrong address. Correct it while the server runs, and add \
+        "the change is made, but resolvers still get a wrong address. Correct it while the server runs, and add \
          `{}`:\n  {}",
         suggest("--token-file {}", &[&config_file.with_file_name("admin.token").display()]),
         outdated.join("\n  ")

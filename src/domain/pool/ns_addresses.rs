@@ -3,7 +3,8 @@
 //! A pool lists them in attributes such as `ns_addresses_1: "ns1.example.org. 192.0.2.53 2001:db8::53"`.
 //!
 //! Invariants: a name at which the zone's owner has put an address or an alias is left alone. A name that leaves the
-//! pool keeps its addresses as ordinary recordsets, because resolvers and the parent zone may still use it.
+//! pool keeps its addresses as ordinary recordsets, because resolvers and the parent zone may still use it. If
+//! the name returns, the pool takes those recordsets back.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -15,6 +16,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::service::check::Check;
 use crate::domain::service::finding::Finding;
+use crate::domain::service::servers::RELOAD;
 use crate::domain::suggestion::suggest;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
@@ -24,6 +26,7 @@ use crate::domain::zone::recordset::Recordset;
 const ATTRIBUTE_PREFIX: &str = "ns_addresses_";
 /// Tells these recordsets apart from the managed ones of other sources.
 const DESCRIPTION: &str = "Address of a name server of the pool";
+const FORMER_DESCRIPTION: &str = "Address of a former name server of the pool";
 pub(crate) const KINDS: [RecordType; 2] = [RecordType::A, RecordType::Aaaa];
 
 pub(crate) fn is_attribute(key: &str) -> bool {
@@ -110,8 +113,10 @@ pub(crate) fn not_joined(pool: &Pool) -> Vec<Finding> {
             "{name} is in the NS records of the pool {}, but has not joined it, so it may serve old data or none",
             pool.name
         );
-        let fix = "join it with `ordain pool add-server`; or, in the pool file, list a secondary that you set up by \
-                   hand under `nameservers`, or remove the name, and apply that file with `ordain pool update`";
+        let fix = format!(
+            "join it with `ordain pool add-server`; or, in the pool file, list a secondary that you set up by \
+             hand under `nameservers`, or remove the name, and {RELOAD}"
+        );
         found.push(Finding::new(Check::NsNames, problem, fix).about(format!("{} {name}", pool.name)));
     }
     found
@@ -172,7 +177,9 @@ pub(crate) struct Host {
 
 impl Host {
     fn pools_set(&self, kind: RecordType) -> Option<&Recordset> {
-        let is_pools = |set: &&Recordset| set.managed && set.description.as_deref() == Some(DESCRIPTION);
+        let is_pools = |set: &&Recordset| {
+            set.description.as_deref() == Some(if set.managed { DESCRIPTION } else { FORMER_DESCRIPTION })
+        };
         self.sets.iter().filter(is_pools).find(|set| set.kind == kind)
     }
 
@@ -201,7 +208,8 @@ impl Host {
         let write = |kind: RecordType| {
             let before = self.pools_set(kind).cloned();
             let Some(addresses) = addresses else {
-                let after = before.clone().map(|set| Recordset { managed: false, description: None, ..set });
+                let description = Some(FORMER_DESCRIPTION.to_owned());
+                let after = before.clone().map(|set| Recordset { managed: false, description, ..set });
                 return Write { before, after };
             };
             let of_kind = addresses.iter().filter(|ip| ip.is_ipv4() == (kind == RecordType::A));

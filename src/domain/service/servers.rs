@@ -9,8 +9,8 @@ use crate::domain::suggestion::suggest;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::{Problem, Source};
 
-const RELOAD: &str =
-    "apply that file with `ordain pool update` (`ordain pool generate` writes one if you keep none)";
+pub(crate) const RELOAD: &str = "run `systemctl reload ordain` (or `ordain@central`) on each host of central; without a [pools] file, \
+    edit one from `ordain pool generate --file FILE`, and run `ordain pool update --file FILE`";
 /// How a stored [`ProbeFailure`] says that it is about the key.
 const BAD_KEY: &str = "cannot be queried with its TSIG key";
 
