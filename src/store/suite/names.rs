@@ -209,7 +209,7 @@ pub async fn tsig_keys_are_stored(bench: Bench) {
     bench.write(|tx| Box::pin(zones::insert(tx, secondary, at(1)))).await;
     assert_eq!(bench.write(|tx| Box::pin(tsig_keys::named(tx, "A."))).await, std::slice::from_ref(a));
     assert_eq!(bench.write(|tx| Box::pin(tsig_keys::named(tx, "unknown"))).await, []);
-    assert_eq!(bench.read(|tx| Box::pin(tsig_keys::user_of(tx, a.id))).await, None);
+    assert_eq!(bench.read(|tx| Box::pin(tsig_keys::users_of(tx, a.id))).await, []);
     for id in [b.id, a.id] {
         bench.write(|tx| Box::pin(tsig_keys::use_for_masters(tx, secondary.id, id))).await;
     }

@@ -152,7 +152,8 @@ async fn stale_zones(
             format!("secondary zones that fail to refresh: {count}{}", example(tx, pools, first).await?),
             "start or repair the master: it must allow the transfer, and have no lower serial than the copy. The next \
              retry then ends this, or at once a NOTIFY (`rndc notify ZONE` on BIND, `ordain pool recheck` on Ordain). \
-             If the zone is obsolete, have the owner run `ordain zone delete ZONE`",
+             If the master has a new TSIG key, run `ordain zone set ZONE --tsig-key FILE`. If the zone is obsolete, \
+             have the owner run `ordain zone delete ZONE`",
         ));
     }
     if let Some(Affected { count, first: (name, error) }) = trouble::failing_aliases(tx).await? {

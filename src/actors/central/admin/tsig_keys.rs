@@ -17,6 +17,7 @@ use crate::domain::ids::{TsigKeyId, ZoneId};
 use crate::domain::page::Page;
 use crate::domain::zone::ZoneKind;
 use crate::store::repo::admin::tsig_keys;
+use crate::store::repo::refreshes;
 use crate::store::repo::zones;
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
@@ -164,6 +165,9 @@ impl CentralService {
             let renewed =
                 TsigKey { algorithm: key.algorithm, secret: key.secret.clone(), ..selected.clone() };
             self.save_tsig_key(tx, cx, selected, renewed).await?;
+            for other in tsig_keys::users_of(tx, selected.id).await? {
+                refreshes::ask(tx, other, false, self.clock.now()).await?;
+            }
         }
         tsig_keys::use_for_masters(tx, zone.id, selected.id).await?;
         let is_replaced = |former: &&TsigKey| former.id != selected.id && former.scope == TsigScope::Zone;
@@ -187,7 +191,7 @@ impl CentralService {
             return Ok(());
         }
         self.allow_resource(cx, Rule::DeleteTsigkey, &key.id.to_string())?;
-        match tsig_keys::user_of(tx, key.id).await? {
+        match tsig_keys::users_of(tx, key.id).await?.first() {
             Some(other) => {
                 self.save_tsig_key(tx, cx, key, TsigKey { resource_id: other.uuid(), ..key.clone() }).await
             }

@@ -156,11 +156,11 @@ pub(crate) async fn named(tx: &mut dyn Tx, name: &str) -> Result<Vec<TsigKey>, S
     Ok(rows.into_iter().filter_map(|row| read(tx.vault(), row).ok()).collect())
 }
 
-/// Returns a secondary zone that has selected this key with [`use_for_masters`].
-pub(crate) async fn user_of(tx: &mut dyn Tx, key: TsigKeyId) -> Result<Option<ZoneId>, StoreError> {
+/// Returns the secondary zones that have selected this key with [`use_for_masters`].
+pub(crate) async fn users_of(tx: &mut dyn Tx, key: TsigKeyId) -> Result<Vec<ZoneId>, StoreError> {
     let sql = "SELECT z.id FROM zone_master_keys m JOIN zones z ON z.id = m.zone_id \
-               WHERE m.tsigkey_id = $1 AND z.deleted = '0' AND z.kind = 'SECONDARY' ORDER BY z.id LIMIT 1";
-    tx.row(sql, args![key]).await?.map(|mut row| row.id("id")).transpose()
+               WHERE m.tsigkey_id = $1 AND z.deleted = '0' AND z.kind = 'SECONDARY' ORDER BY z.id";
+    tx.rows(sql, args![key]).await?.into_iter().map(|mut row| row.id("id")).collect()
 }
 
 /// Returns up to `limit` of the keys that may transfer a zone: its own, newest first, and then its pool's.
