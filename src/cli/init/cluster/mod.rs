@@ -100,11 +100,9 @@ pub(super) fn masters_of_edge(
         code.takes_any_master,
         "an earlier release has set {name} up for only one master; set it up again with this one"
     );
-    ensure!(
-        hosts.iter().any(|host| host.addresses().contains(&given)),
-        "{name} was set up with --secondary-of {given}, which is not an address of a host of this cluster"
-    );
-    let is_private = hosts.iter().all(|host| !host.server.addresses.contains(&given));
+    // The host that the edge was given may have left or moved since.
+    let is_private =
+        hosts.iter().any(|host| host.raft.ip() == given && !host.server.addresses.contains(&given));
     let port = dns_port(settings)?;
     let addresses = hosts.iter().filter_map(|host| host.address_like(given, is_private));
     Ok(Some(addresses.map(|ip| SocketAddr::new(ip, port)).collect()))
