@@ -20,6 +20,7 @@ use ordain::deployment::{
 };
 use ordain::domain::ids::PoolId;
 use ordain::domain::pool::Pool;
+use ordain::domain::suggestion::suggest;
 use ordain::store::Store;
 use ordain::store::repo;
 
@@ -211,6 +212,14 @@ impl Update {
             stored_pools::embed_files(&mut specs).await?;
         }
         let before = Before::read(&store, &specs).await?;
+        if let Some(name) = before.dropped_server(&specs).filter(|_| ignores_files) {
+            anyhow::bail!(
+                "nothing was changed: {} lacks the server {name}, so it may be older than the pool; {EDIT}. To remove the \
+                 server, run `{}`",
+                file.display(),
+                suggest("ordain pool remove-server {}", &[&name])
+            );
+        }
         let recorded = Some(file.as_path()).filter(|_| !ignores_files);
         let changes = apply_specs(config, recorded, &specs, self.dry_run, self.delete).await?;
         for change in &changes {

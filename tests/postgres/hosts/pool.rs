@@ -40,7 +40,8 @@ async fn edited_pool_is_applied_once_and_outlasts_a_restart() {
 
     hosts[1].run("pool generate --file edited.yaml").unwrap();
     add_ns_record(&hosts[1], "edited.yaml");
-    hosts[1].run("pool update --file edited.yaml").unwrap();
+    let printed = hosts[1].run("pool update --file edited.yaml").unwrap();
+    assert!(printed.contains("ns.example.net. enters the NS records"), "{printed}");
     for host in &hosts {
         until_ns_count(host, 4).await;
     }
@@ -62,6 +63,12 @@ async fn cluster_with_pool_files_takes_an_edge_once_it_ignores_them() {
     hosts[0].execute("pool add-server", &code).unwrap();
     until_ns_count(edge, 4).await;
     assert!(hosts[2].run("pool update").unwrap_err().contains("the database alone keeps the pools"));
+    assert!(
+        hosts[2]
+            .run("pool update --file pools.yaml")
+            .unwrap_err()
+            .contains("lacks the server ns4.example.org")
+    );
 
     // The file lacks the edge, and is newer than the pool.
     add_ns_record(&hosts[2], "pools.yaml");

@@ -1,12 +1,13 @@
 //! Describes to the operator what applying a pool file changed, and what follows from it.
 //!
-//! Invariant: a description names the parts of a pool, and never a value, which could be a secret.
+//! Invariant: a description names the parts of a pool and its name servers, and no other value, which could be a secret.
 
 use std::collections::BTreeSet;
 
 use super::apply::Change;
 use super::catalog;
 use crate::config::files::pool_file::PoolSpec;
+use crate::domain::dns::name::Name;
 use crate::domain::ids::{PoolId, TargetId};
 use crate::domain::pool::{Pool, Target};
 use crate::domain::zone::count_text;
@@ -31,14 +32,29 @@ impl Before {
     pub async fn read(store: &Store, specs: &[PoolSpec]) -> Result<Self, StoreError> {
         let (pools, mut other_catalogs) = (store.read(|tx| Box::pin(pools::list(tx))).await?, Vec::new());
         for pool in &pools {
-            let spec = specs.iter().find(|spec| spec.id.map_or(spec.name == pool.name, |id| id == pool.id));
-            if let Some(wanted) = spec.and_then(|spec| spec.catalog_zone.as_ref())
+            if let Some(wanted) = spec_of(pool, specs).and_then(|spec| spec.catalog_zone.as_ref())
                 && !store.read(|tx| Box::pin(catalog::is_current(tx, pool.id, wanted))).await?
             {
                 other_catalogs.push(pool.id);
             }
         }
         Ok(Self { pools, other_catalogs })
+    }
+
+    /// The name of a server that `ordain pool add-server` has added, and whose target `specs` lack.
+    #[must_use]
+    pub fn dropped_server(&self, specs: &[PoolSpec]) -> Option<&str> {
+        self.pools.iter().find_map(|pool| {
+            let targets = spec_of(pool, specs)?.targets.as_ref()?;
+            let joined = pool.targets.iter().filter(|target| pool.joined_server(target).is_some());
+            let mut names = joined.filter_map(|target| target.description.as_deref());
+            let is_listed = |name: &str| {
+                pool.ns_records.iter().any(|ns| ns.hostname.as_str().strip_suffix('.') == Some(name))
+            };
+            names.find(|name| {
+                is_listed(name) && targets.iter().all(|one| one.description.as_deref() != Some(name))
+            })
+        })
     }
 
     /// Returns one line for the change, and an indented one for each consequence.
@@ -58,6 +74,12 @@ impl Before {
                 let listed =
                     if parts.is_empty() { String::new() } else { format!(" ({})", parts.join(", ")) };
                 let mut lines = vec![format!("{}: {would}updated{listed}\n", pool.name)];
+                for (from, to, verb) in [(old, pool, "leave"), (pool, old, "enter")] {
+                    let is_kept = |name: &&Name| to.ns_records.iter().any(|ns| ns.hostname == **name);
+                    let names = from.ns_records.iter().map(|ns| &ns.hostname).filter(|name| !is_kept(name));
+                    let action = if dry_run { format!("would {verb}") } else { format!("{verb}s") };
+                    lines.extend(names.map(|name| format!("  {name} {action} the NS records\n")));
+                }
                 if !zones.is_empty() {
                     lines.push(format!("  {} got the pool's NS set\n", count_text(zones.len())));
                 }
@@ -75,6 +97,10 @@ impl Before {
             Change::Deleted(pool) => format!("{}: {would}deleted\n", pool.name),
         }
     }
+}
+
+fn spec_of<'s>(pool: &Pool, specs: &'s [PoolSpec]) -> Option<&'s PoolSpec> {
+    specs.iter().find(|spec| spec.id.map_or(spec.name == pool.name, |id| id == pool.id))
 }
 
 /// The keys of the pool file whose values differ. The ids of parts do not count, nor does their order, except for targets.
