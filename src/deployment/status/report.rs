@@ -174,7 +174,7 @@ impl Details {
             lines.push(format!("  {} (pool {}): {state}{lag}", server.address, server.pool));
         }
         for address in &self.not_watched {
-            lines.push(format!("  {address}: not watched for ACTIVE; an outside secondary, whose trouble is among the findings"));
+            lines.push(format!("  {address}: not watched for ACTIVE; an outside secondary, which is listed above if it does not follow"));
         }
         lines.push(format!("Zones in ERROR: {}", self.error_count));
         lines.extend(
