@@ -314,7 +314,8 @@ def edges(site: Site) -> None:
     master = add_secondary_zones(clients)
     with clients.running():
         link = add_edge(site)
-        outside.add_all(clients)
+    # Without writes, because `--wait` of a zone command needs a zone that becomes ACTIVE.
+    outside.add_all(clients)
     with clients.running(also_queried=(EDGE, *OUTSIDE)):
         require_following(clients, THREE * 10, "with all hosts")
         kill_each_host(clients, master)
