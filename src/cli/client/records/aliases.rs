@@ -6,23 +6,24 @@ use tokio::time::{Instant, sleep};
 
 use super::edit::is_forbidden;
 use super::record::alias_note;
-use crate::cli::client::api::reply::Reply;
-use crate::cli::client::api::resources::{AppliedChange, Progress, Recordset};
+use crate::cli::client::api::resources::{AppliedChange, Recordset};
 use crate::cli::client::output::printable;
 use crate::cli::client::{Client, FIRST_POLL_DELAY, MAX_POLL_DELAY};
 
 impl Client {
-    /// Returns true once each of these recordsets is ACTIVE or gone, and false if they do not show that.
-    async fn until_all_done(&self, paths: Vec<String>) -> bool {
+    /// Returns true once each changed recordset is ACTIVE, and false if they cannot show that their change is served: a
+    /// deleted one is gone at once, and an emptied one is ACTIVE at once.
+    async fn until_all_active(&self, zone: &str, changes: &[AppliedChange]) -> bool {
         // Most zones are ACTIVE by then, which saves the requests.
         sleep(MAX_POLL_DELAY * 2).await;
-        for path in &paths {
-            let is_done = |set: Reply<Progress>| ["ACTIVE", "DELETED"].contains(&set.status.as_str());
-            if !self.poll(path).await.is_ok_and(|found| found.is_none_or(is_done)) {
+        for change in changes {
+            let path = format!("{zone}/recordsets/{}", change.recordset.id);
+            let Ok(Some(set)) = self.poll::<Recordset>(&path).await else { return false };
+            if set.records.is_empty() || set.json.get("status").is_none_or(|status| status != "ACTIVE") {
                 return false;
             }
         }
-        !paths.is_empty()
+        !changes.is_empty()
     }
 
     /// Waits until the name servers have a zone's changes, and the addresses of the aliases that `changes` have
@@ -32,13 +33,11 @@ impl Client {
         zone: &str,
         changes: Option<&[AppliedChange]>,
     ) -> anyhow::Result<()> {
-        let written = changes.unwrap_or_default().iter();
-        let paths = written.map(|change| format!("{zone}/recordsets/{}", change.recordset.id));
         // A zone that others change all the time is never ACTIVE.
         tokio::select! {
             biased;
             active = self.until_active(zone) => drop(active?),
-            true = self.until_all_done(paths.collect()) => {}
+            true = self.until_all_active(zone, changes.unwrap_or_default()) => {}
         }
         let is_alias =
             |change: &&AppliedChange| change.recordset.kind == "ALIAS" && change.result != "deleted";
