@@ -38,7 +38,7 @@ struct Shared {
 #[derive(Debug, Clone, Copy, Default)]
 struct Dns {
     answers: bool,
-    has_no_zone: bool,
+    may_lack_zones: bool,
     /// When it last read the changes in its database. `None` if it has only its local copy.
     read_at: Option<Instant>,
     /// The state of the local copy, and when that was recorded.
@@ -124,16 +124,16 @@ impl Health {
     }
 
     /// Records that the name server has just read the changes in its database.
-    pub(crate) fn confirm_dns_data(&self, zone_count: usize) {
+    pub(crate) fn confirm_dns_data(&self, may_lack_zones: bool) {
         let mut dns = self.0.dns.lock();
         let dns = dns.get_or_insert_default();
         dns.read_at = Some(Instant::now());
-        dns.has_no_zone = zone_count == 0;
+        dns.may_lack_zones = may_lack_zones;
     }
 
-    /// True if queries should come here. A server without zones, such as a rebuilt edge, would refuse all of them.
+    /// True if queries should come here.
     pub(crate) fn serves_zones(&self) -> bool {
-        self.0.dns.lock().is_some_and(|dns| dns.answers && !dns.has_no_zone)
+        self.0.dns.lock().is_some_and(|dns| dns.answers && !dns.may_lack_zones)
     }
 
     pub(crate) fn set_local_copy(&self, state: Option<CopyState>) {

@@ -3,7 +3,7 @@
 //! ```text
 //! /healthcheck          readiness: all dependencies are available, and the traffic check passes
 //! /healthcheck/traffic  for load balancers: not withdrawn (as during shutdown) and not disabled by file
-//! /healthcheck/dns      for anycast and DNS balancers: the name server answers for a zone, and the traffic check passes
+//! /healthcheck/dns      for anycast and DNS balancers: the name server answers, and the traffic check passes
 //! /healthcheck/live     liveness: the process responds
 //! ```
 //!

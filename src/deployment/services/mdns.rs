@@ -13,6 +13,7 @@ use crate::actors::lifecycle::Tier;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::mdns::{self, Follower, MdnsService};
 use crate::actors::reconcile::{Cadence, Next, Periodic, Reconcile as _, Reconciler};
+use crate::config::DatabaseUrl;
 use crate::config::Settings;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::deployment::{StartError, served_database};
@@ -52,6 +53,11 @@ impl Assembly {
         NameServer { service, store, listening: OnceCell::new(), admitted: CancellationToken::new() }
     }
 
+    /// An edge without zones has not joined yet, and would refuse every query. An empty cluster is merely new.
+    fn may_be_edge(&self) -> bool {
+        !matches!(self.config.database.url, DatabaseUrl::Postgres(_))
+    }
+
     /// Lets the name server read the database, which the guards have admitted, and listen.
     pub(super) async fn listen_for_dns(
         &self,
@@ -63,7 +69,7 @@ impl Assembly {
         server.admitted.cancel();
         self.fitness.report(Guard::Admission, None);
         retry_with_backoff(condition, || async { Ok(service.begin().await?) }).await?;
-        self.health.confirm_dns_data(service.zone_count());
+        self.health.confirm_dns_data(self.may_be_edge() && service.zone_count() == 0);
         let store = server.store.clone().with_own_pause();
         let limit_poller = Arc::new(self.update_limit_poller(&store, &service.limiter, has_api));
         retry_with_backoff(condition, || async { Ok(limit_poller.poll().await?) }).await?;
@@ -114,11 +120,11 @@ impl Assembly {
         let following = Periodic::new(
             Follower::NAME,
             cadence,
-            (follower, service, self.health.clone()),
-            |(follower, service, health), cx| {
+            (follower, service, self.may_be_edge(), self.health.clone()),
+            |(follower, service, may_be_edge, health), cx| {
                 Box::pin(async move {
                     follower.pass(cx).await?;
-                    health.confirm_dns_data(service.zone_count());
+                    health.confirm_dns_data(*may_be_edge && service.zone_count() == 0);
                     Ok(Next::at_once_if(follower.has_more()))
                 })
             },
