@@ -4,9 +4,11 @@
 //! - At most one NOTIFY is in flight per address and key; one for a newer version replaces it.
 //! - An in-flight NOTIFY runs to completion after the sender is dropped.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use hickory_proto::rr::{RData, Record, RecordType};
+use parking_lot::Mutex;
 use tokio::task::AbortHandle;
 
 use super::context::PropagationContext;
@@ -38,6 +40,8 @@ pub(crate) struct NotifySender {
     zone: ZoneId,
     message: Notify,
     recipients: Vec<(HostPort, Signature, AbortHandle)>,
+    /// The recipients that have accepted a NOTIFY of any version, and have missed none since.
+    accepting: Arc<Mutex<HashSet<HostPort>>>,
     transfer_request: Option<AbortHandle>,
 }
 
@@ -48,6 +52,7 @@ impl NotifySender {
             zone,
             message: Notify { zone: name, soa: None },
             recipients: Vec::new(),
+            accepting: Arc::default(),
             transfer_request: None,
         }
     }
@@ -115,6 +120,10 @@ impl NotifySender {
         }
     }
 
+    pub(crate) fn was_accepted_by(&self, server: &HostPort) -> bool {
+        self.accepting.lock().contains(server)
+    }
+
     /// Asks these targets to transfer the zone, unless the previous request is still running.
     pub(crate) fn request_transfers(&mut self, targets: Vec<Arc<BoundTarget>>, zone: &ZoneSpec) {
         if targets.is_empty() || self.transfer_request.as_ref().is_some_and(|running| !running.is_finished())
@@ -135,6 +144,7 @@ impl NotifySender {
 
     fn spawn_notify(&self, addr: HostPort, key: Signature) -> AbortHandle {
         let ctx = Arc::clone(&self.ctx);
+        let accepting = Arc::clone(&self.accepting);
         let zone = self.zone;
         let message = self.message.clone();
         let policy = NotifyPolicy {
@@ -155,9 +165,13 @@ impl NotifySender {
                     },
                 }
             };
-            if let Some(Err(error)) = ctx.stop.run_until_cancelled(sending).await {
-                tracing::debug!(zone = %message.zone, server = %addr.host, port = addr.port, %error, "notify failed");
-            }
+            let Some(outcome) = ctx.stop.run_until_cancelled(sending).await else { return };
+            let Err(error) = outcome else {
+                accepting.lock().insert(addr);
+                return;
+            };
+            accepting.lock().remove(&addr);
+            tracing::debug!(zone = %message.zone, server = %addr.host, port = addr.port, %error, "notify failed");
         };
         self.ctx.tasks.spawn_boxed(task).abort_handle()
     }

@@ -99,8 +99,6 @@ enum Progress {
 #[derive(Debug)]
 struct Server {
     answer: Answer,
-    /// Its answer when NOTIFY was last repeated.
-    earlier_answer: Option<Answer>,
     /// Whether the last poll got any response.
     answers: bool,
     /// The last poll, unless the server was in the wanted state.
@@ -161,7 +159,6 @@ impl Propagation {
         let threshold_from = Instant::now() + ctx.threshold_wait;
         let server = |_: &_| Server {
             answer: Answer::Unknown,
-            earlier_answer: None,
             answers: false,
             unwanted: None,
             is_left_behind: false,
@@ -426,20 +423,14 @@ impl Propagation {
         if self.action == PushAction::Ensure && current.len() < self.servers.len() {
             let pool = &self.bound_pool.pool;
             let targets = self.bound_pool.targets.iter().filter(|bound| bound.needs_transfer_request());
-            // The request makes the server transfer the whole zone. Another Ordain follows NOTIFY, unless it is stuck.
+            // The request makes the server transfer the whole zone. Another Ordain acts on a NOTIFY that it accepts.
             let is_spared = |target: &Target| {
-                let mut servers = pool.nameservers.iter().zip(&self.servers);
-                servers.any(|(known, server)| {
-                    let is_moving = server.earlier_answer != Some(server.answer);
-                    let follows = is_moving && pool.joined_server(target).is_some();
-                    known.at == target.notify_at() && (follows || self.pending.satisfied_by(server.answer))
-                })
+                let at = target.notify_at();
+                current.iter().any(|server| server.at == at)
+                    || (pool.joined_server(target).is_some() && self.notifier.was_accepted_by(&at))
             };
             let lagging = targets.filter(|bound| !is_spared(&bound.target)).cloned().collect();
             self.notifier.request_transfers(lagging, &self.zone);
-        }
-        for server in &mut self.servers {
-            server.earlier_answer = Some(server.answer);
         }
         self.repeat_catalog();
     }

@@ -27,10 +27,13 @@ impl Backend for Requests {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_a_server_that_lags_is_asked_and_another_ordain_only_if_it_is_stuck() {
-    for (is_ordain, is_current, expected) in
-        [(false, true, [0, 0]), (true, true, [0, 0]), (false, false, [1, 2]), (true, false, [0, 1])]
-    {
+async fn only_a_server_that_lags_is_asked_and_another_ordain_only_if_it_misses_notify() {
+    for (is_ordain, served, behaviour, expected) in [
+        (false, 10, ServerBehaviour::Normal, 0),
+        (false, 9, ServerBehaviour::Normal, 1),
+        (true, 9, ServerBehaviour::Normal, 0),
+        (true, 9, ServerBehaviour::Silent, 1),
+    ] {
         let mut fx = Fixture::new(2, |_| {}).await;
         let requests = Arc::new(Requests::default());
         let shared = Arc::clone(&requests);
@@ -38,15 +41,14 @@ async fn only_a_server_that_lags_is_asked_and_another_ordain_only_if_it_is_stuck
         fx.pool.targets[0].driver = "designate".to_owned();
         fx.pool.targets[0].options.insert("dnssec".to_owned(), is_ordain.to_string());
         fx.pool_cache = PoolCache::new(Backends::default().with("designate", move |_| Ok(shared.clone())));
-        fx.publish(10);
+        fx.publish(served);
         fx.server(0).add_zone(&fx.zone.name);
         sleep(Duration::from_millis(10)).await;
-        fx.server(0).behave(if is_current { ServerBehaviour::Normal } else { ServerBehaviour::Silent });
+        fx.server(0).behave(behaviour);
         fx.server(1).behave(ServerBehaviour::Silent);
         let mut propagation = fx.begin(1, 10);
-        for (seconds, wanted) in [3, 5].into_iter().zip(expected) {
-            assert!(timeout(Duration::from_secs(seconds), propagation.next_report()).await.is_err());
-            assert_eq!(*requests.0.lock(), wanted, "Ordain: {is_ordain}, current: {is_current}");
-        }
+        fx.publish(served);
+        assert!(timeout(Duration::from_secs(3), propagation.next_report()).await.is_err());
+        assert_eq!(*requests.0.lock(), expected, "{is_ordain} {served} {behaviour:?}");
     }
 }
