@@ -4,7 +4,7 @@
 //!
 //! Invariants: a name at which the zone's owner has put an address or an alias is left alone. A name that leaves the
 //! pool keeps its addresses as ordinary recordsets, because resolvers and the parent zone may still use it. If
-//! the name returns, the pool takes those recordsets back.
+//! the name returns, the pool takes back those that the owner has not changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -26,7 +26,8 @@ use crate::domain::zone::recordset::Recordset;
 const ATTRIBUTE_PREFIX: &str = "ns_addresses_";
 /// Tells these recordsets apart from the managed ones of other sources.
 const DESCRIPTION: &str = "Address of a name server of the pool";
-const FORMER_DESCRIPTION: &str = "Address of a former name server of the pool";
+/// That of the API, through which the owner may write a description back.
+const MAX_DESCRIPTION_LENGTH: usize = 160;
 pub(crate) const KINDS: [RecordType; 2] = [RecordType::A, RecordType::Aaaa];
 
 pub(crate) fn is_attribute(key: &str) -> bool {
@@ -166,6 +167,13 @@ pub(crate) fn correction(zone: &Name, name: &Name, kind: RecordType, listed: &BT
     format!("run `{command}`, or correct `ns_addresses` of the pool")
 }
 
+/// Marks a recordset that the pool has released. It lists the addresses, so that the owner's edit ends the mark.
+fn former_description(set: &Recordset) -> Option<String> {
+    let addresses = Vec::from_iter(BTreeSet::from_iter(set.records.iter().map(String::as_str)));
+    let text = format!("A former name server of the pool had {}", addresses.join(" "));
+    Some(text).filter(|text| text.len() <= MAX_DESCRIPTION_LENGTH)
+}
+
 /// What a zone has at a name server's name.
 #[derive(Debug)]
 pub(crate) struct Host {
@@ -177,8 +185,10 @@ pub(crate) struct Host {
 
 impl Host {
     fn pools_set(&self, kind: RecordType) -> Option<&Recordset> {
-        let is_pools = |set: &&Recordset| {
-            set.description.as_deref() == Some(if set.managed { DESCRIPTION } else { FORMER_DESCRIPTION })
+        let is_pools = |set: &&Recordset| match &set.description {
+            Some(text) if set.managed => text == DESCRIPTION,
+            Some(_) => set.description == former_description(set),
+            None => false,
         };
         self.sets.iter().filter(is_pools).find(|set| set.kind == kind)
     }
@@ -208,8 +218,9 @@ impl Host {
         let write = |kind: RecordType| {
             let before = self.pools_set(kind).cloned();
             let Some(addresses) = addresses else {
-                let description = Some(FORMER_DESCRIPTION.to_owned());
-                let after = before.clone().map(|set| Recordset { managed: false, description, ..set });
+                let released =
+                    |set| Recordset { managed: false, description: former_description(&set), ..set };
+                let after = before.clone().map(released);
                 return Write { before, after };
             };
             let of_kind = addresses.iter().filter(|ip| ip.is_ipv4() == (kind == RecordType::A));
