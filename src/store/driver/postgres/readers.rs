@@ -61,7 +61,8 @@ impl Readers {
         }
         // The pool discards such a connection once it is returned.
         drop(slot.take());
-        let opened = Arc::new(super::lease(&self.pool).await?);
+        // No other connection of this pool will be returned, so there is none to wait for.
+        let opened = Arc::new(self.pool.get().await.map_err(|error| failure::pool(&error))?);
         opened.batch_execute(by_keys!("SET")).await.map_err(|error| failure::read(&error, Mode::Read))?;
         *slot = Some(Arc::clone(&opened));
         Ok(Some(opened))
