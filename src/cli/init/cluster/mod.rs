@@ -105,7 +105,17 @@ pub(super) fn masters_of_edge(
         hosts.iter().any(|host| host.raft.ip() == given && !host.server.addresses.contains(&given));
     let port = dns_port(settings)?;
     let addresses = hosts.iter().filter_map(|host| host.address_like(given, is_private));
-    Ok(Some(addresses.map(|ip| SocketAddr::new(ip, port)).collect()))
+    let masters = Vec::from_iter(addresses.map(|ip| SocketAddr::new(ip, port)));
+    ensure!(
+        !masters.is_empty(),
+        "{name} was set up with --secondary-of {given}, but no host has an address of that IP version"
+    );
+    if hosts.iter().all(|host| !host.addresses().contains(&given)) {
+        warn(format_args!(
+            "{given} is no host of this cluster; remove it from [mdns] allow_transfer on {name}"
+        ));
+    }
+    Ok(Some(masters))
 }
 
 /// The port on which all hosts answer DNS.
