@@ -97,7 +97,7 @@ fn name_that_returns_gets_its_new_addresses() {
         set_pool(&world, &[ns2]).await?;
         let set = world.api().find_recordset(zone, NS1, "A").await?.unwrap();
         let path = format!("/v2/zones/{zone}/recordsets/{}", set.id);
-        world.api().put(&path, &json!({"records": ["192.0.2.99"]})).await.succeeds();
+        world.api().put(&path, json!({"records": ["192.0.2.99"]})).await.succeeds();
         set_pool(&world, &["ns1.example.org. 192.0.2.11", ns2]).await?;
         assert_eq!(served(&world, zone, NS1).await?, ["192.0.2.99"], "the owner's edit stays");
         Ok(())

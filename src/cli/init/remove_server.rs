@@ -40,7 +40,7 @@ impl RemoveServer {
         let cannot_edit = || format!("cannot remove {host} from {place}");
         let retired = remove::server(&mut pool, name).with_context(cannot_edit)?;
         pool.remove(host, |spec| {
-            spec.ns_records.iter_mut().for_each(|all| all.retain(|ns| ns.hostname != *name))
+            spec.ns_records.iter_mut().for_each(|all| all.retain(|ns| ns.hostname != *name));
         })
         .with_context(cannot_edit)?;
         let new_config = match pool.file() {

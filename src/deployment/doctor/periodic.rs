@@ -24,7 +24,7 @@ pub(in crate::deployment) async fn findings(
     for survey in pools::stored(&process).await.ok()? {
         report.add(check_pool(&process, &survey).await);
     }
-    let watched = |one: Finding| Finding { check: Check::PoolCheck, subject: one.problem.clone(), ..one };
+    let watched = |one: Finding| Finding { check: Check::PoolProbe, subject: one.problem.clone(), ..one };
     Some(report.into_findings().into_iter().map(watched).collect())
 }
 

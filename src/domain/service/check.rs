@@ -102,7 +102,7 @@ checks! {
             "A periodic task has failed for a minute, although its process is healthy. Or `[producer] enabled_tasks` omits `recovery`.";
         Propagation "propagation" Warning
             "For a minute, a name server has lacked a change, or a target has not accepted a command.";
-        PoolCheck "pool check" Warning
+        PoolProbe "pool check" Warning
             "Two [hourly checks](#hourly-checks) in a row have found that a server cannot take changes, or cannot be found.";
         OutsideSecondary "outside secondary" Warning
             "For a minute after a change, a server in `also_notifies` has been silent, has refused NOTIFY for a zone that it serves, or \

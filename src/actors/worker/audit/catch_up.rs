@@ -61,7 +61,7 @@ impl<'a> CatchUp<'a> {
         for (zone, answer) in self.poll(unconfirmed).await {
             match answer {
                 Answer::Serial(served) if served == zone.2 => {
-                    confirmed.push(self.confirmation(&zone, answer))
+                    confirmed.push(self.confirmation(&zone, answer));
                 }
                 Answer::Serial(served) if served.is_newer_than(zone.2) => {}
                 _ => lacking.push((zone, answer)),

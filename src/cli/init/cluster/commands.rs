@@ -160,7 +160,7 @@ impl HostFiles {
             Ok(revoked) if revoked.is_empty() => return Ok(()),
             Ok(revoked) => print_stdout(host_token::describe(&revoked, host))?,
             Err(error) => {
-                warn(format_args!("revoke the admin token of {name} with `ordain token revoke`: {error:#}"))
+                warn(format_args!("revoke the admin token of {name} with `ordain token revoke`: {error:#}"));
             }
         }
         print_stdout(format_args!(
