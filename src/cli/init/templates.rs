@@ -7,7 +7,6 @@ use std::net::{IpAddr, SocketAddr};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ipnet::IpNet;
-use ordain::domain::dns::host_port::HostPort;
 
 use super::Setup;
 use super::edit::NS_ADDRESSES;
@@ -28,11 +27,10 @@ pub(super) fn list<T: Display>(items: impl IntoIterator<Item = T>) -> String {
     format!("[{}]", Vec::from_iter(items.into_iter().map(quoted)).join(", "))
 }
 
-/// True if Ordain leaves the public port 53 to another program. A proxy there would forward anyone's requests for
-/// transfers from this host's own addresses.
-pub(super) fn may_have_proxy(server: &NameServer, listeners: &[SocketAddr]) -> bool {
-    let is_public = |at: &SocketAddr| at.port() == HostPort::DNS && !at.ip().is_loopback();
-    !listeners.iter().any(is_public) && !server.addresses.iter().all(IpAddr::is_loopback)
+/// True if a public server listens only on loopback. The proxy before it forwards anyone's requests for transfers from
+/// there.
+fn has_proxy(setup: &Setup) -> bool {
+    setup.dns.iter().all(|at| at.ip().is_loopback()) && !setup.own.addresses.iter().all(IpAddr::is_loopback)
 }
 
 pub(super) fn config(setup: &Setup) -> String {
@@ -49,21 +47,9 @@ pub(super) fn config(setup: &Setup) -> String {
     let servers = setup.others.iter().chain([&setup.own]).flat_map(|server| server.addresses.iter().copied());
     let listeners = setup.dns.iter().map(|at| from_here(*at).ip());
     let trusted: BTreeSet<IpAddr> = servers.chain(listeners).chain(setup.primary.map(|at| at.ip())).collect();
-    let networks = |addresses: &BTreeSet<IpAddr>, has_loopback: bool| {
-        let loopback = ["127.0.0.0/8", "::1/128"].map(String::from).into_iter().filter(|_| has_loopback);
-        let others = addresses.iter().filter(|ip| !(has_loopback && ip.is_loopback()));
-        list(loopback.chain(others.map(|ip| IpNet::from(*ip).to_string())))
-    };
-    let exempt = networks(&trusted, true);
-    let allowed = if may_have_proxy(&setup.own, &setup.dns) {
-        // A proxy reaches a listener on loopback from loopback, and another from any address of this host.
-        let is_on_loopback = setup.dns.iter().all(|at| at.ip().is_loopback());
-        let is_own = |ip: &IpAddr| setup.local.has(*ip) || setup.own.addresses.contains(ip);
-        let may_be_proxy = |ip: &IpAddr| ip.is_loopback() || (!is_on_loopback && is_own(ip));
-        networks(&trusted.iter().copied().filter(|ip| !may_be_proxy(ip)).collect(), false)
-    } else {
-        exempt.clone()
-    };
+    let public = trusted.iter().filter(|ip| !ip.is_loopback()).map(|ip| IpNet::from(*ip).to_string());
+    let exempt = list(["127.0.0.0/8", "::1/128"].map(String::from).into_iter().chain(public.clone()));
+    let allowed = if has_proxy(setup) { list(public) } else { exempt.clone() };
     let (console, role) = match setup.primary {
         None => (true, first(setup)),
         Some(_) => (false, String::from(SECONDARY)),

@@ -13,7 +13,7 @@ use toml_edit::{DocumentMut, Item, Table, TableLike, Value};
 use super::dns_port;
 use super::hosts::{Host, Hosts};
 use crate::cli::init::name_server::LocalAddresses;
-use crate::cli::init::{Init, absolute, edit, templates};
+use crate::cli::init::{Init, absolute, edit};
 use crate::cli::{read, unit_files, warn};
 
 /// The lists of listen addresses, other than those of plain DNS and Raft.
@@ -113,18 +113,11 @@ impl ConfigFile {
         self.set_list("coordinator.raft.peers", new.all.iter().map(|host| host.raft))?;
         let network = |ip: &IpAddr| IpNet::from(*ip).to_string();
         let retired = Vec::from_iter(old.addresses().difference(&new.addresses()).map(network));
-        let listeners = self.strings("mdns.listen");
-        let listeners =
-            Vec::from_iter(listeners.iter().filter_map(|text| ordain::config::listen_address(text).ok()));
-        // All hosts have the same list, so a host behind a proxy would be in its own.
-        let allows_hosts = !new.all.iter().any(|host| templates::may_have_proxy(&host.server, &listeners));
-        for (key, lists_hosts) in [("mdns.allow_transfer", allows_hosts), ("mdns.rate_limit.exempt", true)] {
+        for key in ["mdns.allow_transfer", "mdns.rate_limit.exempt"] {
             let mut networks = self.strings(key);
             networks.retain(|one| !retired.contains(one));
             for added in new.addresses().difference(&old.addresses()).map(network) {
-                if !lists_hosts {
-                    networks.retain(|one| *one != added);
-                } else if !networks.contains(&added) {
+                if !networks.contains(&added) {
                     networks.push(added);
                 }
             }
