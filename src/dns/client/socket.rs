@@ -214,8 +214,10 @@ async fn in_order(server: SocketAddr, sources: &[IpAddr]) -> Vec<Option<IpAddr>>
         return vec![None];
     }
     let chosen = udp_socket(server, None).await.and_then(|socket| socket.local_addr()).ok().map(|at| at.ip());
+    // For a server on this host, the system chooses that server's own address, which its pool lists too.
+    let is_expected = ordered.first() == Some(&chosen)
+        || chosen.is_some_and(|ip| ip != server.ip() && sources.contains(&ip));
     ordered.retain(|source| *source != chosen);
-    let is_expected = chosen.is_some_and(|ip| sources.contains(&ip));
     ordered.insert(if is_expected { 0 } else { ordered.len() }, None);
     ordered
 }
