@@ -469,3 +469,23 @@ fn ptr_prefers_the_pool_of_new_zones() {
         Ok(())
     });
 }
+
+#[test]
+fn conflict_names_the_recordset_but_not_its_project() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let name = "9.113.0.203.in-addr.arpa.";
+        let other = world.member_of("p2");
+        let zone = other.create_zone("113.0.203.in-addr.arpa.").await?;
+        let ptr = json!({"name": name, "type": "PTR", "records": ["old.example.org."]});
+        let id = other.in_zone(&zone.id).post("/recordsets", ptr).await.is(202).id();
+        let address = ip("R1", 1, "203.0.113.9");
+        let refused = Caller::member(&world, "p1").set(&address, "www.example.org.").await.unwrap_err();
+        let expected = format!(
+            "Duplicate RecordSet: {name} PTR (id {id}) belongs to another project; ask the cloud's operator to \
+             have it removed"
+        );
+        assert_eq!(refused.message, Some(expected));
+        Ok(())
+    });
+}

@@ -38,6 +38,7 @@ use crate::domain::zone::floating_ip::{FloatingIp, Ptr};
 use crate::domain::zone::lookup::{self, Cut};
 use crate::domain::zone::managed::{Mode, Wanted};
 use crate::domain::zone::occlusion::Served;
+use crate::domain::zone::ownership::Refusal;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
@@ -276,7 +277,7 @@ impl CentralService {
             Some(record) => record.region == m.ip.region && predates_lookup,
             None => old.managed || is_ours || (is_neutrons && predates_lookup),
         };
-        if free { Ok(()) } else { Err(refusals::duplicate_recordset().into()) }
+        if free { Ok(()) } else { Err(Fault::from(Refusal::of_floating_ip(old, project)).into()) }
     }
 
     /// Returns the closest zone that encloses the address, or `None` if a zone for its /24 or /64 must be created.

@@ -28,6 +28,9 @@ enum Holder {
     /// The caller has the recordset, which names this project.
     Project(Option<ProjectId>),
     OtherProject(Option<ProjectId>),
+    /// Another project, in a zone that the caller need not be allowed to read.
+    UnnamedProject,
+    OtherFloatingIp,
     Soa,
     ApexNs,
     Masters,

@@ -5,7 +5,7 @@ use std::fmt;
 use super::{Holder, Operation};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::RecordsetId;
+use crate::domain::ids::{ProjectId, RecordsetId};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules::PlacementError;
 
@@ -25,6 +25,19 @@ impl Refusal {
         Self { name: set.name.clone(), kind: set.kind, id: set.id, holder, operation, is_open }
     }
 
+    /// Refuses to replace `set` with the PTR record of a floating IP of `project`. That project need not have access to
+    /// the reverse zone, so the text names no other project.
+    pub(crate) fn of_floating_ip(set: &Recordset, project: &ProjectId) -> Self {
+        let holder = if set.managed {
+            Holder::OtherFloatingIp
+        } else if set.project_id.as_ref() == Some(project) {
+            Holder::Project(set.project_id.clone())
+        } else {
+            Holder::UnnamedProject
+        };
+        Self::new(set, holder, Operation::Create { has_records: true }, !set.managed)
+    }
+
     pub(crate) const fn is_duplicate(&self) -> bool {
         matches!(self.operation, Operation::Create { .. })
     }
@@ -41,6 +54,8 @@ impl Refusal {
                 return format!("belongs to the project {project}");
             }
             Holder::Project(None) | Holder::OtherProject(None) => "belongs to the zone's owner",
+            Holder::UnnamedProject => "belongs to another project",
+            Holder::OtherFloatingIp => "belongs to another project's floating IP",
             Holder::Soa => "is made from the zone's settings",
             Holder::ApexNs => "lists the name servers of the zone's pool",
             Holder::Masters => "comes from the masters of this secondary zone",
@@ -61,6 +76,8 @@ impl Refusal {
             }
             Holder::Project(_) => "delete it first, or in the same change set",
             Holder::OtherProject(_) => "ask that project to change it",
+            Holder::UnnamedProject => "ask the cloud's operator to have it removed",
+            Holder::OtherFloatingIp => "try again, and then ask the cloud's operator to have it removed",
             Holder::Soa => "change the zone's email, TTL or timers instead",
             Holder::ApexNs => "add name servers with `ordain zone ns`, or change the pool",
             Holder::Masters => "change it on the primary server",

@@ -136,3 +136,18 @@ fn new_recordset_belongs_to_the_project_for_which_the_caller_writes() {
         assert_eq!(set.project_id, Some(ProjectId::new(expected)), "{caller}, {zone_kind}");
     }
 }
+
+#[test]
+fn refusal_of_a_floating_ip_names_no_other_project() {
+    for (existing, holder) in [
+        ("sink", "another project's floating IP"),
+        ("owner", "another project"),
+        ("guest", "the project guest"),
+    ] {
+        let set = recordset(existing, &zone("shared"));
+        let text = Refusal::of_floating_ip(&set, &ProjectId::new("guest")).to_string();
+        let start =
+            format!("Duplicate RecordSet: {} {} (id {}) belongs to {holder}; ", set.name, set.kind, set.id);
+        assert!(text.starts_with(&start) && !text.contains("owner"), "{text}");
+    }
+}
