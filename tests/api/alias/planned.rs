@@ -49,6 +49,31 @@ fn every_kind_of_request_writes_the_alias_with_its_addresses() {
 }
 
 #[test]
+fn undo_copy_and_powerdns_creation_write_the_alias_with_its_addresses() {
+    run(async {
+        let mut site = AliasZone::with(|settings| settings.powerdns.enabled = true).await;
+        let api = site.world.api().clone();
+        let rrsets = [powerdns::replace("www.example.com.", "ALIAS", &[TARGET])];
+        let zone = json!({"name": "example.com.", "kind": "Native", "rrsets": rrsets});
+        api.post(ZONES, zone).await.is(201);
+        let found = api.read("/v2/zones?name=example.com.").await;
+        site.zone = found["zones"][0]["id"].as_str().unwrap().to_owned();
+        site.assert_no_gap("www.example.com.").await;
+
+        site.change(&[delete("www.example.com.", "ALIAS")]).await;
+        let undo = site.api().post("/plans", json!({"undo": {}})).await;
+        site.api().post("/changesets", &undo["changeset"]).await.is(202);
+        site.assert_no_gap("www.example.com.").await;
+
+        let copy = site.api().post("/plans", json!({"copy": {"name": "copy.example."}})).await;
+        site.zone = api.create_zone("copy.example.").await?.id;
+        site.api().post("/changesets", &copy["changeset"]).await.is(202);
+        site.assert_no_gap("www.copy.example.").await;
+        Ok(())
+    });
+}
+
+#[test]
 fn dead_target_delays_only_its_own_write_and_not_for_long() {
     run(async {
         let site = AliasZone::with(|settings| settings.alias.resolvers.extend_from_within(..)).await;

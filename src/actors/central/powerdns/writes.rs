@@ -55,7 +55,8 @@ impl Handle<PatchRrsets> for CentralService {
 impl Handle<CreatePowerdnsZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreatePowerdnsZone) -> Result<(), Fault> {
         let new = self.prepare_zone(cx, m.zone.clone()).await?;
-        let patch = self.prepare_patch(cx, new.id, &m.changes).await?;
+        let mut patch = self.prepare_patch(cx, new.id, &m.changes).await?;
+        patch.prepared.creates_zone = true;
         let attempt = || {
             self.once::<CreatePowerdnsZone, _, _>(cx, |tx| {
                 Box::pin(self.create_filled(tx, cx, &new, &m, &patch))

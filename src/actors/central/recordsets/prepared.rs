@@ -23,6 +23,7 @@ use crate::domain::auth::restrictions::WriteAccess;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ProjectId, ZoneId};
+use crate::domain::zone::Zone;
 use crate::domain::zone::changeset::{MAX_SMALL_ITEMS, Subject};
 use crate::domain::zone::generation::Generation;
 use crate::store::Store;
@@ -57,6 +58,8 @@ pub(crate) struct Prepared {
     pub(super) source: Source,
     /// The change that a submitted change set undoes.
     pub(super) undoes: Option<Generation>,
+    /// The write has the records of a zone that the same transaction creates.
+    pub(crate) creates_zone: bool,
     pub(super) scan: Scan,
     pub(super) targets: Targets,
     is_large: bool,
@@ -71,6 +74,7 @@ impl Prepared {
             access,
             source: Source::Client,
             undoes: None,
+            creates_zone: false,
             scan: Scan::default(),
             targets: Targets::default(),
             is_large,
@@ -86,6 +90,13 @@ impl Prepared {
 
     pub(super) const fn is_large(&self) -> bool {
         self.is_large
+    }
+
+    /// Whether every new alias starts with its addresses. That holds for an undo, and for a write that fills a zone as an
+    /// import does.
+    pub(super) fn looks_up_all_aliases(&self, zone: &Zone) -> bool {
+        let fills_zone = self.creates_zone || (self.source == Source::File && zone.record_count == 0);
+        fills_zone || self.undoes.is_some()
     }
 
     /// Whether a transaction has asked for more preparation.

@@ -1,8 +1,11 @@
 //! Looks up the target of a new ALIAS before it is written, if its name has answers that would otherwise be interrupted.
 //!
-//! That is the case if the alias replaces a CNAME, or takes its name from a wildcard. The first attempt at such a write
-//! is validated, and then refused with a fault that asks for the lookups. The second one writes the alias together with
-//! its addresses, so no version of the zone lacks them. An import makes the same lookups while its zone is hidden.
+//! That is the case if the alias replaces a CNAME, or takes its name from a wildcard. It is assumed for the first records
+//! of a zone, which may come from another provider, and for an undo.
+//!
+//! The first attempt at such a write is validated, and then refused with a fault that asks for the lookups. The second one
+//! writes the alias together with its addresses, so no version of the zone lacks them. An import makes the same lookups
+//! while its zone is hidden.
 //!
 //! Invariants:
 //! - Only the write itself waits, without a lock or its lane, and for at most [`MAX_WAIT`]. It then goes on without
@@ -81,11 +84,13 @@ impl Targets {
     }
 
     /// Decides where the new aliases of valid writes get their first addresses, and notes the lookups that this needs.
+    /// With `includes_new_names`, an alias gets addresses even if its name had no answer before.
     pub(super) async fn plan(
         &self,
         tx: &mut dyn Tx,
         writer: &mut ZoneWriter,
         writes: &[Write<'_>],
+        includes_new_names: bool,
     ) -> Result<(), CentralError> {
         let created = writes.iter().filter_map(|(before, after)| after.filter(|_| before.is_none()));
         let mut aliases: Vec<&Recordset> = created.filter(|set| set.kind == RecordType::ALIAS).collect();
@@ -110,7 +115,8 @@ impl Targets {
             occlusion::find_at(tx, id, keys, usize::MAX, |set: &Served| Some(set.name.key())).await?;
         let wildcards: HashSet<String> = wildcards.into_iter().collect();
         let covers = |name: &Name| vacated.contains(name) || wildcards.contains(&wildcard_key(name));
-        aliases.retain(|set| vacated.contains(&set.name) || above(set).iter().any(covers));
+        aliases
+            .retain(|set| includes_new_names || vacated.contains(&set.name) || above(set).iter().any(covers));
 
         let written = writes.iter().filter_map(|(before, after)| {
             let set = before.or(*after)?;

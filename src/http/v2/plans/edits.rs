@@ -9,6 +9,7 @@ use super::undo::UndoEdit;
 use super::view::View;
 use super::{blocking, load};
 use crate::actors::central::api::zones::GetZone;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::Report;
 use crate::domain::zone::Zone;
 use crate::domain::zone::file_plan::{Current, Limits, edits};
@@ -135,6 +136,11 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
         }
         let mut view =
             EditView { plan: View::of(None, Some(zone), plan.as_ref(), &mut report, limits), undoes: None };
+        let has_alias =
+            plan.iter().flat_map(|plan| &plan.differences).any(|one| one.kind == RecordType::ALIAS);
+        if has_alias && matches!(edit, Edit::Copy { .. }) {
+            view.plan.apply_as_file();
+        }
         match &edit {
             Edit::Copy { exists: false, .. } => view.plan.zone_id = None,
             Edit::Undo(undo) => view.undoes = Some(ChangeView::of(&undo.change)),

@@ -129,6 +129,13 @@ impl<'a> View<'a> {
             total_warnings: report.warnings.total(),
         }
     }
+
+    /// Has the change set applied like a zone file, whose aliases start with their addresses in an empty zone.
+    pub(super) fn apply_as_file(&mut self) {
+        if let Some(body) = &mut self.changeset {
+            body.insert("from_zone_file".to_owned(), true.into());
+        }
+    }
 }
 
 impl<'a> DifferenceView<'a> {

@@ -169,7 +169,8 @@ impl CentralService {
         }
         self.check_added_aliases(tx, writer.zone(), &sides).await?;
         record_bytes::check(tx, writer, around.quotas, &sides).await?;
-        prepared.targets.plan(tx, writer, &sides).await?;
+        let includes_new_names = prepared.looks_up_all_aliases(writer.zone());
+        prepared.targets.plan(tx, writer, &sides, includes_new_names).await?;
         if prepared.wants_more() { Err(more_needed().into()) } else { Ok(Vec::new()) }
     }
 
