@@ -138,7 +138,7 @@ pub(crate) async fn update_all(
     write(tx, parent, stored, if is_needed { wanted } else { Vec::new() }, now).await
 }
 
-async fn needs_delegations(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
+pub(crate) async fn needs_delegations(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
     Ok(is_signed(tx, zone).await? || has_outside_server(tx, zone).await?)
 }
 

@@ -234,6 +234,31 @@ fn delegation_follows_a_child_through_projects() {
 }
 
 #[test]
+fn undone_replacement_restores_the_ds_records_of_another_projects_child() {
+    for is_rollback in [false, true] {
+        run(async {
+            let family = Family::start(&[CHILD]).await?;
+            family.transfer(&family.zone(CHILD).await).await.unwrap();
+            assert_eq!(family.settled(CHILD).await?, Secure);
+            let top = family.zone(TOP).await;
+            family.change(&top, &[upsert(CHILD, "NS", &["ns.mistyped.example."])]).await.unwrap();
+            family.settle().await?;
+            assert_eq!(family.recordsets(&top).await?.len(), 1, "the DS recordset is gone");
+            if is_rollback {
+                family.roll_back(&top).await.unwrap();
+            } else {
+                let plan = family.owner(&top).post("/plans", json!({"undo": {}})).await;
+                family.owner(&top).post("/changesets", &plan["changeset"]).await.is(202);
+            }
+            assert_eq!(family.settled(CHILD).await?, Secure);
+            let restored = family.recordsets(&top).await?;
+            assert!(restored.len() == 2 && restored.iter().all(|set| set.managed), "{restored:?}");
+            Ok(())
+        });
+    }
+}
+
+#[test]
 fn child_of_a_zone_that_is_being_deleted_passes_to_the_grandparent() {
     run(async {
         let family = Family::start(&[CHILD]).await?;

@@ -15,7 +15,7 @@ use crate::actors::central::policy::remote;
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::zones::lag::Lag;
-use crate::actors::central::{CentralService, refusals};
+use crate::actors::central::{CentralService, delegations, refusals};
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::RecordsetId;
@@ -94,7 +94,7 @@ impl CentralService {
         };
         let restored = &match prepared.undoes {
             Some(undone) => restored::by_undo(tx, writer.zone(), undone, &m.items).await?,
-            None => Restored::new(),
+            None => Restored::default(),
         };
         let changeset = Changeset {
             cx,
@@ -141,6 +141,10 @@ impl CentralService {
         if let Some(fault) = combine_errors(self.validate(tx, writer, &request).await?, items, source) {
             return Err(fault.into());
         }
+        let vacated = changeset.restored.vacated_delegations(&writes);
+        let restores_delegations = !vacated.is_empty()
+            && !writer.is_dry_run()
+            && Box::pin(delegations::needs_delegations(tx, writer.zone())).await?;
         let mut change = writer.change_by(self, cx, now).with_targets(&prepared.targets);
         let mut effects = Vec::with_capacity(writes.len());
         let mut writes: Vec<_> = writes.into_iter().zip(items).enumerate().collect();
@@ -154,6 +158,10 @@ impl CentralService {
                 (None, None) => continue,
             };
             effects.push((at, ItemOutcome { step: item.step, effect, recordset }));
+        }
+        if restores_delegations {
+            // Boxed, because few change sets need it.
+            Box::pin(change.restore_delegations(tx, &vacated)).await?;
         }
         effects.sort_by_key(|(at, _)| *at);
         Ok(effects.into_iter().map(|(_, effect)| effect).collect())
@@ -176,7 +184,7 @@ impl<'a> Changeset<'a> {
             // A user's recordset that was created in the place of a deleted one keeps its identity, because a tool may
             // know that by now.
             let is_creation = before.is_none() || item.step == Step::Create;
-            let former = key.as_ref().and_then(|key| self.restored.get(key));
+            let former = key.as_ref().and_then(|key| self.restored.sets.get(key));
             let is_first = key.is_none_or(|key| seen.insert(key));
             let is_second_creation = is_first && item.step == Step::Create && before.is_some();
             let result = if is_first {

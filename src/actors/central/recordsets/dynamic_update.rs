@@ -218,7 +218,7 @@ impl Batch<'_> {
             source: Source::Update,
             items: &items,
             existing: &self.existing,
-            restored: &Restored::new(),
+            restored: &Restored::default(),
         };
         let effects = match self.central.write_changeset(tx, &mut self.writer, &changeset).await {
             Ok(effects) => effects,

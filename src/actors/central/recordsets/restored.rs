@@ -4,16 +4,41 @@
 
 use std::collections::{HashMap, HashSet};
 
+use super::rules::Write;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::Zone;
 use crate::domain::zone::changeset::{Item, Subject};
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::ownership::FormerSet;
+use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::journal;
 use crate::store::repo::ownership::shares;
 use crate::store::repo::recordsets::RecordsetKey;
 use crate::store::{StoreError, Tx};
 
-pub(crate) type Restored = HashMap<RecordsetKey, FormerSet>;
+/// What the undone changes have lost.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Restored {
+    pub(super) sets: HashMap<RecordsetKey, FormerSet>,
+    /// The names of managed delegations. The service would not add that of another project's child again by itself.
+    pub(super) delegations: HashSet<Name>,
+}
+
+impl Restored {
+    /// The names at which `writes` delete a user's NS recordset that has taken the place of a managed one.
+    pub(super) fn vacated_delegations(&self, writes: &[Write<'_>]) -> Vec<Name> {
+        let deleted =
+            writes.iter().filter(|write| write.after.is_none()).filter_map(|write| write.before.as_ref());
+        let is_replacement = |set: &&Recordset| {
+            set.kind == RecordType::Ns
+                && !set.managed
+                && set.name != set.zone_name
+                && self.delegations.contains(&set.name)
+        };
+        deleted.filter(is_replacement).map(|set| set.name.clone()).collect()
+    }
+}
 
 /// What the `items` restore of the change `undone`. The client names that change, so a creation counts only if it has
 /// the very data that was deleted. Otherwise a guest could write anything in another project's name.
@@ -30,12 +55,13 @@ pub(super) async fn by_undo(
         }
     }
     let previous = Generation::new(undone.number().saturating_sub(1));
-    let mut restored = Restored::new();
+    let mut restored = Restored::default();
     for (key, data, former) in journal::former_sets(tx, zone.id, previous, undone).await? {
         if named.get(&key).is_none_or(|item| item.ttl == data.ttl && item.records == data.records) {
-            restored.entry(key).or_insert(former);
+            restored.sets.entry(key).or_insert(former);
         }
     }
+    restored.delegations.extend(journal::lost_delegations(tx, zone.id, previous, undone).await?);
     with_present_owners(tx, zone, restored).await
 }
 
@@ -46,14 +72,14 @@ pub(super) async fn with_present_owners(
     mut restored: Restored,
 ) -> Result<Restored, StoreError> {
     let Some(owner) = &zone.project_id else { return Ok(restored) };
-    let projects: HashSet<_> = restored.values().filter_map(|set| set.project_id.clone()).collect();
+    let projects: HashSet<_> = restored.sets.values().filter_map(|set| set.project_id.clone()).collect();
     let mut guests = HashSet::new();
     for project in projects.into_iter().filter(|project| project != owner) {
         if shares::is_shared_with(tx, zone.id, &project).await? {
             guests.insert(project);
         }
     }
-    for set in restored.values_mut() {
+    for set in restored.sets.values_mut() {
         if set.project_id.as_ref().is_none_or(|project| !guests.contains(project)) {
             set.project_id = Some(owner.clone());
         }

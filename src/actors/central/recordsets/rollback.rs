@@ -8,7 +8,8 @@
 //! - A rollback is an ordinary change set with a new generation and serial.
 //! - It undoes only the changes of users' recordsets. Managed ones belong to their source, so it never restores, changes
 //!   or removes one, even for an administrator. An alias's addresses come and go with their ALIAS, and an added address
-//!   or delegation yields to the owner's recordset as in any other write.
+//!   or delegation yields to the owner's recordset as in any other write. A delegation returns when the
+//!   rollback removes the recordset that replaced it.
 //! - A deleted recordset returns with its id, project and description.
 //! - The journal is read before the write transaction, which reads only what has been added since.
 
@@ -176,7 +177,7 @@ pub(super) struct Differences {
     read_upto: Generation,
     /// One per recordset.
     entries: Vec<JournalEntry>,
-    /// For those that existed at `since`.
+    /// Its recordsets are those that existed at `since`.
     restored: Restored,
 }
 
@@ -185,7 +186,13 @@ impl Differences {
     async fn start(tx: &mut dyn Tx, m: &RollbackZone) -> Result<Option<Self>, StoreError> {
         let Some(since) = history::generation_of(tx, m.zone_id, m.serial).await? else { return Ok(None) };
         let changed_at = journal::next_change(tx, m.zone_id, since).await?;
-        Ok(Some(Self { since, changed_at, read_upto: since, entries: Vec::new(), restored: Restored::new() }))
+        Ok(Some(Self {
+            since,
+            changed_at,
+            read_upto: since,
+            entries: Vec::new(),
+            restored: Restored::default(),
+        }))
     }
 
     /// Reads to the end of the journal, or until more than `max_recordsets` differ.
@@ -202,12 +209,17 @@ impl Differences {
             // Folding drops a set that was created and deleted; a later entry can add it again.
             self.entries = delta::fold(self.entries.into_iter().chain(page));
             for (key, _, former) in journal::former_sets(tx, zone, self.read_upto, end).await? {
-                self.restored.entry(key).and_modify(|first| first.followed_by(&former)).or_insert(former);
+                self.restored
+                    .sets
+                    .entry(key)
+                    .and_modify(|first| first.followed_by(&former))
+                    .or_insert(former);
             }
             let existed = self.entries.iter().filter(|entry| entry.before.is_some());
             let existed: HashSet<_> =
                 existed.map(|entry| RecordsetKey::of(&entry.name, entry.kind)).collect();
-            self.restored.retain(|key, _| existed.contains(key));
+            self.restored.sets.retain(|key, _| existed.contains(key));
+            self.restored.delegations.extend(journal::lost_delegations(tx, zone, self.read_upto, end).await?);
             self.read_upto = end;
         }
         Ok(self)

@@ -19,6 +19,7 @@ pub(crate) use self::aliases::FirstAddresses;
 use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
+use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::pool::Pool;
 use crate::domain::time::Timestamp;
@@ -30,7 +31,7 @@ use crate::domain::zone::ownership::FormerSet;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, alias};
 use crate::store::repo::journal::{self, Line, Marks};
-use crate::store::repo::{recordsets, zones};
+use crate::store::repo::{delegations, recordsets, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::Cx;
 
@@ -254,11 +255,6 @@ impl<'a> ChangeWriter<'a> {
         let Some(added) = old.filter(|old| old.managed && !new.managed) else {
             return self.put(tx, old, new).await;
         };
-        if added.kind == RecordType::Ns && added.id == new.id && !self.has_own_child(tx, added).await? {
-            // The service would not add this delegation again, so an undo must restore its records.
-            self.writer.zone.record_count += added.records.len() as u64;
-            return self.put(tx, Some(&Recordset { managed: false, ..added.clone() }), new).await;
-        }
         self.record(Some(added), None);
         self.record(None, Some(&new));
         let new =
@@ -273,13 +269,17 @@ impl<'a> ChangeWriter<'a> {
         Ok(set)
     }
 
-    /// Whether a delegation leads to a child of this zone in the same project.
-    async fn has_own_child(&self, tx: &mut dyn Tx, delegation: &Recordset) -> Result<bool, StoreError> {
-        let children = zones::by_name(tx, &delegation.name).await?;
-        let parent = &self.writer.zone;
-        let is_own =
-            |child: &Zone| child.parent_id == Some(parent.id) && child.project_id == parent.project_id;
-        Ok(children.iter().any(is_own))
+    /// Adds the managed NS recordsets of the hosted children `names` again, after this change has deleted the user's that
+    /// replaced them. Their DS records follow when the zone is published.
+    pub(crate) async fn restore_delegations(
+        &mut self,
+        tx: &mut dyn Tx,
+        names: &[Name],
+    ) -> Result<(), StoreError> {
+        self.writer.flush(tx).await?;
+        let found = delegations::load(tx, &self.writer.zone, names).await?;
+        let wanted: Vec<Wanted> = found.iter().filter_map(|one| one.restored(&self.writer.zone)).collect();
+        self.reconcile(tx, Vec::new(), wanted).await.map(drop)
     }
 
     /// Deletes a recordset and returns its last state.

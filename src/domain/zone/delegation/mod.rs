@@ -80,7 +80,8 @@ impl Delegation {
 
     /// The managed recordsets that a parent which delegates its children should have at the name.
     pub(crate) fn wanted(&self, parent: &Zone) -> Vec<Wanted> {
-        let Some((child, mode)) = self.source(parent) else { return Vec::new() };
+        let is_managed = self.stored().any(|set| set.managed);
+        let Some((child, mode)) = self.source(parent, is_managed) else { return Vec::new() };
         // A tenant's NS records may lead to other servers, which do not have the child's keys.
         let leads_here = self.set(RecordType::Ns).is_none_or(|set| {
             set.managed
@@ -92,12 +93,18 @@ impl Delegation {
         [(RecordType::Ns, child.servers.clone()), (RecordType::DS, digests)].map(wanted).into()
     }
 
-    /// The zone from which the delegation is derived.
-    fn source(&self, parent: &Zone) -> Option<(&Child, Mode)> {
+    /// The NS recordset that returns when the replacement of a managed one is undone, whichever project has the child.
+    pub(crate) fn restored(&self, parent: &Zone) -> Option<Wanted> {
+        let (child, mode) = self.source(parent, true)?;
+        let returns = mode == Mode::Maintain && self.set(RecordType::Ns).is_none();
+        returns.then(|| Wanted::new(child.name.clone(), RecordType::Ns, child.servers.clone()))
+    }
+
+    /// The zone from which the delegation is derived. `is_managed` says that the service maintains it already.
+    fn source(&self, parent: &Zone, is_managed: bool) -> Option<(&Child, Mode)> {
         if self.set(RecordType::Cname).is_some() {
             return None;
         }
-        let is_managed = self.stored().any(|set| set.managed);
         // A delegation that already conflicts with a DNAME is maintained, but none is added.
         let is_blocked = match self.served(RecordType::Ns) {
             Some(_) => self.is_below_dname && !is_managed,

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use crate::domain::dns::hostname::parse_owner;
 use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::dns::zonefile::Report;
 use crate::domain::ids::ZoneId;
@@ -191,8 +192,9 @@ fn changeset(plan: &Plan<'_>, limits: Limits) -> Result<serde_json::Map<String, 
     if plan.differences.iter().any(needs_rules_of_import) {
         body.insert("from_zone_file".to_owned(), true.into());
     }
-    // Likewise, a process of release 0.6.0 refuses this one. An undo that only deletes restores nothing.
-    if let Some(generation) = plan.undoes.filter(|_| plan.total() > plan.count(Step::Delete)) {
+    // Likewise, a process of release 0.6.0 refuses this one. A deletion restores nothing but a managed delegation.
+    let restores = |one: &Difference<'_>| one.new.is_some() || one.kind == RecordType::Ns;
+    if let Some(generation) = plan.undoes.filter(|_| plan.differences.iter().any(restores)) {
         body.insert("undoes".to_owned(), generation.number().into());
     }
     Ok(body)
