@@ -282,6 +282,27 @@ fn refusals_name_the_recordset_its_holder_and_the_remedy() {
 }
 
 #[test]
+fn refusal_names_the_cname_or_the_alias_that_is_in_the_way() {
+    run(async {
+        let site = Site::start().await?;
+        let owner = site.member("shop");
+        site.world.resolver().set("app.example.net.", 60, &["192.0.2.80"]).unwrap();
+        for (name, kind) in [(WWW, "CNAME"), ("shop.example.org.", "ALIAS")] {
+            let stored = json!({"name": name, "type": kind, "records": ["app.example.net."]});
+            let id = owner.post("/recordsets", stored).await.is(202).id();
+            let named = format!("{name} {kind} (id {id}) belongs to the project shop; ");
+            for (rival, data) in [("AAAA", "2001:db8::1"), ("CNAME", "other.example.net.")] {
+                let mut creation = json!({"name": name, "type": rival, "records": [data]});
+                owner.post("/recordsets", &creation).await.is(400).mentions(&named);
+                creation["op"] = json!("create");
+                owner.post("/changesets", json!({"changes": [creation]})).await.is(400).mentions(&named);
+            }
+        }
+        Ok(())
+    });
+}
+
+#[test]
 fn undo_of_an_edit_takes_only_its_own_changes() {
     const EDIT: &str = "0123456789ab000";
     run(async {

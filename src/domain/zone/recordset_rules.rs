@@ -148,7 +148,7 @@ impl Placement<'_> {
         if is_cname && self.name == self.zone {
             return Err(PlacementError::CnameAtApex);
         }
-        if is_cname && !self.neighbours.is_empty() || self.neighbours.contains(&RecordType::Cname) {
+        if !self.rivals().is_empty() {
             return Err(PlacementError::CnameNotAlone);
         }
         if self.name != self.zone
@@ -161,6 +161,12 @@ impl Placement<'_> {
             return Err(PlacementError::CnameNotSingle);
         }
         Ok(())
+    }
+
+    /// The neighbours that cause [`PlacementError::CnameNotAlone`].
+    pub(crate) fn rivals(&self) -> Vec<RecordType> {
+        let conflicts = |kind: &RecordType| self.rtype == RecordType::Cname || *kind == RecordType::Cname;
+        self.neighbours.iter().copied().filter(conflicts).collect()
     }
 }
 

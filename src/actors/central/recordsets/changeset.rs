@@ -230,7 +230,7 @@ fn result_of(
         (Step::Create, Some(set), _) => {
             let operation = Operation::create(&item.records);
             match editor.decide(set, operation) {
-                Verdict::Refuse(why) => Err(already_exists(set, why)),
+                Verdict::Refuse(why) => Err(already_exists(editor, set, why)),
                 _ => Ok(over(set, operation)),
             }
         }
@@ -247,8 +247,12 @@ fn result_of(
 }
 
 /// The error for creating a recordset in the place of `set`. Designate calls a second CNAME a misplaced one.
-fn already_exists(set: &Recordset, why: Refusal) -> Fault {
-    if set.kind == RecordType::Cname { refused(&PlacementError::CnameNotAlone) } else { why.into() }
+fn already_exists(editor: &Editor, set: &Recordset, why: Refusal) -> Fault {
+    if set.kind != RecordType::Cname {
+        return why.into();
+    }
+    let error = PlacementError::CnameNotAlone;
+    refused(&error).with_message(format!("{error}: {}", editor.explain(set)))
 }
 
 /// The managed recordsets of the aliases that a change set deletes.

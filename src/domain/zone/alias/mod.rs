@@ -103,22 +103,33 @@ pub(crate) fn check(
     neighbours: &[RecordType],
     is_enabled: bool,
 ) -> Result<(), AliasError> {
-    if set.kind != RecordType::ALIAS {
-        let conflicts = ADDRESS_TYPES.contains(&set.kind) && neighbours.contains(&RecordType::ALIAS);
-        return if conflicts { Err(AliasError::BesideAddresses) } else { Ok(()) };
+    if set.kind == RecordType::ALIAS {
+        if zone.kind != ZoneKind::Primary {
+            return Err(AliasError::NotPrimary);
+        }
+        if !is_enabled && before.is_none_or(|before| before.records != set.records) {
+            return Err(AliasError::SwitchedOff);
+        }
+        target(&set.name, &set.records)?;
     }
-    if zone.kind != ZoneKind::Primary {
-        return Err(AliasError::NotPrimary);
-    }
-    if !is_enabled && before.is_none_or(|before| before.records != set.records) {
-        return Err(AliasError::SwitchedOff);
-    }
-    target(&set.name, &set.records)?;
-    // If the name already has an ALIAS, its A and AAAA records come from that ALIAS, so they are no conflict.
-    match before.is_none() && ADDRESS_TYPES.iter().any(|kind| neighbours.contains(kind)) {
-        true => Err(AliasError::BesideAddresses),
-        false => Ok(()),
-    }
+    if rivals(before, set, neighbours).is_empty() { Ok(()) } else { Err(AliasError::BesideAddresses) }
+}
+
+/// The neighbours that cause [`AliasError::BesideAddresses`].
+pub(crate) fn rivals(
+    before: Option<&Recordset>,
+    set: &Recordset,
+    neighbours: &[RecordType],
+) -> Vec<RecordType> {
+    let conflicts = |kind: &RecordType| {
+        if set.kind == RecordType::ALIAS {
+            // If the name already has an ALIAS, its A and AAAA records come from that ALIAS, so they are no conflict.
+            before.is_none() && ADDRESS_TYPES.contains(kind)
+        } else {
+            ADDRESS_TYPES.contains(&set.kind) && *kind == RecordType::ALIAS
+        }
+    };
+    neighbours.iter().copied().filter(conflicts).collect()
 }
 
 /// The position of a write within its change. An ALIAS frees its name first, and takes it over last.

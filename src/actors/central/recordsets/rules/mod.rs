@@ -24,6 +24,7 @@ mod rivals;
 
 use self::result::Resulting;
 pub(crate) use self::result::Surroundings;
+use self::rivals::Objection;
 use super::prepared::{Prepared, more_needed};
 use super::{occlusion, record_bytes};
 use crate::actors::central::error::CentralError;
@@ -61,7 +62,7 @@ enum ResultRule {
     /// Checks the change as a whole, so its error names no single write.
     Whole(fn(&Resulting<'_>) -> Result<(), Fault>),
     /// Checks the recordset that one write leaves.
-    Each(fn(&Resulting<'_>, &Write<'_>, &Recordset) -> Result<(), Fault>),
+    Each(fn(&Resulting<'_>, &Write<'_>, &Recordset) -> Result<(), Objection>),
 }
 
 const RESULT_RULES: [ResultRule; 8] = [
@@ -153,11 +154,10 @@ impl CentralService {
         request: &Request<'_>,
     ) -> Result<Vec<Breach>, CentralError> {
         let editor = Editor::of(&request.cx.caller, writer.zone());
-        let mut breaches = Judge { central: self, zone: writer.zone(), editor, request }.breaches();
-        if !breaches.is_empty() {
+        let objections = Judge { central: self, zone: writer.zone(), editor, request }.objections();
+        if !objections.is_empty() {
             // Boxed, because few writes are refused and the future of each would hold this one.
-            Box::pin(rivals::explain(tx, writer, request, &mut breaches)).await?;
-            return Ok(breaches);
+            return Ok(Box::pin(rivals::explain(tx, writer, request, objections)).await?);
         }
         // The remaining rules may have to read the database, so they run only for a change that is otherwise valid.
         let Request { cx, prepared, writes, around, .. } = *request;
@@ -209,13 +209,14 @@ impl CentralService {
 
 impl Judge<'_> {
     /// Runs the rules that need no database.
-    fn breaches(&self) -> Vec<Breach> {
+    fn objections(&self) -> Vec<(Option<usize>, Objection)> {
         let own_rules = if self.request.source == Source::Service { &[][..] } else { &OWN_RULES };
-        let (mut breaches, mut valid) = (Vec::new(), Vec::new());
+        let mut objections = Vec::new();
+        let mut valid = Vec::new();
         for (at, write) in self.request.writes.iter().enumerate() {
             match own_rules.iter().try_for_each(|rule| rule(self, write)) {
                 Ok(()) => valid.push((at, write)),
-                Err(fault) => breaches.push((Some(at), fault)),
+                Err(fault) => objections.push((Some(at), Objection::from(fault))),
             }
         }
         let resulting = Resulting::of(self, valid.iter().map(|(_, write)| *write).collect());
@@ -225,18 +226,18 @@ impl Judge<'_> {
                 ResultRule::Whole(rule) if is_whole_valid => {
                     let fault = rule(&resulting).err();
                     is_whole_valid = fault.is_none();
-                    breaches.extend(fault.map(|fault| (None, fault)));
+                    objections.extend(fault.map(|fault| (None, Objection::from(fault))));
                 }
                 ResultRule::Whole(_) => {}
                 ResultRule::Each(rule) => valid.retain(|(at, write)| {
-                    let fault = write.after.as_ref().and_then(|set| rule(&resulting, write, set).err());
-                    let is_valid = fault.is_none();
-                    breaches.extend(fault.map(|fault| (Some(*at), fault)));
+                    let objection = write.after.as_ref().and_then(|set| rule(&resulting, write, set).err());
+                    let is_valid = objection.is_none();
+                    objections.extend(objection.map(|objection| (Some(*at), objection)));
                     is_valid
                 }),
             }
         }
-        breaches
+        objections
     }
 }
 

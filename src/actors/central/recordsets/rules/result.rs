@@ -3,15 +3,16 @@
 use std::cell::RefCell;
 use std::collections::{HashMap, HashSet};
 
+use super::rivals::Objection;
 use super::{Judge, Source, Write, refused};
 use crate::actors::central::refusals;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::tenancy::quota::{Quotas, Resource};
-use crate::domain::zone::alias::{self, ADDRESS_TYPES};
+use crate::domain::zone::alias::{self, ADDRESS_TYPES, AliasError};
 use crate::domain::zone::edit::Counts;
 use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::recordset_rules::{Placement, name_servers};
+use crate::domain::zone::recordset_rules::{Placement, PlacementError, name_servers};
 use crate::store::repo::recordsets::{self, ChangeContext, ChangesetContext};
 use crate::store::repo::zones;
 use crate::store::{StoreError, Tx};
@@ -150,17 +151,23 @@ pub(super) fn recordset_quota(resulting: &Resulting<'_>) -> Result<(), Fault> {
 }
 
 /// Name servers refuse a zone that has a DS recordset at its apex.
-pub(super) fn ds_at_apex(resulting: &Resulting<'_>, write: &Write<'_>, set: &Recordset) -> Result<(), Fault> {
-    match write.before.is_none() && set.kind == RecordType::DS && set.name == resulting.judge.zone.name {
-        true => Err(Fault::invalid(
-            "invalid_recordset_location",
-            "The DS recordset of a zone belongs in its parent zone",
-        )),
-        false => Ok(()),
+pub(super) fn ds_at_apex(
+    resulting: &Resulting<'_>,
+    write: &Write<'_>,
+    set: &Recordset,
+) -> Result<(), Objection> {
+    if write.before.is_none() && set.kind == RecordType::DS && set.name == resulting.judge.zone.name {
+        let message = "The DS recordset of a zone belongs in its parent zone";
+        return Err(Fault::invalid("invalid_recordset_location", message).into());
     }
+    Ok(())
 }
 
-pub(super) fn placement(resulting: &Resulting<'_>, write: &Write<'_>, set: &Recordset) -> Result<(), Fault> {
+pub(super) fn placement(
+    resulting: &Resulting<'_>,
+    write: &Write<'_>,
+    set: &Recordset,
+) -> Result<(), Objection> {
     let placement = Placement {
         zone: &set.zone_name,
         name: &set.name,
@@ -170,26 +177,40 @@ pub(super) fn placement(resulting: &Resulting<'_>, write: &Write<'_>, set: &Reco
         child_zones: resulting.enclosing_child(set).map(std::slice::from_ref).unwrap_or_default(),
         max_name_len: resulting.judge.central.config.max_recordset_name_len,
     };
-    placement.check().map_err(|error| refused(&error))
+    placement.check().map_err(|error| Objection {
+        fault: refused(&error),
+        rivals: if error == PlacementError::CnameNotAlone { placement.rivals() } else { Vec::new() },
+    })
 }
 
-pub(super) fn alias(resulting: &Resulting<'_>, write: &Write<'_>, set: &Recordset) -> Result<(), Fault> {
+pub(super) fn alias(resulting: &Resulting<'_>, write: &Write<'_>, set: &Recordset) -> Result<(), Objection> {
     let (Judge { central, zone, .. }, neighbours) = (resulting.judge, resulting.neighbours(write, set));
-    alias::check(zone, write.before.as_ref(), set, &neighbours, central.alias.is_enabled())
-        .map_err(|error| Fault::invalid(error.kind(), error.to_string()))
+    let before = write.before.as_ref();
+    alias::check(zone, before, set, &neighbours, central.alias.is_enabled()).map_err(|error| Objection {
+        fault: Fault::invalid(error.kind(), error.to_string()),
+        rivals: if error == AliasError::BesideAddresses {
+            alias::rivals(before, set, &neighbours)
+        } else {
+            Vec::new()
+        },
+    })
 }
 
-pub(super) fn pool_ns(resulting: &Resulting<'_>, write: &Write<'_>, _: &Recordset) -> Result<(), Fault> {
-    resulting.judge.check_pool_ns(write)
+pub(super) fn pool_ns(resulting: &Resulting<'_>, write: &Write<'_>, _: &Recordset) -> Result<(), Objection> {
+    Ok(resulting.judge.check_pool_ns(write)?)
 }
 
 /// As in Designate, its error also names the quota of the zone's records if that is exceeded too.
-pub(super) fn recordset_size(resulting: &Resulting<'_>, _: &Write<'_>, set: &Recordset) -> Result<(), Fault> {
+pub(super) fn recordset_size(
+    resulting: &Resulting<'_>,
+    _: &Write<'_>,
+    set: &Recordset,
+) -> Result<(), Objection> {
     let size = (Resource::RecordsetRecords, set.records.len() as u64);
-    match set.managed || resulting.check_quotas(&[size]).is_ok() {
-        true => Ok(()),
-        false => resulting.check_quotas(&[(Resource::ZoneRecords, resulting.counts.records), size]),
+    if set.managed || resulting.check_quotas(&[size]).is_ok() {
+        return Ok(());
     }
+    Ok(resulting.check_quotas(&[(Resource::ZoneRecords, resulting.counts.records), size])?)
 }
 
 pub(super) fn record_quota(resulting: &Resulting<'_>) -> Result<(), Fault> {
@@ -199,6 +220,10 @@ pub(super) fn record_quota(resulting: &Resulting<'_>) -> Result<(), Fault> {
     }
 }
 
-pub(super) fn duplicate(resulting: &Resulting<'_>, write: &Write<'_>, set: &Recordset) -> Result<(), Fault> {
-    if resulting.is_duplicate(write, set) { Err(write.duplicate_error()) } else { Ok(()) }
+pub(super) fn duplicate(
+    resulting: &Resulting<'_>,
+    write: &Write<'_>,
+    set: &Recordset,
+) -> Result<(), Objection> {
+    if resulting.is_duplicate(write, set) { Err(write.duplicate_error().into()) } else { Ok(()) }
 }
