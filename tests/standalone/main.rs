@@ -2,6 +2,7 @@
 //! PostgreSQL, and those in `slow` need OpenStack services or root.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
 
+mod abandoned_writes;
 mod api_tls;
 mod api_tokens;
 mod backup;
