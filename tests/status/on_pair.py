@@ -238,6 +238,17 @@ def masters_authority(site: Pair) -> Steps:
     return old_certificate(site, "masters", -1, {"worker.xfr.tls_ca_file": site.ETC / "masters.pem"})
 
 
+def token_expiring(site: Pair) -> Steps:
+    """The token was made 25 days ago, so it is in the last third of its lifetime."""
+    create = "ordain token create expiring --project admin --days 30"
+    site.admin(f"faketime -f -25d {create}")
+    fix = yield
+    fix.says("repeat the `ordain token create` that made it")
+    site.admin(create)
+    yield
+    site.admin("ordain token revoke expiring")
+
+
 def secrets_key(site: Pair) -> Steps:
     site.restart("ns1", {"secrets.keys": new_secrets_key("other")}, health=503)
     fix = yield

@@ -52,6 +52,7 @@ TABLE: list[Row] = [
     Broken("api-certificate", Pair, pair.api_certificate, "certificates", WARNING, "api.tls_cert_file", "about to expire"),
     Broken("dns-certificate", Pair, pair.dns_certificate, "certificates", WARNING, "mdns.tls.cert_file", "expired"),
     Broken("masters-authority", Pair, pair.masters_authority, "certificates", WARNING, "xfr.tls_ca_file", "expired"),
+    Broken("token-expiring", Pair, pair.token_expiring, "tokens", WARNING, "expiring", "expire soon", is_single=True),
     Broken("secrets-key", Pair, pair.secrets_key, "waiting", CRITICAL, "secret", instead={"doctor": "secrets"}),
     Broken("disk-nearly-full", Pair, pair.disk_nearly_full, "disk", WARNING, "/var/lib/ordain"),
     Broken("disk-full", Pair, pair.disk_full, "database", CRITICAL, "database|disk", "full", also=("disk",)),
