@@ -146,6 +146,22 @@ fn token_for_another_server_creates_no_database() {
 }
 
 #[test]
+fn token_with_a_mistyped_configuration_creates_no_database() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let (code, text) = run(folder, &[], "token create a --project p --config mistyped.toml");
+    assert!(code == 2 && text.contains("cannot read"), "{text}");
+    assert_eq!(std::fs::read_dir(folder).unwrap().count(), 0);
+
+    // A server's first token may precede its first start, so a file that names a missing database only gets a notice.
+    std::fs::write(folder.join("ordain.toml"), "database.url = 'sqlite:new.db'").unwrap();
+    for (name, is_new) in [("a", true), ("b", false)] {
+        let text = succeeds(folder, &[], &format!("token create {name} --project p --config ordain.toml"));
+        assert_eq!(text.contains("this creates a new one"), is_new, "{text}");
+    }
+}
+
+#[test]
 fn broken_or_unreadable_file_is_an_error() {
     let folder = with_broken_file();
     let folder = folder.path();
