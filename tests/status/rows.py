@@ -112,6 +112,9 @@ def expect_to_stay_ok(site: Site) -> None:
 def begin(site: Site) -> None:
     """Waits until every reader is OK, and forgets what the logs have raised so far."""
     site.watched = site.MAIN
+    if isinstance(site, Cluster):
+        # A Raft check from just before the last remedy shows only with the next heartbeat, even after a moment of OK.
+        time.sleep(2 * site.heartbeat)
     await_ok(site)
     for name in site.processes:
         log_of(site, name).raised.clear()
