@@ -66,6 +66,7 @@ codes! {
     MissingInOtherZone "missing_in_other_zone",
     BelowChildZone "below_child_zone",
     PrivateType "private_type",
+    IgnoredSpfTerm "ignored_spf_term",
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
