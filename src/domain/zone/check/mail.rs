@@ -1,24 +1,14 @@
-//! Checks the texts that mail servers read: SPF, DMARC and DKIM. Other texts are checked only at their ends.
+//! Checks the texts that mail servers read: SPF, DMARC and DKIM. Other texts are checked only for private keys and
+//! for what copying leaves in them.
 
-use base64::Engine as _;
-use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
-use x509_cert::der::{AnyRef, Decode as _, ErrorKind};
+use icu_properties::CodePointSetData;
+use icu_properties::props::DefaultIgnorableCodePoint;
 
 use super::spf::{self, Flaw};
-use super::warning::quoted;
-use super::{Code, Set, Site, Warning};
+use super::{Code, Set, Site, Warning, dkim, dmarc, private_key, tags};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
-
-/// Verifiers take a key with or without its padding.
-const BASE64: GeneralPurpose = GeneralPurpose::new(
-    &base64::alphabet::STANDARD,
-    GeneralPurposeConfig::new()
-        .with_decode_padding_mode(DecodePaddingMode::Indifferent)
-        .with_decode_allow_trailing_bits(true),
-);
-const ED25519_KEY_OCTETS: usize = 32;
 
 /// The strings of a TXT or SPF record, joined as receivers join them.
 pub(crate) fn text_of(data: &RData) -> Option<String> {
@@ -34,10 +24,11 @@ fn is_dkim_name(owner: &Name) -> bool {
     owner.labels().any(|label| label.eq_ignore_ascii_case("_domainkey"))
 }
 
-/// The tag `v=` is optional in a key, so the name and the tag `p=` decide too.
+/// The tag `v=` is optional in a key, so the name and the tags `p=` and `k=` decide too.
 pub(crate) fn is_dkim_key(owner: &Name, text: &str) -> bool {
     let start = text.trim_start_matches(|c: char| !c.is_ascii_alphanumeric());
-    is_dkim_name(owner) && (start.starts_with("v=DKIM1") || tag(start, "p").is_some())
+    let has_version = start.get(.."v=DKIM1".len()).is_some_and(|tag| tag.eq_ignore_ascii_case("v=DKIM1"));
+    is_dkim_name(owner) && (has_version || ["p", "k"].into_iter().any(|tag| tags::find(start, tag).is_some()))
 }
 
 pub(super) fn check(site: &Site, set: &Set, found: &mut Vec<Warning>) {
@@ -45,12 +36,19 @@ pub(super) fn check(site: &Site, set: &Set, found: &mut Vec<Warning>) {
         return;
     }
     let texts: Vec<String> = set.records.iter().filter_map(text_of).collect();
+    // The warning quotes no record, and is the only one: the other records may be further lines of the key.
+    if let Some(index) = texts.iter().position(|text| private_key::is_in(text)) {
+        let harm = "the text holds a private key, which is now public";
+        let correction = "replace the key wherever it is used, and publish only the new public key";
+        found.push(Warning { index, ..set.warning(Code::PrivateKey, harm, correction) });
+        return;
+    }
     let is_dmarc_name = set.name.labels().next().is_some_and(|label| label.eq_ignore_ascii_case("_dmarc"));
     if texts.iter().filter(|text| spf::terms(text).is_some()).count() > 1 {
         let harm = "there are several SPF policies, so receivers use none";
         found.push(set.warning(Code::TwoSpfPolicies, harm, "merge them into one record"));
     }
-    if is_dmarc_name && texts.iter().filter(|text| is_dmarc(text)).count() > 1 {
+    if is_dmarc_name && texts.iter().filter(|text| dmarc::is_policy(text)).count() > 1 {
         let harm = "there are several DMARC policies, so receivers use none";
         found.push(set.warning(Code::TwoDmarcPolicies, harm, "keep only one record"));
     }
@@ -66,18 +64,20 @@ pub(super) fn check(site: &Site, set: &Set, found: &mut Vec<Warning>) {
             odd_character(text, start)
                 .or_else(|| split_policy(text, is_split))
                 .or_else(|| spf::flaw(text, &set.name))
-        } else if is_dmarc_name && (text.to_ascii_uppercase().contains("DMARC1") || tag(text, "p").is_some())
+        } else if is_dmarc_name
+            && (text.to_ascii_uppercase().contains("DMARC1") || tags::find(text, "p").is_some())
         {
-            odd_character(text, start).or_else(|| dmarc_flaw(text))
+            odd_character(text, start).or_else(|| dmarc::flaw(text))
         } else if is_dkim_key(&set.name, text) {
-            odd_character(text, start).or_else(|| dkim_flaw(text))
+            odd_character(text, start).or_else(|| dkim::flaw(text))
         } else {
             // A DMARC policy gets a warning only at the apex. At any other name, it may be the target of a CNAME at
             // _dmarc.
             let harm = "receivers look for a DMARC policy only under _dmarc";
-            (set.name == site.apex && is_dmarc(text))
+            (set.name == site.apex && dmarc::is_policy(text))
                 .then(|| (Code::MisplacedDmarc, harm.to_owned(), "move it there"))
                 .or_else(|| leftover(text))
+                .or_else(|| invisible_character(text))
                 .or_else(|| fragment(&set.name, text).filter(|_| !is_split))
         };
         found
@@ -92,7 +92,7 @@ fn fragment(owner: &Name, text: &str) -> Option<Flaw> {
         return Some((Code::InvalidSpf, harm.to_owned(), "put them in the name's one SPF policy"));
     }
     let harm = "the DKIM key has no tag p, so signatures fail";
-    (is_dkim_name(owner) && BASE64.decode(text).is_ok_and(|key| key.len() >= ED25519_KEY_OCTETS))
+    (is_dkim_name(owner) && dkim::is_bare_key(text))
         .then(|| (Code::InvalidDkim, harm.to_owned(), "write v=DKIM1; p= and the whole key as one record"))
 }
 
@@ -113,6 +113,18 @@ fn leftover(text: &str) -> Option<Flaw> {
         format!("the text begins or ends with {what}, so a comparison fails"),
         "remove it",
     ))
+}
+
+/// An invisible character or an unusual space in a text that looks like ASCII. Other scripts and emoji need them.
+fn invisible_character(text: &str) -> Option<Flaw> {
+    let ignorable = CodePointSetData::new::<DefaultIgnorableCodePoint>();
+    let mut others = text.chars().filter(|c| !c.is_ascii());
+    let first = others.clone().next()?;
+    others.all(|c| c.is_whitespace() || ignorable.contains(c)).then(|| {
+        let harm =
+            format!("the text has the invisible character U+{:04X}, so a comparison fails", u32::from(first));
+        (Code::CopyingLeftover, harm, "type it again as plain text")
+    })
 }
 
 /// `start` is the text from its first letter on.
@@ -143,44 +155,54 @@ fn split_policy(text: &str, is_split: bool) -> Option<Flaw> {
         .then(|| (Code::InvalidSpf, harm.to_owned(), "give the whole policy as one value"))
 }
 
-/// The value of a tag in a list such as `v=DKIM1; p=...`.
-fn tag<'a>(text: &'a str, wanted: &str) -> Option<&'a str> {
-    let mut tags = text.split(';').filter_map(|part| part.split_once('='));
-    tags.find(|(name, _)| name.trim().eq_ignore_ascii_case(wanted)).map(|(_, value)| value.trim())
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-fn is_dmarc(text: &str) -> bool {
-    text.split(';').next().is_some_and(|first| tag(first, "v") == Some("DMARC1"))
-}
-
-fn dmarc_flaw(text: &str) -> Option<Flaw> {
-    if !is_dmarc(text) {
-        let harm = "the text does not start with v=DMARC1 and a semicolon, so receivers ignore the policy";
-        return Some((Code::InvalidDmarc, harm.to_owned(), "write it as in v=DMARC1; p=none"));
+    /// The warnings for a TXT recordset, whose texts are separated by ` | `.
+    fn warnings(label: &str, texts: &str) -> Vec<Warning> {
+        let site = Site::new(Name::parse("example.org.").unwrap(), None);
+        let name = Name::parse(&format!("{label}.example.org.")).unwrap();
+        let records = Vec::from_iter(texts.split(" | ").map(|text| format!("\"{text}\"")));
+        let mut found = Vec::new();
+        check(&site, &Set::read(name, RecordType::Txt, &records), &mut found);
+        found
     }
-    let is_known =
-        |value: &&str| ["none", "quarantine", "reject"].iter().any(|word| value.eq_ignore_ascii_case(word));
-    let wrong = ["p", "sp"].into_iter().filter_map(|name| tag(text, name)).find(|value| !is_known(value))?;
-    let harm = format!("{} is no DMARC policy, so receivers enforce none", quoted(wrong));
-    Some((Code::InvalidDmarc, harm, "write none, quarantine or reject, and a semicolon before the next tag"))
-}
 
-fn dkim_flaw(text: &str) -> Option<Flaw> {
-    const COPY: &str = "copy the whole key again, as the strings of one record";
-    let flaw = |what: &str, correction| {
-        Some((Code::InvalidDkim, format!("{what}, so every signature fails"), correction))
-    };
-    let Some(key) = tag(text, "p") else {
-        return flaw("the DKIM record has no tag p", "put a semicolon before p=");
-    };
-    let Ok(key) = BASE64.decode(key.split_ascii_whitespace().collect::<String>()) else {
-        return flaw("the DKIM key is not base64", COPY);
-    };
-    let is_cut_short = match tag(text, "k") {
-        // An empty key is a revoked one.
-        _ if key.is_empty() => false,
-        Some("ed25519") => key.len() < ED25519_KEY_OCTETS,
-        _ => AnyRef::from_der(&key).is_err_and(|error| matches!(error.kind(), ErrorKind::Incomplete { .. })),
-    };
-    if is_cut_short { flaw("the DKIM key is cut short", COPY) } else { None }
+    #[test]
+    fn each_text_gets_the_check_of_its_kind() {
+        for (label, texts, expected) in [
+            ("a", "v=spf1 -all mx", "ignored_spf_term"),
+            ("_dmarc", "v=DMARC1; p:reject", "invalid_dmarc"),
+            ("s._domainkey", "v=dkim1 p=AQEB", "invalid_dkim"),
+            ("s._domainkey", "k=rsa p=AQEB", "invalid_dkim"),
+            ("_domainkey", "t=y; o=~", ""),
+            ("a", "site-verification=ab\u{200b}cd", "copying_leftover"),
+            ("a", "site-veri\u{ad}fication=abcd", "copying_leftover"),
+            ("a", "code:\u{a0}abcd", "copying_leftover"),
+            ("a", "\u{202a}abcd\u{202c}", "copying_leftover"),
+            ("a", "two words", ""),
+            ("a", "\u{645}\u{6cc}\u{200c}\u{631}\u{648}\u{645}", ""),
+        ] {
+            let codes = Vec::from_iter(warnings(label, texts).into_iter().map(|warning| warning.code));
+            assert_eq!(codes.join(" "), expected, "{texts}");
+        }
+    }
+
+    #[test]
+    fn private_key_is_reported_and_never_quoted() {
+        let line = "wcHB".repeat(16);
+        for (label, texts) in [
+            ("s._domainkey", format!("v=DKIM1; k=rsa; p=MIIEowIBAAKCAQEA{line}")),
+            ("s._domainkey", format!("{line} | -----BEGIN PRIVATE KEY----- | {line}wcHB")),
+            ("a", format!("proof | MIIEvQIBADANBgkqhkiG9w0BAQEFAASC{line}")),
+        ] {
+            let found = Vec::from_iter(warnings(label, &texts).iter().map(Warning::to_string));
+            let expected = format!(
+                "{label}.example.org. TXT: the text holds a private key, which is now public; replace the key \
+                 wherever it is used, and publish only the new public key [private_key]"
+            );
+            assert_eq!(found, [expected]);
+        }
+    }
 }

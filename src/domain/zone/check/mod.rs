@@ -15,11 +15,15 @@
 //! - No advice is given that most healthy zones would get.
 
 pub(crate) mod changes;
+mod dkim;
+mod dmarc;
 mod excerpt;
 mod mail;
 pub(crate) mod neighbours;
+mod private_key;
 mod records;
 pub(super) mod spf;
+mod tags;
 mod targets;
 #[cfg(test)]
 mod tests;

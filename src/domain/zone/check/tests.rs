@@ -5,8 +5,8 @@ use std::sync::atomic::AtomicBool;
 use super::CODES;
 use crate::domain::dns::zonefile::import::{Apex, Import, Rules};
 
-/// An RSA key of 512 bits, as DKIM publishes it.
-const DKIM_KEY: &str = "MFwwDQYJKoZIhvcNAQEBBQADSwAwSAJBAMHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcECAwEAAQ==";
+/// An RSA key of 1024 bits, as DKIM publishes it.
+const DKIM_KEY: &str = "MIGfMA0GCSqGSIb3DQEBAQUAA4GNADCBiQKBgQDBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwQIDAQAB";
 const DS: &str = "DS 1 13 2 0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
 /// The warnings for a zone with these lines, which are separated by ` | `.

@@ -67,6 +67,7 @@ codes! {
     BelowChildZone "below_child_zone",
     PrivateType "private_type",
     IgnoredSpfTerm "ignored_spf_term",
+    PrivateKey "private_key",
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
