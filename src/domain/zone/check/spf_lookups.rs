@@ -1,0 +1,214 @@
+//! Counts the lookups of an SPF policy through the policies of its own zone that it includes or redirects to.
+//!
+//! Invariants:
+//! - The count is a lower bound. A policy that is outside the zone, missing or named by a macro adds nothing to the one
+//!   lookup of its term.
+//! - The walk ends at the first lookup beyond the limit, so it reads at most that many policies.
+
+use super::spf::{self, MAX_LOOKUPS};
+use super::{Code, Contents, Set, Site, Warning, text_of};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::rdata::RData;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::zone::lookup::{self, Located};
+
+/// CNAME records that are followed to an included policy.
+const MAX_CNAMES: usize = 3;
+/// Names with more labels below the apex are not followed, because each label costs several lookups.
+const MAX_DEPTH: usize = 10;
+/// After this many octets of other names' texts, no more are read for one policy.
+const MAX_OCTETS: usize = 16 * 1024;
+
+/// The warning for a policy that fails only because of the policies that it includes.
+pub(super) fn check_includes(site: &Site, set: &Set, contents: &dyn Contents) -> Vec<Warning> {
+    let Some((index, data, text)) = policy_with_inner_include(set, &site.apex) else { return Vec::new() };
+    if matches!(spf::flaw(&text, &set.name), Some((Code::InvalidSpf | Code::SpfLookups, ..))) {
+        return Vec::new();
+    }
+    let mut walk = Walk { apex: &site.apex, contents, path: vec![set.name.clone()], lookups: 0, octets: 0 };
+    let warning = match walk.policy(&text) {
+        Ok(()) => return Vec::new(),
+        Err(Failure::Loop { from, to }) => set.warning(
+            Code::InvalidSpf,
+            format!("the SPF policy of {from} leads back to that of {to}, so receivers fail"),
+            "remove one include: or redirect= of the loop",
+        ),
+        Err(Failure::TooManyLookups) => set.warning(
+            Code::SpfLookups,
+            format!(
+                "with the policies that it includes, the SPF policy needs more than {MAX_LOOKUPS} lookups, so \
+                 receivers give up"
+            ),
+            "replace some terms by ip4: and ip6:, here or in those policies",
+        ),
+    };
+    vec![warning.at(index, data)]
+}
+
+/// Whether [`check_includes`] reads other recordsets for this one.
+pub(super) fn has_inner_include(set: &Set, apex: &Name) -> bool {
+    policy_with_inner_include(set, apex).is_some()
+}
+
+fn policy_with_inner_include<'a>(set: &'a Set, apex: &Name) -> Option<(usize, &'a RData, String)> {
+    if set.kind != RecordType::Txt {
+        return None;
+    }
+    let (index, text) = only_policy(set.records.iter().filter_map(text_of))?;
+    let data = set.records.get(index)?;
+    let has_include = spf::lookups(&text).into_iter().filter_map(target).any(|name| name.is_within(apex));
+    has_include.then_some((index, data, text))
+}
+
+/// The policy among a name's texts, and its index. Receivers use none of several.
+fn only_policy(texts: impl Iterator<Item = String>) -> Option<(usize, String)> {
+    let mut policies = texts.enumerate().filter(|(_, text)| spf::terms(text).is_some());
+    let first = policies.next()?;
+    policies.next().is_none().then_some(first)
+}
+
+fn target(term: &str) -> Option<Name> {
+    let domain = spf::included(term).filter(|domain| !domain.contains('%'))?;
+    Name::parse(&format!("{domain}.")).ok()
+}
+
+enum Failure {
+    Loop { from: Name, to: Name },
+    TooManyLookups,
+}
+
+/// The evaluation for a sender that no term matches.
+struct Walk<'a> {
+    apex: &'a Name,
+    contents: &'a dyn Contents,
+    /// The owners of the policies that are being evaluated, outermost first.
+    path: Vec<Name>,
+    lookups: usize,
+    octets: usize,
+}
+
+impl Walk<'_> {
+    fn policy(&mut self, text: &str) -> Result<(), Failure> {
+        for term in spf::lookups(text) {
+            self.lookups += 1;
+            if self.lookups > MAX_LOOKUPS {
+                return Err(Failure::TooManyLookups);
+            }
+            if let Some(owner) = target(term).and_then(|name| self.owner_of(name)) {
+                self.include(owner)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn include(&mut self, owner: Name) -> Result<(), Failure> {
+        if let Some(from) = self.path.last().filter(|_| self.path.contains(&owner)) {
+            return Err(Failure::Loop { from: from.clone(), to: owner });
+        }
+        if self.octets > MAX_OCTETS {
+            return Ok(());
+        }
+        let texts = Vec::from_iter(self.contents.records(&owner, RecordType::Txt).iter().filter_map(text_of));
+        self.octets += texts.iter().map(String::len).sum::<usize>();
+        if let Some((_, text)) = only_policy(texts.into_iter()) {
+            self.path.push(owner);
+            self.policy(&text)?;
+            self.path.pop();
+        }
+        Ok(())
+    }
+
+    /// The owner in this zone whose TXT records answer for a name, after wildcards and CNAME records.
+    fn owner_of(&self, mut name: Name) -> Option<Name> {
+        for _ in 0..=MAX_CNAMES {
+            if !name.is_within(self.apex) || name.label_count() > self.apex.label_count() + MAX_DEPTH {
+                return None;
+            }
+            let Located::Owner(owner) = lookup::locate(self.apex, &name, self.contents) else { return None };
+            match self.contents.records(&owner, RecordType::Cname).pop() {
+                Some(RData::Cname(next)) => name = next,
+                _ => return Some(owner),
+            }
+        }
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::domain::zone::lookup::Owners;
+
+    struct Zone(Vec<Set>);
+
+    impl Owners for Zone {
+        fn exists(&self, name: &Name) -> bool {
+            self.0.iter().any(|set| set.name == *name)
+        }
+
+        fn has(&self, name: &Name, kind: RecordType) -> bool {
+            !self.records(name, kind).is_empty()
+        }
+
+        fn is_child_zone(&self, _: &Name) -> bool {
+            false
+        }
+    }
+
+    impl Contents for Zone {
+        fn records(&self, name: &Name, kind: RecordType) -> Vec<RData> {
+            let sets = self.0.iter().filter(|set| set.name == *name && set.kind == kind);
+            sets.flat_map(|set| set.records.clone()).collect()
+        }
+    }
+
+    /// Reads `OWNER TERMS`, `OWNER CNAME TARGET` or `OWNER NS TARGET`. `@` is the zone, and `FIVE` five lookups.
+    fn set(line: &str) -> Set {
+        let line = line.replace('@', "example.org.").replace("FIVE", "a mx ptr a:a.example exists:b.example");
+        let (owner, rest) = line.split_once(' ').unwrap();
+        let (kind, record) = match rest.split_once(' ') {
+            Some(("CNAME", target)) => (RecordType::Cname, target.to_owned()),
+            Some(("NS", target)) => (RecordType::Ns, target.to_owned()),
+            _ => (RecordType::Txt, format!("\"v=spf1 {rest}\"")),
+        };
+        Set::read(Name::parse(owner).unwrap(), kind, &[record])
+    }
+
+    #[test]
+    fn lookups_are_counted_through_the_policies_of_the_zone() {
+        let too_many = Some((Code::SpfLookups, "more than 10 lookups"));
+        let looping = |harm| Some((Code::InvalidSpf, harm));
+        for (lines, expected) in [
+            ("@ include:a.@ a a a a -all | a.@ FIVE -all", None),
+            ("@ include:a.@ FIVE -all | a.@ FIVE -all", too_many),
+            ("@ FIVE redirect=A.example.org | a.@ include:b.@ | b.@ a a a a", too_many),
+            ("@ include:a.@ include:a.@ | a.@ FIVE", too_many),
+            ("@ include:a.@ include:b.@ | a.@ include:b.@ | b.@ mx", None),
+            ("@ FIVE include:a.@ | a.@ CNAME b.@ | b.@ FIVE", too_many),
+            ("@ FIVE include:a.@ | *.@ FIVE", too_many),
+            ("@ FIVE include:%{l}.@ | *.@ FIVE", None),
+            ("@ FIVE include:a.@ | a.@ FIVE | a.@ NS ns.example.", None),
+            ("@ FIVE include:a.@ | a.@ CNAME a.@", None),
+            ("@ FIVE include:a.@ | a.@ -all FIVE", None),
+            ("@ FIVE redirect=a.@ -all | a.@ FIVE", None),
+            ("@ FIVE include:missing.@ include:other.example", None),
+            (
+                "@ include:a.@ | a.@ redirect=@",
+                looping("of a.example.org. leads back to that of example.org."),
+            ),
+            ("@ include:a.@ | a.@ include:b.@ | b.@ include:a.@", looping("of b.example.org. leads back")),
+            // The check of the recordset by itself warns of these.
+            ("@ FIVE FIVE include:a.@ | a.@ mx", None),
+            ("@ include:@", None),
+        ] {
+            let zone = Zone(lines.split(" | ").map(set).collect());
+            let site = Site::new(Name::parse("example.org.").unwrap(), None);
+            match (check_includes(&site, &zone.0[0], &zone).as_slice(), expected) {
+                ([], None) => {}
+                ([found], Some((code, harm))) if found.code == code.as_str() && found.harm.contains(harm) => {
+                }
+                (found, _) => panic!("{lines}: {found:?}"),
+            }
+        }
+    }
+}
