@@ -61,6 +61,7 @@ impl Set {
         is_deep
             || points_inside
             || is_paired
+            || super::spf_lookups::has_inner_include(self, apex)
             || super::neighbours::REFERRING_TYPES.contains(&self.kind)
             || self.host_without_address(apex).is_some()
             || has_low_ttl

@@ -23,6 +23,7 @@ pub(crate) mod neighbours;
 mod private_key;
 mod records;
 pub(super) mod spf;
+mod spf_lookups;
 mod tags;
 mod targets;
 #[cfg(test)]
@@ -109,5 +110,7 @@ pub(crate) fn by_itself(site: &Site, set: &Set) -> Vec<Warning> {
 
 /// The warnings that a recordset deserves because of the zone's other recordsets.
 pub(crate) fn in_zone(site: &Site, set: &Set, contents: &dyn Contents) -> Vec<Warning> {
-    set.unsilenced(targets::check(site, set, contents))
+    let mut found = targets::check(site, set, contents);
+    found.extend(spf_lookups::check_includes(site, set, contents));
+    set.unsilenced(found)
 }
