@@ -42,6 +42,7 @@ suite_rust() {
     step "install Prometheus" scripts/lib/install.sh prometheus
     step_with BIND "install the clients of dynamic updates and the PowerDNS API" install_update_clients
     step "slow tests" rust_tests "$slow_tests"
+    step "pyspf and dkimpy agree with the warnings" tests/mail/receivers.sh "$ordain"
 }
 
 suite_rabbitmq4() { step_with_rabbitmq4 RABBITMQ "tests on RabbitMQ 4.2" rabbitmq4_tests; }
