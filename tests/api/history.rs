@@ -217,6 +217,8 @@ fn zone_rolls_back_to_serial(wire: &Wire) {
         let error = &refused["errors"]["errors"][0];
         assert_eq!(error["path"], json!(["x.sub.example.org.", "A"]));
         assert_eq!(error["validator"], "invalid_recordset_location");
+        let message = error["message"].as_str().unwrap();
+        assert!(message.starts_with("x.sub.example.org. A cannot be rolled back: "), "{message}");
         scene.world.drain().await;
         Ok(())
     });

@@ -301,10 +301,17 @@ fn to_violations(item: Option<&Item>, fault: Fault, source: Source) -> Vec<Viola
         },
         (Some(item), _) => vec![name("changes"), PathElement::Index(item.at)],
     };
+    // The caller of a rollback has sent no items, and clients show only the message.
+    let with_subject = |message: String| match (item.map(|item| &item.subject), source) {
+        (Some(Subject::Named(owner, kind)), Source::Rollback) => {
+            format!("{owner} {kind} cannot be rolled back: {message}")
+        }
+        _ => message,
+    };
     if fault.details.is_empty() {
         return vec![Violation {
             path,
-            message: fault.message.unwrap_or_else(|| fault.kind.to_string()),
+            message: fault.message.map_or_else(|| fault.kind.to_string(), with_subject),
             validator: fault.kind.into_owned(),
             validator_value: ValidatorValue::Text(fault.code.status().to_string()),
         }];
