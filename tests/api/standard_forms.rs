@@ -101,6 +101,13 @@ fn refusals_of_the_functional_tests_name_their_rule(wire: &Wire) {
             ("a", "SSHFP", "1 -1 0011223344", "invalid_object", "a number is malformed"),
             ("*", "NS", "ns.example.net.", "invalid_object", "cannot be a wildcard"),
             ("@", "CNAME", "a.example.net.", "invalid_recordset_location", "apex"),
+            (
+                "@",
+                "CNAME",
+                "a.example.net.",
+                "invalid_recordset_location",
+                "use A and AAAA, or ask the operator",
+            ),
             ("_25._tcp", "TLSA", short.as_str(), "invalid_object", "64 hexadecimal digits"),
             ("@", "TLSA", tlsa.as_str(), "bad_request", "_<port>._<protocol>"),
             ("_65536._tcp", "TLSA", tlsa.as_str(), "bad_request", "_<port>._<protocol>"),

@@ -18,6 +18,9 @@ use crate::store::repo::zones;
 use crate::store::{StoreError, Tx};
 use crate::transport::Fault;
 
+const CNAME_AT_APEX_WITHOUT_ALIAS: &str = "CNAME recordsets may not be created at the zone apex: DNS forbids it; use A \
+    and AAAA, or ask the operator to switch on ALIAS records with [alias] resolvers";
+
 /// What a zone holds around the names of a request, before its writes. It is read under the zone's lock.
 #[derive(Debug, Default)]
 pub(crate) struct Surroundings<'a> {
@@ -177,9 +180,12 @@ pub(super) fn placement(
         child_zones: resulting.enclosing_child(set).map(std::slice::from_ref).unwrap_or_default(),
         max_name_len: resulting.judge.central.config.max_recordset_name_len,
     };
-    placement.check().map_err(|error| Objection {
-        fault: refused(&error),
-        rivals: if error == PlacementError::CnameNotAlone { placement.rivals() } else { Vec::new() },
+    placement.check().map_err(|error| match error {
+        PlacementError::CnameNotAlone => Objection { fault: refused(&error), rivals: placement.rivals() },
+        PlacementError::CnameAtApex if !resulting.judge.central.alias.is_enabled() => {
+            refused(&error).with_message(CNAME_AT_APEX_WITHOUT_ALIAS).into()
+        }
+        _ => refused(&error).into(),
     })
 }
 

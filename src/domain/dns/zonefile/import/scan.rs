@@ -298,7 +298,8 @@ impl Scan<'_> {
             format!("an NS record cannot have the wildcard owner {name}")
         } else if kind == RecordType::Cname && name == self.zone {
             format!(
-                "a CNAME record cannot be at the zone's apex {name}, which has SOA and NS records; use ALIAS, or A and AAAA"
+                "a CNAME record cannot be at the zone's apex {name}, which has SOA and NS records; use A and AAAA, or \
+                 ALIAS if the operator has switched that on"
             )
         } else if kind == RecordType::DS && name == self.zone {
             format!("the DS record of {name} belongs in its parent zone")
