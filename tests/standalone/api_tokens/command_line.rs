@@ -41,6 +41,10 @@ fn tokens_are_managed_over_the_api_and_in_the_database() {
     let both = "create home --zone example.org --zone example.net --names";
     assert!(run(1, &format!("{both} home.example.org.")).contains("matches a name in example.net."));
     assert!(run(1, &format!("{both} a.*,home.example.com.")).contains("'home.example.com.' in --names"));
+    for names in ["shop", "shop.example.org", "a.*,shop"] {
+        let refusal = run(1, &format!("create shop --zone example.org --names {names}"));
+        assert!(refusal.contains("with its final dot, as in 'shop.example.org.'"), "{refusal}");
+    }
     let home = run(0, &format!("{both} home.example.org.,home.example.net.,a.* --json"));
     assert_eq!(
         serde_json::from_str::<Value>(&home).unwrap()["rules"],

@@ -20,7 +20,7 @@ use super::{creator, given_access};
 use crate::cli::client::api::reply::{Reply, nullable};
 use crate::cli::client::api::resources::{Session, Zone};
 use crate::cli::client::output::{Column, fields, printable, table, text};
-use crate::cli::client::{Client, Connection, path};
+use crate::cli::client::{Client, Connection, names, path};
 
 const COLUMNS: [Column; 9] = [
     ("NAME", "name"),
@@ -147,7 +147,8 @@ impl Connection {
             for pattern in names.iter().flatten() {
                 ensure!(
                     apexes.iter().any(|apex| Grant::pattern_fits(pattern, apex)),
-                    "'{pattern}' in --names matches no name in the given zones; {WHOLE_NAME}"
+                    "'{pattern}' in --names matches no name in the given zones; {WHOLE_NAME}{}",
+                    example(Some(pattern), apexes.first())
                 );
             }
             body.insert("rules".into(), json!((!zones.is_empty()).then_some(rules)));
@@ -273,8 +274,21 @@ async fn survivors(client: &Client, revoked: &[Token]) -> Vec<String> {
 /// The patterns that can match in a zone. Fails if there are none, because a rule without patterns covers all names.
 fn patterns_in<'a>(all: &'a [String], apex: &Name) -> anyhow::Result<Vec<&'a String>> {
     let own: Vec<_> = all.iter().filter(|pattern| Grant::pattern_fits(pattern, apex)).collect();
-    ensure!(!own.is_empty(), "no pattern in --names matches a name in {apex}; {WHOLE_NAME}");
+    ensure!(
+        !own.is_empty(),
+        "no pattern in --names matches a name in {apex}; {WHOLE_NAME}{}",
+        example(all.first(), Some(apex))
+    );
     Ok(own)
+}
+
+/// Shows how a short pattern is written in full. The command completes none itself, because a pattern grants access.
+fn example(pattern: Option<&String>, apex: Option<&Name>) -> String {
+    let Some((pattern, apex)) = pattern.zip(apex) else { return String::new() };
+    match names::owner(pattern, None, apex.as_str()) {
+        Ok(full) if Grant::pattern_fits(&full, apex) => format!(", as in '{}'", printable(&full)),
+        _ => String::new(),
+    }
 }
 
 fn token_table(tokens: &[Token]) -> String {
