@@ -11,19 +11,27 @@ use super::repo::dnssec::State;
 use super::sqlite_file::{Unused, has_table, other};
 use crate::domain::ids::ZoneId;
 
-/// The tables whose rows give access, each with its name for people.
-const ACCESS_TABLES: [(&str, &str); 4] = [
-    ("api_tokens", "tokens"),
-    ("update_keys", "update keys"),
-    ("tsig_keys", "TSIG keys"),
-    ("shares", "shares"),
+/// The tables whose rows give access, each with its name for people and the expression that names a row.
+const ACCESS_TABLES: [(&str, &str, &str); 4] = [
+    ("api_tokens", "tokens", "name || ' of project ' || project_id"),
+    (
+        "update_keys",
+        "update keys",
+        "name || ' of ' || (SELECT zones.name FROM zones WHERE zones.id = zone_id)",
+    ),
+    ("tsig_keys", "TSIG keys", "name"),
+    (
+        "shares",
+        "shares",
+        "(SELECT zones.name FROM zones WHERE zones.id = zone_id) || ' with ' || target_project_id",
+    ),
 ];
 
 #[derive(Debug, Default)]
 pub(crate) struct Contents {
     pub(crate) zones: BTreeMap<ZoneId, StoredZone>,
-    /// The ids of each kind of thing that gives access.
-    pub(crate) access: BTreeMap<&'static str, Vec<Uuid>>,
+    /// For each kind of thing that gives access, the names by id.
+    pub(crate) access: BTreeMap<&'static str, BTreeMap<Uuid, String>>,
 }
 
 #[derive(Debug)]
@@ -98,10 +106,11 @@ impl Contents {
             contents.zones.entry(id.into()).and_modify(|zone| zone.is_held = true);
             Ok(())
         })?;
-        for (table, kind) in ACCESS_TABLES {
-            let ids = contents.access.entry(kind).or_default();
-            each(table, &format!("SELECT id FROM {table} ORDER BY id"), &mut |id, _| {
-                ids.push(id);
+        for (table, kind, name) in ACCESS_TABLES {
+            let names = contents.access.entry(kind).or_default();
+            each(table, &format!("SELECT id, {name} FROM {table}"), &mut |id, row| {
+                let name: Option<String> = row.get(1)?;
+                names.insert(id, name.unwrap_or_else(|| id.to_string()));
                 Ok(())
             })?;
         }

@@ -71,13 +71,16 @@ async fn restore_says_what_changes_and_keeps_the_old_database() {
     let key = host.server.read("/v2/tsigkeys")["tsigkeys"][0]["id"].as_str().unwrap().to_owned();
     host.server.delete(&format!("/v2/tsigkeys/{key}")).is(204);
     host.server.post("/v2/zones", json!({"name": "new.example.", "email": "a@example.org"})).is(202);
+    host.server.post(&format!("{}/shares", host.zone), json!({"target_project_id": "guest"})).is(201);
+    host.server.post(&format!("{}/update_keys", host.zone), json!({"name": "certbot"})).is(201);
     host.server.kill();
     assert!(host.db("restore", "backup.db", &["--dry-run"]).unwrap().contains("nothing was changed"));
     let text = host.db("restore", "backup.db", &[]).unwrap();
     for part in [
         "will be lost (1): new.example.",
         "since the backup (1): example.org.",
-        "back in force: TSIG keys: 1",
+        "back in force: TSIG keys: 1 (key)",
+        "lost with it: shares: 1 (example.org. with guest), update keys: 1 (certbot of example.org.)",
     ] {
         assert!(text.contains(part), "{text}");
     }

@@ -16,13 +16,13 @@ use crate::config::{Config, DatabaseUrl};
 use crate::domain::dns::serial::Serial;
 use crate::domain::dnssec::newer_copy::breaks_validation;
 use crate::domain::ids::ZoneId;
-use crate::domain::suggestion::suggest;
+use crate::domain::suggestion::{printable, suggest};
 use crate::store::contents::{Contents, StoredZone};
 use crate::store::repo::admin::deployment;
 use crate::store::sqlite_file::Unused;
 use crate::store::{backup_sqlite, key_check};
 
-const MAX_PRINTED_ZONES: usize = 50;
+const MAX_PRINTED_NAMES: usize = 50;
 
 /// Whose DNSSEC keys a zone gets if the backup lacks those in use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -214,23 +214,35 @@ fn in_both<'a>(
     one.zones.iter().filter_map(|(id, zone)| Some((zone, other.zones.get(id)?)))
 }
 
-/// Counts the tokens, keys and shares that only `one` has, such as "tokens: 2, shares: 1".
+/// Lists the tokens, keys and shares that only `one` has, such as "TSIG keys: 2 (a, b), shares: 1 (example.org. with shop)".
 fn only_in(one: &Contents, other: &Contents) -> Option<String> {
-    let count = |(kind, ids): (&&str, &Vec<_>)| {
-        let theirs = other.access.get(kind).map_or(&[][..], Vec::as_slice);
-        let count = ids.iter().filter(|id| theirs.binary_search(id).is_err()).count();
-        (count > 0).then(|| format!("{kind}: {count}"))
-    };
-    Some(one.access.iter().filter_map(count).collect::<Vec<_>>().join(", ")).filter(|text| !text.is_empty())
+    let mut parts = Vec::new();
+    for (kind, all) in &one.access {
+        let theirs = other.access.get(kind);
+        let own = all.iter().filter(|(id, _)| theirs.is_none_or(|theirs| !theirs.contains_key(*id)));
+        let names: Vec<&str> = own.map(|(_, name)| name.as_str()).collect();
+        if !names.is_empty() {
+            let count = names.len();
+            parts.push(format!("{kind}: {count} ({})", printable(&first_names(names, ", "))));
+        }
+    }
+    (!parts.is_empty()).then(|| parts.join(", "))
 }
 
 fn print_zones<'a>(what: &str, zones: impl Iterator<Item = &'a StoredZone>, print: Print<'_>) {
-    let mut names: Vec<&str> = zones.map(|zone| zone.name.as_str()).collect();
+    let names: Vec<&str> = zones.map(|zone| zone.name.as_str()).collect();
     let count = names.len();
-    names.sort_unstable();
-    names.truncate(MAX_PRINTED_ZONES);
     if count > 0 {
-        let more = if count > names.len() { " …" } else { "" };
-        print(&format!("zones that {what} ({count}): {}{more}", names.join(" ")));
+        print(&format!("zones that {what} ({count}): {}", first_names(names, " ")));
     }
+}
+
+/// Sorts and joins names. An ellipsis stands for those beyond the limit.
+fn first_names(mut names: Vec<&str>, separator: &str) -> String {
+    names.sort_unstable();
+    if names.len() > MAX_PRINTED_NAMES {
+        names.truncate(MAX_PRINTED_NAMES);
+        names.push("…");
+    }
+    names.join(separator)
 }
