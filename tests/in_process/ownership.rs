@@ -102,6 +102,38 @@ fn what_an_admin_writes_belongs_to_the_zones_project() {
 }
 
 #[test]
+fn list_says_on_request_what_the_caller_may_do_with_each_recordset() {
+    const GUESTS: &str = "guest.example.org.";
+    run(async {
+        let site = Site::start().await?;
+        site.share_with_guest().await;
+        let owner = site.member("shop");
+        let guest = site.member("guest");
+        let admin = site.admin();
+        owner.post("/recordsets", described(WWW)).await.is(202);
+        guest.post("/recordsets", described(GUESTS)).await.is(202);
+        for (caller, name, kind, holder, update, delete) in [
+            (&owner, WWW, "A", "project", true, true),
+            (&owner, GUESTS, "A", "other_project", true, true),
+            (&admin, GUESTS, "A", "other_project", true, true),
+            (&guest, GUESTS, "A", "project", true, true),
+            (&guest, WWW, "A", "other_project", false, false),
+            (&owner, NS1, "A", "service", true, false),
+            (&guest, NS1, "A", "service", false, false),
+            (&owner, "example.org.", "NS", "service", false, false),
+        ] {
+            let found = caller.read(&format!("/recordsets?name={name}&type={kind}&include=access")).await;
+            let expected = json!({"holder": holder, "update": update, "delete": delete});
+            assert_eq!(found["recordsets"][0]["access"], expected, "{name} {kind}");
+        }
+        assert_eq!(site.set(WWW, "A").await.get("access"), None);
+        owner.get("/recordsets?include=health").await.refused(400, "bad_request");
+        site.world.member_of("shop").get("/v2/recordsets?include=access").await.refused(400, "bad_request");
+        Ok(())
+    });
+}
+
+#[test]
 fn undo_and_rollback_bring_back_the_same_recordset() {
     // The pool puts its own address in the place of a deleted one of its name server.
     for (owner, name) in [("shop", WWW), ("guest", WWW), ("shop", NS1)] {

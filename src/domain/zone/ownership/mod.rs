@@ -137,6 +137,16 @@ impl Editor {
         }
     }
 
+    /// The holder as the API names it. Of the service's sources, a user interface needs to know only the ALIAS.
+    pub(crate) fn holder_name(&self, set: &Recordset) -> &'static str {
+        match self.holder(set) {
+            Holder::Project(_) => "project",
+            Holder::OtherProject(_) => "other_project",
+            Holder::Alias => "alias",
+            _ => "service",
+        }
+    }
+
     /// Names a recordset that is in the way of a write, with its holder and the remedy.
     pub(crate) fn explain(&self, set: &Recordset) -> String {
         self.refusal(set, Operation::Delete).explanation()

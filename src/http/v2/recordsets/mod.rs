@@ -2,6 +2,7 @@
 //!
 //! An update is checked in this order: lookup, protected recordsets, body, policy.
 
+mod access;
 mod alias;
 pub(crate) mod body;
 pub(crate) mod view;
@@ -15,6 +16,7 @@ use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
 
+use self::access::Access;
 use self::view::RecordsetView;
 use super::{HandlerResult, method_not_allowed, warnings};
 use crate::actors::central::api::details::FindBoundedPage;
@@ -66,6 +68,7 @@ pub(super) fn routes(routes: &mut Routes) {
         .at("/zones/{zone_id}/recordsets", method_not_allowed)
         .get(find_in_zone, || {
             list("listZoneRecordsets", "Lists the recordsets of a zone", &SORT_KEYS_IN_ZONE)
+                .with(Parameter::Include(&["access"]))
         })
         .post(create, || {
             Operation::new("createRecordset", "Creates a recordset")
@@ -187,7 +190,13 @@ async fn find(ctx: &Ctx, zone_id: Option<ZoneId>, keys: &[(&str, RecordsetSortKe
     if page.sort_key == RecordsetSortKey::TenantId && !ctx.cx.caller.flags.all_projects {
         page.sort_key = RecordsetSortKey::CreatedAt;
     }
-    check_filters(&ctx.query, &FILTERS)?;
+    let accepted: Vec<&str> = FILTERS.into_iter().chain(zone_id.map(|_| "include")).collect();
+    check_filters(&ctx.query, &accepted)?;
+    let access = match zone_id.zip(ctx.query.get("include")) {
+        Some((id, "access")) => Some(Access::read(ctx, id).await?),
+        Some(_) => return Err(ApiError::bad_request("include must be access")),
+        None => None,
+    };
     let limit = page.limit;
     let filter = |name| ctx.query.get(name).map(str::to_owned);
     // Types and statuses are stored and indexed in upper case.
@@ -217,6 +226,7 @@ async fn find(ctx: &Ctx, zone_id: Option<ZoneId>, keys: &[(&str, RecordsetSortKe
     let mut items: Vec<_> = found.items.iter().map(|set| RecordsetView::of(set, &ctx.base)).collect();
     for (view, set) in items.iter_mut().zip(&found.items) {
         view.alias = aliases.remove(&set.id);
+        view.access = access.as_ref().map(|access| access.view(set));
     }
     let list = List {
         collection: "recordsets",

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 
 use serde::Serialize;
 
+use super::access::AccessView;
 use super::alias::AliasView;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
@@ -44,6 +45,9 @@ pub(crate) struct RecordsetView<'a> {
     /// The state of an ALIAS. Present only when such a recordset is shown or listed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) alias: Option<AliasView>,
+    /// Present only in the list of a zone's recordsets, with `include=access`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) access: Option<AccessView>,
     /// The pending action.
     #[schemars(with = "ActionSchema")]
     action: &'static str,
@@ -68,6 +72,7 @@ impl<'a> RecordsetView<'a> {
             status: recordset.status.as_str(),
             warnings: None,
             alias: None,
+            access: None,
             action: recordset.action.as_str(),
             version: recordset.version,
             created_at: ApiTime(recordset.created_at),
