@@ -1,6 +1,7 @@
 // What the console shows of the parent zone. A parent needs port 53, so the API's answers about one are supplied here.
 
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { after, before, test } from 'node:test';
 import { MARKUP, click, dropFiles, open, row, shows, texts } from '../support/browser.js';
 import { zoneFile } from '../support/examples.js';
@@ -19,6 +20,20 @@ export function delegationTests() {
       await click(page, 'Check again');
       await shows(page, MARKUP);
       await shows(page, 'Check later.');
+    });
+  });
+
+  test('the server’s advice names the console’s controls in place of commands', async () => {
+    // The sentences come from the server's source, so that this test fails if one is reworded there.
+    const source = readFileSync(new URL('../../../src/domain/zone/parent/mod.rs', import.meta.url), 'utf8');
+    const faults = source.match(/[^"\n]*`ordain zone (ns|dnssec show) [^"\n]*/g);
+    await open(server, `${await server.zone('advice.example.')}/settings`, async (page) => {
+      await shows(page, 'The parent zone was not asked');
+      await page.route('**/delegation', (route) => route.fulfill({ json: { state: 'here', summary: '', faults, notes: [], parent: null } }));
+      await click(page, 'Check again');
+      await shows(page, 'that the DNSSEC tab shows');
+      await shows(page, 'by entering it under “Further name servers”');
+      assert.doesNotMatch(await page.locator('.delegation').innerText(), /ordain zone/);
     });
   });
 

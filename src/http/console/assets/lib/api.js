@@ -2,6 +2,7 @@
 
 /** @import {Task, Violation} from '../../types.js' */
 import { credential } from './credential.js';
+import { inConsoleTerms } from './format.js';
 
 /**
  * @typedef {object} Options
@@ -36,11 +37,11 @@ const PROXY_ADVICE = {
 };
 
 /**
- * Rewords what the API repeats for Designate's clients: the name of a Python exception, and a bare "forbidden".
+ * Rewords what the API says for other clients: commands, the name of a Python exception, and a bare "forbidden".
  * @param {string} message
  */
 const plain = (message) => (message === 'forbidden' ? NO_PERMISSION
-  : message.replace(/^Provided object is not valid\. Got an? \w+ error with message /, ''));
+  : inConsoleTerms(message).replace(/^Provided object is not valid\. Got an? \w+ error with message /, ''));
 
 export class ApiError extends Error {
   /**

@@ -147,6 +147,22 @@ export function patternWithin(text, zone) {
  */
 export const creator = ({ created_by: id, created_by_name: name }) => id && (name ? ` by ${name} (${id})` : ` by ${author(id)}`);
 
+/** @type {[advice: string, control: string][]} The server's advice to run a command for which the console has a control. */
+const CONTROLS = [
+  ['that `ordain zone dnssec show ZONE` prints', 'that the DNSSEC tab shows'],
+  ['with `ordain zone ns ZONE --add HOST`', 'by entering it under “Further name servers”'],
+  ['add name servers with `ordain zone ns`, or change the pool', 'further name servers are under Settings'],
+  ['with `ordain quota set`', 'on the Quotas page'],
+  ['in the same change set', 'in the same draft'],
+  ['in one change set', 'in one draft'],
+];
+
+/**
+ * Rewords a text of the server so that it names the console's controls.
+ * @param {string} text
+ */
+export const inConsoleTerms = (text) => CONTROLS.reduce((result, [advice, control]) => result.replaceAll(advice, control), text);
+
 /**
  * Rewords the chain of causes that an HTTP library and the operating system give for a server that is down.
  * @param {string} reason

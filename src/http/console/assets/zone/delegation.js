@@ -2,6 +2,7 @@
 
 /** @import {Delegation, ZonePage} from '../../types.js' */
 import { fill, h } from '../lib/dom.js';
+import { inConsoleTerms } from '../lib/format.js';
 import { button, card, loading, notice } from '../lib/ui.js';
 
 /** @param {Delegation} delegation */
@@ -9,7 +10,7 @@ function verdict({ state, summary, faults, notes }) {
   const isRight = state === 'here' && faults.length === 0;
   return [
     isRight ? notice('good', summary) : h('p', {}, summary),
-    faults.map((fault) => notice('warn', fault)),
+    faults.map((fault) => notice('warn', inConsoleTerms(fault))),
     notes.map((note) => h('p', { class: 'hint' }, note)),
   ];
 }
