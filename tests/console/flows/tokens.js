@@ -197,6 +197,26 @@ export function tokenTests() {
     });
   });
 
+  test('another project’s zone is marked, and is selected only by its own tick', async () => {
+    await server.api('POST', `${await server.zone('lent.example.')}/shares`, { target_project_id: 'partner' });
+    const token = await server.token('partner', 'partner', 'member');
+    const partner = Object.assign(Object.create(server), { headers: { 'X-Auth-Token': token } });
+    for (const name of ['first.example.', 'second.example.']) await partner.zone(name);
+    await as(token, '/zones', async (page) => {
+      await shows(row(page, 'lent.example.'), 'Other project');
+      assert.equal(await page.getByText('Other project', { exact: true }).count(), 1);
+      await click(page, 'Select first.example.', 'checkbox');
+      await click(page, 'Select all');
+      await shows(page, 'Left out 1 zone of other projects');
+      await shows(page, '2 selected');
+      await click(page, 'Select lent.example.', 'checkbox');
+      await click(page, 'Select all');
+      await shows(page, '3 selected');
+      await click(page, 'lent.example.', 'link');
+      await shows(page, 'Project web');
+    });
+  });
+
   test('when the token is revoked, the draft and an open dialog stay for the same user, and another user is asked', async () => {
     const zone = await server.zone('resume.example.');
     let token = await newToken('ada');

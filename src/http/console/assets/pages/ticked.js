@@ -6,8 +6,8 @@ import { fill, h } from '../lib/dom.js';
 import { count, number } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { naturally } from '../lib/order.js';
-import { button, field, iconButton, input } from '../lib/ui.js';
-import { mayCreateZone } from '../zone/access.js';
+import { button, field, iconButton, input, toast } from '../lib/ui.js';
+import { isOfOtherProject, mayCreateZone } from '../zone/access.js';
 import { askAndReview } from './plans.js';
 
 /** @typedef {Pick<Review, 'zones' | 'allProjects' | 'applied'>} Target */
@@ -55,12 +55,20 @@ export function tickedZones(session, { loadAll, allProjects, redraw, reload, clo
     redraw();
     drawBar();
   };
+  // As with the client's patterns, another project's zone is changed only if the user picks it.
+  const selectAll = async () => {
+    const unticked = (await loadAll()).filter((zone) => isSelectable(zone) && !ticked.has(zone.id));
+    const own = unticked.filter((zone) => !isOfOtherProject(session, zone));
+    set([...ticked.values(), ...own]);
+    const skipped = unticked.length - own.length;
+    if (skipped > 0) toast(`Left out ${count(skipped, 'zone')} of other projects. Tick each one that you mean.`);
+  };
   const drawBar = () => {
     const zones = [...ticked.values()].sort((one, other) => naturally(one.name, other.name));
     const [[first], target] = [zones, { zones, allProjects: allProjects(), applied: reload }];
     fill(bar, first && h('div', { class: 'bulk' },
       h('span', {}, `${number(zones.length)} selected`),
-      button('Select all', async () => set([...zones, ...(await loadAll())]), { class: 'quiet', 'data-key': 'all' }),
+      button('Select all', selectAll, { class: 'quiet', 'data-key': 'all' }),
       button('Paste records', () => pasteRecords(target)),
       button('Replace a value', () => replaceValue(target)),
       zones.length === 1 && mayCreateZone(session) && button('Clone', () => clone(first, target)),

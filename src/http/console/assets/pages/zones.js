@@ -11,7 +11,7 @@ import { naturally, pageOf, sortedPage } from '../lib/order.js';
 import { keepOnExpiry, restore, resume, valuesOf } from '../lib/resume.js';
 import { reverseZone } from '../lib/reverse.js';
 import { ask, badge, button, empty, field, input, select, table } from '../lib/ui.js';
-import { mayCreateZone } from '../zone/access.js';
+import { isOfOtherProject, mayCreateZone } from '../zone/access.js';
 import { dnssecBadge } from '../zone/dnssec.js';
 import { healthBadges, listZones } from '../zone/health.js';
 import { warningBadges } from '../zone/warnings.js';
@@ -95,7 +95,8 @@ function zoneTable(zones, session, withProject, { checkbox, warnings }) {
   return table(kind, ['Zone', 'Status', 'DNSSEC', ...(withProject ? ['Project'] : []), 'Changed'], zones.map((zone) => ({
     cells: [
       [checkbox(zone), h('a', { href: `#/zones/${zone.id}`, 'data-key': zone.id }, readable(zone.name)),
-        zone.type === 'SECONDARY' && [' ', h('span', { class: 'type' }, 'Secondary')], asciiRemark(zone.name), h('small', {}, zone.description)],
+        zone.type === 'SECONDARY' && [' ', h('span', { class: 'type' }, 'Secondary')],
+        isOfOtherProject(session, zone) && [' ', badge('Other project')], asciiRemark(zone.name), h('small', {}, zone.description)],
       h('div', { class: 'row' },
         zone.action === 'DELETE' && zone.status === 'PENDING' ? badge('Deleting', 'busy') : healthBadges(zone.status, zone.health),
         zone.type === 'PRIMARY' && zone.action !== 'DELETE' && warnings(zone, withProject),

@@ -57,6 +57,12 @@ export function isCoveredByRules(page, { name, type }) {
 }
 
 /**
+ * @param {ZonePage['session']} session
+ * @param {{project_id: string | null}} zone
+ */
+export const isOfOtherProject = (session, zone) => zone.project_id !== session.project_id;
+
+/**
  * The session tests `create_zone` without a name, which fails if the policy allows only certain names. So a user who
  * may change zones gets the controls too, and the server decides.
  * @param {ZonePage['session']} session

@@ -11,7 +11,7 @@ import { button, empty, notice } from '../lib/ui.js';
 import { acceptDrops, importFiles } from '../pages/import.js';
 import { pasteRecords } from '../pages/ticked.js';
 import { cloneZone } from '../pages/zones.js';
-import { mayCreateZone, mayEdit } from './access.js';
+import { isOfOtherProject, mayCreateZone, mayEdit } from './access.js';
 import { dnssecTab } from './dnssec.js';
 import { healthBadges, zoneHealth } from './health.js';
 import { historyTab } from './history.js';
@@ -107,7 +107,7 @@ export async function zonePage(page, id, tabName) {
     throw error;
   });
   if (!zone) return notFound();
-  const allProjects = page.session.is_admin && zone.project_id !== page.session.project_id;
+  const allProjects = page.session.is_admin && isOfOtherProject(page.session, zone);
   /** @type {Page['session']} With the permissions for this zone. */
   const session = await request('GET', 'v2/session', { query: { zone_id: id }, allProjects, signal });
   /** @type {ZonePage['call']} */
@@ -145,7 +145,7 @@ export async function zonePage(page, id, tabName) {
   const label = (/** @type {string} */ text) => h('span', { class: 'label-desktop' }, text);
   const current = tabs.find((tab) => tab.name === tabName);
   const about = [readable(zone.name) !== zone.name && zone.name, zone.description, zone.type === 'SECONDARY' && `Secondary of ${zone.masters.join(', ')}`,
-    allProjects && `Project ${zone.project_id}`].filter(Boolean).join(' · ');
+    isOfOtherProject(session, zone) && `Project ${zone.project_id}`].filter(Boolean).join(' · ');
   const health = zoneHealth(context, (found) => {
     zone.health = found;
     drawStatus();
