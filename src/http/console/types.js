@@ -57,8 +57,8 @@
 /**
  * @typedef {{ttl: number | null, records: string[], description?: string | null}} Content
  * @typedef {Content & {id: string, zone_id: string, zone_name: string, name: string, type: string, status: string,
- *   project_id: string | null, version: number, alias?: Alias, isAddresses?: boolean}} Recordset
- *   The console sets `isAddresses` on those of an ALIAS.
+ *   project_id: string | null, version: number, alias?: Alias, access?: Access}} Recordset
+ * @typedef {{holder: 'project' | 'other_project' | 'alias' | 'service', update: boolean, delete: boolean}} Access
  * @typedef {{state: string, addresses: string[], resolved_at: string | null, checked_at: string | null,
  *   error: string | null}} Alias
  * @typedef {{name: string, type: string, old: Content | null, new: Content | null}} Difference

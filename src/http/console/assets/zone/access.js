@@ -1,6 +1,6 @@
 // Which recordsets the user may change. The API decides; this only keeps the console from offering what it would refuse.
 
-/** @import {ZonePage} from '../../types.js' */
+/** @import {Edit, Recordset, ZonePage} from '../../types.js' */
 
 /**
  * Matches as the API does: `*` is any characters, and `\*` a star.
@@ -27,25 +27,33 @@ function matches(pattern, name) {
 export const rulesOf = ({ session, zone }) => session.rules?.filter((rule) => rule.zone_id === zone.id);
 
 /**
+ * Whether a recordset is the zone's SOA or its own NS, which the pages set apart from the records.
  * @param {ZonePage} page
  * @param {{name: string, type: string}} set
  */
-export const isOwnedByPool = ({ zone }, { name, type }) =>
+export const isSoaOrApexNs = ({ zone }, { name, type }) =>
   type === 'SOA' || (type === 'NS' && name.toLowerCase() === zone.name.toLowerCase());
 
 /** @param {ZonePage} page */
 export const mayEdit = ({ session, zone }) => zone.type === 'PRIMARY' && session.permissions.create_changeset;
 
 /**
- * Whether the token's rules and a share leave this recordset open to the user.
+ * Whether the user may update or delete a recordset. Without the server's verdict, both are offered.
  * @param {ZonePage} page
- * @param {{name: string, type: string, project_id?: string | null}} set
+ * @param {Edit} edit
+ * @param {'update' | 'delete'} operation
  */
-export function isOpen(page, { name, type, project_id: owner }) {
-  const { session, zone } = page;
-  if (owner && !session.is_admin && ![zone.project_id, owner].includes(session.project_id)) return false;
-  return isCoveredByRules(page, { name, type });
+export function allows(page, edit, operation) {
+  const { permissions } = page.session;
+  if (!isCoveredByRules(page, edit)) return false;
+  return !!(edit.old ? permissions[`${operation}_recordset`] && (edit.old.access?.[operation] ?? true) : permissions.create_recordset);
 }
+
+/**
+ * Whether Ordain keeps a recordset for the ALIAS at its name.
+ * @param {Recordset | null} set
+ */
+export const isOfAlias = (set) => set?.access?.holder === 'alias';
 
 /**
  * @param {Parameters<typeof rulesOf>[0]} page

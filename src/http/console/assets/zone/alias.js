@@ -1,6 +1,6 @@
-// The state of an ALIAS, and the address recordsets that Ordain keeps for it.
+// The state of an ALIAS, and the addresses that it serves.
 
-/** @import {Alias, Recordset} from '../../types.js' */
+/** @import {Alias} from '../../types.js' */
 import { h } from '../lib/dom.js';
 import { time } from '../lib/format.js';
 import { badge } from '../lib/ui.js';
@@ -14,14 +14,6 @@ const STATES = {
   delayed: ['Update delayed', 'warn'],
   failing: ['Failing', 'bad'],
 };
-
-const DESCRIPTIONS = ['Addresses of the ALIAS record', 'Keeps the name of the ALIAS record in existence'];
-
-/**
- * Whether a recordset may hold the addresses of an ALIAS, or stand in for them. It does if there is one at its name.
- * @param {Recordset} set
- */
-export const mayBeAddresses = (set) => [...ADDRESS_TYPES, 'PTR'].includes(set.type) && DESCRIPTIONS.includes(set.description ?? '');
 
 /** @param {Alias} alias */
 export function aliasView({ state, addresses, resolved_at: resolved, checked_at: checked, error }) {

@@ -1,6 +1,7 @@
 // The edits of one zone that are not applied yet. They survive a reload of the tab and a new sign-in.
 
 /** @import {Content, Edit, Recordset, ZonePage} from '../../types.js' */
+import { ApiError } from '../lib/api.js';
 import { isSame } from '../lib/diff.js';
 import { literal } from '../lib/format.js';
 
@@ -18,13 +19,27 @@ export function itemOf({ name, type, old, new: now }) {
 }
 
 /**
+ * One page of the zone's recordsets, with what the user may do with each. During an upgrade, an api may not say that yet.
+ * @param {ZonePage} page
+ * @param {object} query
+ * @param {AbortSignal} [signal]
+ */
+export function listRecordsets({ call }, query, signal) {
+  const get = (include = '') => call('GET', '/recordsets', { query: { ...query, include }, signal });
+  return get('access').catch((error) => {
+    if (error instanceof ApiError && error.status === 400) return get();
+    throw error;
+  });
+}
+
+/**
  * The recordset of this name and type that the zone has now.
  * @param {ZonePage} page
  * @param {{name: string, type: string}} wanted
  * @returns {Promise<Recordset | null>}
  */
-export async function stored({ call }, wanted) {
-  const { recordsets } = await call('GET', '/recordsets', { query: { name: literal(wanted.name), type: wanted.type } });
+export async function stored(page, wanted) {
+  const { recordsets } = await listRecordsets(page, { name: literal(wanted.name), type: wanted.type });
   return recordsets.find((/** @type {Recordset} */ set) => keyOf(set) === keyOf(wanted)) ?? null;
 }
 

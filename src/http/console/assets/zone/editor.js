@@ -9,8 +9,8 @@ import { readable } from '../lib/idn.js';
 import { keepOnExpiry, restore, valuesOf } from '../lib/resume.js';
 import { isReverse, reverseName } from '../lib/reverse.js';
 import { ask, field, input, notice, select } from '../lib/ui.js';
-import { isOpen, isOwnedByPool, rulesOf } from './access.js';
-import { ADDRESS_TYPES, mayBeAddresses } from './alias.js';
+import { allows, isCoveredByRules, isOfAlias, rulesOf } from './access.js';
+import { ADDRESS_TYPES } from './alias.js';
 import { itemOf, keyOf, stored } from './draft.js';
 import { TYPES, completed } from './record-types.js';
 import { valuesEditor } from './values.js';
@@ -48,8 +48,8 @@ async function validate({ call }, draft, edits) {
 async function present(page, draft, set) {
   const drafted = draft.find(set);
   if (drafted) return drafted;
-  let old = await stored(page, set);
-  if (old && mayBeAddresses(old) && await stored(page, { ...set, type: 'ALIAS' })) old = null;
+  const found = await stored(page, set);
+  const old = isOfAlias(found) ? null : found;
   return { ...set, old, new: old };
 }
 
@@ -101,7 +101,7 @@ export function openEditor(page, draft, start, saved) {
   const content = start?.new;
   const placeholder = isReverse(zone.name) ? 'An address, or a name' : '@';
   const { permissions } = page.session;
-  const mayRename = permissions.create_recordset && (!start?.old || permissions.delete_recordset);
+  const mayRename = permissions.create_recordset && (!start || allows(page, start, 'delete'));
   const name = input({ value: start && readable(shortened(start.name, zone.name)), placeholder, autofocus: !start, disabled: !!start && !mayRename });
   const offered = Object.keys(TYPES).filter((one) => rulesOf(page)?.some(({ types }) => types?.includes(one) ?? true) ?? true);
   const type = select((start ? [start.type] : offered).map((one) => [one, one]), isReverse(zone.name) ? 'PTR' : null, { disabled: !!start });
@@ -122,7 +122,7 @@ export function openEditor(page, draft, start, saved) {
   const lookUp = async (/** @type {{name: string, type: string}} */ set, /** @type {number} */ own) => {
     const [earlier, replaced] = await Promise.all([present(page, draft, set), displaced(page, draft, set)]);
     const lines = (/** @type {Edit} */ edit) => edit.new?.records.map((record) => h('code', { class: 'line' }, record));
-    if (own !== lookups || isOwnedByPool(page, set)) return;
+    if (own !== lookups || !allows(page, earlier, 'update')) return;
     if (earlier.new) {
       const effect = SINGLE_VALUED.includes(set.type) ? 'This name already has its one value:' : 'Your values are added to these:';
       fill(remark, notice('', h('div', {}, effect, lines(earlier))));
@@ -161,8 +161,7 @@ export function openEditor(page, draft, start, saved) {
     h('div', { class: 'pair' }, field('TTL in seconds', ttl), field('Description', description)),
   ], async (close) => {
     const set = wanted();
-    if (isOwnedByPool(page, set)) throw new Error('Ordain manages the zone’s own NS records. Further name servers are under Settings.');
-    if (!isOpen(page, set)) throw new Error(`The rules of your token do not cover ${set.type} records at ${set.name}`);
+    if (!isCoveredByRules(page, set)) throw new Error(`The rules of your token do not cover ${set.type} records at ${set.name}`);
     const typed = values.read().map((line) => (content?.records.includes(line) ? line : completed(set.type, line, zone.name)));
     if (typed.length === 0) throw new Error('Enter at least one value.');
     const earlier = start ?? await present(page, draft, set);

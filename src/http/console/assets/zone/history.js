@@ -7,7 +7,7 @@ import { time } from '../lib/format.js';
 import { paged } from '../lib/live.js';
 import { ask, badge, button, empty, toast } from '../lib/ui.js';
 import { changeView, headline, undoButton } from '../pages/changes.js';
-import { isOwnedByPool, mayEdit } from './access.js';
+import { isSoaOrApexNs, mayEdit } from './access.js';
 import { keyOf } from './draft.js';
 import { warningView } from './warnings.js';
 
@@ -77,7 +77,7 @@ export function historyTab(page) {
     rollBackButton(serial, 'origin')));
   const entry = (/** @type {Change} */ change, isNewest = false) => {
     const { generation, serial, created_at: at, user_id: user, recordsets, dnssec } = change;
-    const isUndoable = mayEdit(page) && user !== null && recordsets.some((set) => !isOwnedByPool(page, set));
+    const isUndoable = mayEdit(page) && user !== null && recordsets.some((set) => !isSoaOrApexNs(page, set));
     return h('li', {},
       h('div', { class: 'row' },
         h('div', {},

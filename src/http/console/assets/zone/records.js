@@ -11,9 +11,9 @@ import { resume } from '../lib/resume.js';
 import { addressOf } from '../lib/reverse.js';
 import { canonicalIpv6, everySpelling, hasAddress } from '../lib/search.js';
 import { ask, badge, button, empty, iconButton, select, statusBadge, table } from '../lib/ui.js';
-import { isOpen, isOwnedByPool, mayEdit, rulesOf } from './access.js';
-import { aliasView, mayBeAddresses } from './alias.js';
-import { Draft, keyOf } from './draft.js';
+import { allows, isOfAlias, isSoaOrApexNs, mayEdit, rulesOf } from './access.js';
+import { aliasView } from './alias.js';
+import { Draft, keyOf, listRecordsets } from './draft.js';
 import { openEditor } from './editor.js';
 import { TYPES } from './record-types.js';
 import { openReview } from './review.js';
@@ -26,22 +26,20 @@ import { Selected } from './selection.js';
  * @param {Edit} shown An edit of the draft, or a stored recordset as both `old` and `new`.
  */
 function row(page, draft, selected, shown) {
-  const { session: { permissions }, zone } = page;
+  const { zone } = page;
   const { name, type, old, new: now } = shown;
   const [content, isEdited, key] = [now ?? old, old !== now, keyOf(shown)];
   const short = readable(shortened(name, zone.name));
   const label = `${short} ${type}`;
   const [state, tone] = !old ? ['New', 'good'] : !now ? ['To delete', 'bad'] : ['Edited', 'warn'];
-  const mayChange = isOpen(page, old ?? shown);
-  const actions = isOwnedByPool(page, shown) || old?.isAddresses
-    ? h('span', { class: 'managed', role: 'img', 'aria-label': 'Managed by Ordain', title: 'Managed by Ordain' }, icon('lock'))
-    : [
-      now && mayChange && permissions[old ? 'update_recordset' : 'create_recordset'] &&
-        iconButton('edit', `Edit ${label}`, () => openEditor(page, draft, shown), `edit ${key}`),
-      isEdited
-        ? iconButton('undo', `Undo ${label}`, () => draft.drop(shown), key)
-        : mayChange && permissions.delete_recordset && iconButton('trash', `Delete ${label}`, () => draft.put(shown, old, null), key),
-    ];
+  const isManaged = isOfAlias(old) || old?.access?.holder === 'service';
+  const actions = [
+    now && allows(page, shown, 'update') && iconButton('edit', `Edit ${label}`, () => openEditor(page, draft, shown), `edit ${key}`),
+    isEdited
+      ? iconButton('undo', `Undo ${label}`, () => draft.drop(shown), key)
+      : allows(page, shown, 'delete') && iconButton('trash', `Delete ${label}`, () => draft.put(shown, old, null), key),
+    isManaged && !isEdited && h('span', { class: 'managed', role: 'img', 'aria-label': 'Managed by Ordain', title: 'Managed by Ordain' }, icon('lock')),
+  ];
   return {
     class: isEdited ? `edited ${tone}` : undefined,
     cells: [
@@ -109,7 +107,7 @@ async function matching(get, { text, type, zone }) {
 
 /** @param {ZonePage} page */
 export function recordsTab(page) {
-  const { zone, call, query, signal } = page;
+  const { zone, query, signal } = page;
   const bar = h('div', { class: 'draft', role: 'status' });
   const drawBar = () => fill(bar, selected.bar(loadAll) || draftBar(page, draft));
   /** @type {Draft} */
@@ -172,15 +170,9 @@ export function recordsTab(page) {
    * @param {Paging} paging
    * @param {AbortSignal} own
    */
-  const load = async (paging, own) => {
-    const get = (/** @type {object} */ more) =>
-      call('GET', '/recordsets', { query: { sort_key: 'name', type: type.value, ...more }, signal: own });
-    const { items, body } = await (search.text() ? loadMatches(get, paging) : loadPage(get, paging));
-    if (items.some(mayBeAddresses)) {
-      const aliases = (await get({ type: 'ALIAS', limit: 'max' })).recordsets.map((/** @type {Recordset} */ set) => set.name.toLowerCase());
-      for (const set of items.filter(mayBeAddresses)) set.isAddresses = aliases.includes(set.name.toLowerCase());
-    }
-    return { items, body };
+  const load = (paging, own) => {
+    const get = (/** @type {object} */ more) => listRecordsets(page, { sort_key: 'name', type: type.value, ...more }, own);
+    return search.text() ? loadMatches(get, paging) : loadPage(get, paging);
   };
   /** @type {(set: Recordset) => Edit} */
   const drafted = (set) => (mayEdit(page) && draft.find(set)) || { name: set.name, type: set.type, old: set, new: set };
@@ -198,9 +190,9 @@ export function recordsTab(page) {
     view: (items, isFirst) => {
       // An ALIAS shows its addresses itself.
       const hasAlias = (/** @type {Recordset} */ { name }) => items.some((set) => keyOf(set) === keyOf({ name, type: 'ALIAS' }));
-      const stored = items.filter((set) => !(set.isAddresses && hasAlias(set))).map(drafted);
+      const stored = items.filter((set) => !(isOfAlias(set) && hasAlias(set))).map(drafted);
       const added = isFirst && mayEdit(page) ? draft.edits.filter((edit) => !edit.old && !stored.includes(edit)) : [];
-      const apex = isFiltered() ? [] : stored.filter((shown) => isOwnedByPool(page, shown));
+      const apex = isFiltered() ? [] : stored.filter((shown) => isSoaOrApexNs(page, shown));
       const rows = [...added, ...stored].filter((shown) => !apex.includes(shown));
       return [rows.length > 0 ? tableOf(rows) : nothing(), apex.length > 0 && apexView(apex, rows.length === 0),
         isCut && h('p', { class: 'pager' }, 'There are more. Type on to narrow the search.')];

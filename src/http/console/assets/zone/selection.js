@@ -5,7 +5,7 @@
 import { h } from '../lib/dom.js';
 import { count, number } from '../lib/format.js';
 import { ask, button, field, iconButton, input, toast } from '../lib/ui.js';
-import { isOpen, isOwnedByPool, mayEdit } from './access.js';
+import { allows, mayEdit } from './access.js';
 import { keyOf } from './draft.js';
 
 /**
@@ -14,8 +14,9 @@ import { keyOf } from './draft.js';
  */
 function isSelectable(page, shown) {
   const { permissions } = page.session;
-  if (!mayEdit(page) || !shown.new || isOwnedByPool(page, shown) || shown.old?.isAddresses) return false;
-  return isOpen(page, shown.old ?? shown) && !!(permissions.update_recordset || permissions.delete_recordset);
+  // A recordset must take every action that the bar offers, so that no bulk edit takes over a managed one.
+  const offered = /** @type {const} */ (['update', 'delete']).filter((operation) => permissions[`${operation}_recordset`]);
+  return mayEdit(page) && !!shown.new && offered.length > 0 && offered.every((operation) => allows(page, shown, operation));
 }
 
 export class Selected {
