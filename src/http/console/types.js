@@ -62,8 +62,8 @@
  * @typedef {{state: string, addresses: string[], resolved_at: string | null, checked_at: string | null,
  *   error: string | null}} Alias
  * @typedef {{name: string, type: string, old: Content | null, new: Content | null}} Difference
- * @typedef {Difference & {old: Recordset | null, from?: string}} Edit An edit that has not been applied yet.
- *   After a rename, `from` is the key of the recordset that is deleted in exchange.
+ * @typedef {Difference & {old: Recordset | null, from?: string[]}} Edit An edit that has not been applied yet.
+ *   `from` has the keys of the recordsets that are deleted in exchange, as after a rename.
  * @typedef {{generation: number, serial: number | null, created_at: string, user_id: string | null,
  *   recordsets: Difference[], dnssec?: string, previous_serial?: number, edit_id?: string, shortened?: boolean}} Change
  * @typedef {Omit<Change, 'serial'> & {zone_id: string, zone_name: string, zone_deleted: boolean, event: string}} UserChange

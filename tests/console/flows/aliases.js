@@ -35,7 +35,7 @@ export function aliasTests() {
       assert.equal(await page.getByRole('checkbox').count(), 0);
       await enter(page, { 'Filter by type': '' });
       await click(page, 'Add record');
-      await refuses(page, { Values: '192.0.2.9' }, 'Add to changes', 'provides the A and AAAA records');
+      await refuses(page, { Values: '192.0.2.9' }, 'Add to changes', 'has ALIAS records. To replace them in one step');
       await refuses(page, { Type: 'ALIAS', Values: 'other.example.net' }, 'Add to changes', 'exactly one record');
       await click(page, 'Cancel');
 

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { MARKUP, addRecord, applyDraft, click, complete, editRecord, enter, open, refuses, row, shows, texts } from '../support/browser.js';
-import { Server } from '../support/server.js';
+import { MARKUP, addRecord, applyDraft, assertAccessible, click, complete, editRecord, enter, open, refuses, row, shows, texts } from '../support/browser.js';
+import { Server, eventually } from '../support/server.js';
 
 export function editorTests() {
   let server;
@@ -27,6 +27,49 @@ export function editorTests() {
       await server.resolves('add.example', 'TXT', policy, '"site-verification=abc"', `"${MARKUP}"`);
       const { ttl, description } = await server.api('GET', `${zone}/recordsets/${id}`);
       assert.deepEqual([ttl, description], [300, 'mail']);
+    });
+  });
+
+  test('a name goes from A and AAAA to CNAME in one change, and back', async () => {
+    const zone = await server.zone('retype.example.', [['www', 'A', '192.0.2.1'], ['www', 'AAAA', '2001:db8::1']]);
+    await open(server, zone, async (page) => {
+      const dialog = page.getByRole('dialog');
+      await click(page, 'Edit www A');
+      for (const [Type, values] of [['AAAA', ''], ['A', '192.0.2.1'], ['CNAME', '']]) {
+        await enter(dialog, { Type });
+        assert.equal(await dialog.getByLabel('Values').inputValue(), values);
+      }
+      await shows(dialog, /cannot share their name with:.*AAAA 2001:db8::1/);
+      await assertAccessible(page);
+      await complete(page, { Values: 'app.example.net' }, 'Add to changes');
+      await shows(page, '3 changes not applied');
+      await click(page, 'Undo www CNAME');
+      await eventually(async () => assert.deepEqual(await texts(page, '.edited'), []));
+
+      await editRecord(page, 'www A', { Type: 'CNAME', Values: 'app.example.net' });
+      await applyDraft(page, 'Apply 3 changes');
+      await server.resolves('www.retype.example', 'CNAME', 'app.example.net.');
+      assert.equal((await server.api('GET', `${zone}/changes?sort_dir=desc&limit=1`)).changes[0].recordsets.length, 3);
+      await editRecord(page, 'www CNAME', { Type: 'A', Values: '192.0.2.2' });
+      await applyDraft(page, 'Apply 2 changes');
+      await server.resolves('www.retype.example', 'A', '192.0.2.2');
+    });
+  });
+
+  test('a CNAME beside other records is refused until the user ticks their deletion', async () => {
+    const zone = await server.zone('rivals.example.', [['shop', 'A', '192.0.2.1'], ['shop', 'TXT', '"proof"']]);
+    await open(server, zone, async (page) => {
+      const cname = { Type: 'CNAME', Values: 'app.example.net' };
+      await click(page, 'Edit shop A');
+      await refuses(page, cname, 'Add to changes', 'has TXT records');
+      await click(page, 'Cancel');
+      await click(page, 'Add record');
+      await refuses(page, cname, 'Add to changes', 'may not be created at the zone apex');
+      await refuses(page, { Name: 'shop' }, 'Add to changes', /has (A and TXT|TXT and A) records.*tick “Delete these records”/);
+      await page.getByLabel('Delete these records').check();
+      await complete(page, {}, 'Add to changes');
+      await applyDraft(page, 'Apply 3 changes');
+      await server.resolves('shop.rivals.example', 'CNAME', 'app.example.net.');
     });
   });
 

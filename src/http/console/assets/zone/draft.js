@@ -61,11 +61,11 @@ export class Draft {
   }
 
   /**
-   * Drops an edit. With the new name of a rename, the deletion of the old one goes too, so that no record is lost.
+   * Drops an edit. The deletions that made way for it go too, so that no record is lost.
    * @param {Edit} edit
    */
   drop(edit) {
-    this.replace(this.edits.filter((one) => keyOf(one) !== keyOf(edit) && (one.new || keyOf(one) !== edit.from)));
+    this.replace(this.edits.filter((one) => keyOf(one) !== keyOf(edit) && (one.new || !edit.from?.includes(keyOf(one)))));
   }
 
   /**

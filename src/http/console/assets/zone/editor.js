@@ -1,21 +1,24 @@
-// The dialog that adds, edits or renames one recordset in the draft.
+// The dialog that adds or edits one recordset in the draft, also with a new name or type.
 
-/** @import {Edit, ZonePage} from '../../types.js' */
+/** @import {Edit, Recordset, ZonePage} from '../../types.js' */
 /** @import {Draft} from './draft.js' */
 import { ApiError } from '../lib/api.js';
 import { fill, h } from '../lib/dom.js';
-import { qualified, shortened } from '../lib/format.js';
+import { literal, qualified, shortened } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { keepOnExpiry, restore, valuesOf } from '../lib/resume.js';
 import { isReverse, reverseName } from '../lib/reverse.js';
 import { ask, field, input, notice, select } from '../lib/ui.js';
 import { allows, isCoveredByRules, isOfAlias, rulesOf } from './access.js';
 import { ADDRESS_TYPES } from './alias.js';
-import { itemOf, keyOf, stored } from './draft.js';
+import { itemOf, keyOf, listRecordsets, stored } from './draft.js';
 import { TYPES, completed } from './record-types.js';
 import { valuesEditor } from './values.js';
 
 const SINGLE_VALUED = ['ALIAS', 'CNAME', 'DNAME'];
+/** The types that give a name its addresses, so that one of them stands in for another. */
+const HOST_TYPES = [...ADDRESS_TYPES, 'ALIAS', 'CNAME'];
+const REPLACE = 'Delete these records';
 
 /**
  * Has the server check edits together with the rest of the draft. Conflicts and the other edits' errors are left to
@@ -54,14 +57,29 @@ async function present(page, draft, set) {
 }
 
 /**
- * The recordsets that a new ALIAS replaces.
+ * @param {string} one
+ * @param {string} other
+ */
+function cannotShareName(one, other) {
+  const types = [one, other];
+  return one !== other && (types.includes('CNAME') || (types.includes('ALIAS') && types.some((type) => ADDRESS_TYPES.includes(type))));
+}
+
+/**
+ * The recordsets that must go if a name gets this type, besides the one that is edited. If the user may not delete one
+ * of them, none is returned, and the server's refusal explains why.
  * @param {ZonePage} page
  * @param {Draft} draft
  * @param {{name: string, type: string}} set
+ * @param {Edit} [start]
  */
-async function displaced(page, draft, { name, type }) {
-  const sets = await Promise.all((type === 'ALIAS' ? [...ADDRESS_TYPES, 'CNAME'] : []).map((one) => present(page, draft, { name, type: one })));
-  return sets.filter((edit) => edit.new);
+async function displaced(page, draft, set, start) {
+  /** @type {{recordsets: Recordset[]}} */
+  const { recordsets } = await listRecordsets(page, { name: literal(set.name), limit: 'max' });
+  const untouched = recordsets.filter((old) => !isOfAlias(old) && !draft.find(old)).map((old) => ({ name: old.name, type: old.type, old, new: old }));
+  const rivals = [...untouched, ...draft.edits].filter((edit) => edit.new && keyOf(edit) === keyOf({ ...set, type: edit.type }) &&
+    cannotShareName(edit.type, set.type) && !(start && keyOf(edit) === keyOf(start)));
+  return rivals.every((edit) => allows(page, edit, 'delete')) ? rivals : [];
 }
 
 /**
@@ -77,18 +95,21 @@ function merged({ name, new: content }, added) {
 }
 
 /**
- * The edits that move a recordset to another name. The API has no rename, so they are a deletion and a creation.
+ * The edits that give a recordset another name or type. The API can change neither, so they are a deletion and a creation.
  * @param {ZonePage} page
  * @param {Draft} draft
  * @param {Edit} edit With the content that it is to have.
  * @param {{name: string, type: string}} set
- * @returns {Promise<Edit[]>}
+ * @returns {Promise<[Edit, Edit]>}
  */
-async function renamed(page, draft, edit, set) {
+async function moved(page, draft, edit, set) {
   const target = await present(page, draft, set);
   if (target.new) throw new Error(`${readable(set.name)} already has ${set.type} records. Edit those, or delete them first.`);
-  return [{ ...edit, new: null }, { ...target, new: edit.new, from: edit.from ?? (edit.old ? keyOf(edit) : undefined) }];
+  return [{ ...target, new: edit.new, from: edit.from ?? (edit.old ? [keyOf(edit)] : []) }, { ...edit, new: null }];
 }
+
+/** @param {Edit} edit */
+const linesOf = (edit, prefix = '') => edit.new?.records.map((record) => h('code', { class: 'line' }, prefix + record));
 
 /**
  * @param {ZonePage} page
@@ -101,10 +122,11 @@ export function openEditor(page, draft, start, saved) {
   const content = start?.new;
   const placeholder = isReverse(zone.name) ? 'An address, or a name' : '@';
   const { permissions } = page.session;
-  const mayRename = permissions.create_recordset && (!start || allows(page, start, 'delete'));
-  const name = input({ value: start && readable(shortened(start.name, zone.name)), placeholder, autofocus: !start, disabled: !!start && !mayRename });
+  const mayMove = permissions.create_recordset && (!start || allows(page, start, 'delete'));
+  const name = input({ value: start && readable(shortened(start.name, zone.name)), placeholder, autofocus: !start, disabled: !!start && !mayMove });
   const offered = Object.keys(TYPES).filter((one) => rulesOf(page)?.some(({ types }) => types?.includes(one) ?? true) ?? true);
-  const type = select((start ? [start.type] : offered).map((one) => [one, one]), isReverse(zone.name) ? 'PTR' : null, { disabled: !!start });
+  const types = [...new Set(start ? [...offered, start.type] : offered)];
+  const type = select(types.map((one) => [one, one]), start?.type ?? (isReverse(zone.name) ? 'PTR' : null), { disabled: name.disabled });
   const ttl = input({ type: 'number', min: 0, max: 2 ** 31 - 1, value: content?.ttl, placeholder: `${zone.ttl} (the zone’s)` });
   const description = input({ maxlength: 160, value: content?.description });
   restore({ name, type, ttl, description }, saved?.fields);
@@ -113,43 +135,69 @@ export function openEditor(page, draft, start, saved) {
 
   /** Throws for an address outside the zone. */
   const wanted = () => {
-    if (start && name.value === name.defaultValue) return { name: start.name, type: start.type };
+    if (start && name.value === name.defaultValue) return { name: start.name, type: type.value };
     const reversed = (isReverse(zone.name) || type.value === 'PTR') && reverseName(name.value.trim(), zone.name);
     return { name: reversed || qualified(name.value, zone.name), type: type.value };
   };
-  const [fullName, remark] = [h('div'), h('div')];
+  const isMoved = (/** @type {{name: string, type: string}} */ set) => !!start && keyOf(set) !== keyOf(start);
+  const [fullName, remark, displacement] = [h('div'), h('div'), h('div', { class: 'displacement' })];
+  const replace = h('input', { type: 'checkbox' });
+  /** The recordsets that the checkbox stands for. */
+  let shownRivals = '';
+  /**
+   * Shows the recordsets that must go. The checkbox starts ticked if the user has asked for a replacement, and only
+   * addresses go.
+   * @param {{name: string, type: string}} set
+   */
+  const showRivals = async (set, isCurrent = () => true) => {
+    const rivals = start && !isMoved(set) ? [] : await displaced(page, draft, set, start);
+    const keys = rivals.map(keyOf).join();
+    if (keys === shownRivals || !isCurrent()) return rivals;
+    shownRivals = keys;
+    const isRetyped = !!start && keyOf({ ...set, type: start.type }) === keyOf(start);
+    replace.checked = (isRetyped || set.type === 'ALIAS') && [set, ...rivals].every((one) => HOST_TYPES.includes(one.type));
+    const reason = set.type === 'ALIAS' && rivals.some((one) => ADDRESS_TYPES.includes(one.type))
+      ? 'It replaces these addresses, which are served until its target has some:'
+      : `${set.type} records cannot share their name with:`;
+    fill(displacement, rivals.length > 0 && notice('warn', h('div', { class: 'stack tight' },
+      h('div', {}, reason, rivals.map((one) => linesOf(one, `${one.type} `))), h('label', { class: 'check' }, replace, REPLACE))));
+    return rivals;
+  };
   let [timer, lookups] = [0, 0];
   const lookUp = async (/** @type {{name: string, type: string}} */ set, /** @type {number} */ own) => {
-    const [earlier, replaced] = await Promise.all([present(page, draft, set), displaced(page, draft, set)]);
-    const lines = (/** @type {Edit} */ edit) => edit.new?.records.map((record) => h('code', { class: 'line' }, record));
-    if (own !== lookups || !allows(page, earlier, 'update')) return;
-    if (earlier.new) {
-      const effect = SINGLE_VALUED.includes(set.type) ? 'This name already has its one value:' : 'Your values are added to these:';
-      fill(remark, notice('', h('div', {}, effect, lines(earlier))));
-    } else if (replaced.length > 0) {
-      const what = replaced[0]?.type === 'CNAME' ? 'this CNAME' : 'these addresses, which are served until its target has some';
-      fill(remark, notice('warn', h('div', {}, `It replaces ${what}:`, replaced.map(lines))));
-    }
-    if (earlier.new?.ttl) ttl.placeholder = `${earlier.new.ttl} (as now)`;
+    const [earlier] = await Promise.all([start ? null : present(page, draft, set), showRivals(set, () => own === lookups)]);
+    if (own !== lookups || !earlier?.new || !allows(page, earlier, 'update')) return;
+    const effect = SINGLE_VALUED.includes(set.type) ? 'This name already has its one value:' : 'Your values are added to these:';
+    fill(remark, notice('', h('div', {}, effect, linesOf(earlier))));
+    if (earlier.new.ttl) ttl.placeholder = `${earlier.new.ttl} (as now)`;
   };
   const explain = () => {
     const own = (lookups += 1);
     clearTimeout(timer);
     fill(remark);
+    fill(displacement);
+    shownRivals = '';
     ttl.placeholder = `${zone.ttl} (the zone’s)`;
     try {
       const set = wanted();
       fill(fullName, h('code', {}, set.name));
-      if (start && keyOf(set) !== keyOf(start)) fill(remark, notice('', `This renames the recordset: ${readable(start.name)} loses its ${start.type} records.`));
+      if (start && isMoved(set)) {
+        const effect = set.type === start.type ? 'renames' : 'replaces';
+        fill(remark, notice('', `This ${effect} the recordset: ${readable(start.name)} loses its ${start.type} records.`));
+      }
       // Only a remark. Submitting repeats the lookup, and shows its error.
-      if (!start) timer = setTimeout(() => lookUp(set, own).catch(() => null), 300);
+      timer = setTimeout(() => lookUp(set, own).catch(() => null), 300);
     } catch (error) {
       fill(fullName, error instanceof Error && error.message);
     }
   };
   name.addEventListener('input', explain);
   type.addEventListener('change', () => {
-    values.setType(type.value);
+    // The stored values fit only a type with the same fields. What the user has typed stays.
+    const isUntouched = !!start && ['', content?.records.join()].includes(values.read().join());
+    const fits = !!start && TYPES[type.value]?.[1] === TYPES[start.type]?.[1] && !(type.value !== start.type && ADDRESS_TYPES.includes(type.value));
+    const held = fits ? content?.records : [];
+    values.setType(type.value, isUntouched ? held : undefined);
     explain();
   });
   explain();
@@ -158,11 +206,12 @@ export function openEditor(page, draft, start, saved) {
     h('div', { class: 'pair uneven' }, field('Name', name, fullName), field('Type', type)),
     values.element,
     remark,
+    displacement,
     h('div', { class: 'pair' }, field('TTL in seconds', ttl), field('Description', description)),
   ], async (close) => {
     const set = wanted();
     if (!isCoveredByRules(page, set)) throw new Error(`The rules of your token do not cover ${set.type} records at ${set.name}`);
-    const typed = values.read().map((line) => (content?.records.includes(line) ? line : completed(set.type, line, zone.name)));
+    const typed = values.read().map((line) => (set.type === start?.type && content?.records.includes(line) ? line : completed(set.type, line, zone.name)));
     if (typed.length === 0) throw new Error('Enter at least one value.');
     const earlier = start ?? await present(page, draft, set);
     const kept = start ? null : earlier.new;
@@ -171,9 +220,15 @@ export function openEditor(page, draft, start, saved) {
       ttl: ttl.value === '' ? kept?.ttl ?? null : Number(ttl.value),
       description: description.value || kept?.description || null,
     };
-    const deletions = (start ? [] : await displaced(page, draft, set)).map((one) => ({ ...one, new: null }));
-    const edit = { ...earlier, new: now };
-    const edits = start && keyOf(set) !== keyOf(start) ? await renamed(page, draft, edit, set) : [edit, ...deletions];
+    const rivals = await showRivals(set);
+    if (rivals.length > 0 && !replace.checked) {
+      const names = new Intl.ListFormat('en').format(rivals.map((one) => one.type));
+      throw new Error(`${readable(set.name)} has ${names} records. To replace them in one step, tick “${REPLACE}”.`);
+    }
+    const edited = { ...earlier, new: now };
+    const [written, ...vacated] = isMoved(set) ? await moved(page, draft, edited, set) : [edited];
+    const from = [written.from ?? [], rivals.filter((one) => one.old).map(keyOf)].flat();
+    const edits = [...vacated, { ...written, from }, ...rivals.map((one) => ({ ...one, new: null }))];
     await validate(page, draft, edits);
     // The user has cancelled meanwhile.
     if (!name.isConnected) return;

@@ -91,8 +91,8 @@ function fieldRows(type, parts, values) {
 export function valuesEditor(type, values) {
   const element = h('div', { class: 'values stack tight' });
   let read = () => values;
-  const draw = (/** @type {string} */ kind, asText = false) => {
-    const [now, parts] = [read(), PARTS[kind]];
+  const draw = (/** @type {string} */ kind, asText = false, now = read()) => {
+    const parts = PARTS[kind];
     const [purpose, fields, example] = TYPES[kind] ?? OTHER_TYPE;
     const toggle = (/** @type {string} */ label) => button(label, () => {
       draw(kind, !asText);
@@ -111,5 +111,7 @@ export function valuesEditor(type, values) {
     fill(element, field('Values', text, [purpose, h('br'), 'One per line: ', h('code', {}, fields)]), parts && toggle('Edit as fields'));
   };
   draw(type);
-  return { element, read: () => read(), setType: (/** @type {string} */ kind) => draw(kind) };
+  /** @type {(kind: string, lines?: string[]) => void} Without lines, the values stay. */
+  const setType = (kind, lines) => draw(kind, false, lines);
+  return { element, read: () => read(), setType };
 }
