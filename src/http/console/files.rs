@@ -69,6 +69,7 @@ const FILES: &[(&str, &str)] = embedded! {
     "zone/health.js"
     "zone/history.js"
     "zone/keys.js"
+    "zone/mail.js"
     "zone/page.js"
     "zone/record-types.js"
     "zone/records.js"

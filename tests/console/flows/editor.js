@@ -73,9 +73,32 @@ export function editorTests() {
     });
   });
 
+  test('a wrapped DKIM key is one record, in each way of quoting it', async () => {
+    const forms = ['v=DKIM1; p=QUJD\n  REVG\nR0hJ', '"v=DKIM1; p=QUJD\nREVGR0hJ"', '( "v=DKIM1; "\n\t"p=QUJDREVGR0hJ" )  ; the key'];
+    await open(server, await server.zone('dkim.example.'), async (page) => {
+      for (const [at, form] of forms.entries()) await addRecord(page, `s${at}._domainkey`, 'TXT', form);
+      await addRecord(page, 'notes', 'TXT', 'one\ntwo');
+      await applyDraft(page, 'Apply 4 changes');
+      for (const at of forms.keys()) await server.resolves(`s${at}._domainkey.dkim.example`, 'TXT', '"v=DKIM1; p=QUJDREVGR0hJ"');
+      await server.resolves('notes.dkim.example', 'TXT', '"one"', '"two"');
+    });
+  });
+
+  test('an added SPF policy is joined with the stored or the drafted one', async () => {
+    await open(server, await server.zone('spf.example.', [['@', 'TXT', '"proof"', '"v=spf1 mx -all"']]), async (page) => {
+      await click(page, 'Add record');
+      await refuses(page, { Type: 'TXT', Values: 'v=spf1 mx ~all' }, 'Add to changes', 'adds no sender');
+      await complete(page, { Values: 'v=spf1 ip4:192.0.2.1 ~all' }, 'Add to changes');
+      await shows(page, 'Joined the SPF policies');
+      await addRecord(page, '@', 'TXT', 'v=spf1 ip4:192.0.2.2 ?all\nsecond proof');
+      await applyDraft(page, 'Apply 1 change');
+      await server.resolves('spf.example', 'TXT', '"proof"', '"second proof"', '"v=spf1 mx ip4:192.0.2.1 ip4:192.0.2.2 -all"');
+    });
+  });
+
   test('a probable mistake shows in the review, and on the page until it is corrected', async () => {
     await open(server, await server.zone('warn.example.', [['@', 'TXT', '"v=spf1 mx -all"']]), async (page) => {
-      await addRecord(page, '@', 'TXT', 'v=spf1 a -all');
+      await editRecord(page, '@ TXT', { Values: 'v=spf1 mx -all\nv=spf1 a -all' });
       await click(page, 'Review');
       await page.getByRole('dialog').locator('.notice', { hasText: 'SPF' }).waitFor();
       await click(page, 'Apply 1 change');

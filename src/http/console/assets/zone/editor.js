@@ -8,10 +8,11 @@ import { literal, qualified, shortened } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { keepOnExpiry, restore, valuesOf } from '../lib/resume.js';
 import { isReverse, reverseName } from '../lib/reverse.js';
-import { ask, field, input, notice, select } from '../lib/ui.js';
+import { ask, field, input, notice, select, toast } from '../lib/ui.js';
 import { allows, isCoveredByRules, isOfAlias, rulesOf } from './access.js';
 import { ADDRESS_TYPES } from './alias.js';
 import { itemOf, keyOf, listRecordsets, stored } from './draft.js';
+import { unwrapped, withOnePolicy } from './mail.js';
 import { TYPES, completed } from './record-types.js';
 import { valuesEditor } from './values.js';
 
@@ -211,12 +212,15 @@ export function openEditor(page, draft, start, saved) {
   ], async (close) => {
     const set = wanted();
     if (!isCoveredByRules(page, set)) throw new Error(`The rules of your token do not cover ${set.type} records at ${set.name}`);
-    const typed = values.read().map((line) => (set.type === start?.type && content?.records.includes(line) ? line : completed(set.type, line, zone.name)));
+    const held = (set.type === start?.type && content?.records) || [];
+    const typed = unwrapped(set, values.read(), held).map((line) => (held.includes(line) ? line : completed(set.type, line, zone.name)));
     if (typed.length === 0) throw new Error('Enter at least one value.');
     const earlier = start ?? await present(page, draft, set);
     const kept = start ? null : earlier.new;
+    const records = start ? typed : merged(earlier, typed);
+    const joined = start ? null : await withOnePolicy(page, earlier, records);
     const now = {
-      records: start ? typed : merged(earlier, typed),
+      records: joined ?? records,
       ttl: ttl.value === '' ? kept?.ttl ?? null : Number(ttl.value),
       description: description.value || kept?.description || null,
     };
@@ -235,6 +239,7 @@ export function openEditor(page, draft, start, saved) {
     // Closing first returns the focus to the table, which keeps it when it is drawn again.
     close();
     draft.putAll(edits);
+    if (joined) toast('Joined the SPF policies, because a name can have only one');
   });
   keepOnExpiry(opened, () => ({ start, fields: valuesOf({ name, type, ttl, description }), lines: values.read() }));
 }
