@@ -1,4 +1,7 @@
 //! API throughput compared with PowerDNS, on the same kind of database in the same run.
+//!
+//! Ordain's changes propagate to mdns meanwhile. PowerDNS requests that fail on a locked SQLite are retried. A fresh
+//! PostgreSQL stalls commits whenever it creates a WAL file, so those files are preallocated for both products.
 
 use crate::api::{Api, ROWS};
 use crate::changes::UNLIMITED;

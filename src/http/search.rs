@@ -1,4 +1,6 @@
 //! List calls and large writes, which central stops if the client leaves.
+//!
+//! A request that only reads stops in the database at its deadline. A write that has committed runs to its end.
 
 use std::pin::pin;
 use std::time::Duration;

@@ -1,5 +1,7 @@
 //! A client of an OpenID Connect provider: the authorization code flow with PKCE (RFC 7636).
 //!
+//! An ID token's issuer, audience, authorized party (`azp`), nonce and expiry are checked.
+//!
 //! No library is used, because without a signature to verify, what remains is three kinds of request and a few
 //! comparisons of claims. The crate `openidconnect` (4.1) would add a second set of cryptographic crates beside `ring`,
 //! among them `rsa` 0.9, which has the advisory RUSTSEC-2023-0071.

@@ -1,5 +1,7 @@
 //! Finds the secondary zones whose masters answer, but no longer renew their signatures.
 //!
+//! A zone is reported once the signatures at its apex are in the last twentieth of their validity.
+//!
 //! The check reads one recordset of every secondary zone, which is too much for the polled findings. So it runs with
 //! the hourly checks.
 

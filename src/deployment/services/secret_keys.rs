@@ -1,5 +1,7 @@
 //! Holds back a central or mdns whose `[secrets] keys` disagree with the database, and watches one that runs.
 //!
+//! The first central or command that has a key writes the key's check value.
+//!
 //! Invariant: the health report has the part `secrets` only while there is a disagreement.
 //!
 //! A starting process waits if it has a key that fails its check value, or a key without a check value that opens

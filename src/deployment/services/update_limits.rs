@@ -1,5 +1,8 @@
 //! Gives mdns the maintenance mode and the rate limit that the APIs report in their heartbeats.
 //!
+//! mdns learns them within `[mdns] follow_interval`. Until it has seen an API, it uses the `[api]` section of its own
+//! file.
+//!
 //! Invariant: the limits stay as they are while the database fails or lists no API.
 
 use std::sync::Arc;

@@ -1,5 +1,8 @@
 //! Response rate limiting, which makes the server a poor amplifier for queries with forged source addresses.
 //!
+//! Answers are equivalent if they have the same name and type, or the same wildcard. Referrals are equivalent within
+//! a delegation, denials within a zone, and all errors are equivalent. The table takes 4 MiB.
+//!
 //! Equivalent responses to one client network share a counter for the current second. The table has a fixed size and no
 //! keys, so two streams may share a counter. The hash is keyed and includes the second, so that cannot be provoked and
 //! does not last.

@@ -1,5 +1,9 @@
 //! Outbound AXFR (RFC 5936) and IXFR (RFC 1995): requests, and packing records into messages.
 //!
+//! An IXFR response is one condensed difference from the journal. The whole zone is sent instead if the journal does
+//! not reach back far enough, if the zone's default TTL has changed, or if the difference exceeds the zone's size,
+//! `[mdns] ixfr_max_changes` or `ixfr_memory`.
+//!
 //! Invariants: the SOA comes first and last, and all messages are of one version. A failed transfer has no closing SOA,
 //! so the client cannot mistake it for complete.
 

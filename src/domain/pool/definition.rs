@@ -1,5 +1,8 @@
 //! Decides whether a pool file is older than the definition in force.
 //!
+//! The newest file wins if two definitions differ only in secrets, or if every start brings a new host name, as in
+//! containers.
+//!
 //! Content decides where it can, because deployment tools give a copied file a new modification time, or none.
 
 use crate::domain::time::Timestamp;

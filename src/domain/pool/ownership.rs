@@ -1,5 +1,9 @@
 //! Decides whether a secondary zone on a name server is Ordain's to change or remove.
 //!
+//! Any one of three signs is enough. The zone has one of the pool's present or earlier masters, for which NSD has a
+//! pattern and Infoblox a name server group. Or the server has the zone's id, in BIND's file name, PowerDNS's
+//! `account` or Akamai's comment. Or the zone was migrated from Designate.
+//!
 //! Invariant: without evidence, a zone belongs to someone else. Its name is no evidence, because any project can
 //! create a zone of any name.
 

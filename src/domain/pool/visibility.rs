@@ -3,6 +3,7 @@
 //! Invariants:
 //! - Without a list, these are the default pool and the pools with a `native` target. A list replaces that rule.
 //! - For a name in several visible pools the default pool wins, and then the pool that is listed first.
+//!   Among the rest, the zone with the lowest id wins.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;

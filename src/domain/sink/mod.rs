@@ -1,5 +1,8 @@
 //! Records that follow the resources of other services, such as instances and floating IPs.
 //!
+//! Events are ordered by Neutron's `revision_number`, and then by timestamp. A deletion is final whatever its
+//! timestamp, and is remembered for `tombstone_ttl`.
+//!
 //! An event states all records that one resource should have. The newest event of a resource wins, and a deletion is
 //! final, so the result does not depend on the order or the number of deliveries.
 

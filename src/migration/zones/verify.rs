@@ -1,5 +1,7 @@
 //! Compares each zone with an AXFR from Designate's mdns: names, types, TTLs and data, except the SOA record.
 //!
+//! Eight zones are in memory at a time.
+//!
 //! Invariant: a difference is an error, unless it is already reported or the zone has changed since the snapshot.
 
 use std::collections::{BTreeMap, HashSet};

@@ -1,5 +1,8 @@
 //! Declares and binds the notification queues and their exchange, which other OpenStack services share.
 //!
+//! A new classic queue follows the setting `durable`. If the broker refuses transient queues, the queue is durable
+//! anyway.
+//!
 //! oslo.messaging fails if a queue exists as another kind than it is configured for, and nothing on the broker says which
 //! kind that is before the first such queue exists. It also fails if the exchange and its queue differ in durability.
 //!

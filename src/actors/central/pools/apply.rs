@@ -1,5 +1,8 @@
 //! Applies a pool file to the database.
 //!
+//! At a start and on SIGHUP, zones are visited only if their pool has changed. `ordain pool update` always visits
+//! them. The removal of deleted zones from a target that joins or returns starts within about ten seconds.
+//!
 //! Invariants:
 //! - Only differences are written: unchanged rows keep their IDs, and only primary zones whose NS set changes are
 //!   updated, in bounded batches.

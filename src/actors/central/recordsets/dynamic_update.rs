@@ -1,5 +1,7 @@
 //! Applies dynamic updates (RFC 2136). Concurrent small updates of a zone share a transaction.
 //!
+//! Up to 32 concurrent updates share a serial.
+//!
 //! Invariants:
 //! - An update's key and prerequisites are checked under the zone's lock, against the result of the updates before it.
 //!   The names of a large update are matched against the key's patterns before that, since a key never changes.

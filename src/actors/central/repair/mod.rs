@@ -1,5 +1,8 @@
 //! Brings name servers back to the database when they have lost a zone or hold versions that the database has lost.
 //!
+//! Not every start is treated as a restore. That would make serials jump and delay changes after each restart, and
+//! would still miss a snapshot that includes memory.
+//!
 //! Three rules decide every repair. Each is a pure function in `domain`:
 //! - Ordain overwrites or removes on a name server only what it can show to be its own. `pool::ownership` decides that
 //!   for a zone, and `service::beacon` for a whole deployment.

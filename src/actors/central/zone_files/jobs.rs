@@ -1,5 +1,7 @@
 //! Runs imports and exports as durable jobs, for [`crate::actors::central::api::tasks`].
 //!
+//! An import fails after 10 crashes, plus one for each 4000 recordsets that it has written.
+//!
 //! Invariants:
 //! - A job is stored before it is acknowledged. After a crash it is resumed once its claim expires.
 //! - Work and progress commit in one transaction, so each step runs once.

@@ -1,5 +1,8 @@
 //! Infoblox driver: manages zones through the WAPI of NIOS.
 //!
+//! Without `dns_view`, Designate named its views `None.…`. The driver finds zones in those views too. If a project
+//! has such a view, the driver adds the project's new zones there.
+//!
 //! The grid takes a zone's masters from a name server group, in which they are external primaries, so the driver manages
 //! only the zone's group.
 //!

@@ -1,5 +1,8 @@
 //! Drivers for pool targets, which configure the zones that a name server serves.
 //!
+//! One attempt to add or remove a zone may take twice `[worker] target_timeout`, or twice the target's own timeout if
+//! that is longer. Waiting for a rate limit does not count.
+//!
 //! Invariants:
 //! - Every call is idempotent and completes within a bounded time.
 //! - No driver deletes a zone in order to recreate it.

@@ -1,5 +1,8 @@
 //! The JSON-over-HTTP client of the drivers that use a REST API.
 //!
+//! After a 429, the pause lasts as long as the response's headers say, and at most five minutes. Workers do not share
+//! their pauses.
+//!
 //! Invariants:
 //! - Every request has a timeout.
 //! - No request is sent while the target is paused for its rate limit.

@@ -1,5 +1,7 @@
 //! Sends NOTIFY to an outside secondary, whose key the pool does not name.
 //!
+//! The order is the zone's keys, no key, and then the pool's keys. At most eight keys are tried.
+//!
 //! Each of the zone's transfer keys is tried, and no key, until the server accepts one.
 //!
 //! Every NOTIFY is tried from at most three of the host's own addresses, and from the one that the system chooses.

@@ -1,5 +1,9 @@
 //! Sends a transferred zone to central in parts.
 //!
+//! On PostgreSQL, one transaction stores each transfer, and locks only that zone. On SQLite, a large transfer is
+//! stored in batches of about 1000 recordsets, and other writes run between them. DNS serves the previous version
+//! until the last batch, also after a crash.
+//!
 //! On SQLite, central stores a project's transfers of more than 4000 records or 1 MiB one at a time, each followed by
 //! a pause of the same length. A transfer that waits past its deadline is repeated.
 //!

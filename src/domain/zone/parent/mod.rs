@@ -1,5 +1,8 @@
 //! Compares the NS, glue and DS records of a zone's parent with the zone, and says what to enter at the registrar.
 //!
+//! Like validators, the comparison ignores DS records with an unsupported algorithm or digest, and SHA-1 beside a
+//! stronger digest.
+//!
 //! Invariants:
 //! - A verdict is advice. It changes no zone.
 //! - Only a zone that is wholly delegated here is advised to add a DS record, because other servers lack its keys.

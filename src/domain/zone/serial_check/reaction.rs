@@ -1,5 +1,8 @@
 //! Decides whether a zone is published again, and above which serial.
 //!
+//! A zone gets a higher serial for a server that is ahead at most ten times in ten minutes. After that it is in
+//! ERROR.
+//!
 //! An import can raise a zone's first serial too, in `actors/central/zones/creation.rs`.
 
 use std::time::Duration;

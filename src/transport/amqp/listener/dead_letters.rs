@@ -1,5 +1,8 @@
 //! Moves rejected messages to the dead-letter queue.
 //!
+//! While dead letters are refused, the listener reconnects every 20 minutes. RabbitMQ 4 drops a message from a quorum
+//! queue after 20 redeliveries, so a refused event lasts for about 6 hours.
+//!
 //! Closing the consuming channel counts against the delivery limit of every message in flight, after which a quorum
 //! queue drops it. So dead letters have their own channel, which a refusal may close, and wait without blocking others.
 //!

@@ -1,5 +1,8 @@
 //! Makes a lagging name server transfer from another master, and corrects its masters.
 //!
+//! BIND asks a zone's masters in the order of their list. While it waits for one, it ignores NOTIFY, `rndc refresh`
+//! and `rndc retransfer` for that zone.
+//!
 //! For BIND, which waits 30 s for a silent master:
 //! 1. If the server lags for 0.5 s, the worker queries the target's masters. A master that does not answer
 //!    within `[worker] poll_timeout` (2 s by default) counts as silent for 10 s.
