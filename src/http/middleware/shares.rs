@@ -1,6 +1,8 @@
 //! Each project's share of the requests that run. Its backlog waits here, and not ahead of other projects in central's
 //! queue.
 //!
+//! A waiting request delays only its own kind, such as large pages, plans, imports or change sets.
+//!
 //! A request needs two permits. That of its [`Kind`] bounds the bodies and responses in memory. That of its [`Class`]
 //! bounds the project's part of central's permits.
 //!
