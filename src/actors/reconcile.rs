@@ -15,7 +15,7 @@
 //!
 //! Work that is done once for the deployment, or once for each zone, belongs to the producer:
 //!
-//! 1. Add the message that does the work to central or the worker, as `docs/internals/extending.md` describes.
+//! 1. Add the message that does the work to central or the worker, as `src/actors/mod.rs` describes.
 //! 2. Write the pass that sends it for the owned shards, like those in `src/actors/producer/tasks.rs`.
 //! 3. Add a row to `TASKS` in `src/actors/producer/table.rs`, with the switch of an existing task. Name the new task in
 //!    the description of `enabled_tasks` in `src/config/producer/mod.rs`, where its own settings go too.

@@ -1,5 +1,8 @@
 //! Opens the database, the coordinator and the transport.
 //!
+//! `open_transport` chooses the transport by the configuration. `InProcess` passes the value itself, `Amqp` encodes
+//! it and sends it through RabbitMQ, and `Mixed` prefers an instance in the same process.
+//!
 //! Invariant: opening touches only local files, so it fails only on local problems. An unavailable database or broker
 //! is detected later, by callers that can retry.
 

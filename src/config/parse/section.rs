@@ -15,6 +15,29 @@
 //! | `optional(example)` | an `Option` that is unset by default; the sample file shows the example |
 //! | `subsection(Other::read)` | a nested section |
 //! | `custom(function)` | a key that a plain function reads, such as `read_endpoint` in `process/telemetry.rs` |
+//!
+//! # Adding a configuration key
+//!
+//! Add one row to the section's `section!` in `src/config/`. This one, in `central/searches.rs`, would declare
+//! `[central.searches] max_rows`:
+//!
+//! ```text
+//! /// Maximum rows that one search reads.
+//! pub(crate) max_rows: u32 = within(100_000, 1..=10_000_000);
+//! ```
+//!
+//! The doc comment is the description that operators read, so write it as plain text. Then run the tests with
+//! `ORDAIN_BLESS=1` to update the reference (`docs/reference/configuration.md`).
+//!
+//! A new value type implements `Setting`, and `choices!` declares an enum of keywords.
+//!
+//! Only a `#[non_exhaustive]` struct can take a new row. New keys of `[mdns]` go into `MdnsOptions`, those of
+//! `[auth.keystone]` into `KeystoneOptions` and those of `[worker.xfr]` into `MastersConfig`. For a new section, or
+//! one that has no such struct yet, declare a struct with `section!`, add a field to `Settings` and read it in
+//! `Settings::read`.
+//!
+//! Each service has one constructor, `from_settings`, which gets the whole `Settings`. Copy a new section into the
+//! service there. A test world sets any key with `Spec::with_toml`.
 
 /// Declares a struct and `fn read(&mut Section)`, which fills it.
 ///

@@ -1,5 +1,7 @@
 //! Keeps the pages of other sites from using an API that has no authentication.
 //!
+//! A read after DNS rebinding is recognised only by `User-Agent`, which some browsers let a page replace.
+//!
 //! With tokens there is nothing to guard: a browser never adds one by itself. Without them, any page that the user
 //! opens could send a request to this address, either directly or after pointing its own host name here (DNS
 //! rebinding). The checks rest on `Origin` and `Sec-Fetch-Site`, which a page can neither set nor remove.

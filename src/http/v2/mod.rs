@@ -1,6 +1,48 @@
 //! The `/v2` resources, one module each.
 //!
 //! An unknown path returns 404 and an unsupported method 405, both only after the pipeline has run.
+//!
+//! # Adding an endpoint
+//!
+//! TLDs are the smallest complete resource; follow their files.
+//!
+//! | Step | Where |
+//! |---|---|
+//! | Type, id and policy rules | `src/domain/tenancy/tld.rs`, `src/domain/ids.rs`, `src/domain/auth/policy/rules.rs` |
+//! | A new migration for each engine | `migrations/sqlite/`, `migrations/postgres/`, listed in `src/store/migration_files.rs` |
+//! | SQL, with a case in `store::suite` | `src/store/repo/admin/tlds.rs` |
+//! | Messages in an `rpcs!` table | `src/actors/central/api/admin/tlds.rs`; its folder's `mod.rs` declares it, and `api/mod.rs` re-exports it and names it in `tables!` |
+//! | Handlers, errors and notifications | `src/actors/central/admin/tlds.rs`, `refusals.rs`, `notifications/` |
+//! | Fields, response and routes | `src/http/v2/tlds.rs`, `src/http/v2/mod.rs` |
+//! | Tests | `tests/api/`, and each operation in `tests/in_process/policy_matrix/table.txt` and `benches/measure/neighbours/inputs.rs` |
+//!
+//! Write each handler out, as in `impl Handle<CreateTld> for CentralService`, so that a search finds it.
+//!
+//! A new operation is closed to tokens with rules. To open one, add it to the three lists
+//! (`src/actors/central/api/token_gate.rs`) and to `WITHIN_RULES` in `tests/api/tokens/routes.rs`.
+//!
+//! An operation gets its project's share (`docs/reference/limits.md`) of requests and reads without further code.
+//! Limit any other costly work with a `FairLimit`.
+//!
+//! A request body is a `FieldSet` with one row per writable field:
+//!
+//! ```text
+//! field("name").required().max(MAX_TEXT).set(|to, input| put(&mut to.name, input.string())),
+//! ```
+//!
+//! The row gives the field's access, its limits and its parser. The header of `src/http/extract/fields.rs` says how
+//! the rows become an OpenAPI schema.
+//!
+//! For an OpenAPI example, add a line with the `operation` and its `request` to `src/http/openapi/examples.json`. The
+//! test `tokens::examples` records the response.
+//!
+//! A top-level resource with the five usual operations implements `Resource` from `src/http/v2/crud.rs`. Any other
+//! writes its own, as `shares.rs` does.
+//!
+//! Then run the tests with `ORDAIN_BLESS=1` to update the golden files (message layouts, operations, schema names,
+//! examples, policy matrix), and review their diff.
+//!
+//! A change to an existing message needs a new schema number (`docs/internals/architecture.md`).
 
 mod activity;
 mod blacklists;

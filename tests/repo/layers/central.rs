@@ -1,6 +1,9 @@
 //! Checks that the parts of central depend on each other in one direction. A part is a file or folder directly in
 //! `src/actors/central`.
 //!
+//! A part may use only those that precede it in `PARTS`, so add a new one to that list. If a lower part needs code
+//! from a higher one, move that code down.
+//!
 //! Many parts add methods to `CentralService`, and calling one needs no import, so such calls are checked too. The
 //! check does not see the fields of `CentralService`, nor a handler that calls another through `Handle::handle`.
 

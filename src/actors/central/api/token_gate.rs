@@ -1,5 +1,9 @@
 //! The messages that central accepts from a caller whose token has rules.
 //!
+//! Three short lists say what is open to a token with rules, and all else is closed: the operations marked
+//! `within_rules` in the route table, the messages in this file, and the policy rules in
+//! `domain/auth/restrictions.rs`.
+//!
 //! Invariant: the gate belongs to the service [`super::Central`], so every route to it has the gate, whatever state is
 //! mounted. A message that is not in [`WITHIN_RULES`], such as a new one, is closed to such a caller.
 

@@ -1,5 +1,8 @@
 //! The part of a write that comes before its transaction, so that other writers do not wait for it.
 //!
+//! A write is large if it has more than 50 items, 50 records of a dynamic update, or 64 KiB of record text. A
+//! rollback is always large.
+//!
 //! That is where the content of a PowerDNS request is parsed, and names are matched against the rules of a token or an
 //! update key.
 //!

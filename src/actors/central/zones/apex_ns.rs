@@ -1,5 +1,8 @@
 //! Handlers for the NS records at a zone's apex, and for the names of its pool's servers.
 //!
+//! A pool's server gets the NS name that has its `host` as an address, in a zone hosted here or in the attributes
+//! `ns_addresses_…`. In a pool with one server and one NS record, it gets the name of that record.
+//!
 //! Invariants:
 //! - The extra names and the NS recordset change in one transaction. A reply shows the stored recordset, and warns if
 //!   that lacks an extra name.

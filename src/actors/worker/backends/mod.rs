@@ -8,6 +8,19 @@
 //! - No driver deletes a zone in order to recreate it.
 //! - A guarded driver changes and removes only the zones that are Ordain's (`guard.rs`).
 //! - An error states whether a retry can succeed.
+//!
+//! # Adding a built-in driver
+//!
+//! 1. Implement `actors::worker::backends::Backend` in `src/actors/worker/backends/`. `native.rs` is the smallest
+//!    example. `ensure_zone` and `ensure_absent` must be idempotent, and return whether they changed anything. Return
+//!    `Unreachable` or `Refused` for errors worth retrying, and `Conflict` or `Misconfigured` otherwise. Implement
+//!    `probe` with a read-only request, for `ordain doctor`.
+//! 2. Register its factory in `Backends::standard`, and its name in `BUILT_IN_DRIVERS`. The factory gets the pool
+//!    target, and validates its options without connecting or reading files. An option's name decides whether it is
+//!    encrypted (`docs/reference/security.md`). List the options in `src/domain/pool/options.rs`, so that others get
+//!    a warning, and in the reference (`docs/reference/pool-file.md`).
+//! 3. Run `testing::driver_suite` against the real server, with the configuration from its page in
+//!    `docs/nameservers/`, as `tests/nameservers/drivers/` does.
 
 mod akamai_v2;
 mod bind9;
