@@ -1,7 +1,5 @@
 //! Raises the coordinator's fencing tokens above those the database has seen.
 //!
-//! The coordinator holds only leases and fencing tokens, so it can start empty.
-//!
 //! The database may hold higher tokens from a cluster whose state was lost or from a solo coordinator, and rejects
 //! lower ones.
 //!

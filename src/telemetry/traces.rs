@@ -1,5 +1,7 @@
 //! Spans of distributed traces, queued for an exporter.
 //!
+//! The trace of a change that joins an unpublished one ends at central.
+//!
 //! Parents are passed explicitly, because the trace context travels in each message's header and a propagation serves
 //! several requests.
 //!

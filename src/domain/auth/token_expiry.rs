@@ -1,6 +1,6 @@
 //! The end of a token's lifetime: when it can be renewed, and when it is a reported problem.
 //!
-//! The problem returns if an old token made through the API is used more than a day after its renewal.
+//! A renewal ends the problem. It returns if an old token made through the API is used more than a day after its renewal.
 //!
 //! Invariants:
 //! - A renewal leaves the old token valid until its own expiry, so that its client can change without a gap.

@@ -1,11 +1,10 @@
 //! The addresses of a pool's name servers, for the zones that contain their names.
 //!
+//! A pool lists them in attributes such as `ns_addresses_1: "ns1.example.org. 192.0.2.53 2001:db8::53"`.
+//!
 //! If a change deletes or empties the zone's last own A, AAAA or ALIAS recordset at such a name, the managed records
 //! take its place under the same serial. The change's response and its dry run do not list them. Deleting a CNAME or
-//! a delegation there adds no addresses. If a name returns to the pool, the pool takes back those of its former
-//! records that are unchanged.
-//!
-//! A pool lists them in attributes such as `ns_addresses_1: "ns1.example.org. 192.0.2.53 2001:db8::53"`.
+//! a delegation there adds no addresses.
 //!
 //! Invariants: a name at which the zone's owner has put an address or an alias is left alone. A name that leaves the
 //! pool keeps its addresses as ordinary recordsets, because resolvers and the parent zone may still use it. If

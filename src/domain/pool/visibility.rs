@@ -1,5 +1,7 @@
 //! Which pools the built-in name server shows to unsigned requests.
 //!
+//! A change of a pool's name or targets applies within `[mdns] follow_interval`.
+//!
 //! Invariants:
 //! - Without a list, these are the default pool and the pools with a `native` target. A list replaces that rule.
 //! - For a name in several visible pools the default pool wins, and then the pool that is listed first.

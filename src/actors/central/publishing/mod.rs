@@ -1,5 +1,7 @@
 //! Publishing: gives a zone's accepted changes a serial, and hands the zone to a worker.
 //!
+//! A worker claims a zone until it reports that nothing is left to do, or the claim expires.
+//!
 //! A worker's request runs the [`stages`], of which the first is the [`transaction`]. That transaction acts on what
 //! [`crate::domain::zone::publication::decide`] says about each zone. A dynamic update publishes in its own transaction
 //! ([`immediate`]), and the signer publishes signed zones. All three write with [`crate::store::repo::next_versions`].

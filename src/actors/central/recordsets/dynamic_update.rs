@@ -1,5 +1,8 @@
 //! Applies dynamic updates (RFC 2136). Concurrent small updates of a zone share a transaction.
 //!
+//! The API can create a recordset without records. Such a recordset may be in the way of a new CNAME, or may be a
+//! CNAME in the way of other data. An update then deletes the empty recordset, if its key may change that type.
+//!
 //! Up to 32 concurrent updates share a serial.
 //!
 //! Invariants:

@@ -1,5 +1,7 @@
 //! Infoblox driver: manages zones through the WAPI of NIOS.
 //!
+//! The driver moves a zone to `ns_group` if the zone is in another group with external primaries.
+//!
 //! Without `dns_view`, Designate named its views `None.…`. The driver finds zones in those views too. If a project
 //! has such a view, the driver adds the project's new zones there.
 //!

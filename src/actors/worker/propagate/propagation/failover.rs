@@ -1,7 +1,8 @@
 //! Makes a lagging name server transfer from another master, and corrects its masters.
 //!
 //! BIND asks a zone's masters in the order of their list. While it waits for one, it ignores NOTIFY, `rndc refresh`
-//! and `rndc retransfer` for that zone.
+//! and `rndc retransfer` for that zone. Without `try-tcp-refresh no;`, BIND next tries TCP, which a worker cannot
+//! cancel. A frozen master then blocks the zone, and one of BIND's `transfers-in`, for another 30 s.
 //!
 //! For BIND, which waits 30 s for a silent master:
 //! 1. If the server lags for 0.5 s, the worker queries the target's masters. A master that does not answer

@@ -1,7 +1,5 @@
 //! Keeps a zone PENDING while its push waits for a target's rate limit.
 //!
-//! A zone goes to ERROR if the target finishes no zone for ten times `[worker] propagation_timeout`.
-//!
 //! Invariant: the wait ends if the target serves no zone for [`MAX_STALLED_TIMEOUTS`] propagation timeouts.
 
 use tokio::time::Instant;
