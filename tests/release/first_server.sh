@@ -8,7 +8,7 @@ first=192.0.2.53 second=198.51.100.53
 prepare_host() {
     isolate
     dpkg --path-include='/usr/share/*' --install "$package"
-    install -m 755 tests/support/programs/systemctl.py /usr/local/sbin/systemctl
+    install -m 755 tests/kit/systemctl.py /usr/local/sbin/systemctl
 }
 
 # Holds the second host's namespaces until the first host ends, or for an hour.

@@ -11,7 +11,7 @@ binary=$(realpath -e "$1")
 cd "$(dirname "$0")/../.."
 scripts/lib/install.sh basics postgres venv dig ip
 venv=$(scripts/lib/kubernetes_venv.sh)
-export PATH=$PATH:/usr/sbin PYTHONPATH=tests/start_pages
+export PATH=$PATH:/usr/sbin PYTHONPATH=tests/start_pages:tests
 # All processes and files end with the namespaces.
 exec timeout --signal=KILL --foreground 900 unshare --mount --net --pid --fork --kill-child --mount-proc \
     "$venv/bin/python" -B -u tests/release/kubernetes/main.py "$binary"

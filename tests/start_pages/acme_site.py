@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from host import Host
-from pages import ROOT, Failure
+from kit import ROOT, Failure
 from scenarios import PUBLIC, create_user, write_zone_file
 
 CONFIG = Path("/etc/ordain/ordain.toml")

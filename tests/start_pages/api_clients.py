@@ -4,7 +4,8 @@ import json
 import re
 
 from host import Host
-from pages import API_CLIENTS, ROOT, Failure, Place
+from kit import ROOT, Failure
+from pages import API_CLIENTS, Place
 from scenarios import PUBLIC, runs, start_with_tls
 
 GENERATORS = ROOT / "target/generators"

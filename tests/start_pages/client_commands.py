@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 
 from host import Host
-from pages import Failure
+from kit import Failure
 
 # With these TTLs, DNSSEC's waiting periods take seconds.
 SHORT_LIVED = "$TTL 1\n@ SOA ns1.example.net. admin 1 3600 600 86400 1\n@ NS ns1.example.net.\nwww A 192.0.2.80\n"

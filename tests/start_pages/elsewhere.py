@@ -3,10 +3,10 @@
 import re
 from collections.abc import Callable
 
+from kit import ROOT
 from pages import (
     FIRST_SERVER,
     README,
-    ROOT,
     SECOND_DAY,
     SMALL_SITE,
     TESTING,

@@ -6,7 +6,7 @@ import threading
 from pathlib import Path
 
 from host import Host
-from pages import ROOT, Failure
+from kit import ROOT, Failure
 
 FIRST, SECOND, REGISTRY, RESOLVER = "192.0.2.53", "198.51.100.53", "203.0.113.1", "203.0.113.53"
 ZONE_FOLDER = Path("/var/cache/bind")

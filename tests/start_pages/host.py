@@ -5,36 +5,16 @@ import re
 import shlex
 import shutil
 import subprocess
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 import pages
-from pages import ROOT, Failure, Place
+from kit import ROOT, Failure, attempts, install_systemctl, isolate, output_of
+from pages import Place
 
 TIMEOUT = 120
 WHEELS = ROOT / "target/start-pages-wheels"
-
-
-def output_of(*command: str | Path) -> str:
-    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
-
-
-def isolate() -> None:
-    """Covers the system's folders with overlays, so that installations end with the namespace."""
-    if os.getpid() != 1:
-        raise Failure("not in a private PID namespace")
-    output_of("ip", "link", "set", "lo", "up")
-    output_of("mount", "-t", "tmpfs", "none", "/run")
-    for name in ("etc", "usr", "var"):
-        upper, scratch = Path(f"/run/overlays/{name}"), Path(f"/run/overlays/{name}.work")
-        upper.mkdir(parents=True)
-        scratch.mkdir()
-        options = f"lowerdir=/{name},upperdir={upper},workdir={scratch}"
-        output_of("mount", "-t", "overlay", "none", "-o", options, f"/{name}")
-    if not Path("/lib").is_symlink():
-        raise Failure("this test needs a merged /usr")
 
 
 def copy_checkout(to: Path, binary: Path) -> None:
@@ -55,7 +35,7 @@ class Host:
         self.followed: set[Place] = set()
         self.home.mkdir()
         copy_checkout(self.checkout, binary)
-        shutil.copy(ROOT / "tests/support/programs/systemctl.py", "/usr/local/sbin/systemctl")
+        install_systemctl()
         shutil.copy(ROOT / "tests/start_pages/cargo.sh", "/usr/local/sbin/cargo")
         environment = {
             "HOME": str(self.home),
@@ -92,14 +72,11 @@ class Host:
 
     def run(self, command: str, prints: str = "", *, status: int = 0, wait: bool = False) -> str:
         """Requires the exit code and a match of the pattern `prints`. With `wait`, repeats until both hold."""
-        deadline = time.monotonic() + TIMEOUT
-        while True:
+        for _ in attempts(TIMEOUT if wait else 0, 0.1):
             code, output = self.attempt(command)
             if code == status and re.search(prints, output, re.MULTILINE):
                 return output
-            if not wait or time.monotonic() > deadline:
-                raise Failure(f"`{command}` should give {status} and /{prints}/, but gave {code} and:\n{output}")
-            time.sleep(0.1)
+        raise Failure(f"`{command}` should give {status} and /{prints}/, but gave {code} and:\n{output}")
 
     def start(self, command: str) -> None:
         """Leaves a server running, as in another terminal."""

@@ -17,7 +17,8 @@ from acme_site import (
     set_api_keys,
 )
 from host import Host
-from pages import HTTPS, PROXIES, ROOT, Place
+from kit import ROOT
+from pages import HTTPS, PROXIES, Place
 from scenarios import PUBLIC, runs
 
 SITE = "https://dns.example.org"

@@ -6,7 +6,7 @@
   tests/start_pages/main.py BINARY SCENARIO…    runs the named ones instead
 
 Each scenario has its own network, mount and PID namespaces, so the machine does not change and no process stays.
-BINARY stands in for what cargo would compile, and tests/support/programs/systemctl.py for systemd.
+BINARY stands in for what cargo would compile, and tests/kit/systemctl.py for systemd.
 The scenarios `downloaded_…` take the files of scripts/release from the folder $ORDAIN_TEST_RELEASE_FILES.
 
 The pages are the README and those that pages.py lists. The gate fails for a block that has no test, and if the
@@ -26,13 +26,14 @@ import time
 import tomllib
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
 import api_clients  # noqa: F401 (registers scenarios)
 import https  # noqa: F401 (registers scenarios)
 import openstack_clients  # noqa: F401 (registers scenarios)
 import pages
 from elsewhere import ELSEWHERE, problem_with
-from host import WHEELS, Host, output_of
-from pages import ROOT, Failure
+from host import WHEELS, Host
+from kit import ROOT, Failure, isolated, output_of
 from scenarios import SCENARIOS
 
 SCENARIO_TIMEOUT = 900
@@ -79,14 +80,12 @@ def download_wheels() -> None:
 
 def passes(name: str, binary: Path) -> bool:
     print(f"--- {name}", flush=True)
-    limit = ["timeout", "--signal=KILL", "--foreground", str(SCENARIO_TIMEOUT)]
-    unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
     with tempfile.TemporaryDirectory() as work:
         # The service's user must reach the files.
         Path(work).chmod(0o755)
-        command = [*unshare, sys.executable, __file__, "--isolated", name, str(binary), work]
+        command = isolated(SCENARIO_TIMEOUT, sys.executable, __file__, "--isolated", name, str(binary), work)
         start = time.monotonic()
-        status = subprocess.run([*limit, *command], check=False)
+        status = subprocess.run(command, check=False)
         print(f"{name}: exit code {status.returncode} after {time.monotonic() - start:.0f} s", flush=True)
         log = Path(work, "log")
         if status.returncode and log.exists():

@@ -8,7 +8,8 @@ import pages
 from acme_site import PEBBLE_CERTIFICATE, ROOTS, set_api_keys
 from host import Host
 from https import SITE, TRUST
-from pages import HTTPS, OPENSTACK_CLIENTS, QUICKSTART, ROOT, Failure, Place
+from kit import ROOT, Failure
+from pages import HTTPS, OPENSTACK_CLIENTS, QUICKSTART, Place
 from scenarios import PUBLIC, runs
 
 TOOLS = ROOT / "target/openstack-tools"

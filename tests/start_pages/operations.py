@@ -5,7 +5,7 @@
   tests/start_pages/operations.py BINARY PROCEDURE…   only these
 
 The cluster is inside private network, mount and PID namespaces. Each host has further ones, with the example's paths,
-and cluster/systemctl.py for systemd. After a failure, the hosts' logs are in target/operations/logs.
+and tests/kit/systemctl.py for systemd. After a failure, the hosts' logs are in target/operations/logs.
 
 The cluster has three RabbitMQ nodes, Patroni, HAProxy and BIND. A client writes twice a second. Each procedure
 must meet these conditions:
@@ -26,13 +26,14 @@ import sys
 import time
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
 import pages
 from cluster import example
 from cluster.hosts import FOLDER, LOGS
 from cluster.load import Load
 from cluster.procedures import PROCEDURES, SECRETS, Operator
-from host import isolate, output_of
-from pages import ROOT, Failure, Place
+from kit import ROOT, Failure, isolate, isolated, output_of
+from pages import Place
 
 TIMEOUT = 3600
 # These blocks name ordain.toml, which separate services lack. Each has the test that runs its command, and the text
@@ -100,10 +101,8 @@ def main() -> None:
         case [binary, *names] if Path(binary).is_file() and set(names) <= set(PROCEDURES):
             install()
             shutil.rmtree(LOGS, ignore_errors=True)
-            limit = ["timeout", "--signal=KILL", "--foreground", str(TIMEOUT)]
-            unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
             inner = [sys.executable, "-B", __file__, "--isolated", str(Path(binary).resolve()), *names]
-            sys.exit(subprocess.run([*limit, *unshare, *inner], check=False).returncode)
+            sys.exit(subprocess.run(isolated(TIMEOUT, *inner), check=False).returncode)
         case _:
             print(__doc__, f"Procedures: {', '.join(PROCEDURES)}", sep="\n", file=sys.stderr)
             sys.exit(2)

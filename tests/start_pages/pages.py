@@ -4,9 +4,9 @@ import re
 import textwrap
 from collections.abc import Iterator
 from dataclasses import dataclass
-from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+from kit import ROOT, Failure
+
 README = "README.md"
 QUICKSTART = "docs/quickstart.md"
 FIRST_SERVER = "docs/first-server.md"
@@ -40,10 +40,6 @@ PARTS = re.compile(
     r"|`(?P<span>[^`]+)`",
     re.MULTILINE | re.DOTALL,
 )
-
-
-class Failure(Exception):
-    """A page and the product disagree, or a block has no test."""
 
 
 @dataclass(frozen=True)

@@ -10,6 +10,7 @@ import from_bind
 import outages
 import pages
 from host import Host
+from kit import ROOT, Failure
 from pages import (
     BACKUP,
     CLIENT,
@@ -19,8 +20,6 @@ from pages import (
     INSTALL_REFERENCE,
     QUICKSTART,
     README,
-    ROOT,
-    Failure,
     Place,
 )
 

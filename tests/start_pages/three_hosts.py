@@ -76,8 +76,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
 import pages
-from cluster.hosts import require
 from equal_hosts import (
     balancer,
     damaged_copy,
@@ -91,8 +91,7 @@ from equal_hosts import (
     unfit,
 )
 from equal_hosts.site import Site
-from host import output_of
-from pages import ROOT, Failure
+from kit import ROOT, Failure, isolated, output_of, require
 
 TIMEOUT = 1500
 LOGS = ROOT / "target/hosts"
@@ -119,9 +118,7 @@ def previous_release() -> str:
 def passes(name: str, packages: str) -> bool:
     shutil.rmtree(LOGS / name, ignore_errors=True)
     (LOGS / name).mkdir(parents=True)
-    limit = ["timeout", "--signal=KILL", "--foreground", str(TIMEOUT)]
-    unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
-    command = [*limit, *unshare, sys.executable, "-Bu", __file__, "--isolated", name, packages]
+    command = isolated(TIMEOUT, sys.executable, "-Bu", __file__, "--isolated", name, packages)
     output = LOGS / name / "output"
     start = time.monotonic()
     with output.open("w") as file:

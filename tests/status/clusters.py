@@ -8,21 +8,13 @@ import shutil
 import signal
 import tomllib
 from abc import abstractmethod
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
-from sites import ROOT, ZONE, Process, Settings, Site, edit, run, wait_until
+from kit import ROOT, flatten, run, wait_until
+from sites import ZONE, Process, Settings, Site, edit
 
 SERVICES_PER_HOST = 5
-
-
-def flatten(table: Settings, prefix: str = "") -> Iterator[tuple[str, Any]]:
-    for key, value in table.items():
-        if isinstance(value, dict):
-            yield from flatten(value, f"{prefix}{key}.")
-        else:
-            yield prefix + key, value
 
 
 def write_config(file: Path, settings: Settings) -> None:

@@ -31,9 +31,11 @@ from concurrent.futures import ThreadPoolExecutor
 from fnmatch import fnmatch
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
 from clusters import Hosts, Split
+from kit import ROOT, Failure, isolated
 from rows import Outcome, Row, begin
-from sites import DEFAULT_HEARTBEAT, ROOT, Failure, Pair, Site
+from sites import DEFAULT_HEARTBEAT, Pair, Site
 from table import TABLE
 
 SITES: dict[str, type[Site]] = {Pair.NAME: Pair, Split.NAME: Split, Hosts.NAME: Hosts}
@@ -78,10 +80,8 @@ def run_site(site: str, names: list[str], binary: Path, folder: Path, heartbeat:
         # The users of Ordain and of PostgreSQL must reach the files.
         work.chmod(0o755)
         (work / "results").touch()
-        timeout = ["timeout", "--signal=KILL", "--foreground", str(SITE_TIMEOUT_HEARTBEATS * heartbeat)]
-        unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
         own = [sys.executable, "-B", __file__, f"--isolated={work}", f"--heartbeat={heartbeat}", f"--site={site}"]
-        done = subprocess.run([*timeout, *unshare, *own, str(binary), *left], check=False)
+        done = subprocess.run(isolated(SITE_TIMEOUT_HEARTBEATS * heartbeat, *own, str(binary), *left), check=False)
         results += (work / "results").read_text().split()
         if done.returncode:
             results += ["FAILED"] * (len(names) - len(results))

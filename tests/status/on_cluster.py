@@ -5,9 +5,10 @@ import os
 import time
 
 from clusters import Cluster, write_config
+from kit import Failure, run, wait_until
 from on_pair import SECONDARY, create_secondary, stop_master
 from rows import QUIET_HEARTBEATS, Steps, next_remedy
-from sites import TIMEOUT, Failure, edit, fetch, run, wait_until
+from sites import TIMEOUT, edit, fetch
 
 
 def new_secret() -> str:

@@ -4,8 +4,8 @@ import shutil
 from pathlib import Path
 
 from clusters import Hosts
+from kit import Failure, run
 from rows import Remedy, Steps, expect_no_dns
-from sites import Failure, run
 
 
 def all_killed(site: Hosts) -> Steps:

@@ -7,9 +7,10 @@ import subprocess
 from collections.abc import Iterable
 
 from clusters import Hosts
+from kit import run
 from on_pair import serves
 from rows import Steps
-from sites import TIMEOUT, ZONE, Pair, run
+from sites import TIMEOUT, ZONE, Pair
 
 PORT = 5310
 # The key, and the lines of its value.

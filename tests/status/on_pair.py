@@ -9,20 +9,9 @@ import time
 import tomllib
 from pathlib import Path
 
+from kit import ROOT, Failure, attempt, run, wait_until
 from rows import Remedy, Steps, apply_as_told, expect_to_stay_ok, limit
-from sites import (
-    ROOT,
-    ZONE,
-    Failure,
-    Pair,
-    Process,
-    Settings,
-    Site,
-    attempt,
-    edit,
-    run,
-    wait_until,
-)
+from sites import ZONE, Pair, Process, Settings, Site, edit
 
 POOLS = Pair.POOLS
 SECONDARY = "secondary.example"

@@ -6,9 +6,9 @@ import signal
 from pathlib import Path
 
 from clusters import Cluster
+from kit import Failure, attempt, run, wait_until
 from on_cluster import new_secret
 from rows import Remedy, Steps, apply_as_told, begin, next_remedy
-from sites import Failure, attempt, run, wait_until
 
 
 def last(site: Cluster) -> str:

@@ -9,9 +9,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 from clusters import Split, write_config
+from kit import Failure, attempt, run, wait_until
 from on_cluster import new_secret
 from rows import Steps, apply_as_told, begin
-from sites import ZONE, Failure, Settings, attempt, edit, run, wait_until
+from sites import ZONE, Settings, edit
 
 POOL_ID = "794ccc2c-d751-44fe-b57f-8894c9f5c842"
 

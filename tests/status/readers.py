@@ -8,7 +8,8 @@ from pathlib import Path
 from subprocess import CompletedProcess
 from typing import Any
 
-from sites import ENDED, Failure, Site, attempt, fetch
+from kit import Failure, attempt
+from sites import ENDED, Site, fetch
 
 EXIT_CODES = {"OK": 0, "WARNING": 1, "CRITICAL": 2, "UNKNOWN": 3}
 # The part that each type of the API's errors names.

@@ -12,8 +12,9 @@ from functools import partial
 from typing import Any
 
 from clusters import Cluster
+from kit import Failure, attempt, attempts
 from readers import EXIT_CODES, READERS, Entry, doctor, log_of, status
-from sites import DEFAULT_HEARTBEAT, Failure, Pair, Site, attempt
+from sites import DEFAULT_HEARTBEAT, Pair, Site
 
 # Two minutes by default. A failure lasts at least this long, so that late blame of another part shows.
 LIMIT_HEARTBEATS = 12
@@ -71,9 +72,9 @@ def listed(found: Iterable[Entry]) -> str:
 
 def next_remedy(site: Site, words: str) -> Remedy:
     """Waits until `ordain status` says this, for a repair in which one remedy leads to another."""
-    deadline = time.monotonic() + limit(site)
-    while words not in (fix := Remedy.of(status(site))).text and time.monotonic() < deadline:
-        time.sleep(1)
+    for _ in attempts(limit(site), 1):
+        if words in (fix := Remedy.of(status(site))).text:
+            break
     fix.says(words)
     return fix
 
@@ -86,18 +87,16 @@ def expect_no_dns(site: Site, on: str = "") -> None:
 
 
 def await_ok(site: Site, readers: dict[str, Callable[[Site], list[Entry]]] = READERS) -> None:
-    deadline = time.monotonic() + limit(site)
-
     def complaints(names: Iterable[str]) -> str:
         with ThreadPoolExecutor() as pool:
             shown = pool.map(lambda name: (name, readers[name](site)), names)
             return ", ".join(f"{name}: {listed(found)}" for name, found in shown if found)
 
     # The commands cost the most, so they run only once the other readers are OK.
-    while left := complaints(("log", "api")) or complaints(readers):
-        if time.monotonic() > deadline:
-            raise Failure(f"not OK after {limit(site):.0f} s: {left}")
-        time.sleep(1)
+    for _ in attempts(limit(site), 1):
+        if not (left := complaints(("log", "api")) or complaints(readers)):
+            return
+    raise Failure(f"not OK after {limit(site):.0f} s: {left}")
 
 
 def expect_to_stay_ok(site: Site) -> None:

@@ -7,9 +7,7 @@ import shutil
 import signal
 import ssl
 import subprocess
-import sys
 import threading
-import time
 import urllib.error
 import urllib.request
 from abc import ABC, abstractmethod
@@ -18,40 +16,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "start_pages"))
-from host import isolate
+from kit import ROOT, Failure, attempt, install_systemctl, isolate, run, wait_until
 
-ROOT = Path(__file__).resolve().parents[2]
 DEFAULT_HEARTBEAT = 10.0
 TIMEOUT = 240
 ZONE = "example.org"
 ENDED = "the process has ended"
 # Configuration keys with their sections, such as `node.host`. None removes a key.
 Settings = dict[str, Any]
-
-
-class Failure(Exception):
-    pass
-
-
-def attempt(command: str, env: dict[str, str] | None = None, stdin: str = "") -> subprocess.CompletedProcess[str]:
-    words, variables = shlex.split(command), os.environ | (env or {})
-    return subprocess.run(words, env=variables, input=stdin, capture_output=True, text=True, timeout=300, check=False)
-
-
-def run(command: str, env: dict[str, str] | None = None, stdin: str = "") -> str:
-    done = attempt(command, env, stdin)
-    if done.returncode:
-        raise Failure(f"`{command}` gave {done.returncode}: {done.stdout}{done.stderr}")
-    return done.stdout
-
-
-def wait_until(what: str, holds: Callable[[], object], seconds: float = TIMEOUT) -> None:
-    deadline = time.monotonic() + seconds
-    while not holds():
-        if time.monotonic() > deadline:
-            raise Failure(f"waited {seconds:.0f} s until {what}")
-        time.sleep(0.2)
 
 
 def fetch(request: urllib.request.Request | str, context: ssl.SSLContext | None = None) -> tuple[int, str]:
@@ -201,7 +173,7 @@ class Pair(Site):
         self.children: dict[str, subprocess.Popen[bytes]] = {}
         run(f"ip address add {self.FIRST} dev lo")
         os.environ["UNIT_STATE"] = str(self.work)
-        shutil.copy(ROOT / "tests/support/programs/systemctl.py", "/usr/local/sbin/systemctl")
+        install_systemctl()
         shutil.copy(ROOT / "packaging/systemd/ordain.service", "/lib/systemd/system")
         if attempt("id ordain").returncode:
             run("useradd --system --user-group ordain")

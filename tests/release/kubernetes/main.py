@@ -14,11 +14,12 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 import pages
-from host import TIMEOUT, output_of
+from kit import ROOT, Failure, flatten, output_of, require, until
 from network import NODE, RESOLVER, Network
-from pages import INSTALL_REFERENCE, ROOT, Failure
-from pods import WORK, Manifest, Pod, require
+from pages import INSTALL_REFERENCE
+from pods import WORK, Manifest, Pod
 
+TIMEOUT = 120
 # The settings of `ordain init --cluster` that have other values in a pod.
 OWN_VALUES = {
     "api.drain_delay",
@@ -35,15 +36,7 @@ OWN_VALUES = {
 
 
 def eventually(check: Callable[..., object], *arguments: object) -> None:
-    deadline = time.monotonic() + TIMEOUT
-    while True:
-        try:
-            check(*arguments)
-            return
-        except (Failure, OSError, subprocess.CalledProcessError):
-            if time.monotonic() > deadline:
-                raise
-        time.sleep(0.2)
+    until(lambda: check(*arguments), 0.2, TIMEOUT, errors=(Failure, OSError, subprocess.CalledProcessError))
 
 
 def documented(start: str) -> list[str]:
@@ -151,16 +144,6 @@ def expect_three_voters(pod: Pod) -> None:
     require(sorted(roles) == ["leader", "voter", "voter"], f"{pod.name} does not see three voters:\n{text}")
 
 
-def flattened(table: dict, prefix: str = "") -> dict[str, object]:
-    settings = {}
-    for key, value in table.items():
-        if isinstance(value, dict):
-            settings |= flattened(value, f"{prefix}{key}.")
-        else:
-            settings[prefix + key] = value
-    return settings
-
-
 def settings_are_those_of_init(cluster: Cluster) -> None:
     cluster.database.create("model")
     folder = WORK / "model"
@@ -169,9 +152,9 @@ def settings_are_those_of_init(cluster: Cluster) -> None:
     command += [f"--ns=ns{number}.example.org=127.0.0.{number}" for number in (1, 2, 3)]
     command += ["--config", folder / "ordain.toml", "--data-dir", folder]
     subprocess.run(command, input=Database.url("model") + "\n", text=True, stdout=subprocess.DEVNULL, check=True)
-    settings = flattened(tomllib.loads(cluster.manifest.files["ordain.toml"]))
+    settings = dict(flatten(tomllib.loads(cluster.manifest.files["ordain.toml"])))
     variables = cluster.pods[0].environment()
-    for key, value in flattened(tomllib.loads((folder / "ordain.toml").read_text())).items():
+    for key, value in flatten(tomllib.loads((folder / "ordain.toml").read_text())):
         if "ORDAIN__" + key.upper().replace(".", "__") not in variables:
             require(key in settings, f"init sets {key}, and the manifest does not")
             require(key in OWN_VALUES or settings[key] == value, f"init sets {key} to {value}, not {settings[key]}")

@@ -5,7 +5,7 @@ import socket
 import struct
 import threading
 
-from host import output_of
+from kit import output_of
 
 NODE = "10.244.0.1"
 RESOLVER = "10.96.0.10"

@@ -12,20 +12,14 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 import yaml
-from host import output_of
+from kit import ROOT, Failure, output_of, require
 from network import DOMAIN, RESOLV_CONF, Network
-from pages import ROOT, Failure
 
 WORK = Path("/run/kubernetes")
 # A further field, such as another probe, needs code here.
 CONTAINER_FIELDS = {"name", "image", "args", "env", "ports", "readinessProbe", "securityContext", "volumeMounts"}
 # Only the scheduler reads the requests.
 CONTAINER_FIELDS |= {"resources"}
-
-
-def require(condition: object, problem: str) -> None:
-    if not condition:
-        raise Failure(problem)
 
 
 def of_image(instruction: str) -> list[str]:

@@ -6,10 +6,10 @@ import shutil
 from pathlib import Path
 
 import pages
-from host import output_of
-from pages import ROOT, Place
+from kit import ROOT, install_systemctl, output_of, require, until
+from pages import Place
 
-from cluster.hosts import ADDRESSES, FOLDER, Hosts, require, until
+from cluster.hosts import ADDRESSES, FOLDER, Hosts
 
 # The first two producers' hosts also run the other services.
 CENTRALS = ("producer1", "producer2")
@@ -46,7 +46,7 @@ cluster_formation.peer_discovery_backend = classic_config
 
 def install_programs(binary: Path) -> None:
     shutil.copy(binary, "/usr/bin/ordain")
-    shutil.copy(Path(__file__).with_name("systemctl.py"), "/usr/local/sbin/systemctl")
+    install_systemctl()
     shutil.copytree(ROOT / "examples/split", FILES)
     for name in ("rabbitmqctl", "rabbitmq-server", "rabbitmq-upgrade", "rabbitmq-diagnostics"):
         Path("/usr/local/sbin", name).write_text(RABBITMQ_COMMAND)

@@ -10,10 +10,9 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 
-from host import output_of
-from pages import Failure
+from kit import TIMEOUT, Failure, output_of, require, until
 
-from cluster.hosts import ADDRESSES, TIMEOUT, Hosts, require, until
+from cluster.hosts import ADDRESSES, Hosts
 
 RETRY_TIME = 5
 WRITE_PAUSE = 0.5

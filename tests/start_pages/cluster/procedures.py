@@ -6,6 +6,7 @@ import secrets
 from collections.abc import Callable
 
 import pages
+from kit import require, until
 from pages import Place
 
 from cluster import example
@@ -18,7 +19,7 @@ from cluster.example import (
     ORDAIN_HOSTS,
     PRODUCERS,
 )
-from cluster.hosts import FOLDER, Hosts, require, until
+from cluster.hosts import FOLDER, Hosts
 from cluster.load import Load, answers, dig
 
 MAINTENANCE, SERVICES, SERVERS, POSTGRESQL = (

@@ -12,8 +12,7 @@ from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 
 import pages
-from cluster.hosts import require, until
-from pages import ROOT, Failure
+from kit import ROOT, Failure, require, until
 
 from equal_hosts import guide, servers, service
 from equal_hosts.clients import ADDRESS, WRITE_TIMEOUT, ZONE, require_served
@@ -119,16 +118,13 @@ def prepare_hosts(site: Site) -> None:
 
 def start_haproxy(site: Site) -> None:
     site.boot(BALANCER)
-    # This stand-in for systemctl knows HAProxy.
-    shutil.copy(ROOT / "tests/start_pages/cluster/systemctl.py", site.file(BALANCER, "/usr/bin/systemctl"))
-    site.file(BALANCER, "/run/units").mkdir()
     shutil.copy(ROOT / "examples/hosts/haproxy.cfg", site.file(BALANCER, "/etc/haproxy"))
     issue_certificate(site, BALANCER, NAME, f"cat host.pem host.key >{pages.span(GUIDE, f'/etc/haproxy/{NAME}')}")
     restart_haproxy(site)
 
 
 def restart_haproxy(site: Site) -> None:
-    site.follow(BALANCER, GUIDE, "Start HAProxy", PGBACKREST_LOCK_PATH="")
+    site.follow(BALANCER, GUIDE, "Start HAProxy")
 
 
 @contextmanager

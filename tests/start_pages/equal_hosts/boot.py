@@ -1,14 +1,11 @@
 """The first process of a host. It gives the host its own disk, and the host ends with it."""
 
-import shutil
 import signal
 import socket
 import sys
 from pathlib import Path
 
-from cluster.hosts import name_files
-from host import isolate, output_of
-from pages import ROOT
+from kit import install_systemctl, isolate, output_of, resolve_only
 
 from equal_hosts.site import ADDRESSES
 
@@ -19,14 +16,12 @@ def main(name: str, logs: str) -> None:
     output_of("mount", "--bind", logs, "/var/log")
     for folder in ("/dev/shm", "/var/tmp"):
         output_of("mount", "-t", "tmpfs", "none", folder)
-    for file, text in name_files(ADDRESSES).items():
-        Path("/etc", file).unlink(missing_ok=True)
-        Path("/etc", file).write_text(text)
+    resolve_only(ADDRESSES)
     # A package may restart its service, and need not index manual pages.
     for file in ("/usr/sbin/policy-rc.d", "/var/lib/man-db/auto-update"):
         Path(file).unlink(missing_ok=True)
     # The PATH of a package's scripts lacks /usr/local.
-    shutil.copy(ROOT / "tests/support/programs/systemctl.py", "/usr/bin/systemctl")
+    install_systemctl("/usr/bin")
     # Reaps the servers that have stopped.
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())

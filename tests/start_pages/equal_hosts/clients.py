@@ -13,9 +13,8 @@ from collections.abc import Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
 
-from cluster.hosts import require, until
 from cluster.load import SIGNER_TYPES
-from pages import Failure
+from kit import Failure, require, until
 
 from equal_hosts.site import ADDRESSES, THREE, Site
 

@@ -6,8 +6,8 @@ import shutil
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster.hosts import require, until
 from cluster.load import SIGNER_TYPES
+from kit import holds_until, require, throughout, until
 
 from equal_hosts import split_layout
 from equal_hosts.clients import ADDRESS, ZONE, require_served
@@ -31,15 +31,7 @@ from equal_hosts.sample_zones import (
     await_copies,
 )
 from equal_hosts.servers import sql
-from equal_hosts.service import (
-    await_end,
-    holds_until,
-    kill,
-    start,
-    status,
-    stop,
-    throughout,
-)
+from equal_hosts.service import await_end, kill, start, status, stop
 from equal_hosts.site import HOME, SERVICE_PID, Site
 
 OTHER_DEPLOYMENT = "ns5"

@@ -8,8 +8,7 @@ from contextlib import contextmanager
 
 import pages
 from cluster.example import DATABASES, PASSWORD, database_roles
-from cluster.hosts import require, until
-from pages import ROOT
+from kit import ROOT, require, until
 
 from equal_hosts import guide, servers
 from equal_hosts.clients import ADDRESS, ZONE, Clients, answers, require_served

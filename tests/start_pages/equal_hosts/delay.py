@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from queue import SimpleQueue
 
-from host import output_of
+from kit import output_of
 
 from equal_hosts.site import Site
 

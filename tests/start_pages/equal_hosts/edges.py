@@ -7,9 +7,8 @@ import tomllib
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster.example import PASSWORD
-from cluster.hosts import require, until
 from cluster.load import SIGNER_TYPES
-from pages import Failure
+from kit import Failure, holds_until, require, throughout, until
 
 from equal_hosts import guide, outside, servers
 from equal_hosts.clients import (
@@ -28,7 +27,7 @@ from equal_hosts.faults import add_secondary_zones, await_refresh, killed
 from equal_hosts.outside import OUTSIDE
 from equal_hosts.resolver import NXDOMAIN, Resolver, ask_host
 from equal_hosts.servers import SECONDARY_ZONES, Master
-from equal_hosts.service import SECONDS, holds_until, kill, throughout
+from equal_hosts.service import SECONDS, kill
 from equal_hosts.site import ADDRESSES, CONFIG, SERVICE_PID, THREE, Site, others
 
 GUIDE = "docs/edges.md"

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 
-from cluster.hosts import require, until
+from kit import require, until
 from pages import HOSTS
 
 from equal_hosts import guide, servers

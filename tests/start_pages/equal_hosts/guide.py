@@ -3,7 +3,7 @@
 import re
 
 import pages
-from cluster.hosts import require, until
+from kit import require, until
 from pages import CLUSTER
 
 from equal_hosts.clients import ADDRESS, ZONE, require_served

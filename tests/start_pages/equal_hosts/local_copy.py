@@ -6,7 +6,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from cluster.hosts import require, until
+from kit import holds_until, require, throughout, until, within
 
 from equal_hosts import guide, servers, split_layout
 from equal_hosts.clients import ADDRESS, ZONE
@@ -27,14 +27,11 @@ from equal_hosts.service import (
     SECONDS,
     await_end,
     health,
-    holds_until,
     kill,
     require_unhealthy,
     start,
     status,
     stop,
-    throughout,
-    within,
 )
 from equal_hosts.site import ADDRESSES, THREE, Site, others
 

@@ -2,7 +2,7 @@
 
 import re
 
-from cluster.hosts import require, until
+from kit import require, until
 
 from equal_hosts import pool
 from equal_hosts.clients import ADDRESS, ZONE, Clients, require_served

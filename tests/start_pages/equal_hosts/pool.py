@@ -2,7 +2,7 @@
 
 import json
 
-from cluster.hosts import require, until
+from kit import require, until
 
 from equal_hosts.servers import Master
 from equal_hosts.site import ADDRESSES, HOME, SERVICE_PID, THREE, Site

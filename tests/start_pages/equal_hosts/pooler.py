@@ -5,7 +5,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster.example import PASSWORD
-from cluster.hosts import require, until
+from kit import require, until
 
 from equal_hosts import guide, servers
 from equal_hosts.clients import ADDRESS, Clients, require_served

@@ -4,7 +4,7 @@ import time
 
 import pages
 from cluster.example import PASSWORD
-from cluster.hosts import require, until
+from kit import require, until
 from pages import CLUSTER, FIRST_SERVER, HOSTS
 
 from equal_hosts import guide, pool, servers

@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 
-from cluster.hosts import require, until
+from kit import require, until
 
 from equal_hosts.clients import dig
 from equal_hosts.site import ADDRESSES, THREE, Site

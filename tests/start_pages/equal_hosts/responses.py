@@ -5,7 +5,7 @@ import subprocess
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from cluster.hosts import require
+from kit import require
 
 from equal_hosts.resolver import SERVFAIL, SILENCE
 from equal_hosts.site import ADDRESSES

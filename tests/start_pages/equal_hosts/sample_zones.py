@@ -4,7 +4,7 @@ import json
 import time
 from collections.abc import Iterator
 
-from cluster.hosts import require, until
+from kit import require, until
 
 from equal_hosts.clients import ADDRESS, SIGNED_ZONE, ZONE, Clients
 from equal_hosts.resolver import SERVFAIL, Resolver

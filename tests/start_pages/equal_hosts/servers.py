@@ -2,8 +2,8 @@
 
 import pages
 from cluster.example import PASSWORD
-from cluster.hosts import require, until
-from pages import CLUSTER, ROOT
+from kit import ROOT, require, until
+from pages import CLUSTER
 
 from equal_hosts.site import ADDRESSES, HOME, Site
 

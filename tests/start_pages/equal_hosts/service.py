@@ -1,10 +1,7 @@
-"""Starts and stops a host's service, reads its reports, and repeats checks while it changes its state."""
+"""Starts and stops a host's service, and reads its reports."""
 
-import time
-from collections.abc import Callable
 
-from cluster.hosts import TIMEOUT, require, until
-from pages import Failure
+from kit import require, until
 
 from equal_hosts.site import SERVICE_PID, THREE, Site
 
@@ -12,43 +9,6 @@ from equal_hosts.site import SERVICE_PID, THREE, Site
 SECONDS = 15
 CRITICAL = 2
 NO_DNS = "answers no DNS"
-
-
-def within(seconds: float, what: str, check: Callable[[], object]) -> None:
-    """Repeats a check until it passes, for a behaviour that has a time limit."""
-    start = time.monotonic()
-    while True:
-        try:
-            check()
-        except Failure as failure:
-            require(time.monotonic() - start < seconds, f"not within {seconds} s: {what}: {failure}")
-            time.sleep(0.5)
-        else:
-            print(f"after {time.monotonic() - start:.0f} s, {what}")
-            return
-
-
-def throughout(seconds: float, check: Callable[[], object], pause: float = 1) -> None:
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        check()
-        time.sleep(pause)
-
-
-def holds_until(check: Callable[[], object], goal: Callable[[], object]) -> None:
-    """Waits until `goal` passes, and requires that `check` never fails meanwhile."""
-    deadline = time.monotonic() + TIMEOUT
-    while True:
-        check()
-        try:
-            goal()
-        except Failure:
-            if time.monotonic() > deadline:
-                raise
-            time.sleep(1)
-        else:
-            check()
-            return
 
 
 def start(site: Site, host: str) -> None:

@@ -15,9 +15,8 @@ from pathlib import Path
 from typing import TypeVar
 
 import pages
-from cluster.hosts import Network, require
-from host import output_of
-from pages import ROOT, Place
+from kit import ROOT, Network, output_of, require
+from pages import Place
 
 THREE = ("ns1", "ns2", "ns3")
 FIVE = (*THREE, "ns4", "ns5")
@@ -56,7 +55,6 @@ class Site(Network):
         output_of("ip", "link", "set", "lo", "up")
         self.packages, self.logs = packages, logs
         self.followed: set[Place] = set()
-        self.variables["UNIT_STATE"] = "/var/log"
         self.certificates = logs / "certificates"
         self.certificates.mkdir()
 
@@ -66,7 +64,8 @@ class Site(Network):
         (self.logs / host / "pid").unlink(missing_ok=True)
         unshare = ["unshare", *self.NAMESPACES, "--fork", "--kill-child", "--mount-proc"]
         command = [*unshare, sys.executable, "-Bm", "equal_hosts.boot", host, self.logs / host]
-        parent = subprocess.Popen(command, cwd=ROOT / "tests/start_pages", stdout=subprocess.PIPE)
+        variables = os.environ | {"PYTHONPATH": str(ROOT / "tests")}
+        parent = subprocess.Popen(command, cwd=ROOT / "tests/start_pages", env=variables, stdout=subprocess.PIPE)
         require(parent.stdout.readline(), f"cannot create {host}")
         self.attach(host, int(output_of("pgrep", "--parent", str(parent.pid))), ADDRESSES[host])
         script = f"""

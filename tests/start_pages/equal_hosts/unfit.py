@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pages
-from cluster.hosts import require, until
+from kit import holds_until, require, throughout, until, within
 from pages import HOSTS
 
 from equal_hosts import guide, pool, servers
@@ -28,15 +28,12 @@ from equal_hosts.service import (
     CRITICAL,
     SECONDS,
     await_healthy,
-    holds_until,
     require_no_dns_reported,
     require_unhealthy,
     restart,
     start,
     status,
     stop,
-    throughout,
-    within,
 )
 from equal_hosts.site import (
     ADDRESSES,
