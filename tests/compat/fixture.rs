@@ -20,11 +20,10 @@ pub(crate) const V0_2: Release = Release("0.2.0");
 pub(crate) const V0_3: Release = Release("0.3.0");
 pub(crate) const V0_4: Release = Release("0.4.0");
 pub(crate) const V0_5: Release = Release("0.5.0");
-pub(crate) const V0_6: Release = Release("0.6.0");
 
 /// Every release, oldest first.
 pub(crate) fn releases() -> impl Iterator<Item = Release> {
-    include_str!("../releases.txt").lines().map(|line| Release(line.split_once(' ').unwrap().0))
+    crate::support::releases::versions().map(Release)
 }
 
 impl Release {

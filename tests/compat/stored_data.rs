@@ -5,10 +5,11 @@
 
 use serde_json::json;
 
-use crate::fixture::{Release, V0_1, V0_2, V0_3, V0_4, V0_5, V0_6};
+use crate::fixture::Release;
 use crate::raft_folder;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
+use crate::support::releases::for_each_release;
 use crate::upgraded::Upgraded;
 
 const GREATEST_FENCE: &str = "SELECT MAX(token) FROM fences";
@@ -23,37 +24,10 @@ const ZONES_WITH_SELECTED_KEY: &str = "SELECT z.name FROM zone_master_keys m JOI
 /// No route shows that a zone was once delegated here, which keeps its problem through the next check.
 const LOST_ZONES: &str = "SELECT COUNT(*) FROM parent_verdicts WHERE was_here AND state = 'elsewhere'";
 
-#[tokio::test]
-async fn sqlite_folder_opens_with_all_its_content() {
-    assert_sqlite_folder_opens(V0_1).await;
-}
+for_each_release!(sqlite_folder_opens_with_all_its_content);
 
-#[tokio::test]
-async fn sqlite_folder_opens_with_all_its_content_from_0_2_0() {
-    assert_sqlite_folder_opens(V0_2).await;
-}
-
-#[tokio::test]
-async fn sqlite_folder_opens_with_all_its_content_from_0_3_0() {
-    assert_sqlite_folder_opens(V0_3).await;
-}
-
-#[tokio::test]
-async fn sqlite_folder_opens_with_all_its_content_from_0_4_0() {
-    assert_sqlite_folder_opens(V0_4).await;
-}
-
-#[tokio::test]
-async fn sqlite_folder_opens_with_all_its_content_from_0_5_0() {
-    assert_sqlite_folder_opens(V0_5).await;
-}
-
-#[tokio::test]
-async fn sqlite_folder_opens_with_all_its_content_from_0_6_0() {
-    assert_sqlite_folder_opens(V0_6).await;
-}
-
-async fn assert_sqlite_folder_opens(release: Release) {
+async fn sqlite_folder_opens_with_all_its_content(version: &'static str) {
+    let release = Release(version);
     let folder = release.unpack("sqlite.tar.gz");
     let file = folder.path().join("ordain.db");
     let upgraded =
@@ -83,37 +57,10 @@ async fn assert_sqlite_folder_opens(release: Release) {
     }
 }
 
-#[tokio::test]
-async fn postgres_dump_and_raft_folder_open_with_all_their_content() {
-    assert_postgres_dump_opens(V0_1).await;
-}
+for_each_release!(postgres_dump_and_raft_folder_open_with_all_their_content);
 
-#[tokio::test]
-async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_2_0() {
-    assert_postgres_dump_opens(V0_2).await;
-}
-
-#[tokio::test]
-async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_3_0() {
-    assert_postgres_dump_opens(V0_3).await;
-}
-
-#[tokio::test]
-async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_4_0() {
-    assert_postgres_dump_opens(V0_4).await;
-}
-
-#[tokio::test]
-async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_5_0() {
-    assert_postgres_dump_opens(V0_5).await;
-}
-
-#[tokio::test]
-async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_6_0() {
-    assert_postgres_dump_opens(V0_6).await;
-}
-
-async fn assert_postgres_dump_opens(release: Release) {
+async fn postgres_dump_and_raft_folder_open_with_all_their_content(version: &'static str) {
+    let release = Release(version);
     let url = Postgres::shared().database().await;
     let (database, connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls).await.unwrap();
     tokio::spawn(connection);

@@ -11,13 +11,13 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use super::writer::{Acknowledged, WRITES_PER_ZONE, Writer};
-use crate::fixture::{Release, V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, dig};
+use crate::fixture::dig;
 use crate::support::client::Client as _;
 use crate::support::part::{Part, Surroundings, program};
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
-use crate::support::releases;
+use crate::support::releases::{self, for_each_release};
 use crate::support::wait::eventually;
 
 /// Service and instance number, in the order of replacement.
@@ -147,38 +147,10 @@ impl Fleet {
     }
 }
 
-#[tokio::test]
-async fn rolling_upgrade_under_writes_loses_nothing() {
-    upgrade_under_writes(V0_1).await;
-}
+for_each_release!(rolling_upgrade_under_writes_loses_nothing);
 
-#[tokio::test]
-async fn rolling_upgrade_under_writes_loses_nothing_from_0_2_0() {
-    upgrade_under_writes(V0_2).await;
-}
-
-#[tokio::test]
-async fn rolling_upgrade_under_writes_loses_nothing_from_0_3_0() {
-    upgrade_under_writes(V0_3).await;
-}
-
-#[tokio::test]
-async fn rolling_upgrade_under_writes_loses_nothing_from_0_4_0() {
-    upgrade_under_writes(V0_4).await;
-}
-
-#[tokio::test]
-async fn rolling_upgrade_under_writes_loses_nothing_from_0_5_0() {
-    upgrade_under_writes(V0_5).await;
-}
-
-#[tokio::test]
-async fn rolling_upgrade_under_writes_loses_nothing_from_0_6_0() {
-    upgrade_under_writes(V0_6).await;
-}
-
-async fn upgrade_under_writes(release: Release) {
-    let previous = releases::binary(release.0);
+async fn rolling_upgrade_under_writes_loses_nothing(version: &str) {
+    let previous = releases::binary(version);
     let folder = tempfile::tempdir().unwrap();
     let mut fleet = Fleet::start(folder.path(), &previous).await;
     let cluster = fleet.until_cluster_is_whole(&previous).await;
