@@ -1,9 +1,20 @@
+# The gate. Together, these jobs run what .ci/run runs.
 name: test
 on: [push, pull_request]
 permissions:
   contents: read
+env:
+  CARGO_INCREMENTAL: 0
 jobs:
   gate:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {name: lints, command: scripts/lint}
+          - {name: quick-tests, command: scripts/test}
+          - {name: other-tests, command: ORDAIN_TEST_LINTS=0 scripts/test --rest}
     runs-on: ubuntu-latest
     # The tests install Debian 12's packages.
     container: rust:1.95-bookworm
@@ -11,4 +22,9 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      # Keeps the compiled dependencies and nextest.
+      - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.name }}
+          cache-on-failure: true
+      - run: ${{ matrix.command }}
