@@ -5,7 +5,7 @@
 # In the order in which they run.
 # shellcheck disable=SC2034 # scripts/test reads it.
 all_suites=(rust rabbitmq4 console api released build package start-pages https api-clients tools status openstack
-    tempest faults patroni operations hosts)
+    tempest faults patroni operations hosts seeds)
 ordain=$(realpath -m "${CARGO_TARGET_DIR:-target}")/debug/ordain
 
 # Like step_with, but also skipped if RabbitMQ 4 cannot be installed.
@@ -143,4 +143,33 @@ suite_operations() {
 suite_hosts() {
     step_with "NETNS RABBITMQ POSTGRES BIND" "three equal hosts: set-up, faults and procedures" \
         tests/start_pages/three_hosts.py "$ordain"
+}
+
+run_example() { # NAME OPTION…
+    cargo build --workspace --locked --example "$1" || return
+    timeout --verbose --foreground 30m "${ordain%/*}/examples/$1" "${@:2}"
+}
+
+dnssec_model() { ORDAIN_MODEL_SEEDS=$1 rust_tests 'binary(in_process) & test(/^dnssec::model::/)'; }
+
+# No filter tells a property test from another unit test, so all of them run.
+property_tests() {
+    PROPTEST_RNG_SEED=$1 COORDINATOR_SEED=$1 COORDINATOR_FUZZ_SEED=$1 \
+        rust_tests '(kind(lib) - test(/^slow::/)) | (binary(simulated) & test(/^machine::/))'
+}
+
+# Runs the seeded tests with other seeds than their fixed ones. The summary says how to repeat the run.
+suite_seeds() {
+    local seed=${ORDAIN_FRESH_SEED:-} commit
+    if [ -z "$seed" ]; then
+        commit=$(git rev-parse HEAD) || fail "without a commit, the suite needs ORDAIN_FRESH_SEED"
+        seed=$((16#${commit:0:8}))
+    fi
+    [[ $seed =~ ^[1-9][0-9]{0,17}$ ]] || fail "ORDAIN_FRESH_SEED must be a positive number of up to 18 digits, not '$seed'"
+    step "Raft simulations from seed $seed" run_example simulate --seeds "$seed..$((seed + 200))"
+    step "chaos runs from seed $seed" run_example chaos --seeds "$seed..$((seed + 8))"
+    step "chaos runs on equal hosts from seed $seed" run_example chaos --layout hosts --seeds "$seed..$((seed + 8))"
+    step "DNSSEC model from seed $seed" dnssec_model "$seed..$((seed + 20))"
+    step "property tests with seed $seed" property_tests "$seed"
+    summary+=("To repeat these seeds: ORDAIN_FRESH_SEED=$seed scripts/test --slow seeds")
 }
