@@ -14,8 +14,9 @@ use ordain::clock::Clock;
 use ordain::config::Config;
 use ordain::deployment::read_pools;
 use rusqlite::{Connection, OpenFlags, params};
-use serde::Deserialize;
-use toml::{Spanned, Table, Value};
+use toml::{Table, Value};
+
+use super::config_file::ConfigFile;
 
 /// A regular file that only its owner can read.
 const MODE: u32 = 0o100_600;
@@ -36,7 +37,7 @@ impl Archive {
     pub(super) fn collect(config_file: &Path, config: &Config) -> anyhow::Result<Self> {
         let text = with_keys(&super::read(config_file)?, &[])?;
         let mut named = BTreeSet::from_iter(config.pools_file.iter().chain(&config.policy.file).cloned());
-        named_files(&parse::<Table>(&text)?, &mut named);
+        named_files(&parse(&text)?, &mut named);
         let own = Entry { path: std::path::absolute(config_file)?, content: text.into_bytes() };
         let mut archive = Self { entries: vec![own], problems: Vec::new() };
         for folder in &config.policy.dirs {
@@ -129,24 +130,15 @@ pub(super) fn read(backup: &Path) -> anyhow::Result<(Entry, Vec<Entry>)> {
 
 /// Returns the configuration with these `[secrets] keys` in place of its own.
 pub(super) fn with_keys(text: &str, keys: &[String]) -> anyhow::Result<String> {
-    #[derive(Deserialize)]
-    struct File {
-        secrets: Option<Secrets>,
+    const KEY: &str = "secrets.keys";
+    let mut config = ConfigFile::parse(text)?;
+    if config.has(KEY) || !keys.is_empty() {
+        config.set_list(KEY, keys)?;
     }
-    #[derive(Deserialize)]
-    struct Secrets {
-        keys: Option<Spanned<Value>>,
-    }
-    let (mut edited, list) = (text.to_owned(), serde_json::to_string(keys)?);
-    match parse::<File>(text)?.secrets.and_then(|secrets| secrets.keys) {
-        Some(old) => edited.replace_range(old.span(), &list),
-        None if keys.is_empty() => {}
-        None => edited = format!("{text}\n[secrets]\nkeys = {list}\n"),
-    }
-    Ok(edited)
+    Ok(config.text())
 }
 
-fn parse<T: serde::de::DeserializeOwned>(text: &str) -> anyhow::Result<T> {
+fn parse(text: &str) -> anyhow::Result<Table> {
     // The parser's own message quotes the line, which may hold a key.
     toml::from_str(text).map_err(|error| anyhow!("invalid TOML: {}", error.message()))
 }

@@ -9,6 +9,7 @@ mod backups;
 mod client;
 mod cluster;
 mod config;
+mod config_file;
 mod configured;
 mod database_name;
 mod db;

@@ -1,22 +1,19 @@
 //! Adds a server to the text of the pool file and of the configuration, and keeps their comments.
 //!
-//! Invariant: an edited file is parsed again, and must differ from the old one by exactly the additions.
+//! Invariant: an edited pool file is parsed again, and must differ from the old one by exactly the additions.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
 use anyhow::{Context as _, anyhow, ensure};
 use ipnet::IpNet;
-use ordain::config::Settings;
 use ordain::config::files::pool_file::PoolSpec;
-use ordain::config::load::ConfigError;
 use ordain::deployment::read_pools;
-use serde::Deserialize;
-use toml::Spanned;
 
 use super::name_server::NameServer;
 use super::remove;
 use super::templates::{self, list};
+use crate::cli::config_file::ConfigFile;
 
 /// The beginnings of the pool's attributes that are about one server each.
 pub(super) const NS_ADDRESSES: &str = "ns_addresses_";
@@ -26,17 +23,6 @@ pub(super) const ALLOW_TRANSFER: &str = "allow_transfer_";
 /// Lines of a pool file, by the key that they belong below.
 pub(super) type Additions = BTreeMap<&'static str, String>;
 
-/// Reads a configuration without the environment, which is not the service's.
-pub(super) fn parse_config(text: &str) -> anyhow::Result<Settings> {
-    // The parser's own message quotes the line, which may hold a key.
-    let tree = toml::from_str(text).map_err(|error| {
-        let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or(text);
-        let line = before.split('\n').count();
-        anyhow!("invalid TOML in line {line} of the configuration: {}", error.message())
-    })?;
-    Ok(Settings::from_tree(tree).map_err(|errors| ConfigError::Mistakes { mistakes: errors })?)
-}
-
 /// Returns the configuration with `sources` in `[mdns] allow_transfer` and without the entries for exactly the addresses
 /// `retired`, or `None` if that changes nothing.
 pub(super) fn allow_transfer(
@@ -44,32 +30,17 @@ pub(super) fn allow_transfer(
     sources: &[IpAddr],
     retired: &[IpAddr],
 ) -> anyhow::Result<Option<String>> {
-    #[derive(Deserialize)]
-    struct File {
-        mdns: Mdns,
-    }
-    #[derive(Deserialize)]
-    struct Mdns {
-        allow_transfer: Spanned<Vec<String>>,
-    }
-    let allowed = parse_config(text)?.config.mdns.allow_transfer;
+    const KEY: &str = "mdns.allow_transfer";
+    let mut config = ConfigFile::parse(text)?;
+    let allowed = config.settings()?.config.mdns.allow_transfer;
+    let entry = |ip: &IpAddr| IpNet::from(*ip).to_string();
     let missing = sources.iter().filter(|ip| !allowed.iter().any(|network| network.contains(**ip)));
-    let missing: Vec<String> = missing.map(|ip| IpNet::from(*ip).to_string()).collect();
-    let file = toml::from_str::<File>(text).ok();
-    let is_kept = |entry: &&String| !retired.iter().any(|ip| IpNet::from(*ip).to_string() == **entry);
-    let keeps_all =
-        file.iter().flat_map(|file| file.mdns.allow_transfer.get_ref()).all(|entry| is_kept(&entry));
-    if missing.is_empty() && keeps_all {
-        return Ok(None);
-    }
-    let old = file
-        .with_context(|| format!("add {} to [mdns] allow_transfer first", list(&missing)))?
-        .mdns
-        .allow_transfer;
-    let mut edited = text.to_owned();
-    edited.replace_range(old.span(), &list(old.get_ref().iter().filter(is_kept).chain(&missing)));
-    parse_config(&edited)?;
-    Ok(Some(edited))
+    let missing = Vec::from_iter(missing.map(entry));
+    // A new key would replace the default list.
+    ensure!(missing.is_empty() || config.has(KEY), "add {} to [mdns] allow_transfer first", list(&missing));
+    let has_changed = config.change_list(KEY, &Vec::from_iter(retired.iter().map(entry)), &missing)?;
+    config.settings()?;
+    Ok(has_changed.then(|| config.text()))
 }
 
 /// Returns the pool file with the lines of `additions` below their keys. `host` is for the error.

@@ -45,6 +45,7 @@ use self::join_code::JoinCode;
 pub(super) use self::name_server::from_here;
 use self::name_server::{LocalAddresses, NameServer};
 pub(super) use self::remove_server::RemoveServer;
+use super::config_file::ConfigFile;
 
 const PACKAGE_CONFIG: &str = "/etc/ordain/ordain.toml";
 const API_PORT: u16 = 9001;
@@ -269,7 +270,7 @@ impl Setup {
         let config = templates::config(self);
         let servers = [&self.own].into_iter().chain(&self.others);
         let pools = templates::pools(servers, self.dns.iter().copied().map(from_here));
-        let settings = edit::parse_config(&config)?;
+        let settings = ConfigFile::parse(&config)?.settings()?;
         read_pools(&pools)?;
         let token = SecretToken::of(rand::random());
         let mut files = NewFiles::new(&self.data_dir);

@@ -15,6 +15,7 @@ use ordain::domain::suggestion::suggest;
 use super::files::{Access, NewFiles};
 use super::name_server::LocalAddresses;
 use super::{Init, database, edit, prompt};
+use crate::cli::config_file::ConfigFile;
 use crate::cli::{archive, run_in_system, warn};
 
 /// Creates the files. Returns the text for the operator.
@@ -36,7 +37,7 @@ pub(super) fn run(init: &Init, backup: &Path) -> anyhow::Result<String> {
 
     let text = String::from_utf8(own.content).context("the backup's configuration is not UTF-8")?;
     let text = archive::with_keys(&text, &keys(&prompt("Secrets key of the lost server: ")?))?;
-    let config = edit::parse_config(&text)?.config;
+    let config = ConfigFile::parse(&text)?.settings()?.config;
     let file = match &config.database.url {
         DatabaseUrl::SqliteFile(file) if file.parent() == Some(init.data_dir.as_path()) => file.clone(),
         other => {

@@ -10,10 +10,10 @@ use ordain::config::Settings;
 use ordain::deployment::{host_setup, open_store};
 use ordain::domain::dns::name::Name;
 
-use super::config_file::ConfigFile;
 use super::hosts::{Host, Hosts, PrivateAddress};
 use super::join_file::JoinFile;
 use super::{UNCHANGED, dns_port, host_token, pool, raft, settings_of};
+use crate::cli::config_file::ConfigFile;
 use crate::cli::init::name_server::{self, NameServer};
 use crate::cli::init::pool_editor::PoolEditor;
 use crate::cli::init::{absolute, files};

@@ -12,10 +12,10 @@ use ordain::domain::auth::static_token::SecretToken;
 use ordain::domain::suggestion::suggest;
 use ordain::store::Store;
 
-use super::config_file::ConfigFile;
 use super::hosts::{Host, Hosts};
 use super::join_file::{JoinFile, database_ca_file};
 use super::{UNCHANGED, check_listeners, dns_port, host_token, is_set_up, pool, settings_of};
+use crate::cli::config_file::ConfigFile;
 use crate::cli::init::files::{self, Access, NewFiles};
 use crate::cli::init::name_server::{LocalAddresses, from_here};
 use crate::cli::init::pool_editor::PoolEditor;
@@ -101,7 +101,7 @@ fn create(init: &Init, hosts: &Hosts, own: &Host) -> anyhow::Result<String> {
 
 fn convert(init: &Init, hosts: &Hosts, own: &Host) -> anyhow::Result<String> {
     let old_text = read(&init.config)?;
-    let old = edit::parse_config(&old_text)?;
+    let old = ConfigFile::parse(&old_text)?.settings()?;
     ensure!(
         matches!(old.database.url, DatabaseUrl::SqliteFile(_)),
         "--convert needs the server's SQLite file in [database] url, and changes that key itself"

@@ -11,14 +11,14 @@ use ordain::deployment::{check_certificate, host_setup, open_store, read_pools};
 use ordain::domain::auth::static_token::SecretToken;
 use ordain::domain::suggestion::suggest;
 
-use super::config_file::ConfigFile;
 use super::hosts::Hosts;
 use super::join_file::{JoinFile, RENEW};
 use super::{UNCHANGED, check_listeners, host_token, is_set_up, settings_of};
+use crate::cli::config_file::ConfigFile;
 use crate::cli::init::files::{Access, NewFiles};
 use crate::cli::init::name_server::LocalAddresses;
 use crate::cli::init::pool_editor::PoolEditor;
-use crate::cli::init::{Init, database, edit};
+use crate::cli::init::{Init, database};
 use crate::cli::{read, run_in_system};
 
 /// Returns the text for the operator.
@@ -151,7 +151,7 @@ fn staged(
         std::fs::write(&copy, content).context("failed to write a temporary file")?;
         text = text.replace(&*path.to_string_lossy(), &copy.to_string_lossy());
     }
-    edit::parse_config(&text)
+    ConfigFile::parse(&text)?.settings()
 }
 
 async fn check(settings: &Settings, deployment: &str) -> anyhow::Result<()> {

@@ -13,9 +13,9 @@ use anyhow::{Context as _, anyhow, ensure};
 use ordain::config::{DatabaseUrl, Settings};
 use serde::{Deserialize, Serialize};
 
-use super::config_file::ConfigFile;
 use super::hosts::Hosts;
 use crate::cli::archive::{self, Archive};
+use crate::cli::config_file::ConfigFile;
 use crate::cli::init::pool_editor;
 use crate::cli::{read, read_text, warn};
 

@@ -5,8 +5,8 @@
 //! - On a host that is set up, both `--cluster` and `--join` only finish what is left: the start, and the vote.
 
 mod commands;
-mod config_file;
 mod first;
+mod host_config;
 mod host_token;
 mod hosts;
 mod join;
@@ -21,12 +21,12 @@ use anyhow::{Context as _, ensure};
 use ordain::config::{CoordinatorKind, Settings};
 
 pub(in crate::cli) use self::commands::HostCommand;
-use self::config_file::ConfigFile;
 pub(super) use self::hosts::{Hosts, PrivateAddress};
 use super::join_code::JoinCode;
 use super::name_server::NameServer;
 use super::pool_editor::PoolEditor;
-use super::{Init, edit, listeners, summary};
+use super::{Init, listeners, summary};
+use crate::cli::config_file::ConfigFile;
 use crate::cli::{database_name, print_stdout, read, run_in_system, warn};
 
 const UNCHANGED: &str = "nothing was changed";
@@ -62,11 +62,11 @@ pub(super) fn settings_of_any_site(config: &Path) -> anyhow::Result<Settings> {
 
 /// The settings that the service would have if the file `config` had this text.
 pub(super) fn settings_after(config: &Path, text: &str) -> anyhow::Result<Settings> {
+    let mut file = ConfigFile::parse(text)?;
     if Hosts::file_beside(config).exists() {
-        ConfigFile::parse(text)?.with_environment_beside(config)?.settings()
-    } else {
-        edit::parse_config(text)
+        file = file.with_environment_beside(config)?;
     }
+    file.settings()
 }
 
 /// Fails on a cluster whose hosts have pool files, because a command would change only this host's.

@@ -1,19 +1,18 @@
-//! Edits the configuration of a cluster's host, and keeps its comments.
+//! The changes that make a configuration that of a cluster's host.
 
-use std::fmt::Display;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow, ensure};
 use data_encoding::HEXLOWER;
 use ipnet::IpNet;
-use ordain::config::{BrokerUrl, Settings};
-use toml_edit::{DocumentMut, Item, Table, TableLike, Value};
+use ordain::config::BrokerUrl;
 
 use super::dns_port;
 use super::hosts::{Host, Hosts};
+use crate::cli::config_file::ConfigFile;
 use crate::cli::init::name_server::LocalAddresses;
-use crate::cli::init::{Init, absolute, edit};
+use crate::cli::init::{Init, absolute};
 use crate::cli::{read, unit_files, warn};
 
 /// The lists of listen addresses, other than those of plain DNS and Raft.
@@ -31,16 +30,7 @@ const OWN_FILES: [&str; 8] = [
     "transport.amqp.key_file",
 ];
 
-pub(super) struct ConfigFile(DocumentMut);
-
 impl ConfigFile {
-    pub(super) fn parse(text: &str) -> anyhow::Result<Self> {
-        // The parser's own message quotes the line, which may hold a key.
-        let document =
-            text.parse::<DocumentMut>().map_err(|error| anyhow!("invalid TOML: {}", error.message()));
-        Ok(Self(document?))
-    }
-
     /// Reads a configuration, with the keys that the service gets from the file `environment` beside it.
     pub(super) fn read_with_environment(file: &Path) -> anyhow::Result<Self> {
         Self::parse(&read(file)?)?.with_environment_beside(file)
@@ -56,26 +46,14 @@ impl ConfigFile {
         Ok(self)
     }
 
-    pub(super) fn text(&self) -> String {
-        self.0.to_string()
-    }
-
-    pub(super) fn settings(&self) -> anyhow::Result<Settings> {
-        edit::parse_config(&self.text())
-    }
-
     /// The configured certificates and keys that belong to one host, each with its configuration key.
     pub(super) fn own_files(&self) -> impl Iterator<Item = (&str, &str)> {
-        OWN_FILES.into_iter().filter_map(|key| Some((key, self.get(key)?.as_str()?)))
+        OWN_FILES.into_iter().filter_map(|key| Some((key, self.string(key)?)))
     }
 
     /// For a cluster whose database alone keeps the pools.
     pub(super) fn remove_pool_file(&mut self) {
-        let Some(section) = self.0.get_mut("pools").and_then(Item::as_table_like_mut) else { return };
-        section.remove("file");
-        if section.is_empty() {
-            self.0.remove("pools");
-        }
+        self.remove_key("pools", "file");
     }
 
     /// Turns the configuration of a single server into the one that all hosts of a new cluster share.
@@ -83,7 +61,7 @@ impl ConfigFile {
         let secret = || HEXLOWER.encode(&rand::random::<[u8; 16]>());
         self.set("database.url", database)?;
         // The timer that this section watches backs up only SQLite.
-        self.0.remove("backup");
+        self.remove_section("backup");
         if self.strings("mdns.cookie_secrets").is_empty() {
             self.set_list("mdns.cookie_secrets", [secret()])?;
         }
@@ -113,15 +91,9 @@ impl ConfigFile {
         self.set_list("coordinator.raft.peers", new.all.iter().map(|host| host.raft))?;
         let network = |ip: &IpAddr| IpNet::from(*ip).to_string();
         let retired = Vec::from_iter(old.addresses().difference(&new.addresses()).map(network));
+        let added = Vec::from_iter(new.addresses().difference(&old.addresses()).map(network));
         for key in ["mdns.allow_transfer", "mdns.rate_limit.exempt"] {
-            let mut networks = self.strings(key);
-            networks.retain(|one| !retired.contains(one));
-            for added in new.addresses().difference(&old.addresses()).map(network) {
-                if !networks.contains(&added) {
-                    networks.push(added);
-                }
-            }
-            self.set_list(key, networks)?;
+            self.change_list(key, &retired, &added)?;
         }
         Ok(())
     }
@@ -149,7 +121,7 @@ impl ConfigFile {
         let addresses = Vec::from_iter(own.addresses());
         self.set_list("mdns.listen", local.listeners(&addresses, dns_port(&self.settings()?)?))?;
         for key in ["coordinator.raft.name", "mdns.nsid"] {
-            if self.get(key).is_some() {
+            if self.has(key) {
                 self.set(key, own.name())?;
             }
         }
@@ -192,48 +164,6 @@ impl ConfigFile {
         }
         if !init.resolvers.is_empty() {
             self.set_list("delegation.resolvers", &init.resolvers)?;
-        }
-        Ok(())
-    }
-
-    fn get(&self, path: &str) -> Option<&Item> {
-        path.split('.').try_fold(self.0.as_item(), |item, key| item.get(key))
-    }
-
-    /// Reads a list, which the configuration may also write as one string with commas.
-    fn strings(&self, path: &str) -> Vec<String> {
-        match self.get(path).and_then(Item::as_value) {
-            Some(Value::Array(items)) => items.iter().filter_map(Value::as_str).map(String::from).collect(),
-            Some(Value::String(text)) => text.value().split(',').map(|item| item.trim().to_owned()).collect(),
-            _ => Vec::new(),
-        }
-    }
-
-    /// Returns the section of a dotted path, which is created if it is missing, and the key in it.
-    fn section_of<'p>(&mut self, path: &'p str) -> anyhow::Result<(&mut dyn TableLike, &'p str)> {
-        let (sections, key) = path.rsplit_once('.').context("a key must be in a section")?;
-        let mut section: &mut dyn TableLike = self.0.as_table_mut();
-        for name in sections.split('.') {
-            let inner = section.entry(name).or_insert(Item::Table(Table::new()));
-            section = inner.as_table_like_mut().with_context(|| format!("{name} is not a section"))?;
-        }
-        Ok((section, key))
-    }
-
-    fn set(&mut self, path: &str, value: impl Into<Value>) -> anyhow::Result<()> {
-        let (section, key) = self.section_of(path)?;
-        *section.entry(key).or_insert(Item::None) = toml_edit::value(value);
-        Ok(())
-    }
-
-    fn set_list(&mut self, path: &str, items: impl IntoIterator<Item: Display>) -> anyhow::Result<()> {
-        self.set(path, Value::from_iter(items.into_iter().map(|item| item.to_string())))
-    }
-
-    fn comment(&mut self, path: &str, text: &str) -> anyhow::Result<()> {
-        let (section, key) = self.section_of(path)?;
-        if let Some(mut key) = section.key_mut(key) {
-            key.leaf_decor_mut().set_prefix(format!("# {text}\n"));
         }
         Ok(())
     }
