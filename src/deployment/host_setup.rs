@@ -2,6 +2,8 @@
 //!
 //! Invariant: only [`create_deployment`] changes anything, and only in a database that no deployment has used.
 
+use std::path::{Path, PathBuf};
+
 use anyhow::{Context as _, bail, ensure};
 
 use super::comparison::own_user;
@@ -11,8 +13,21 @@ use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
 use crate::config::Settings;
 use crate::store::Store;
+use crate::store::driver::postgres_url;
 use crate::store::key_check::{self, Role};
 use crate::store::repo::admin::deployment;
+
+/// The file of certificates against which a PostgreSQL URL verifies its server.
+#[must_use]
+pub fn database_ca_file(url: &str) -> Option<PathBuf> {
+    postgres_url::ca_file(url)
+}
+
+/// Returns a PostgreSQL URL with `file` as its `sslrootcert`.
+#[must_use]
+pub fn with_database_ca_file(url: &str, file: &Path) -> String {
+    postgres_url::with_ca_file(url, file)
+}
 
 /// Gives an unused database the schema and a new id. The join files of an earlier attempt then stop working.
 ///

@@ -20,6 +20,7 @@ use futures::future::BoxFuture;
 pub use self::dialect::Dialect;
 pub use self::postgres::PostgresDriver;
 pub(super) use self::postgres::failure;
+pub(crate) use self::postgres::url as postgres_url;
 pub use self::sqlite::SqliteDriver;
 use super::error::StoreError;
 use super::row::Row;

@@ -93,6 +93,35 @@ async fn mistakes_name_their_cause_and_change_nothing() {
 }
 
 #[tokio::test]
+async fn each_form_of_the_databases_url_reaches_a_joining_host() {
+    let postgres = Postgres::shared();
+    for (user, parameters, needs_ca_file) in [
+        ("ordain", "sslmode=verify-full&sslrootcert=FOLDER%2Fmy%20ca.pem", true),
+        ("ordain", "sslrootcert=my%20ca.pem&sslmode=verify-full", true),
+        ("ordain", "sslmode=verify-full&sslrootcert=inner/../my%20ca.pem", true),
+        ("ordain", "sslmode=disable&sslrootcert=unused.pem", false),
+        ("ordain:x?sslrootcert=y", "sslmode=require", false),
+    ] {
+        let hosts = empty_hosts::<3>();
+        let [first, second, _] = &hosts;
+        std::fs::create_dir(first.path("inner")).unwrap();
+        std::fs::copy(postgres.authority(), first.path("my ca.pem")).unwrap();
+        let folder = first.path("").to_str().unwrap().trim_end_matches('/').replace('/', "%2F");
+        let parameters = parameters.replace("FOLDER", &folder);
+        let url = postgres.database().await.replace("ordain@127.0.0.1", &format!("{user}@localhost"));
+        let url = url.replace("sslmode=disable", &format!("hostaddr=127.0.0.1&{parameters}"));
+
+        first.init(&cluster_of(&hosts), &url).unwrap();
+        let join_file = first.read("cluster.join");
+        // The second host must use its own copy of the certificate.
+        first.lose_disk();
+        second.init("--join -", &join_file).unwrap();
+        assert_eq!(second.path("my ca.pem").exists(), needs_ca_file, "{url}");
+        second.run("cluster join-file -").unwrap();
+    }
+}
+
+#[tokio::test]
 async fn server_on_sqlite_becomes_a_cluster_whose_hosts_can_change() {
     let hosts = empty_hosts::<4>();
     let [first, second, third, fourth] = &hosts;

@@ -13,14 +13,14 @@ use ordain::domain::suggestion::suggest;
 use ordain::store::Store;
 
 use super::hosts::{Host, Hosts};
-use super::join_file::{JoinFile, database_ca_file};
+use super::join_file::JoinFile;
 use super::{UNCHANGED, check_listeners, dns_port, host_token, is_set_up, pool, settings_of};
 use crate::cli::config_file::ConfigFile;
 use crate::cli::init::files::{self, Access, NewFiles};
 use crate::cli::init::name_server::{LocalAddresses, from_here};
 use crate::cli::init::pool_editor::PoolEditor;
 use crate::cli::init::{Init, edit, prompt_for_secret, summary, systemd, templates};
-use crate::cli::{archive, read, run_in_system, warn};
+use crate::cli::{read, run_in_system, warn};
 
 /// Fewer hosts have no majority after the loss of one.
 const MIN_HOSTS: usize = 3;
@@ -151,7 +151,7 @@ fn configure(init: &Init, single: &str, hosts: &Hosts, own: &Host) -> anyhow::Re
     let settings = config.settings()?;
     check_listeners(&settings)?;
     check_certificate(&settings)?;
-    check_database_url(&settings, own)?;
+    warn_of_local_database(&settings, own);
     run_in_system(host_setup::check_broker(&settings)).context(UNCHANGED)?;
     Ok(config)
 }
@@ -183,12 +183,8 @@ fn ask_for_brokers(has_broker: bool) -> anyhow::Result<Vec<String>> {
     Ok(urls)
 }
 
-/// Checks that the URL means the same on the other hosts.
-fn check_database_url(settings: &Settings, own: &Host) -> anyhow::Result<()> {
-    ensure!(
-        database_ca_file(settings).is_none_or(archive::is_plain),
-        "sslrootcert in the database's URL must be an absolute path, without percent-encoding"
-    );
+/// Warns of a URL that means another server on the other hosts.
+fn warn_of_local_database(settings: &Settings, own: &Host) {
     let name = crate::cli::database_name::of(&settings.database.url);
     let is_local = ["@localhost", "@127.", "@[::1]"].iter().any(|host| name.contains(host));
     if is_local && !own.raft.ip().is_loopback() {
@@ -196,5 +192,4 @@ fn check_database_url(settings: &Settings, own: &Host) -> anyhow::Result<()> {
             "the database's URL names this host by loopback, so every other host needs a proxy at that address",
         );
     }
-    Ok(())
 }

@@ -1,20 +1,22 @@
 //! The changes that make a configuration that of a cluster's host.
 
 use std::net::{IpAddr, SocketAddr};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow, ensure};
 use data_encoding::HEXLOWER;
 use ipnet::IpNet;
 use ordain::config::BrokerUrl;
+use ordain::deployment::host_setup;
 
 use super::dns_port;
 use super::hosts::{Host, Hosts};
 use crate::cli::config_file::ConfigFile;
 use crate::cli::init::name_server::LocalAddresses;
 use crate::cli::init::{Init, absolute};
-use crate::cli::{read, unit_files, warn};
+use crate::cli::{archive, read, unit_files, warn};
 
+const DATABASE_URL: &str = "database.url";
 /// The lists of listen addresses, other than those of plain DNS and Raft.
 const LISTENERS: [&str; 5] =
     ["api.listen", "health.listen", "mdns.tls.listen_tls", "mdns.tls.listen_https", "mdns.tls.listen_quic"];
@@ -51,6 +53,42 @@ impl ConfigFile {
         OWN_FILES.into_iter().filter_map(|key| Some((key, self.string(key)?)))
     }
 
+    pub(super) fn database_ca_file(&self) -> Option<PathBuf> {
+        host_setup::database_ca_file(self.string(DATABASE_URL)?)
+    }
+
+    /// Leaves a URL that names the file already as the operator wrote it.
+    fn set_database_ca_file(&mut self, file: &Path) -> anyhow::Result<()> {
+        if self.database_ca_file().as_deref() == Some(file) {
+            return Ok(());
+        }
+        let url = self.string(DATABASE_URL).context("the configuration has no [database] url")?;
+        let url = host_setup::with_database_ca_file(url, file);
+        self.set(DATABASE_URL, url)
+    }
+
+    /// The service has another working directory, and a join file takes only absolute paths without `..`.
+    fn make_ca_file_absolute(&mut self) -> anyhow::Result<()> {
+        let Some(given) = self.database_ca_file() else { return Ok(()) };
+        let mut file = absolute(&given)?;
+        if !archive::is_plain(&file) {
+            file = file
+                .canonicalize()
+                .with_context(|| format!("cannot find sslrootcert {}", given.display()))?;
+        }
+        self.set_database_ca_file(&file)
+    }
+
+    /// Returns a copy whose files are elsewhere. `moved` replaces the paths in a text.
+    pub(super) fn with_paths(&self, moved: impl Fn(&str) -> String) -> anyhow::Result<Self> {
+        let mut copy = Self::parse(&moved(&self.text()))?;
+        // The URL may have its path in percent-encoding, which a replacement in the text misses.
+        if let Some(file) = self.database_ca_file() {
+            copy.set_database_ca_file(Path::new(&moved(&file.to_string_lossy())))?;
+        }
+        Ok(copy)
+    }
+
     /// For a cluster whose database alone keeps the pools.
     pub(super) fn remove_pool_file(&mut self) {
         self.remove_key("pools", "file");
@@ -59,7 +97,8 @@ impl ConfigFile {
     /// Turns the configuration of a single server into the one that all hosts of a new cluster share.
     pub(super) fn share(&mut self, database: &str, brokers: &[String], hosts: &Hosts) -> anyhow::Result<()> {
         let secret = || HEXLOWER.encode(&rand::random::<[u8; 16]>());
-        self.set("database.url", database)?;
+        self.set(DATABASE_URL, database)?;
+        self.make_ca_file_absolute()?;
         // The timer that this section watches backs up only SQLite.
         self.remove_section("backup");
         if self.strings("mdns.cookie_secrets").is_empty() {

@@ -50,7 +50,7 @@ pub(super) fn run(init: &Init, file: &Path) -> anyhow::Result<String> {
     })?;
 
     let moved = |text: &str| text.replace(&*join.folder.to_string_lossy(), &folder.to_string_lossy());
-    let mut config = ConfigFile::parse(&moved(&join.config))?;
+    let mut config = ConfigFile::parse(&join.config)?.with_paths(moved)?;
     config.move_to(own, &join.hosts, init)?;
     config.identify_as(own, init)?;
     for (key, path) in config.own_files() {
@@ -144,14 +144,17 @@ fn staged(
     missing: &BTreeMap<PathBuf, String>,
     folder: &Path,
 ) -> anyhow::Result<Settings> {
-    let mut text = config.text();
+    let mut copies = Vec::new();
     // In reverse order, a path comes before any path that is a prefix of it.
     for (number, (path, content)) in missing.iter().rev().enumerate() {
         let copy = folder.join(number.to_string());
         std::fs::write(&copy, content).context("failed to write a temporary file")?;
-        text = text.replace(&*path.to_string_lossy(), &copy.to_string_lossy());
+        copies.push((path.to_string_lossy().into_owned(), copy.to_string_lossy().into_owned()));
     }
-    ConfigFile::parse(&text)?.settings()
+    let moved = |text: &str| {
+        copies.iter().fold(text.to_owned(), |text, (path, copy)| text.replace(path.as_str(), copy))
+    };
+    config.with_paths(moved)?.settings()
 }
 
 async fn check(settings: &Settings, deployment: &str) -> anyhow::Result<()> {

@@ -10,7 +10,6 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow, ensure};
-use ordain::config::{DatabaseUrl, Settings};
 use serde::{Deserialize, Serialize};
 
 use super::hosts::Hosts;
@@ -62,7 +61,8 @@ impl JoinFile {
         let archive = Archive::collect(config_file, &settings)?;
         ensure!(archive.problems.is_empty(), "cannot make a join file: {}", archive.problems.join("; "));
         let mut files = BTreeMap::new();
-        for path in archive.named_paths().chain(database_ca_file(&settings)) {
+        let ca_file = config.database_ca_file();
+        for path in archive.named_paths().chain(ca_file.as_deref()) {
             if config.own_files().all(|(_, own)| Path::new(own) != path) {
                 files.insert(path.to_owned(), read(path)?);
             }
@@ -115,11 +115,4 @@ fn warn_if_exposed(file: &Path) {
             file.display()
         ));
     }
-}
-
-/// The file that `sslrootcert` in the database's URL names.
-pub(super) fn database_ca_file(settings: &Settings) -> Option<&Path> {
-    let DatabaseUrl::Postgres(url) = &settings.database.url else { return None };
-    let file = url.secret().split(['?', '&']).skip(1).find_map(|pair| pair.strip_prefix("sslrootcert="))?;
-    (file != "system").then(|| Path::new(file))
 }

@@ -41,7 +41,7 @@ mod statistics;
 mod timeline;
 mod tls;
 mod tx;
-mod url;
+pub(crate) mod url;
 mod value;
 mod writers;
 

@@ -1,17 +1,20 @@
-//! Parses PostgreSQL connection URLs.
+//! Parses PostgreSQL connection URLs, and changes their parameters.
 //!
 //! Invariants: parameters behave as in libpq, except that `verify-ca` also checks the host name and that
 //! `target_session_attrs` defaults to `read-write`. Errors never include a value, which may be a password.
 
-use std::path::PathBuf;
+use std::io;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
 
-use percent_encoding::percent_decode_str;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
 use tokio_postgres::Config;
 use tokio_postgres::config::{Host, SslMode, SslNegotiation, TargetSessionAttrs};
 
 use super::passfile;
 
 const DEFAULT_PORT: u16 = 5432;
+const ESCAPED_IN_PATHS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'.').remove(b'-').remove(b'_');
 
 /// Which server certificates are accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -50,11 +53,11 @@ struct Own {
 impl Target {
     /// Parses a URL and reads its password file. The error says what is wrong with the URL.
     pub(super) fn parse(url: &str) -> Result<Self, String> {
-        // tokio-postgres takes everything before the first `@` as user and password, even a `?`.
-        let credentials = url.find('@').unwrap_or(0);
-        let mark = url.match_indices('?').map(|(at, _)| at).find(|at| *at >= credentials);
-        let (base, query) = url.split_at(mark.unwrap_or(url.len()));
-        let query = query.trim_start_matches('?');
+        Self::parse_with(url, |file| std::fs::read_to_string(file))
+    }
+
+    fn parse_with(url: &str, read_file: fn(&str) -> io::Result<String>) -> Result<Self, String> {
+        let (base, query) = split(url);
         let (mut own, mut location, mut options) = (Own::default(), Vec::new(), Vec::new());
         for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
             let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
@@ -99,7 +102,7 @@ impl Target {
             (None, None) => None,
             _ => return Err("sslcert and sslkey must be set together".into()),
         };
-        let read = |file| std::fs::read_to_string(&file).map_err(|error| format!("passfile {file}: {error}"));
+        let read = |file: String| read_file(&file).map_err(|error| format!("passfile {file}: {error}"));
         let passwords = own.passfile.map(read).transpose()?.unwrap_or_default();
         Ok(Self { hosts: split_hosts(&whole, &common, &passwords)?, trust, identity, accepts_standby })
     }
@@ -130,6 +133,32 @@ impl Own {
             _ => return Err("target_session_attrs must be read-write, primary, any, read-only or standby"),
         })
     }
+}
+
+/// Splits a URL before its parameters.
+fn split(url: &str) -> (&str, &str) {
+    // tokio-postgres takes everything before the first `@` as user and password, even a `?`.
+    let credentials = url.find('@').unwrap_or(0);
+    let mark = url.match_indices('?').map(|(at, _)| at).find(|at| *at >= credentials);
+    let (base, query) = url.split_at(mark.unwrap_or(url.len()));
+    (base, query.trim_start_matches('?'))
+}
+
+/// The file of certificates against which the server is verified. An invalid URL has none.
+pub(crate) fn ca_file(url: &str) -> Option<PathBuf> {
+    // The URL may be that of another host, whose password file is not here.
+    match Target::parse_with(url, |_| Ok(String::new())).ok()?.trust {
+        Trust::File(file) => Some(file),
+        Trust::NoTls | Trust::AnyCertificate | Trust::System => None,
+    }
+}
+
+/// Returns the URL with `file` as its only `sslrootcert`.
+pub(crate) fn with_ca_file(url: &str, file: &Path) -> String {
+    let (base, query) = split(url);
+    let own = format!("sslrootcert={}", percent_encode(file.as_os_str().as_bytes(), ESCAPED_IN_PATHS));
+    let others = query.split('&').filter(|one| !one.is_empty() && !one.starts_with("sslrootcert="));
+    format!("{base}?{}", Vec::from_iter(others.chain([own.as_str()])).join("&"))
 }
 
 fn parse(base: &str, parameters: &[String]) -> Option<Config> {
@@ -216,6 +245,32 @@ mod tests {
         assert_eq!(trust("?sslrootcert=system"), Ok(Trust::System));
         assert!(trust("?sslmode=maybe").unwrap_err().starts_with("sslmode must be"));
         assert!(trust("?sslmode=verify-ca&sslrootcert=%f").unwrap_err().starts_with("sslrootcert is not"));
+    }
+
+    #[test]
+    fn ca_file_is_the_one_that_a_connection_uses() {
+        for (rest, expected) in [
+            ("h/db?sslmode=verify-full&sslrootcert=/etc/ca.pem", Some("/etc/ca.pem")),
+            ("h/db?sslrootcert=%2Fetc%2Fmy%20ca.pem&sslmode=require", Some("/etc/my ca.pem")),
+            ("h/db?sslmode=verify-ca&sslrootcert=ca.pem&passfile=/missing", Some("ca.pem")),
+            ("h/db?sslrootcert=/first&sslmode=verify-ca&sslrootcert=/last", Some("/last")),
+            ("u:p?sslrootcert=x@h/db?sslmode=require&sslrootcert=/ca", Some("/ca")),
+            ("u:p&sslrootcert=x@h/db?sslmode=require", None),
+            ("h/db?sslmode=disable&sslrootcert=unused.pem", None),
+            ("h/db?sslrootcert=system", None),
+            ("h/db", None),
+        ] {
+            let url = format!("postgresql://{rest}");
+            assert_eq!(ca_file(&url), expected.map(PathBuf::from), "{url}");
+            if expected.is_some() {
+                let other = Path::new("/a&b/100% c@?.pem");
+                assert_eq!(ca_file(&with_ca_file(&url, other)).as_deref(), Some(other), "{url}");
+            }
+        }
+        assert_eq!(
+            with_ca_file("postgresql://u:p?@h/db?sslrootcert=old&sslmode=require", Path::new("/my ca.pem")),
+            "postgresql://u:p?@h/db?sslmode=require&sslrootcert=/my%20ca.pem"
+        );
     }
 
     #[test]
