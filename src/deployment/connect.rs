@@ -20,6 +20,7 @@ use crate::clock::Clock;
 use crate::config::{Config, CoordinatorKind, DatabaseUrl, TransportKind};
 use crate::domain::service::conditions;
 use crate::health::Health;
+use crate::store::driver::postgres_url;
 use crate::store::{Connections, Store, Vault};
 use crate::telemetry::metrics::Metrics;
 use crate::transport::{Amqp, InProcess, Mixed, SchemaCeilings, Transport};
@@ -69,10 +70,7 @@ pub(super) async fn open_database(config: &Config, only_reads: bool) -> Result<S
             format!("sqlite:{}", path.display())
         }
         DatabaseUrl::SqliteMemory => String::from("sqlite::memory:"),
-        DatabaseUrl::Postgres(url) if only_reads && !url.secret().contains("target_session_attrs=") => {
-            let join = if url.secret().contains('?') { '&' } else { '?' };
-            format!("{}{join}target_session_attrs=any", url.secret())
-        }
+        DatabaseUrl::Postgres(url) if only_reads => postgres_url::accepting_standby(url.secret()),
         DatabaseUrl::Postgres(url) => url.secret().to_owned(),
     };
     let keys = config.secrets.keys.iter().map(|key| (key.name.clone(), key.octets));

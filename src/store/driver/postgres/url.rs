@@ -161,6 +161,13 @@ pub(crate) fn with_ca_file(url: &str, file: &Path) -> String {
     format!("{base}?{}", Vec::from_iter(others.chain([own.as_str()])).join("&"))
 }
 
+/// Returns the URL with `target_session_attrs=any` as its default.
+pub(crate) fn accepting_standby(url: &str) -> String {
+    let (base, query) = split(url);
+    // Of two parameters with one name, the later one counts.
+    format!("{base}?target_session_attrs=any&{query}")
+}
+
 fn parse(base: &str, parameters: &[String]) -> Option<Config> {
     let join = if parameters.is_empty() { "" } else { "?" };
     format!("{base}{join}{}", parameters.join("&").replace('@', "%40")).parse().ok()
@@ -271,6 +278,20 @@ mod tests {
             with_ca_file("postgresql://u:p?@h/db?sslrootcert=old&sslmode=require", Path::new("/my ca.pem")),
             "postgresql://u:p?@h/db?sslmode=require&sslrootcert=/my%20ca.pem"
         );
+    }
+
+    #[test]
+    fn standby_is_accepted_unless_the_url_has_chosen() {
+        for (rest, accepts_standby) in [
+            ("h/db", true),
+            ("h/db?sslmode=disable", true),
+            ("u:p?x@h/db", true),
+            ("h/db?target_session_attrs=primary", false),
+        ] {
+            let target = Target::parse(&accepting_standby(&format!("postgresql://{rest}"))).unwrap();
+            assert_eq!(target.accepts_standby, accepts_standby, "{rest}");
+            assert_eq!(target.hosts[0].get_dbname(), Some("db"), "{rest}");
+        }
     }
 
     #[test]
