@@ -89,8 +89,14 @@ impl Monitor {
                 within_time_limit(async { Ok(store.read(|tx| Box::pin(reader.read(tx, now))).await?) });
             stored = Some(read.await.unwrap_or_else(|unreadable| vec![unreadable]));
         }
-        let found = causes::combine(stored, &self.host, &self.health.failing_for(reader.heartbeat_interval));
+        let mut found =
+            causes::combine(stored, &self.host, &self.health.failing_for(reader.heartbeat_interval));
         let is_outage = found.iter().any(|one| one.check.stops_a_process());
+        // No heartbeat reaches the database in an outage, which is when DNS depends on the local copy.
+        if is_outage && found.iter().all(|one| one.check != Check::LocalCopy) {
+            let setup = self.setup.lock();
+            found.extend(setup.copy_findings.iter().filter(|one| one.check == Check::LocalCopy).cloned());
+        }
         let found = self.streaks.lasting(found, reads);
         // The list must not look empty while an outage replaces the entries that it hides.
         if found.is_empty() && is_outage {

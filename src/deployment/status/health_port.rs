@@ -166,6 +166,9 @@ impl LocalHealth {
         if let Some(dns) = self.dns.filter(|_| stored.iter().any(|one| one.check == Check::Database)) {
             stored.extend(own_host::expiry_finding(host, dns, Clock::system().now().plus(MIN_VALIDITY)));
         }
+        if stored.iter().all(|one| one.check != Check::LocalCopy) {
+            stored.extend(self.dns.and_then(|dns| own_host::damage_finding(host, dns)));
+        }
         if self.is_new {
             stored.extend(causes::after_start(&stored, host, &self.failing));
         }

@@ -112,7 +112,7 @@ checks! {
         Disk "disk" Warning
             "The disk of the SQLite database or of the coordinator has less than 10 % and less than 200 MiB free.";
         LocalCopy "local copy" Warning
-            "A name server cannot write its local copy of the zones, or has replaced an unusable one within ten minutes.";
+            "A name server cannot read or write its local copy of the zones, or has replaced an unusable one within ten minutes.";
         LostZones "lost zones" Warning "A name server has saved zones that the database has lost, as after a restore.";
         Certificates "certificates" Warning "A certificate has expired or soon will, or its file cannot be used.";
         Tokens "tokens" Warning

@@ -43,6 +43,13 @@ pub(crate) fn failure_finding(file: &Path, error: &str) -> Finding {
     Finding::new(Check::LocalCopy, problem, fix)
 }
 
+pub(crate) fn damage_finding() -> Finding {
+    let problem = "the local copy is damaged, so some zones can get SERVFAIL without the database";
+    let fix = "bring the database back, and Ordain rebuilds the copy; check the disk. Meanwhile, stop this host only \
+               if others answer for all zones";
+    Finding::new(Check::LocalCopy, problem, fix)
+}
+
 pub(crate) fn rebuilt_finding(file: &Path, reason: &str) -> Finding {
     let problem = format!("the local copy {} was unusable, and has been made anew: {reason}", file.display());
     let fix = "check its disk, unless the file was replaced or is from another release. The old file has the extension \

@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use super::check::Check;
 use super::finding::Finding;
+use super::local_copy;
+use super::setup::on_host;
 use crate::domain::time::Timestamp;
 
 /// The state of a process's name server.
@@ -32,6 +34,9 @@ pub(crate) struct CopyState {
     pub(crate) age_seconds: u64,
     /// When the first signature of a primary zone expires, in seconds since 1970.
     pub(crate) first_signature_expiry: Option<i64>,
+    /// True from a read that has met damage until the copy is rebuilt.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_damaged: bool,
 }
 
 impl DnsState {
@@ -74,6 +79,11 @@ pub(crate) fn expiry_finding(host: &str, dns: DnsState, soon: Timestamp) -> Opti
         problem,
         "bring the database back before then, or resolvers reject signed zones",
     ))
+}
+
+/// The problem of a host with a damaged copy, which no heartbeat can store while the database is down.
+pub(crate) fn damage_finding(host: &str, dns: DnsState) -> Option<Finding> {
+    dns.local_copy?.is_damaged.then(|| on_host(local_copy::damage_finding(), host))
 }
 
 /// What is known of the process that the configuration describes.
@@ -131,9 +141,22 @@ mod tests {
     #[test]
     fn signatures_that_expire_soon_are_a_problem() {
         for (first_signature_expiry, is_problem) in [(None, false), (Some(99), true), (Some(100), false)] {
-            let local_copy = Some(CopyState { age_seconds: 0, first_signature_expiry });
+            let local_copy = Some(CopyState { age_seconds: 0, first_signature_expiry, is_damaged: false });
             let dns = DnsState { local_copy, ..DnsState::answering(true) };
             assert_eq!(expiry_finding("a", dns, Timestamp::from_micros(100_000_000)).is_some(), is_problem);
+        }
+    }
+
+    #[test]
+    fn damaged_copy_is_a_problem() {
+        for (copy, expected) in [
+            ("null", None),
+            (r#"{"age_seconds": 1}"#, None),
+            (r#"{"age_seconds": 1, "is_damaged": true}"#, Some(Check::LocalCopy)),
+        ] {
+            let dns =
+                DnsState { local_copy: serde_json::from_str(copy).unwrap(), ..DnsState::answering(true) };
+            assert_eq!(damage_finding("a", dns).map(|found| found.check), expected, "{copy}");
         }
     }
 

@@ -72,6 +72,8 @@ struct Stored {
     /// When each secondary zone expires.
     expiries: BTreeMap<ZoneId, Timestamp>,
     first_signature_expiry: Option<i64>,
+    /// The first damage that a read has met. The other zones are served until the database can fill a new file.
+    damage: Option<String>,
 }
 
 impl LocalCopy {
@@ -111,7 +113,11 @@ impl LocalCopy {
     pub(crate) fn state(&self) -> Option<CopyState> {
         let stored = self.stored.lock();
         let age = self.clock.now().since(stored.state.confirmed.as_ref()?.at);
-        Some(CopyState { age_seconds: age.as_secs(), first_signature_expiry: stored.first_signature_expiry })
+        Some(CopyState {
+            age_seconds: age.as_secs(),
+            first_signature_expiry: stored.first_signature_expiry,
+            is_damaged: stored.damage.is_some(),
+        })
     }
 
     /// Opens the file again. Returns false if there is none.
@@ -131,7 +137,7 @@ impl LocalCopy {
             let first_signature_expiry =
                 if state.confirmed.is_some() { file.first_signature_expiry()? } else { None };
             *slot = Some(file);
-            Ok(Some(Stored { state, expiries, first_signature_expiry }))
+            Ok(Some(Stored { state, expiries, first_signature_expiry, damage: None }))
         });
         let stored = opened.await?;
         let exists = stored.is_some();
@@ -156,7 +162,15 @@ impl LocalCopy {
         work: impl FnOnce(&mut CopyFile) -> Result<T, CopyError> + Send + 'static,
     ) -> Result<T, CopyError> {
         let closed = || CopyError::Unavailable(String::from("it is not open"));
-        self.blocking(move |slot| work(slot.as_mut().ok_or_else(closed)?)).await
+        let outcome = self.blocking(move |slot| work(slot.as_mut().ok_or_else(closed)?)).await;
+        if let Err(CopyError::Invalid(reason)) = &outcome {
+            let mut stored = self.stored.lock();
+            if stored.damage.is_none() {
+                tracing::warn!(reason, folder = %self.place.folder.display(), "the local copy is damaged");
+                stored.damage = Some(reason.clone());
+            }
+        }
+        outcome
     }
 
     async fn blocking<T: Send + 'static>(

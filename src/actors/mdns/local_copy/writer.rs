@@ -131,6 +131,7 @@ impl Writer {
         let rebuilt = self.rebuilt.as_ref().filter(|(_, at)| at.elapsed() < REPORT_TIME);
         let problem = match &self.failure {
             Some(error) => Some(local_copy::failure_finding(&file, &error.to_string())),
+            None if self.copy.stored.lock().damage.is_some() => Some(local_copy::damage_finding()),
             None => rebuilt.map(|(reason, _)| local_copy::rebuilt_finding(&file, reason)),
         };
         problem
@@ -143,7 +144,8 @@ impl Writer {
         let copy = Arc::clone(&self.copy);
         let Some((deployment, followed)) = copy.followed.lock().clone() else { return Ok(()) };
         copy.loader.changed().move_into(&mut self.due);
-        if self.progress.is_none() && has_database {
+        let is_damaged = copy.stored.lock().damage.is_some();
+        if has_database && (self.progress.is_none() || is_damaged) {
             self.open().await?;
         }
         let Some(progress) = &mut self.progress else { return Ok(()) };
@@ -193,7 +195,9 @@ impl Writer {
 
     /// Opens the file, or makes a new one if there is no valid one.
     async fn open(&mut self) -> Result<(), CopyError> {
-        let opened = match &self.failure {
+        self.progress = None;
+        let damage = self.copy.stored.lock().damage.clone().map(CopyError::Invalid);
+        let opened = match damage.as_ref().or(self.failure.as_ref()) {
             Some(invalid @ CopyError::Invalid(_)) => Err(invalid.clone()),
             _ => self.copy.open().await,
         };

@@ -13,6 +13,7 @@ use crate::actors::reconcile::Next;
 use crate::domain::dns::tsig_key::TsigScope;
 use crate::domain::service::check::Check;
 use crate::domain::service::fitness::{Permissions, Reason};
+use crate::domain::service::local_copy::damage_finding;
 use crate::store::Vault;
 use crate::store::repo::admin::deployment;
 use crate::store::repo::refreshes;
@@ -277,6 +278,30 @@ async fn damaged_file_gives_no_wrong_answer_and_is_rebuilt() {
         tokio::time::sleep(Duration::from_secs(600)).await;
         assert_eq!(process.problems(), [], "{case}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn damaged_zone_is_reported_without_the_database_and_rebuilt_with_it() {
+    let site = Site::new().await;
+    site.fx.create("example.org.", 1).await;
+    site.fx.create("example.com.", 1).await;
+    drop(site.start().await);
+    let sql = "UPDATE zones SET sets = x'00' WHERE name_key = ?1";
+    let damaged = Name::parse("example.org.").unwrap();
+    assert_eq!(rusqlite::Connection::open(site.file()).unwrap().execute(sql, [damaged.key()]).unwrap(), 1);
+
+    let mut process = site.start_without_database().await;
+    assert_eq!(process.problems(), []);
+    assert_eq!(process.addresses("w0.example.org.").await, "ServFail");
+    process.writer.pass().await;
+    assert_eq!(process.writer.findings(), [damage_finding()]);
+    assert!(process.copy.state().unwrap().is_damaged);
+    assert_eq!(process.addresses("w0.example.com.").await, "192.0.2.1");
+
+    process.follow().await;
+    assert!(!process.copy.state().unwrap().is_damaged);
+    assert!(site.file().with_extension("db.former").exists());
+    assert_eq!(site.start_without_database().await.addresses("w0.example.org.").await, "192.0.2.1");
 }
 
 #[tokio::test(start_paused = true)]
