@@ -130,6 +130,8 @@ impl Pool {
         let made = std::fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&self.file.path);
         if made.is_err() {
             restrict_permissions(&self.file.path);
+        } else if self.file.group_commit.is_some() {
+            sync_folders_above(&self.file.path);
         }
         let flags = OpenFlags::SQLITE_OPEN_READ_WRITE
             | OpenFlags::SQLITE_OPEN_CREATE
@@ -175,6 +177,15 @@ fn open_read_only(path: &Path) -> Result<Connection, rusqlite::Error> {
     let flags =
         OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     Connection::open_with_flags(format!("file:{name}?immutable={is_immutable}"), flags)
+}
+
+/// Makes the path of a new database durable. SQLite syncs only the file's own folder, but that folder and those above it
+/// may be just as new. Best effort: a folder of another user may not be readable.
+fn sync_folders_above(path: &Path) {
+    let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    for above in path.ancestors().skip(1) {
+        let _best_effort = std::fs::File::open(above).and_then(|opened| opened.sync_all());
+    }
 }
 
 /// Removes world permissions from existing database files. Best effort: they may belong to another user.
