@@ -278,6 +278,12 @@ impl Store {
         self.read(|tx| Box::pin(async move { tx.rows("SELECT 1 AS n", Vec::new()).await.map(drop) })).await
     }
 
+    /// Waits until a power cut cannot undo what earlier reads have returned. Call it before giving out something that
+    /// must never go back, such as a zone's serial.
+    pub(crate) async fn wait_for_syncs(&self) {
+        self.driver.wait_for_syncs().await;
+    }
+
     /// Reports the store's metrics.
     pub(crate) fn collect(&self, samples: &mut Samples) {
         self.slow_writes.collect(samples);

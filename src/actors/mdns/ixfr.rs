@@ -59,7 +59,11 @@ impl IxfrReader {
             // A cached change is small, so the zone size check and the memory budget do not apply.
             Some(cached) => Ok(difference(cached, since, u64::MAX, Box::new(()))),
             None if !self.store.is_open() => Ok(None),
-            None => self.store.read(|tx| Box::pin(self.read(tx, zone, since))).await,
+            None => {
+                let found = self.store.read(|tx| Box::pin(self.read(tx, zone, since))).await?;
+                self.store.wait_for_syncs().await;
+                Ok(found)
+            }
         }
     }
 

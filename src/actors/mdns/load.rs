@@ -2,6 +2,7 @@
 //!
 //! Invariants:
 //! - Loads of one zone are serialized and each reads one snapshot, so memory never moves to an older version.
+//! - A version enters memory only once it is durable, so that a power cut takes back no serial that was served.
 //! - A zone that cannot be served is not in memory.
 //! - After a restore, an equal serial and generation prove nothing about the zones that were loaded before.
 //! - The cost of an update is proportional to the change, not to the zone.
@@ -245,6 +246,7 @@ impl Loader {
         let known = self.zone_table.zone(id).filter(|_| is_trusted);
         let seen =
             self.store.read(|tx| Box::pin(compare_and_read(tx, id, known.as_deref(), self.whole))).await?;
+        self.store.wait_for_syncs().await;
         self.apply(id, seen);
         if !is_trusted {
             self.distrusted.lock().remove(&id);
@@ -273,6 +275,7 @@ impl Loader {
         let versions = &versions.collect::<Vec<_>>();
         let renewals =
             self.store.read(|tx| Box::pin(published::since_all(tx, versions, MAX_BATCHED_ENTRIES))).await?;
+        self.store.wait_for_syncs().await;
         self.counts.lock().update_batches += 1;
         for (zone, renewal) in known.iter().zip(renewals) {
             if let Some(seen) = compare(zone, renewal, self.whole) {
@@ -357,6 +360,7 @@ impl Loader {
             self.store.read(|tx| Box::pin(published::small(tx, wanted, MAX_BATCHED_RECORDSETS))).await?;
         // Lock order: holders of a zone lock wait for permits, so release the permit first.
         drop(permit);
+        self.store.wait_for_syncs().await;
         let mut rest: BTreeSet<ZoneId> = ids.into_iter().collect();
         for (zone, sets) in found {
             let id = zone.id;

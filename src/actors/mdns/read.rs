@@ -106,6 +106,7 @@ impl StoreReader {
     ) -> Result<Option<Self>, StoreError> {
         let mut tx = store.begin(crate::store::Mode::Read).await?;
         let Some((version, soa, transfer)) = open(&mut *tx, id).await? else { return Ok(None) };
+        store.wait_for_syncs().await;
         Ok(Some(Self { tx, origin: version.origin, soa, transfer }))
     }
 }

@@ -72,6 +72,12 @@ pub trait Driver: Send + Sync + Debug + 'static {
         Ok(())
     }
 
+    /// Waits until this process's commits that readers can have seen are durable, or their sync has failed. Only an
+    /// engine that shows a commit before it is on the disk has to wait.
+    fn wait_for_syncs(&self) -> BoxFuture<'_, ()> {
+        Box::pin(ready(()))
+    }
+
     /// The version of the last applied migration, or `None` for an empty database.
     fn schema_version(&self) -> BoxFuture<'_, Result<Option<u32>, StoreError>>;
 }

@@ -60,6 +60,10 @@ impl Driver for WatchedDriver {
         self.inner.expect_writable()
     }
 
+    fn wait_for_syncs(&self) -> BoxFuture<'_, ()> {
+        self.inner.wait_for_syncs()
+    }
+
     fn schema_version(&self) -> Outcome<'_, Option<u32>> {
         self.inner.schema_version()
     }

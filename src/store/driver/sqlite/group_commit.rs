@@ -12,14 +12,15 @@
 //! - A waiter's write guard is dropped no later than the start of the sync that covers its commit.
 //!
 //! The next batch runs while earlier ones wait for the disk (`Store::transact_within`), so readers may see a commit
-//! just before it is durable. Ordain runs the checkpoints itself, and writers wait during one.
+//! just before it is durable. A reader that must not pass such a commit on calls [`GroupCommit::wait_for_visible`].
+//! Ordain runs the checkpoints itself, and writers wait during one.
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -35,6 +36,8 @@ pub(super) struct GroupCommit {
     /// and not at all to a file opened after the error was reported elsewhere.
     open: Mutex<Option<File>>,
     committed: AtomicU64,
+    /// Readers may see a commit that `committed` does not count yet.
+    is_committing: AtomicBool,
     state: Mutex<State>,
 }
 
@@ -76,12 +79,40 @@ impl GroupCommit {
 
     fn at(log: PathBuf) -> Self {
         let state = State { flushed: Some(0), waiting: Vec::new(), busy: false };
-        Self { log, open: Mutex::default(), committed: AtomicU64::new(0), state: Mutex::new(state) }
+        Self {
+            log,
+            open: Mutex::default(),
+            committed: AtomicU64::new(0),
+            is_committing: AtomicBool::new(false),
+            state: Mutex::new(state),
+        }
+    }
+
+    /// Announces a commit. Must be called before readers can see it.
+    pub(super) fn begin_commit(&self) {
+        self.is_committing.store(true, Ordering::SeqCst);
     }
 
     /// Registers a commit. Must be called before the write connection is released.
     pub(super) fn committed(&self) -> Commit {
+        let commit = self.next_commit();
+        self.is_committing.store(false, Ordering::SeqCst);
+        commit
+    }
+
+    /// Returns a number that only a sync which starts later can cover.
+    fn next_commit(&self) -> Commit {
         Commit(self.committed.fetch_add(1, Ordering::SeqCst) + 1)
+    }
+
+    /// Waits until all commits of this process that a reader can have seen are durable.
+    pub(super) async fn wait_for_visible(self: Arc<Self>) -> io::Result<()> {
+        let commit = if self.is_committing.load(Ordering::SeqCst) {
+            self.next_commit()
+        } else {
+            Commit(self.committed.load(Ordering::SeqCst))
+        };
+        self.wait_durable(commit, Box::new(())).await
     }
 
     /// Records a sync failure that SQLite observed. Committed data may have been lost.
@@ -221,6 +252,23 @@ mod tests {
         std::fs::write(folder.path(), "no folder").unwrap();
         group_commit.clone().wait_durable(second, Box::new(())).await.unwrap();
         std::fs::remove_file(folder.path()).unwrap();
+    }
+
+    #[tokio::test]
+    async fn reader_waits_only_for_commits_that_it_can_have_seen() {
+        // The last column is the number of commits that a sync has covered when the reader goes on.
+        for (is_begun, is_registered, flushed) in [(false, false, 0), (true, false, 1), (true, true, 1)] {
+            let folder = tempfile::tempdir().unwrap();
+            let group_commit = Arc::new(GroupCommit::of(&folder.path().join("ordain.db")));
+            if is_begun {
+                group_commit.begin_commit();
+            }
+            if is_registered {
+                group_commit.committed();
+            }
+            group_commit.clone().wait_for_visible().await.unwrap();
+            assert_eq!(group_commit.state.lock().flushed, Some(flushed), "{is_begun} {is_registered}");
+        }
     }
 
     #[tokio::test]

@@ -150,6 +150,10 @@ impl Driver for SqliteDriver {
         self.writer.check_disk()
     }
 
+    fn wait_for_syncs(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.writer.wait_for_syncs())
+    }
+
     fn schema_version(&self) -> BoxFuture<'_, Result<Option<u32>, StoreError>> {
         Box::pin(self.with_writer(migrate::sqlite_version))
     }

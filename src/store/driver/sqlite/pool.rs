@@ -89,6 +89,14 @@ impl Pool {
         }
     }
 
+    /// Waits until the commits that readers can have seen are durable, or their sync has failed.
+    pub(super) async fn wait_for_syncs(&self) {
+        if let Some(group_commit) = &self.file.group_commit {
+            // Writers report a failed sync, and reads go on after it.
+            let _reported_by_writers = Arc::clone(group_commit).wait_for_visible().await;
+        }
+    }
+
     /// Ends the exclusive use of the file once its disk has room again, and no connection is in use. May block.
     pub(super) fn share_again(&self, readers: &Self) {
         let has_room = statvfs(&self.file.path)
@@ -179,8 +187,8 @@ fn open_read_only(path: &Path) -> Result<Connection, rusqlite::Error> {
     Connection::open_with_flags(format!("file:{name}?immutable={is_immutable}"), flags)
 }
 
-/// Makes the path of a new database durable. SQLite syncs only the file's own folder, but that folder and those above it
-/// may be just as new. Best effort: a folder of another user may not be readable.
+/// Makes the path of a new database durable. SQLite syncs only the file's own folder, but that folder and those above
+/// it may be just as new. Best effort: a folder of another user may not be readable.
 fn sync_folders_above(path: &Path) {
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     for above in path.ancestors().skip(1) {
@@ -246,6 +254,9 @@ impl Lease {
 
     /// Commits about `rows` rows and releases the connection. Blocks unless [`Self::can_commit_inline`] holds.
     pub(super) fn commit(mut self, rows: usize) -> Result<PendingSync, rusqlite::Error> {
+        if let Some(group_commit) = &self.pool.file.group_commit {
+            group_commit.begin_commit();
+        }
         let committed = self.connection()?.prepare_cached("COMMIT")?.raw_execute();
         committed.inspect_err(|error| self.record_sync_error(error))?;
         let rows = rows.max(1);
