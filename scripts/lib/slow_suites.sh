@@ -5,7 +5,7 @@
 # In the order in which they run.
 # shellcheck disable=SC2034 # scripts/test reads it.
 all_suites=(rust rabbitmq4 console api released build package start-pages https api-clients tools status openstack
-    tempest faults patroni operations hosts seeds)
+    tempest power-cut faults patroni operations hosts seeds)
 ordain=$(realpath -m "${CARGO_TARGET_DIR:-target}")/debug/ordain
 
 # Like step_with, but also skipped if RabbitMQ 4 cannot be installed.
@@ -123,6 +123,8 @@ suite_tempest() {
     step_with "KEYSTONE RABBITMQ POSTGRES BIND" tempest \
         env ORDAIN_BIN="$ordain" ORDAIN_TEMPEST_MANAGE="$manage" scripts/tempest
 }
+
+suite_power_cut() { step "power cuts under SQLite" tests/power_cut/main.py "$ordain"; }
 
 suite_faults() {
     step_with "RABBITMQ POSTGRES BIND HAPROXY" "cluster under load and faults" scripts/reliability --short
