@@ -7,6 +7,7 @@ mod admin;
 mod alias;
 mod changes;
 mod changesets;
+mod dependents;
 mod dname;
 mod dnssec;
 mod edits;

@@ -355,6 +355,7 @@ impl Client {
             ("TTL", "recordset/ttl"),
             ("RECORDS", "recordset/records"),
         ];
+        done.notes.iter().for_each(print_note);
         for warning in &done.warnings {
             crate::cli::warn(printable(&warning.message));
         }
@@ -385,6 +386,10 @@ fn because(reason: Option<&str>) -> String {
 /// Prints a line on standard error.
 fn note(line: impl std::fmt::Display) {
     drop(writeln!(std::io::stderr(), "{line}"));
+}
+
+fn print_note(remark: &api::resources::Warning) {
+    note(format_args!("ordain: note: {}", printable(&remark.message)));
 }
 
 /// Asks a question on the terminal. Only a yes confirms.

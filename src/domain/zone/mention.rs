@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - Values are compared as parsed data, so spelling never matters and no value matches a part of another.
-//! - Searching and rewriting visit the same places.
+//! - Searching, rewriting and the zone checker visit the same places.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -32,8 +32,37 @@ pub(crate) enum Match {
     Exact,
 }
 
+/// What a record uses a value for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// An address, or a name of which the record needs no certain answer.
+    Value,
+    /// A copy of an address of the [`Self::Service`].
+    Hint,
+    /// The target of a CNAME.
+    Canonical,
+    /// The target of an MX, NS or SRV record, which needs addresses of its own.
+    Host,
+    /// The target of an ALIAS, which may also be a CNAME.
+    Target,
+    /// The target of an SVCB or HTTPS record, or the host of an MTA-STS policy.
+    Service,
+    /// The SPF terms `include:` and `redirect=`.
+    Policy,
+    /// The SPF term `a`.
+    Sender,
+    /// The SPF term `mx`.
+    MailSenders,
+    /// The domain whose mail servers an MTA-STS policy lists.
+    MailPolicy,
+    /// The zone that an NS record delegates.
+    Delegation,
+    /// The owner of an address, whose IPv4 and IPv6 addresses usually change together.
+    OtherFamily,
+}
+
 /// Returns the replacement for a value, or `None` to keep it.
-type Substitute<'a> = dyn FnMut(&Mention) -> Option<Mention> + 'a;
+type Substitute<'a> = dyn FnMut(Role, &Mention) -> Option<Mention> + 'a;
 
 impl Mention {
     /// Reads an address, or a full host name with or without its final dot.
@@ -67,17 +96,13 @@ impl Mention {
     }
 
     pub(crate) fn find_in(&self, data: &RData) -> Option<Match> {
-        let mut best = None;
-        rewrite(data, &mut |seen| {
-            best = best.max(match (seen, self) {
-                (Self::Network(network), Self::Address(address)) => {
-                    network.contains(address).then_some(Match::InNetwork)
-                }
-                _ => (seen == self).then_some(Match::Exact),
-            });
-            None
+        let found = mentions(data).into_iter().filter_map(|(_, seen)| match (&seen, self) {
+            (Self::Network(network), Self::Address(address)) => {
+                network.contains(address).then_some(Match::InNetwork)
+            }
+            _ => (seen == *self).then_some(Match::Exact),
         });
-        best
+        found.max()
     }
 }
 
@@ -92,25 +117,44 @@ impl fmt::Display for Mention {
     }
 }
 
+/// The values in a record. The root stands for the owner in a service binding, and in the SPF terms `a` and `mx`.
+pub(crate) fn mentions(data: &RData) -> Vec<(Role, Mention)> {
+    let mut found = Vec::new();
+    rewrite(data, &mut |role, seen| {
+        found.push((role, seen.clone()));
+        None
+    });
+    found
+}
+
 /// Offers each value in a record to `substitute`. Returns the new data, or `None` if nothing has changed.
 pub(crate) fn rewrite(data: &RData, substitute: &mut Substitute<'_>) -> Option<RData> {
     let mut new = data.clone();
     match &mut new {
-        RData::A(address) => *address = rewrite_octets(address.octets(), substitute).into(),
-        RData::Aaaa(address) => *address = rewrite_octets(address.octets(), substitute).into(),
-        RData::Cname(name) | RData::Ns(name) | RData::Ptr(name) => rewrite_name(name, substitute),
-        RData::Mx(mx) => rewrite_name(&mut mx.exchange, substitute),
-        RData::Srv(srv) => rewrite_name(&mut srv.target, substitute),
-        RData::Naptr(naptr) => rewrite_name(&mut naptr.replacement, substitute),
+        RData::A(address) => *address = rewrite_octets(Role::Value, address.octets(), substitute).into(),
+        RData::Aaaa(address) => *address = rewrite_octets(Role::Value, address.octets(), substitute).into(),
+        RData::Cname(name) => rewrite_name(Role::Canonical, name, substitute),
+        RData::Ns(name) => rewrite_name(Role::Host, name, substitute),
+        RData::Ptr(name) => rewrite_name(Role::Value, name, substitute),
+        RData::Mx(mx) => rewrite_name(Role::Host, &mut mx.exchange, substitute),
+        RData::Srv(srv) => rewrite_name(Role::Host, &mut srv.target, substitute),
+        RData::Naptr(naptr) => rewrite_name(Role::Value, &mut naptr.replacement, substitute),
         RData::Svcb(service) | RData::Https(service) => {
-            rewrite_name(&mut service.target, substitute);
+            // In alias mode, the root says that there is no service (RFC 9460, section 2.5.1).
+            let is_absent = service.priority == 0 && service.target.is_root();
+            rewrite_name(
+                if is_absent { Role::Value } else { Role::Service },
+                &mut service.target,
+                substitute,
+            );
             rewrite_hints::<4>(service, SvcKey::IPV4HINT, substitute);
             rewrite_hints::<16>(service, SvcKey::IPV6HINT, substitute);
         }
         RData::Txt(text) | RData::Spf(text) => *text = rewrite_policy(&spf::terms_of(data)?, substitute)?,
         RData::Other(other) if [RecordType::ALIAS, RecordType::DNAME].contains(&other.record_type()) => {
+            let role = if data.record_type() == RecordType::ALIAS { Role::Target } else { Role::Value };
             let (mut name, _) = Name::from_wire(other.octets()).ok()?;
-            rewrite_name(&mut name, substitute);
+            rewrite_name(role, &mut name, substitute);
             new = RData::from_wire(data.record_type(), &name.to_wire()).ok()?;
         }
         _ => {}
@@ -118,17 +162,17 @@ pub(crate) fn rewrite(data: &RData, substitute: &mut Substitute<'_>) -> Option<R
     (new != *data).then_some(new)
 }
 
-fn rewrite_name(name: &mut Name, substitute: &mut Substitute<'_>) {
-    if let Some(Mention::Host(new)) = substitute(&Mention::Host(name.clone())) {
+fn rewrite_name(role: Role, name: &mut Name, substitute: &mut Substitute<'_>) {
+    if let Some(Mention::Host(new)) = substitute(role, &Mention::Host(name.clone())) {
         *name = new;
     }
 }
 
-fn rewrite_octets<const N: usize>(old: [u8; N], substitute: &mut Substitute<'_>) -> [u8; N]
+fn rewrite_octets<const N: usize>(role: Role, old: [u8; N], substitute: &mut Substitute<'_>) -> [u8; N]
 where
     IpAddr: From<[u8; N]>,
 {
-    match substitute(&Mention::Address(old.into())) {
+    match substitute(role, &Mention::Address(old.into())) {
         Some(Mention::Address(IpAddr::V4(new))) => new.octets().as_slice().try_into().unwrap_or(old),
         Some(Mention::Address(IpAddr::V6(new))) => new.octets().as_slice().try_into().unwrap_or(old),
         _ => old,
@@ -141,7 +185,7 @@ where
 {
     let Some(value) = service.param_mut(key) else { return };
     let (old, _) = value.as_chunks::<N>();
-    let new: Vec<_> = old.iter().map(|hint| rewrite_octets(*hint, substitute)).collect();
+    let new: Vec<_> = old.iter().map(|hint| rewrite_octets(Role::Hint, *hint, substitute)).collect();
     if new != old {
         *value = distinct(new, |hint| *hint).concat();
     }
@@ -155,7 +199,20 @@ fn rewrite_policy(old: &[String], substitute: &mut Substitute<'_>) -> Option<Tex
 
 /// Keeps the term's qualifier and prefix lengths.
 fn rewrite_term(term: &str, substitute: &mut Substitute<'_>) -> Option<String> {
-    let (head, argument) = term.split_at_checked(term.find([':', '='])? + 1)?;
+    let role = match spf::mechanism(term).split([':', '=', '/']).next()? {
+        "a" => Role::Sender,
+        "mx" => Role::MailSenders,
+        "include" | "redirect" => Role::Policy,
+        _ => Role::Value,
+    };
+    let Some(separator) = term.find([':', '=']) else {
+        // The term means the owner, and has no value that could be replaced.
+        if matches!(role, Role::Sender | Role::MailSenders) {
+            substitute(role, &Mention::Host(Name::root()));
+        }
+        return None;
+    };
+    let (head, argument) = term.split_at_checked(separator + 1)?;
     let (value, lengths) = argument.split_at_checked(argument.find('/').unwrap_or(argument.len()))?;
     let old = match spf::mechanism(head).as_str() {
         "ip4:" | "ip6:" => match argument.parse::<IpNet>() {
@@ -165,7 +222,7 @@ fn rewrite_term(term: &str, substitute: &mut Substitute<'_>) -> Option<String> {
         "a:" | "mx:" | "ptr:" | "include:" | "exists:" | "redirect=" | "exp=" => Mention::host(value)?,
         _ => return None,
     };
-    substitute(&old).map(|new| format!("{head}{new}{lengths}"))
+    substitute(role, &old).map(|new| format!("{head}{new}{lengths}"))
 }
 
 /// Keeps the first item of each key, since a replacement can repeat a value that was there already.

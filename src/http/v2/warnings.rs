@@ -1,4 +1,5 @@
-//! The zone checker's warnings: `/v2/zones/{zone_id}/warnings`, and those in the responses to writes.
+//! The zone checker's warnings: `/v2/zones/{zone_id}/warnings`, and its warnings and notes in the responses to
+//! writes.
 //!
 //! After a write, the API asks central for the warnings in a second call, unless the recordset can be judged by itself.
 //!
@@ -11,21 +12,21 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{HandlerResult, method_not_allowed};
-use crate::actors::central::api::warnings::{CheckChanges, CheckZone};
+use crate::actors::central::api::warnings::{CheckChanges, CheckWrite, CheckZone, CheckedChange};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::changeset::{Applied, Effect};
-use crate::domain::zone::check::changes::{Changed, MAX_CHANGES};
+use crate::domain::zone::changeset::{Applied, Effect, ItemOutcome};
+use crate::domain::zone::check::changes::{Changed, Edit, MAX_CHANGES};
 use crate::domain::zone::check::{self, Site, Warning};
 use crate::domain::zone::recordset::Recordset;
-use crate::http::context::Ctx;
+use crate::http::context::{Ctx, default_if_unknown};
 use crate::http::error::{ApiError, json};
 use crate::http::extract::path_id::ZonePath;
 use crate::http::openapi::{Operation, Parameter};
 use crate::http::routes::Routes;
 
-const HEADER: &str = "X-Ordain-Warning";
+const WARNING_HEADER: &str = "X-Ordain-Warning";
+const NOTE_HEADER: &str = "X-Ordain-Note";
 const MAX_HEADERS: usize = 5;
 /// The total size of the warning headers in one response. By default, nginx refuses a response whose headers have more
 /// than 4 KiB.
@@ -52,7 +53,7 @@ struct PageView {
     marker: Option<String>,
 }
 
-/// Data that is legal, but almost surely a mistake.
+/// Data that is legal, but almost surely a mistake. As a note, an effect of a change that is probably intended.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "ZoneWarning")]
 pub(super) struct WarningView {
@@ -94,43 +95,70 @@ fn read_marker(text: &str) -> Result<(Name, RecordType), ApiError> {
     read().ok_or_else(|| ApiError::bad_request("marker must be that of a previous page"))
 }
 
-/// The warnings for a change set or a rollback.
-pub(super) async fn of_applied(ctx: &Ctx, applied: &Applied) -> Vec<WarningView> {
-    let changes = applied.effects.iter().take(MAX_CHANGES.min(applied.complete_results()));
-    let changes = changes.map(|one| Changed::of(&one.recordset, one.effect == Effect::Deleted)).collect();
-    ask(ctx, applied.zone.id, changes).await.into_iter().map(WarningView::from).collect()
+/// The warnings, and the notes, for a change set or a rollback.
+pub(super) async fn of_applied(ctx: &Ctx, applied: &Applied) -> [Vec<WarningView>; 2] {
+    let change = |ItemOutcome { effect, recordset, .. }: &ItemOutcome| CheckedChange {
+        before: match effect {
+            Effect::Created => Some(Vec::new()),
+            Effect::Deleted => Some(recordset.records.clone()),
+            Effect::Updated | Effect::Unchanged => None,
+        },
+        after: Changed::of(recordset, *effect == Effect::Deleted),
+    };
+    let effects = applied.effects.iter().take(MAX_CHANGES.min(applied.complete_results()));
+    let update = applied.effects.iter().find(|one| one.effect == Effect::Updated && !applied.dry_run);
+    let write = CheckWrite {
+        zone_id: applied.zone.id,
+        changes: effects.map(change).collect(),
+        written_in: update.map(|one| one.recordset.generation),
+    };
+    let (notes, warnings): (Vec<_>, Vec<_>) = ask(ctx, write).await.into_iter().partition(Warning::is_note);
+    [warnings, notes].map(|list| list.into_iter().map(WarningView::from).collect())
 }
 
-/// Adds the warnings for a single call as headers, which Designate's clients ignore. They cannot go into the body,
-/// because Designate's tests compare the body of a write with that of a later GET.
+/// Adds the warnings and notes for a single call as headers, which Designate's clients ignore. They cannot go into the
+/// body, because Designate's tests compare the body of a write with that of a later GET. `before` has the recordset's
+/// earlier records.
 pub(super) async fn add_headers(
     ctx: &Ctx,
     response: &mut HttpResponseBuilder,
+    before: &[String],
     set: &Recordset,
     is_deleted: bool,
 ) {
-    let changed = Changed::of(set, is_deleted);
-    let parsed = changed.parse();
-    let warnings = match parsed.needs_zone(&set.zone_name) {
-        true => ask(ctx, set.zone_id, vec![changed]).await,
-        false => check::by_itself(&Site::new(set.zone_name.clone(), None), &parsed),
+    let after = Changed::of(set, is_deleted);
+    let edit = Edit::new(before, after.parse());
+    let warnings = if edit.needs_zone(&set.zone_name) {
+        let changes = vec![CheckedChange { before: Some(before.to_vec()), after }];
+        ask(ctx, CheckWrite { zone_id: set.zone_id, changes, written_in: None }).await
+    } else {
+        check::by_itself(&Site::new(set.zone_name.clone(), None), &edit.after)
     };
     let mut room = MAX_HEADER_BYTES;
-    for text in warnings.iter().take(MAX_HEADERS).map(Warning::to_string) {
+    for warning in warnings.iter().take(MAX_HEADERS) {
+        let text = warning.to_string();
         let Some(left) = room.checked_sub(text.len()) else { continue };
         // A value that a header cannot have would make the response an error.
         if text.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
-            response.append_header((HEADER, text));
+            response.append_header((if warning.is_note() { NOTE_HEADER } else { WARNING_HEADER }, text));
             room = left;
         }
     }
 }
 
-async fn ask(ctx: &Ctx, zone_id: ZoneId, changes: Vec<Changed>) -> Vec<Warning> {
+async fn ask(ctx: &Ctx, write: CheckWrite) -> Vec<Warning> {
     let cx = ctx.cx.within(CHECK_TIMEOUT);
-    let reply = ctx.api.central.call(&cx, CheckChanges { zone_id, changes }).await;
+    let changes = write.changes.iter().map(|change| change.after.clone()).collect();
+    let older = CheckChanges { zone_id: write.zone_id, changes };
+    let reply = ctx.api.central.call(&cx, write).await;
+    let reply = match default_if_unknown(reply.map(Some).map_err(ApiError::from)) {
+        Ok(Some(found)) => Ok(found),
+        // A central of release 0.6.0 knows only the older message.
+        Ok(None) => ctx.api.central.call(&cx, older).await.map_err(ApiError::from),
+        Err(error) => Err(error),
+    };
     reply
-        .inspect_err(|fault| tracing::debug!(%fault, "failed to check a write for mistakes"))
+        .inspect_err(|error| tracing::debug!(?error, "failed to check a write for mistakes"))
         .unwrap_or_default()
         .into_inner()
 }

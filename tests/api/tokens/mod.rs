@@ -21,6 +21,7 @@ use ordain::store::repo::outbox;
 use ordain::testing::{ApiClient, Spec, World, run};
 use serde_json::{Value, json};
 
+use crate::support::changes::{delete, upsert};
 use crate::support::client::Client as _;
 
 /// A deployment that requires tokens, with an admin of the project `p1`.
@@ -150,6 +151,33 @@ fn token_has_at_most_the_roles_of_its_creator() {
         assert_eq!(reader.get("/v2/tokens").await.is(200).column("tokens", "name").len(), 2);
         reader.post("/v2/tokens", json!({"name": "c"})).await.is(403);
         reader.delete(&path_of(&made)).await.is(403);
+        Ok(())
+    });
+}
+
+#[test]
+fn warnings_name_no_record_of_a_zone_outside_the_rules() {
+    run(async {
+        let site = TokenWorld::start().await;
+        let mut zones = Vec::new();
+        for name in ["mail.example.", "open.example.", "closed.example."] {
+            let id = site.zone(name).await;
+            let set = json!({"name": name, "type": "MX", "records": ["10 relay.mail.example."]});
+            site.admin.post(&format!("/v2/zones/{id}/recordsets"), set).await.is(202);
+            zones.push(id);
+        }
+        let path = format!("/v2/zones/{}/changesets", zones[0]);
+        site.admin
+            .post(&path, json!({"changes": [upsert("relay.mail.example.", "A", &["192.0.2.1"])]}))
+            .await
+            .is(202);
+        let rules = json!([{"zone_id": zones[0]}, {"zone_id": zones[1]}]);
+        let narrow = site.token(json!({"name": "narrow", "rules": rules})).await;
+        let deletion = json!({"changes": [delete("relay.mail.example.", "A")], "dry_run": true});
+        let all = site.admin.post(&path, &deletion).await.column("warnings", "name");
+        assert_eq!(all, ["mail.example.", "closed.example.", "open.example."]);
+        let readable = narrow.post(&path, &deletion).await.column("warnings", "name");
+        assert_eq!(readable, ["mail.example.", "open.example."]);
         Ok(())
     });
 }

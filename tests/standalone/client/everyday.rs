@@ -63,7 +63,9 @@ fn pasted_table_lowers_ttls_and_warnings_span_the_readable_zones() {
     let table = "Type,Name,Value,TTL\nA,api.dev,192.0.2.1,77\nTXT,s._domainkey,k=rsa; p=QUJD,Auto\n";
     std::fs::write(shell.folder.path().join("table"), table).unwrap();
     shell.expect(0, "zone merge table a.example b.example --dry-run", "the same DKIM key");
-    shell.expect(0, "zone merge table a.example --dry-run", "does not take the snippet's TTL 77");
+    shell.expect(0, "zone merge table a.example --dry-run", "does not take the given TTL 77");
+    std::fs::write(shell.folder.path().join("host"), "api.dev 77 A 192.0.2.1").unwrap();
+    shell.expect(0, "zone merge host a.example --dry-run --fail-on-warnings", "note: api.dev.a.example. A");
     shell.run(0, "zone merge table a.example --replace --yes");
     assert_eq!(shell.json("record list a.example --type A")[0]["ttl"], 77);
 

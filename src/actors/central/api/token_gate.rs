@@ -20,7 +20,7 @@ use super::outbox::EmitFault;
 use super::powerdns::{ChoosePowerdnsZone, FindPowerdnsZones, GetPowerdnsZone, PatchRrsets};
 use super::propagation::GetPropagation;
 use super::recordsets::{CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset};
-use super::warnings::{CheckChanges, CheckZone, GetZoneWarnings};
+use super::warnings::{CheckChanges, CheckWrite, CheckZone, GetZoneWarnings};
 use super::zone_status::GetZoneStatus;
 use super::zones::{FindZones, GetZone, GetZoneNameservers};
 use crate::domain::auth::identity::CallerFlags;
@@ -41,6 +41,7 @@ const WITHIN_RULES: &[&str] = &[
     GetZoneWarnings::NAME,
     CheckZone::NAME,
     CheckChanges::NAME,
+    CheckWrite::NAME,
     GetZoneQuotas::NAME,
     GetPropagation::NAME,
     GetZoneStatus::NAME,

@@ -3,6 +3,7 @@
 mod activity;
 pub(crate) mod batch;
 pub(crate) mod changeset;
+mod dependents;
 pub(crate) mod dynamic_update;
 pub(crate) mod floating_ips;
 pub(crate) mod handlers;

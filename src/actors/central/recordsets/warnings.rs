@@ -6,22 +6,25 @@
 
 use std::collections::HashSet;
 
+use super::dependents::{self, MAX_SCANNED_SETS, SETS_PER_YIELD};
 use crate::actors::central::CentralService;
-use crate::actors::central::api::warnings::{CheckChanges, CheckZone, CheckedPage};
+use crate::actors::central::api::warnings::{
+    CheckChanges, CheckWrite, CheckZone, CheckedChange, CheckedPage,
+};
 use crate::actors::central::policy::authorize::has_direct_access;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::record_type::RecordType;
+use crate::domain::ids::ZoneId;
 use crate::domain::pool::ns_addresses;
 use crate::domain::zone::alias::ADDRESS_TYPES;
-use crate::domain::zone::check::changes::{Changed, MAX_CHANGES, MAX_WARNINGS, Vacated};
+use crate::domain::zone::check::changes::{Changed, MAX_CHANGES, MAX_WARNINGS, Reach};
+use crate::domain::zone::check::dependents::Place;
 use crate::domain::zone::check::{self, Code, Excerpt, Set, Site, Warning, neighbours};
-use crate::domain::zone::occlusion::Served;
 use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::recordset_rules::is_delegation;
 use crate::domain::zone::{Zone, ZoneKind, edit};
 use crate::store::repo::recordsets::{self, RecordsetKey, checked};
-use crate::store::repo::{Effort, ListError, aliases, occlusion, pools, zones};
+use crate::store::repo::{Effort, ListError, aliases, pools, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
@@ -29,8 +32,6 @@ use crate::transport::{Cx, Fault, Handle, Open};
 const PAGE_SIZE: u16 = 1000;
 /// A page ends with the recordset that reaches this number of warnings.
 const PAGE_WARNINGS: usize = 200;
-/// Recordsets of a page that are parsed or checked before other tasks get the thread, which also answers DNS queries.
-const SETS_PER_YIELD: usize = 8;
 /// Statements that load names. A chain of CNAME records needs one or two for each link.
 const MAX_ROUNDS: usize = 20;
 /// Lookups of names in one round, which holds a thread of the runtime. An ordinary recordset needs fewer than ten.
@@ -38,10 +39,6 @@ const MAX_ROUND_LOOKUPS: usize = 10_000;
 /// After this many lookups, a request checks only the recordsets before the first one that is unfinished. If there are
 /// none, it checks that one alone.
 const MAX_LOOKUPS: usize = 50_000;
-/// A larger parent is not searched for the recordsets that a child zone hides, because no index finds them.
-const MAX_PARENT_SETS: u64 = 5000;
-/// The hidden recordsets of its parent that a child zone's status lists.
-const MAX_HIDDEN_IN_PARENT: usize = 20;
 
 impl Handle<CheckZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: CheckZone) -> Result<Open<CheckedPage>, Fault> {
@@ -67,17 +64,33 @@ impl Handle<CheckZone> for CentralService {
 
 impl Handle<CheckChanges> for CentralService {
     async fn handle(&self, cx: &Cx, m: CheckChanges) -> Result<Open<Vec<Warning>>, Fault> {
-        let zone = self.visible_zone(cx, m.zone_id).await?;
-        let changes: Vec<Set> = m.changes.iter().take(MAX_CHANGES).map(Changed::parse).collect();
+        let changes = m.changes.into_iter().map(|after| CheckedChange { before: None, after }).collect();
+        let write = CheckWrite { zone_id: m.zone_id, changes, written_in: None };
+        let mut found = self.check_changed_sets(cx, &write).await?;
+        found.retain(|warning| !warning.is_note());
+        Ok(Open(found))
+    }
+}
+
+impl Handle<CheckWrite> for CentralService {
+    async fn handle(&self, cx: &Cx, m: CheckWrite) -> Result<Open<Vec<Warning>>, Fault> {
+        self.check_changed_sets(cx, &m).await.map(Open)
+    }
+}
+
+impl CentralService {
+    async fn check_changed_sets(&self, cx: &Cx, write: &CheckWrite) -> Result<Vec<Warning>, Fault> {
+        let zone = self.visible_zone(cx, write.zone_id).await?;
         // A caller who may not list recordsets gets only the warnings about its own changes by themselves. The others
         // would reveal the zone's other recordsets.
         if !self.is_allowed(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))? {
             let site = Site::new(zone.name, Some(zone.ttl));
-            let warnings = changes.iter().flat_map(|set| check::by_itself(&site, set));
-            return Ok(Open(warnings.take(MAX_WARNINGS).collect()));
+            let changes = write.changes.iter().take(MAX_CHANGES);
+            let warnings = changes.flat_map(|change| check::by_itself(&site, &change.after.parse()));
+            return Ok(warnings.take(MAX_WARNINGS).collect());
         }
-        let found = self.store.read(|tx| Box::pin(of_changes(tx, cx, &zone, &changes))).await;
-        Ok(Open(found?))
+        let found = self.store.read(|tx| Box::pin(of_write(tx, cx, &zone, write))).await;
+        Ok(found?)
     }
 }
 
@@ -98,7 +111,7 @@ async fn page(
     let alias_errors = aliases::errors(tx, &stored).await?;
     let sets = parse_all(&stored).await;
     let site = site(tx, cx, zone, &sets).await?;
-    let (mut warnings, found) = (Vec::new(), in_zone(tx, zone, &site, &sets, Excerpt::default()).await?);
+    let (mut warnings, found) = (Vec::new(), in_zone(tx, zone, &site, &sets, &mut Excerpt::default()).await?);
     let checked = found.len();
     for (count, (set, related)) in (1_usize..).zip(sets.iter().zip(found)) {
         warnings.extend(check::by_itself(&site, set).into_iter().chain(related));
@@ -122,40 +135,39 @@ async fn parse_all(stored: &[Recordset]) -> Vec<Set> {
     sets
 }
 
-async fn of_changes(
+async fn of_write(
     tx: &mut dyn Tx,
     cx: &Cx,
     zone: &Zone,
-    changes: &[Set],
+    write: &CheckWrite,
 ) -> Result<Vec<Warning>, StoreError> {
-    let (site, vacated) = (site(tx, cx, zone, changes).await?, Vacated::by(changes));
-    let mut known: HashSet<_> = changes.iter().map(|set| (set.name.clone(), set.kind)).collect();
-    let mut sets = changes.to_vec();
-    let others = checked::pointing(tx, zone.id, vacated.referring_types(), &vacated.suffixes()).await?;
-    for (count, (other, description)) in (1_usize..).zip(others) {
-        if count.is_multiple_of(SETS_PER_YIELD) {
-            tokio::task::yield_now().await;
-        }
-        if known.insert((other.name.clone(), other.kind)) {
-            sets.push(Set { description, ..Set::read(other.name, other.kind, &other.records) });
-        }
-    }
+    let edits = dependents::edits(tx, write).await?;
+    let changes: Vec<Set> = edits.iter().map(|edit| edit.after.clone()).collect();
+    let site = site(tx, cx, zone, &changes).await?;
     let mut excerpt = Excerpt::default();
-    for set in changes.iter().filter(|set| !site.restores_addresses(set)) {
-        excerpt.change(&set.name, set.kind, &set.records);
-    }
-    let mut warnings = Vec::new();
-    let found =
-        in_zone(tx, zone, &site, &sets, excerpt).await?.into_iter().chain(std::iter::repeat(Vec::new()));
-    for (at, (set, related)) in sets.iter().zip(found).enumerate() {
-        match at < changes.len() {
-            true => warnings.extend(check::by_itself(&site, set).into_iter().chain(related)),
-            false => {
-                warnings.extend(related.into_iter().filter(|warning| vacated.explains(&site, set, warning)));
-            }
+    for edit in &edits {
+        if !site.restores_addresses(&edit.after) {
+            excerpt.change(edit);
         }
-        warnings.truncate(MAX_WARNINGS);
     }
+    let mut related = in_zone(tx, zone, &site, &changes, &mut excerpt).await?.into_iter();
+    let mut found = Vec::new();
+    for set in &changes {
+        found.extend(check::by_itself(&site, set).into_iter().chain(related.next().unwrap_or_default()));
+        found.truncate(MAX_WARNINGS);
+    }
+    let reach = Reach::of(&zone.name, &edits);
+    if !reach.is_empty() {
+        let sets = dependents::find(tx, cx, zone, &edits, &reach).await?;
+        let compare = |(set, place): &(Set, Place), excerpt: &Excerpt| {
+            check::dependents::check(&site, set, *place, excerpt)
+        };
+        let remarks = with_names(tx, zone.id, &sets, &mut excerpt, compare).await?;
+        found.extend(remarks.into_iter().flatten());
+    }
+    let (notes, mut warnings): (Vec<_>, Vec<_>) = found.into_iter().partition(Warning::is_note);
+    warnings.truncate(MAX_WARNINGS);
+    warnings.extend(notes.into_iter().take(MAX_WARNINGS));
     Ok(warnings)
 }
 
@@ -168,19 +180,9 @@ pub(super) async fn hidden_in_parent(
     let parent = searchable_parent(tx, cx, child).await?;
     let is_own = |parent: &Zone| parent.project_id == child.project_id && parent.kind == ZoneKind::Primary;
     let Some(parent) = parent.filter(is_own) else { return Ok(Vec::new()) };
-    let id = parent.id;
-    let apex = &child.name;
-    let select = |set: &Served| {
-        (set.name.is_within(apex) && !is_delegation(&set.name, set.kind, apex)).then(|| set.clone())
-    };
-    let below = occlusion::find_within(tx, id, &[apex], MAX_HIDDEN_IN_PARENT, select).await?;
-    let mut sets = Vec::new();
-    for Served { name, kind, .. } in below {
-        let stored = recordsets::by_name_type(tx, id, &name, kind).await?;
-        sets.extend(stored.filter(|set| !set.managed).map(|set| Changed::of(&set, false).parse()));
-    }
+    let sets = dependents::below(tx, parent.id, std::slice::from_ref(&child.name)).await?;
     let site = site(tx, cx, &parent, &sets).await?;
-    let found = in_zone(tx, &parent, &site, &sets, Excerpt::default()).await?;
+    let found = in_zone(tx, &parent, &site, &sets, &mut Excerpt::default()).await?;
     // The reply has only texts, so the client's `hidden_in_parent` and the console's `hiddenInParent` list these too.
     let codes = [Code::BelowChildZone.as_str(), Code::BelowDelegation.as_str()];
     let hidden = found.iter().flatten().filter(|warning| codes.contains(&warning.code.as_str()));
@@ -197,10 +199,10 @@ pub(super) async fn searchable_parent(
     let Some(id) = child.parent_id.filter(|id| is_owner && cx.caller.rules_allow_reading(*id)) else {
         return Ok(None);
     };
-    Ok(zones::get_any(tx, id).await?.filter(|parent| parent.recordset_count <= MAX_PARENT_SETS))
+    Ok(zones::get_any(tx, id).await?.filter(|parent| parent.recordset_count <= MAX_SCANNED_SETS))
 }
 
-/// Reads the pool only if one of `sets` has the addresses of a name server of the zone.
+/// Reads the pool only if one of `sets` is a delegation, or has the addresses of a name server of the zone.
 async fn site(tx: &mut dyn Tx, cx: &Cx, zone: &Zone, sets: &[Set]) -> Result<Site, StoreError> {
     let mut site = Site::new(zone.name.clone(), Some(zone.ttl));
     let hosts: HashSet<_> =
@@ -212,6 +214,11 @@ async fn site(tx: &mut dyn Tx, cx: &Cx, zone: &Zone, sets: &[Set]) -> Result<Sit
     {
         site.name_servers = ns_addresses::listed(&pool);
     }
+    if sets.iter().any(|set| set.kind == RecordType::Ns && set.name != zone.name)
+        && let Some(pool) = pools::get(tx, zone.pool_id).await?
+    {
+        site.pool_servers = pool.ns_records.into_iter().map(|record| record.hostname).collect();
+    }
     // The guest of a share must not learn of the owner's other zones, nor a token of those outside its rules.
     if has_direct_access(cx, zone.project_id.as_ref()) {
         let names = neighbours::candidates(&zone.name, sets);
@@ -221,14 +228,35 @@ async fn site(tx: &mut dyn Tx, cx: &Cx, zone: &Zone, sets: &[Set]) -> Result<Sit
     Ok(site)
 }
 
-/// Runs [`check::in_zone`] on as many of the first recordsets as the limits allow, which is at least one, and loads the
-/// names that they ask for. One whose names are not all loaded after the last round gets no warning.
+/// Runs [`check::in_zone`] on as many of the first recordsets as the limits allow, and checks them against the
+/// neighbours that they point into.
 async fn in_zone(
     tx: &mut dyn Tx,
     zone: &Zone,
     site: &Site,
     sets: &[Set],
-    mut excerpt: Excerpt,
+    excerpt: &mut Excerpt,
+) -> Result<Vec<Vec<Warning>>, StoreError> {
+    let judge = |set: &Set, excerpt: &Excerpt| check::in_zone(site, set, excerpt);
+    let mut found = with_names(tx, zone.id, sets, excerpt, judge).await?;
+    for other in neighbours::referred(site, sets) {
+        let names = Vec::from_iter(other.names.iter().cloned());
+        let (stored, children) = checked::at_names(tx, other.zone_id, &names).await?;
+        let mut contents = Excerpt::default();
+        contents.add(names, stored, children);
+        other.check(sets, &contents, &mut found);
+    }
+    Ok(found)
+}
+
+/// Runs `judge` on as many of the first recordsets as the limits allow, which is at least one, and loads the names that
+/// it asks for. One whose names are not all loaded after the last round gets no warning.
+async fn with_names<T: Sync>(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    sets: &[T],
+    excerpt: &mut Excerpt,
+    judge: impl Fn(&T, &Excerpt) -> Vec<Warning> + Send,
 ) -> Result<Vec<Vec<Warning>>, StoreError> {
     let (mut found, mut room): (Vec<Option<Vec<Warning>>>, _) = (vec![None; sets.len()], MAX_LOOKUPS);
     for _ in 0..MAX_ROUNDS {
@@ -240,7 +268,7 @@ async fn in_zone(
                 end = at;
                 break;
             }
-            let (warnings, missing) = (check::in_zone(site, set, &excerpt), excerpt.take_missing());
+            let (warnings, missing) = (judge(set, excerpt), excerpt.take_missing());
             *slot = missing.is_empty().then_some(warnings);
             wanted.extend(missing);
             lookups += excerpt.take_lookups();
@@ -252,18 +280,10 @@ async fn in_zone(
         room = room.saturating_sub(lookups);
         tokio::task::yield_now().await;
         let names = Vec::from_iter(wanted);
-        let (stored, children) = checked::at_names(tx, zone.id, &names).await?;
+        let (stored, children) = checked::at_names(tx, zone, &names).await?;
         excerpt.add(names, stored, children);
     }
-    let mut found: Vec<Vec<Warning>> = found.into_iter().map(Option::unwrap_or_default).collect();
-    for other in neighbours::referred(site, sets) {
-        let names = Vec::from_iter(other.names.iter().cloned());
-        let (stored, children) = checked::at_names(tx, other.zone_id, &names).await?;
-        let mut contents = Excerpt::default();
-        contents.add(names, stored, children);
-        other.check(sets, &contents, &mut found);
-    }
-    Ok(found)
+    Ok(found.into_iter().map(Option::unwrap_or_default).collect())
 }
 
 #[cfg(test)]

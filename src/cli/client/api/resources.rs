@@ -116,6 +116,9 @@ pub(in crate::cli::client) struct Applied {
     /// Missing if there are none, and in releases up to 0.3.0.
     #[serde(default)]
     pub(in crate::cli::client) warnings: Vec<Warning>,
+    /// Missing if there are none, and in releases up to 0.6.0.
+    #[serde(default)]
+    pub(in crate::cli::client) notes: Vec<Warning>,
 }
 
 #[derive(Debug, Clone, Deserialize)]
@@ -131,7 +134,7 @@ pub(in crate::cli::client) struct WrittenRecordset {
     pub(in crate::cli::client) kind: String,
 }
 
-/// A warning of the zone checker.
+/// A warning or a note of the zone checker.
 #[derive(Debug, Deserialize)]
 pub(in crate::cli::client) struct Warning {
     pub(in crate::cli::client) message: String,

@@ -1,7 +1,7 @@
 //! The plan that the API computes for a zone file or an edit, and its description.
 //!
-//! Invariant: every field is required. The plan decides whether a zone is created, changed or left alone, and whether
-//! the change needs `--force`, so no default would be safe.
+//! Invariant: every field but the notes is required. The plan decides whether a zone is created, changed or left
+//! alone, and whether the change needs `--force`, so no default would be safe.
 
 use std::path::Path;
 
@@ -32,6 +32,11 @@ pub(in crate::cli::client) struct Plan {
     total_errors: usize,
     warnings: Vec<Finding>,
     total_warnings: usize,
+    /// Missing in releases up to 0.6.0.
+    #[serde(default)]
+    notes: Vec<Finding>,
+    #[serde(default)]
+    total_notes: usize,
 }
 
 /// Numbers of recordsets.
@@ -59,6 +64,10 @@ pub(in crate::cli::client) struct Difference {
 }
 
 impl Plan {
+    pub(in crate::cli::client) fn notes(&self) -> ServerFindings<'_> {
+        ServerFindings { listed: &self.notes, total: self.total_notes }
+    }
+
     /// The errors, and then the warnings.
     pub(in crate::cli::client) fn findings(&self) -> [ServerFindings<'_>; 2] {
         [

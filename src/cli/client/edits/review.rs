@@ -76,6 +76,7 @@ struct Outcome {
     status: Status,
     message: String,
     warnings: Vec<String>,
+    notes: Vec<String>,
     plan: Option<Reply<Plan>>,
     #[serde(skip)]
     written: Vec<AppliedChange>,
@@ -157,6 +158,7 @@ impl Review<'_> {
             }
         };
         let [errors, warnings] = plan.findings().map(sentences);
+        outcome.notes = sentences(plan.notes());
         outcome.zone = plan.zone_name.clone().unwrap_or_default();
         outcome.zone_id.clone_from(&plan.zone_id);
         (outcome.message, outcome.warnings) = (plan.summary.describe(), warnings);
@@ -238,6 +240,11 @@ impl Review<'_> {
         let done = sent.map_err(|error| explain(error, plan))?;
         outcome.edit_id.clone_from(&done.edit_id);
         outcome.written.clone_from(&done.changes);
+        for note in &done.notes {
+            if !outcome.notes.contains(&note.message) {
+                outcome.notes.push(note.message.clone());
+            }
+        }
         for warning in &done.warnings {
             if !outcome.warnings.contains(&warning.message) {
                 outcome.warnings.push(warning.message.clone());
@@ -291,14 +298,17 @@ fn folded_plans(outcomes: &[Outcome]) -> String {
     lines.iter().map(|line| printable(line) + "\n").collect()
 }
 
-/// The errors and then the warnings of all zones.
+/// The errors, the notes and then the warnings of all zones.
 fn folded_remarks(outcomes: &[Outcome]) -> String {
     let failed = outcomes.iter().filter(|one| one.status == Status::Error);
     let errors = failed.map(|one| (one.zone.as_str(), one.message.as_str()));
     let warnings = outcomes
         .iter()
         .flat_map(|one| one.warnings.iter().map(move |text| (one.zone.as_str(), text.as_str())));
+    let notes =
+        outcomes.iter().flat_map(|one| one.notes.iter().map(move |text| (one.zone.as_str(), text.as_str())));
     let mut lines = alike::remarks("error", errors, outcomes.len());
+    lines.extend(alike::remarks("note", notes, outcomes.len()));
     lines.extend(alike::remarks("warning", warnings, outcomes.len()));
     lines.iter().map(|line| printable(line) + "\n").collect()
 }

@@ -27,7 +27,7 @@ use crate::cli::client::api::resources::Applied;
 use crate::cli::client::edits::plan::Plan;
 use crate::cli::client::output::{items, printable, table, text};
 use crate::cli::client::zones::delegation;
-use crate::cli::client::{Changing, Client, names, path};
+use crate::cli::client::{Changing, Client, names, path, print_note};
 
 /// The exit code of `--exit-code` if a zone differed. The codes 1 and 2 already mean failure and wrong usage.
 const EXIT_DIFFERENCES: u8 = 3;
@@ -220,6 +220,7 @@ impl Run<'_> {
             );
             // Only the server knows some warnings, so a dry run must find them before anything is changed.
             let checks_first = self.request.reading.fails(1) && !dry_run;
+            let mut notes = Vec::new();
             for dry_run in checks_first.then_some(true).into_iter().chain([dry_run]) {
                 body.insert("dry_run".into(), dry_run.into());
                 let sent = self
@@ -228,6 +229,12 @@ impl Run<'_> {
                     .await;
                 let done = sent.map_err(|error| locate(error, &plan, &local))?;
                 written.clone_from(&done.changes);
+                for note in &done.notes {
+                    if self.request.reading.shows(&note.message) && !notes.contains(&note.message) {
+                        notes.push(note.message.clone());
+                        print_note(note);
+                    }
+                }
                 let warnings = done.warnings.iter().map(|warning| warning.message.clone());
                 let warnings = warnings.filter(|text| self.request.reading.shows(text)).collect();
                 self.show_further(&local, warnings);

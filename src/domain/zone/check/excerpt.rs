@@ -7,6 +7,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::{HashMap, HashSet};
 
 use super::Contents;
+use super::changes::Edit;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
@@ -14,7 +15,7 @@ use crate::domain::dns::zonefile::read_stored;
 use crate::domain::zone::lookup::Owners;
 
 /// The records of a recordset that are parsed for [`Contents::records`].
-const MAX_RECORDS: usize = 64;
+pub(super) const MAX_RECORDS: usize = 64;
 
 /// A recordset that has records. They may be left out for the types that [`Contents::records`] is not asked for.
 #[derive(Debug)]
@@ -31,15 +32,22 @@ pub(crate) struct Excerpt {
     child_zones: HashSet<Name>,
     /// Recordsets that count instead of the stored ones. One without records is deleted.
     changed: HashMap<Name, Vec<(RecordType, Vec<RData>)>>,
+    /// What the changed recordsets were before.
+    earlier: HashMap<Name, Vec<(RecordType, Vec<RData>)>>,
     missing: RefCell<HashSet<Name>>,
     lookups: Cell<usize>,
 }
 
 impl Excerpt {
     /// Lays a change over the stored recordsets. Call it before any is added.
-    pub(crate) fn change(&mut self, name: &Name, kind: RecordType, records: &[RData]) {
-        let records = records.iter().take(MAX_RECORDS).cloned().collect();
-        self.changed.entry(name.clone()).or_default().push((kind, records));
+    pub(crate) fn change(&mut self, Edit { before, after }: &Edit) {
+        let records = after.records.iter().take(MAX_RECORDS).cloned().collect();
+        self.changed.entry(after.name.clone()).or_default().push((after.kind, records));
+        self.earlier.entry(after.name.clone()).or_default().push((after.kind, before.clone()));
+    }
+
+    pub(super) const fn before(&self) -> Before<'_> {
+        Before(self)
     }
 
     /// The names that were asked for since the last call, and are not loaded.
@@ -99,5 +107,37 @@ impl Contents for Excerpt {
             .filter(|(own, _)| *own == kind)
             .flat_map(|(_, records)| records.clone())
             .collect()
+    }
+}
+
+/// An [`Excerpt`] without its changes.
+pub(super) struct Before<'a>(&'a Excerpt);
+
+impl Before<'_> {
+    fn node(&self, name: &Name) -> Vec<&(RecordType, Vec<RData>)> {
+        let earlier = self.0.earlier.get(name).map(Vec::as_slice).unwrap_or_default();
+        let kept =
+            self.0.node(name).iter().filter(|(kind, _)| earlier.iter().all(|(changed, _)| changed != kind));
+        kept.chain(earlier.iter().filter(|(_, records)| !records.is_empty())).collect()
+    }
+}
+
+impl Owners for Before<'_> {
+    fn exists(&self, name: &Name) -> bool {
+        !self.node(name).is_empty()
+    }
+
+    fn has(&self, name: &Name, kind: RecordType) -> bool {
+        self.node(name).iter().any(|set| set.0 == kind)
+    }
+
+    fn is_child_zone(&self, name: &Name) -> bool {
+        self.0.is_child_zone(name)
+    }
+}
+
+impl Contents for Before<'_> {
+    fn records(&self, name: &Name, kind: RecordType) -> Vec<RData> {
+        self.node(name).iter().find(|set| set.0 == kind).map(|set| set.1.clone()).unwrap_or_default()
     }
 }

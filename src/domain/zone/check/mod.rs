@@ -1,12 +1,12 @@
 //! The zone checker: finds data that is legal, but almost surely not what its owner meant.
 //!
 //! [`by_itself`] judges one recordset, and [`in_zone`] judges it against the zone's other names. Both serve zone files,
-//! hosted zones and the replies to writes.
+//! hosted zones and the replies to writes. [`dependents`] judges what a change does to the records that depend on it.
 //!
 //! The check of a write is bounded. It covers the first 1000 recordsets of a change, or fewer if they have many
-//! labels or targets. Of the recordsets that may point to a deleted name, it covers 500 of each type, and skips those
-//! with more than 2 KiB of records. A single recordset call for a name directly below the apex does not look for a
-//! delegation at that name, and compares addresses with the pool's only for names that start with `ns` or `dns`.
+//! labels or targets. `store::repo::recordsets::dependents` bounds the search for dependent records. A single recordset
+//! call for a name directly below the apex does not look for a delegation at that name, and compares addresses with the
+//! pool's only for names that start with `ns` or `dns`.
 //!
 //! Invariants:
 //! - A warning refuses nothing.
@@ -15,6 +15,8 @@
 //! - No advice is given that most healthy zones would get.
 
 pub(crate) mod changes;
+mod dependency;
+pub(crate) mod dependents;
 mod dkim;
 mod dmarc;
 mod excerpt;
@@ -22,6 +24,7 @@ mod mail;
 pub(crate) mod neighbours;
 mod private_key;
 mod records;
+mod remark;
 pub(super) mod spf;
 mod spf_lookups;
 mod tags;
@@ -37,6 +40,7 @@ pub(crate) use self::excerpt::{Excerpt, Stored};
 pub(super) use self::mail::{is_dkim_key, text_of};
 pub(crate) use self::records::is_reverse;
 pub(super) use self::records::named_host;
+pub(crate) use self::remark::Remark;
 pub(crate) use self::targets::Contents;
 pub(super) use self::targets::ends_in_common_tld;
 pub use self::warning::CODES;
@@ -58,11 +62,19 @@ pub(crate) struct Site {
     pub(crate) name_servers: BTreeMap<String, BTreeSet<IpAddr>>,
     /// The [`neighbours`] that enclose an owner or a target, by their names. A file has none.
     pub(crate) neighbours: BTreeMap<Name, neighbours::Neighbour>,
+    /// The names of the pool's name servers, if a delegation is checked. A file has none.
+    pub(crate) pool_servers: Vec<Name>,
 }
 
 impl Site {
     pub(crate) const fn new(apex: Name, ttl: Option<Ttl>) -> Self {
-        Self { apex, ttl, name_servers: BTreeMap::new(), neighbours: BTreeMap::new() }
+        Self {
+            apex,
+            ttl,
+            name_servers: BTreeMap::new(),
+            neighbours: BTreeMap::new(),
+            pool_servers: Vec::new(),
+        }
     }
 
     /// True if `change` deletes addresses of a name server, which then gets those that the pool lists.

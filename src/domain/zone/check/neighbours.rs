@@ -4,15 +4,14 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use super::targets::{self, MAX_TARGET_DEPTH};
-use super::{Code, Contents, Set, Site, Warning, named_host};
+use super::dependency::Dependency;
+use super::targets::{MAX_TARGET_DEPTH, Zone, requirements};
+use super::{Code, Contents, Set, Site, Warning};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::lookup;
 
-pub(super) const REFERRING_TYPES: [RecordType; 5] =
-    [RecordType::Cname, RecordType::Mx, RecordType::Ns, RecordType::Srv, RecordType::ALIAS];
 /// The targets that one request looks at.
 const MAX_TARGETS: usize = 2000;
 /// The names that one request looks up, both among the zones and within them.
@@ -27,14 +26,14 @@ pub(crate) struct Neighbour {
     pub(crate) is_primary: bool,
 }
 
-/// A record with a target.
+/// A record with one of its dependencies.
 #[derive(Debug)]
 struct Reference {
     /// The index of its recordset.
     set: usize,
     /// Its index in that recordset.
     record: usize,
-    target: Name,
+    target: Dependency,
 }
 
 /// The records that point into one neighbour.
@@ -60,10 +59,10 @@ fn enclosing(name: Name, apex: &Name) -> impl Iterator<Item = Name> {
 }
 
 fn references(sets: &[Set]) -> impl Iterator<Item = Reference> {
-    let referring = sets.iter().enumerate().filter(|(_, set)| REFERRING_TYPES.contains(&set.kind));
-    let all = referring.flat_map(|(set, Set { records, .. })| {
-        let records = records.iter().enumerate();
-        records.filter_map(move |(record, data)| Some(Reference { set, record, target: named_host(data)? }))
+    let all = sets.iter().enumerate().flat_map(|(set, Set { name, records, .. })| {
+        records.iter().enumerate().flat_map(move |(record, data)| {
+            requirements(name, data).into_iter().map(move |target| Reference { set, record, target })
+        })
     });
     all.take(MAX_TARGETS)
 }
@@ -72,7 +71,7 @@ fn references(sets: &[Set]) -> impl Iterator<Item = Reference> {
 pub(crate) fn candidates(apex: &Name, sets: &[Set]) -> Vec<Name> {
     let mut found = HashSet::new();
     let owners = sets.iter().map(|set| set.name.clone());
-    for name in references(sets).map(|reference| reference.target).chain(owners) {
+    for name in references(sets).map(|reference| reference.target.name).chain(owners) {
         for above in enclosing(name, apex) {
             if found.len() == MAX_NAMES || !found.insert(above) {
                 break;
@@ -91,9 +90,9 @@ pub(crate) fn referred(site: &Site, sets: &[Set]) -> Vec<Referred> {
     let mut names = 0;
     for reference in references(sets) {
         if names < MAX_NAMES
-            && let Some((apex, neighbour)) = site.neighbour_of(&reference.target)
+            && let Some((apex, neighbour)) = site.neighbour_of(&reference.target.name)
             && neighbour.is_primary
-            && reference.target.label_count() <= apex.label_count() + MAX_TARGET_DEPTH
+            && reference.target.name.label_count() <= apex.label_count() + MAX_TARGET_DEPTH
         {
             let zone = zones.entry(apex).or_insert_with(|| Referred {
                 zone_id: neighbour.id,
@@ -101,7 +100,7 @@ pub(crate) fn referred(site: &Site, sets: &[Set]) -> Vec<Referred> {
                 site: Site::new(apex.clone(), None),
                 references: Vec::new(),
             });
-            for name in lookup::needed_names(apex, &reference.target) {
+            for name in lookup::needed_names(apex, &reference.target.name) {
                 names += usize::from(zone.names.insert(name));
             }
             zone.references.push(reference);
@@ -113,10 +112,11 @@ pub(crate) fn referred(site: &Site, sets: &[Set]) -> Vec<Referred> {
 impl Referred {
     /// Adds each warning to the list in `found` that has the index of its recordset in `sets`.
     pub(crate) fn check(&self, sets: &[Set], contents: &dyn Contents, found: &mut [Vec<Warning>]) {
+        let zone = Zone { site: &self.site, contents, is_foreign: true };
         for Reference { set, record, target } in &self.references {
             if let (Some(set), Some(found)) = (sets.get(*set), found.get_mut(*set))
                 && let Some(data) = set.records.get(*record)
-                && let Some(warning) = targets::check_in(&self.site, contents, set, target)
+                && let Some(warning) = zone.unmet(set, data, target)
             {
                 found.extend(set.unsilenced(vec![warning.at(*record, data)]));
             }

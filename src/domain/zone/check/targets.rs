@@ -1,28 +1,31 @@
-//! Checks a recordset against the other names of its zone: what it points to, and what hides it.
+//! Checks a recordset against the other names of its zone: what it depends on, and what hides it.
 
+use std::collections::HashSet;
 use std::net::Ipv4Addr;
 
+use super::dependency::{Dependency, dependencies};
 use super::mail::is_spf_policy;
 use super::records::{address_as_target, is_malformed_target, is_reverse, named_host, relative};
-use super::{Code, Set, Site, Warning, neighbours};
+use super::{Code, Set, Site, Warning, neighbours, spf};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::alias::ADDRESS_TYPES;
 use crate::domain::zone::lookup::{self, Cut, Located, Owners};
+use crate::domain::zone::mention::Role;
 
 /// CNAME records that are followed in search of a loop.
 const MAX_CHAIN: usize = 8;
 /// Targets with more labels below the apex are not judged, because each label costs several lookups.
 pub(super) const MAX_TARGET_DEPTH: usize = 10;
-/// A CNAME below these labels often points to a name that is only created when it is needed.
-const CREATED_LATER: [&str; 2] = ["_acme-challenge", "_domainkey"];
+/// The records below this label exist only while a certificate is being issued.
+pub(super) const ACME_LABEL: &str = "_acme-challenge";
 /// Top-level domains that are rarely labels within a zone.
 const COMMON_TLDS: [&str; 4] = ["com", "net", "org", "io"];
 
 /// Looks up the recordsets of a zone, with their records.
 pub(crate) trait Contents: Owners {
-    /// The CNAME, NS or TXT records of a name, or the first few dozen of them.
+    /// The A, AAAA, ALIAS, CNAME, MX, NS or TXT records of a name, or the first few dozen of them.
     fn records(&self, name: &Name, kind: RecordType) -> Vec<RData>;
 }
 
@@ -37,7 +40,7 @@ pub(crate) const fn target_of(data: &RData) -> Option<&Name> {
 }
 
 pub(super) fn check(site: &Site, set: &Set, contents: &dyn Contents) -> Vec<Warning> {
-    let zone = Zone { site, contents };
+    let zone = Zone { site, contents, is_foreign: false };
     if set.records.is_empty() {
         return Vec::new();
     } else if let Some(hidden) = zone.hidden(set) {
@@ -46,34 +49,48 @@ pub(super) fn check(site: &Site, set: &Set, contents: &dyn Contents) -> Vec<Warn
     let mut found = Vec::from_iter(zone.lacks_companion(set));
     found.extend(zone.hidden_wildcard(set));
     for (index, data) in set.records.iter().enumerate() {
-        let target = named_host(data).filter(|name| {
-            set.kind != RecordType::Ptr && zone.can_judge(name) && !is_malformed_target(site, set.kind, name)
-        });
-        let warning = target.as_ref().and_then(|target| {
-            match set.kind {
-                RecordType::Cname => zone.cname(set, target),
-                RecordType::Mx | RecordType::Ns | RecordType::Srv => zone.host(set, target),
-                RecordType::ALIAS => zone.alias(set, target),
-                _ => None,
-            }
-            .or_else(|| zone.lacks_final_dot(set, target))
-        });
-        found.extend(warning.map(|warning| warning.at(index, data)));
+        let target = named_host(data).filter(|_| set.kind != RecordType::Ptr);
+        if target
+            .as_ref()
+            .is_some_and(|name| zone.can_judge(name) && is_malformed_target(site, set.kind, name))
+        {
+            continue;
+        }
+        let required = requirements(&set.name, data);
+        let mut warnings = Vec::from_iter(required.iter().filter_map(|one| zone.unmet(set, data, one)));
+        if let Some(target) = target.filter(|name| warnings.is_empty() && zone.can_judge(name)) {
+            warnings.extend(zone.cname_loop(set, &target).or_else(|| zone.lacks_final_dot(set, &target)));
+        }
+        found.extend(warnings.into_iter().map(|warning| warning.at(index, data)));
     }
     found
 }
 
-/// Checks one target of `set` in the zone `other`, which has these `contents`.
-pub(super) fn check_in(other: &Site, contents: &dyn Contents, set: &Set, target: &Name) -> Option<Warning> {
-    let zone = Zone { site: other, contents };
-    let is_cname = set.kind == RecordType::Cname;
-    let state = match zone.locate(target) {
-        Located::Nowhere if !is_cname || !zone.may_dangle(&set.name, target) => "does not exist",
-        Located::Owner(owner) if !is_cname && !zone.resolves(&owner) => "has no A or AAAA record",
-        _ => return None,
-    };
-    let harm = format!("the target {state} in the zone {}", other.apex);
-    Some(set.warning(Code::MissingInOtherZone, harm, "add it there, or correct the target"))
+/// The dependencies without which a record is a mistake. Healthy zones often lack the others, so those matter only when
+/// a change takes them away.
+pub(super) fn requirements(owner: &Name, data: &RData) -> Vec<Dependency> {
+    let mut all = dependencies(owner, data);
+    all.retain(|one| {
+        matches!(one.role, Role::Canonical | Role::Host | Role::Target | Role::Policy | Role::Delegation)
+    });
+    all
+}
+
+/// Whether a CNAME is meant to point to nothing at times. A reverse zone may point to the classless zones of RFC 2317
+/// before they are delegated.
+pub(super) fn may_be_absent(apex: &Name, owner: &Name, Dependency { role, name }: &Dependency) -> bool {
+    *role == Role::Canonical
+        && (has_label(owner, ACME_LABEL) || has_label(name, ACME_LABEL) || is_reverse(apex))
+}
+
+pub(super) fn has_label(name: &Name, wanted: &str) -> bool {
+    name.labels().any(|label| label.eq_ignore_ascii_case(wanted))
+}
+
+/// The terms of the SPF policies among some records, without `all`.
+fn senders(records: &[RData]) -> HashSet<String> {
+    let terms = records.iter().filter_map(spf::terms_of).flatten();
+    terms.map(|term| spf::mechanism(&term)).filter(|term| term != "all").collect()
 }
 
 /// Whether the part of a name before the zone's looks like a whole domain.
@@ -99,9 +116,27 @@ impl Set {
     }
 }
 
-struct Zone<'a> {
-    site: &'a Site,
-    contents: &'a dyn Contents,
+/// What a zone lacks for a dependency.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Lack {
+    Name,
+    Address,
+    /// The name is a CNAME, where it needs addresses of its own.
+    OwnAddress,
+    Glue,
+    Policy,
+    /// A delegation leads to the pool, which has no such zone.
+    ChildZone,
+    /// A delegation names a server that the hosted zone does not.
+    Server,
+}
+
+/// The zone that answers for a dependency.
+pub(super) struct Zone<'a> {
+    pub(super) site: &'a Site,
+    pub(super) contents: &'a dyn Contents,
+    /// The dependent recordset is in another zone.
+    pub(super) is_foreign: bool,
 }
 
 impl Zone<'_> {
@@ -114,15 +149,16 @@ impl Zone<'_> {
         lookup::cut(&self.site.apex, name, self.contents)
     }
 
-    fn locate(&self, name: &Name) -> Located {
-        lookup::locate(&self.site.apex, name, self.contents)
+    /// `None` for a name that is not judged.
+    pub(super) fn locate(&self, name: &Name) -> Option<Located> {
+        self.can_judge(name).then(|| lookup::locate(&self.site.apex, name, self.contents))
     }
 
     fn has_address(&self, name: &Name) -> bool {
         ADDRESS_TYPES.into_iter().chain([RecordType::ALIAS]).any(|kind| self.contents.has(name, kind))
     }
 
-    fn hidden(&self, set: &Set) -> Option<Warning> {
+    pub(super) fn hidden(&self, set: &Set) -> Option<Warning> {
         match self.cut(&set.name)? {
             Cut::Dname(dname) => {
                 let harm = format!("it is not served, because it is below the DNAME record at {dname}");
@@ -140,7 +176,7 @@ impl Zone<'_> {
                     || ADDRESS_TYPES.contains(&set.kind) && (names_it(&cut) || names_it(&self.site.apex));
                 (!belongs_here && !is_glue()).then(|| {
                     let harm = format!("resolvers never see it, because NS records delegate {cut}");
-                    set.warning(Code::BelowDelegation, harm, "put it in that zone, or delete the NS records")
+                    set.warning(Code::BelowDelegation, harm, "move it to the delegated zone, or delete it")
                 })
             }
             Cut::ChildZone => neighbours::hidden_by(self.site.neighbour_of(&set.name)?.0, set),
@@ -178,7 +214,6 @@ impl Zone<'_> {
 
     /// A recordset that is of no use without another at its name.
     fn lacks_companion(&self, set: &Set) -> Option<Warning> {
-        let has_policy = || self.contents.records(&set.name, RecordType::Txt).iter().any(is_spf_policy);
         match set.kind {
             RecordType::DS if !self.contents.has(&set.name, RecordType::Ns) => {
                 let harm = "there are no NS records beside it, so it secures nothing";
@@ -188,25 +223,78 @@ impl Zone<'_> {
                     "add the NS records of the child zone, or delete it",
                 ))
             }
-            RecordType::Spf if !has_policy() => {
-                let harm = "receivers do not ask for this type, and find no policy in a TXT record";
-                Some(set.warning(Code::SpfTypeOnly, harm, "publish the policy as TXT"))
+            RecordType::Spf => {
+                let texts = self.contents.records(&set.name, RecordType::Txt);
+                let (harm, correction) = if !texts.iter().any(is_spf_policy) {
+                    ("find no policy in a TXT record", "publish the policy as TXT")
+                } else if !senders(&set.records).is_subset(&senders(&texts)) {
+                    ("the policy in the TXT record lacks some of its terms", "add them there")
+                } else {
+                    return None;
+                };
+                let harm = format!("receivers do not ask for this type, and {harm}");
+                Some(set.warning(Code::SpfTypeOnly, harm, correction))
             }
             _ => None,
         }
     }
 
-    /// Checks the target of an MX, NS or SRV record.
-    fn host(&self, set: &Set, target: &Name) -> Option<Warning> {
-        if set.kind == RecordType::Ns && set.name != self.site.apex && target.is_within(&set.name) {
-            let harm = "the name server is inside the delegated zone and has no address here, so resolvers cannot reach it";
-            return (!self.has_address(target))
-                .then(|| set.warning(Code::MissingGlue, harm, format!("add A or AAAA records at {target}")));
+    /// What the zone lacks for one dependency of the record `data`.
+    pub(super) fn lack(
+        &self,
+        set: &Set,
+        data: &RData,
+        Dependency { role, name }: &Dependency,
+    ) -> Option<Lack> {
+        let located = self.locate(name)?;
+        let delegates = set.kind == RecordType::Ns && !self.is_foreign && set.name != self.site.apex;
+        let is_cname = |owner: &Name| self.contents.has(owner, RecordType::Cname);
+        match (*role, located) {
+            (Role::Host, _) if delegates && name.is_within(&set.name) => {
+                (!self.has_address(name)).then_some(Lack::Glue)
+            }
+            (Role::Delegation, _) if delegates => {
+                let is_pools = target_of(data).is_some_and(|server| self.site.pool_servers.contains(server));
+                let is_hosted = self.contents.is_child_zone(name) || self.site.neighbours.contains_key(name);
+                (is_pools && !is_hosted).then_some(Lack::ChildZone)
+            }
+            (Role::Delegation, _) if self.is_foreign && *name == self.site.apex => {
+                (!self.contents.records(name, RecordType::Ns).contains(data)).then_some(Lack::Server)
+            }
+            (_, Located::Cut(_)) => None,
+            (Role::Canonical, Located::Nowhere) => Some(Lack::Name),
+            (Role::Host, Located::Owner(owner)) if is_cname(&owner) => Some(Lack::OwnAddress),
+            (Role::Host | Role::Target | Role::Service, Located::Owner(owner)) if self.resolves(&owner) => {
+                None
+            }
+            (Role::Host | Role::Target | Role::Service, _) => Some(Lack::Address),
+            (Role::Policy, Located::Owner(owner)) => {
+                let has_policy = self.contents.records(&owner, RecordType::Txt).iter().any(is_spf_policy);
+                (!has_policy && !is_cname(&owner)).then_some(Lack::Policy)
+            }
+            (Role::Policy, Located::Nowhere) => Some(Lack::Policy),
+            _ => None,
         }
-        match self.locate(target) {
-            Located::Cut(_) => None,
-            Located::Owner(owner) if self.has_address(&owner) => None,
-            Located::Owner(owner) if self.contents.has(&owner, RecordType::Cname) => {
+    }
+
+    /// The warning for one of the [`requirements`] that the zone does not meet, whatever it held before.
+    pub(super) fn unmet(&self, set: &Set, data: &RData, dependency: &Dependency) -> Option<Warning> {
+        let name = &dependency.name;
+        // Within a zone, the selector of the next DKIM key often gets its CNAME before the key is made.
+        let awaits_key = dependency.role == Role::Canonical
+            && !self.is_foreign
+            && (has_label(&set.name, "_domainkey") || has_label(name, "_domainkey"));
+        if awaits_key || may_be_absent(&self.site.apex, &set.name, dependency) {
+            return None;
+        }
+        Some(self.warning(set, name, self.lack(set, data, dependency)?))
+    }
+
+    pub(super) fn warning(&self, set: &Set, name: &Name, lack: Lack) -> Warning {
+        match lack {
+            Lack::Name => self.missing(set, name, Code::DanglingCname, "does not exist"),
+            Lack::Address => self.missing(set, name, Code::TargetWithoutAddress, "has no A or AAAA record"),
+            Lack::OwnAddress => {
                 let harm = match set.kind {
                     RecordType::Ns => {
                         "the target is a CNAME, which resolvers do not follow for a name server"
@@ -215,35 +303,34 @@ impl Zone<'_> {
                         "the target is a CNAME, which is forbidden here, and which some clients do not follow"
                     }
                 };
-                Some(set.warning(Code::TargetIsCname, harm, "name the host that has the addresses"))
+                set.warning(Code::TargetIsCname, harm, "name the host that has the addresses")
             }
-            _ => Some(self.missing(set, target, Code::TargetWithoutAddress, "has no A or AAAA record")),
+            Lack::Glue => {
+                let harm = "the name server is inside the delegated zone and has no address here, so resolvers cannot reach it";
+                set.warning(Code::MissingGlue, harm, format!("add A or AAAA records at {name}"))
+            }
+            Lack::Policy => {
+                let harm = format!("{name} has no SPF policy, so receivers fail on this one");
+                set.warning(Code::MissingSpfPolicy, harm, "add a policy there, or remove the term")
+            }
+            Lack::ChildZone => {
+                let harm = "the name server is this service's, which has no such zone, so resolvers fail";
+                set.warning(Code::WrongDelegation, harm, "create the zone, or delete the NS records")
+            }
+            Lack::Server => {
+                let harm = format!("the zone {name} is hosted here, and does not have this name server");
+                set.warning(Code::WrongDelegation, harm, "use the NS records of that zone")
+            }
         }
     }
 
-    /// Unlike a host, the target of an ALIAS may be a CNAME.
-    fn alias(&self, set: &Set, target: &Name) -> Option<Warning> {
-        match self.locate(target) {
-            Located::Cut(_) => None,
-            Located::Owner(owner) if self.resolves(&owner) => None,
-            _ => Some(self.missing(set, target, Code::TargetWithoutAddress, "has no A or AAAA record")),
+    fn cname_loop(&self, set: &Set, target: &Name) -> Option<Warning> {
+        if set.kind != RecordType::Cname {
+            return None;
         }
-    }
-
-    fn cname(&self, set: &Set, target: &Name) -> Option<Warning> {
         let mut next = target.clone();
-        for hop in 0..MAX_CHAIN {
-            if !self.can_judge(&next) {
-                return None;
-            }
-            let owner = match self.locate(&next) {
-                Located::Owner(owner) => owner,
-                // A later CNAME of the chain gets a warning of its own.
-                Located::Nowhere if hop == 0 && !self.may_dangle(&set.name, target) => {
-                    return Some(self.missing(set, target, Code::DanglingCname, "does not exist"));
-                }
-                Located::Nowhere | Located::Cut(_) => return None,
-            };
+        for _ in 0..MAX_CHAIN {
+            let Located::Owner(owner) = self.locate(&next)? else { return None };
             if owner == set.name {
                 let harm = "the CNAME records lead back to this one, so resolvers fail";
                 return Some(set.warning(Code::CnameLoop, harm, "point it to a name that has other records"));
@@ -262,15 +349,12 @@ impl Zone<'_> {
             .then(|| self.missing(set, target, Code::MissingFinalDot, "has no records of its own"))
     }
 
-    /// A reverse zone may point to the classless zones of RFC 2317 before they are delegated.
-    fn may_dangle(&self, owner: &Name, target: &Name) -> bool {
-        let is_created_later =
-            |label: &str| CREATED_LATER.iter().any(|known| label.eq_ignore_ascii_case(known));
-        is_reverse(&self.site.apex) || owner.labels().chain(target.labels()).any(is_created_later)
-    }
-
     /// The warning for a target that is not there. A zone file makes such names of addresses and of names without a dot.
     fn missing(&self, set: &Set, target: &Name, code: Code, state: &str) -> Warning {
+        if self.is_foreign {
+            let harm = format!("the target {state} in the zone {}", self.site.apex);
+            return set.warning(Code::MissingInOtherZone, harm, "add it there, or correct the target");
+        }
         let typed = relative(target, &self.site.apex).unwrap_or_default();
         if typed.parse::<Ipv4Addr>().is_ok() {
             let (code, harm, correction) = address_as_target();

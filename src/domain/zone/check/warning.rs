@@ -23,6 +23,10 @@ macro_rules! codes {
             pub(crate) const fn as_str(self) -> &'static str {
                 match self { $(Self::$variant => $text,)+ }
             }
+
+            pub(super) fn from_text(text: &str) -> Option<Self> {
+                match text { $($text => Some(Self::$variant),)+ _ => None }
+            }
         }
 
         /// The codes of the zone checker's warnings.
@@ -54,6 +58,14 @@ codes! {
     BelowDelegation "below_delegation",
     BelowDname "below_dname",
     DsWithoutNs "ds_without_ns",
+    WrongDelegation "wrong_delegation",
+    MissingSpfPolicy "missing_spf_policy",
+    FallsToWildcard "falls_to_wildcard",
+    StaleHint "stale_hint",
+    StaleMtaSts "stale_mta_sts",
+    MovesMail "moves_mail",
+    FollowsChange "follows_change",
+    OtherFamily "other_family",
     NameServerAddress "name_server_address",
     PowerdnsAlias "powerdns_alias",
     FailingAlias "failing_alias",

@@ -113,6 +113,8 @@ pub(crate) struct Plan<'a> {
     pub(crate) left_alone: usize,
     pub(crate) is_mass_deletion: bool,
     pub(crate) warnings: Findings,
+    /// What is worth knowing, but probably breaks nothing.
+    pub(crate) notes: Findings,
     /// The change that the plan reverses.
     pub(crate) undoes: Option<Generation>,
 }

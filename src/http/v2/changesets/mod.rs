@@ -160,9 +160,10 @@ async fn roll_back(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
 async fn respond(ctx: &Ctx, applied: &Applied) -> HttpResponse {
     let pending = !applied.dry_run && applied.changes_anything();
     let status = if pending { StatusCode::ACCEPTED } else { StatusCode::OK };
-    let warnings = Some(warnings::of_applied(ctx, applied).await).filter(|all| !all.is_empty());
+    let [warnings, notes] =
+        warnings::of_applied(ctx, applied).await.map(|all| Some(all).filter(|all| !all.is_empty()));
     let edit_id = EditId::of_request(&ctx.cx.request.to_string()).map(|edit| edit.to_string());
-    json(&mut HttpResponse::build(status), &View { edit_id, warnings, ..View::of(applied, &ctx.base) })
+    json(&mut HttpResponse::build(status), &View { edit_id, warnings, notes, ..View::of(applied, &ctx.base) })
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -190,6 +191,9 @@ struct View<'a> {
     /// The first 100 probable mistakes that the changes leave. Present only if there are any.
     #[serde(skip_serializing_if = "Option::is_none")]
     warnings: Option<Vec<WarningView>>,
+    /// The first 100 effects on other records that are probably intended. Present only if there are any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    notes: Option<Vec<WarningView>>,
     #[schemars(extend("properties" = link_properties(&["zone"]), "required" = ["zone"]))]
     links: Links<'a>,
 }
@@ -224,6 +228,7 @@ impl<'a> View<'a> {
             shortened: (applied.complete_results() < effects.len()).then_some(true),
             edit_id: None,
             warnings: None,
+            notes: None,
             links: Links::only("zone", Link::zone(base, zone.id)),
         }
     }

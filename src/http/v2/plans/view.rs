@@ -45,6 +45,9 @@ pub(super) struct View<'a> {
     total_errors: u64,
     warnings: Vec<FindingView<'a>>,
     total_warnings: u64,
+    /// What is worth knowing, but probably breaks nothing.
+    notes: Vec<FindingView<'a>>,
+    total_notes: u64,
 }
 
 /// Numbers of recordsets.
@@ -128,6 +131,8 @@ impl<'a> View<'a> {
             total_errors: report.errors.total(),
             warnings: findings(&report.warnings),
             total_warnings: report.warnings.total(),
+            notes: plan.map(|plan| findings(&plan.notes)).unwrap_or_default(),
+            total_notes: plan.map_or(0, |plan| plan.notes.total()),
         }
     }
 

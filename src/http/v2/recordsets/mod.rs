@@ -128,7 +128,7 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
     let recordset = ctx.central(message).await?;
     let mut response = HttpResponse::build(accepted_if_any(&recordset, StatusCode::CREATED));
     view::link(&recordset, &ctx.base).locate(&mut response);
-    warnings::add_headers(&ctx, &mut response, &recordset, false).await;
+    warnings::add_headers(&ctx, &mut response, &[], &recordset, false).await;
     Ok(json(&mut response, &RecordsetView::of(&recordset, &ctx.base)))
 }
 
@@ -162,10 +162,11 @@ async fn update(ctx: Ctx, path: RecordsetPath, object: Result<Object, ApiError>)
         }
     }
     let changes = body::changes(&object?, &recordset)?;
+    let before = recordset.records;
     let message = UpdateRecordset { zone_id: path.zone_id, id: path.recordset_id, changes };
     let recordset = ctx.central(message).await?;
     let mut response = HttpResponse::build(accepted_if_any(&recordset, StatusCode::OK));
-    warnings::add_headers(&ctx, &mut response, &recordset, false).await;
+    warnings::add_headers(&ctx, &mut response, &before, &recordset, false).await;
     Ok(json(&mut response, &RecordsetView::of(&recordset, &ctx.base)))
 }
 
@@ -173,7 +174,7 @@ async fn delete(ctx: Ctx, path: RecordsetPath) -> HandlerResult {
     let message = DeleteRecordset { zone_id: path.zone_id, id: path.recordset_id };
     let recordset = ctx.central(message).await?;
     let mut response = HttpResponse::Accepted();
-    warnings::add_headers(&ctx, &mut response, &recordset, true).await;
+    warnings::add_headers(&ctx, &mut response, &recordset.records, &recordset, true).await;
     Ok(json(&mut response, &RecordsetView::of(&recordset, &ctx.base)))
 }
 

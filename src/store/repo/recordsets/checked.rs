@@ -3,7 +3,6 @@
 //! Invariant: the work of each statement is bounded by its arguments, and not by the size of the zone.
 
 use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::check::Stored;
 use crate::domain::zone::check::neighbours::Neighbour;
@@ -16,19 +15,13 @@ use crate::store::value::Value;
 
 /// Maximum names per statement.
 const BATCH_SIZE: usize = 512;
-/// The recordsets of each type among which [`pointing`] looks.
-const MAX_CANDIDATES: usize = 500;
-/// [`pointing`] leaves out a recordset whose records have more text, because each would have to be parsed.
-const MAX_CANDIDATE_BYTES: usize = 2048;
-/// Beyond this number of names, [`pointing`] returns all candidates instead of comparing each with every name.
-const MAX_COMPARED: usize = 8;
 
 fn stored(mut row: Row) -> Result<Stored, StoreError> {
     Ok(Stored { name: row.name("name")?, kind: row.record_type("kind")?, records: row.json("records")? })
 }
 
 /// The recordsets that have records at `names`, and those of the names at which a hosted child zone starts. The
-/// addresses of an ALIAS are left out, because they go when it does.
+/// addresses of an ALIAS, whose type is stored as `TYPE240`, are left out, because they go when it does.
 pub(crate) async fn at_names(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -38,7 +31,8 @@ pub(crate) async fn at_names(
     for names in names.chunks(BATCH_SIZE) {
         let keys = || names.iter().map(|name| Value::from(name.key())).collect();
         let mut own = Query::new(
-            "SELECT r.name, r.kind, CASE WHEN r.kind IN ('CNAME', 'NS', 'TXT') THEN r.records ELSE '[]' END AS records \
+            "SELECT r.name, r.kind, CASE WHEN r.kind IN ('A', 'AAAA', 'CNAME', 'MX', 'NS', 'TXT', 'TYPE240') \
+             THEN r.records ELSE '[]' END AS records \
              FROM recordsets r WHERE r.records <> '[]' AND NOT (r.managed AND r.kind IN ('A', 'AAAA', 'PTR') AND EXISTS \
              (SELECT 1 FROM aliases a WHERE a.name_key = r.name_key AND a.zone_id = r.zone_id)) AND r.zone_id = ",
         );
@@ -76,37 +70,4 @@ pub(crate) async fn neighbours(
         }
     }
     Ok(found)
-}
-
-/// Recordsets of these types whose records may end in one of `names`, each with its description.
-pub(crate) async fn pointing(
-    tx: &mut dyn Tx,
-    zone: ZoneId,
-    kinds: &[RecordType],
-    names: &[Name],
-) -> Result<Vec<(Stored, Option<String>)>, StoreError> {
-    let query = |kind: &RecordType| {
-        let mut query = Query::new(
-            "SELECT * FROM (SELECT name, kind, records, description FROM recordsets WHERE zone_id = ",
-        );
-        // `name <> ''` and the order select the index on zone and type.
-        query.bind(zone).push(" AND kind = ").bind(*kind).push(" AND name <> '' ORDER BY kind, id LIMIT ");
-        query.bind(MAX_CANDIDATES).push(") c WHERE octet_length(records) <= ").bind(MAX_CANDIDATE_BYTES);
-        if names.len() <= MAX_COMPARED {
-            let contains = |name: &Name| {
-                format!(
-                    "replace(lower(records), CAST({} AS TEXT), '') <> lower(records)",
-                    query.argument(name.key())
-                )
-            };
-            let any = names.iter().map(contains).collect::<Vec<_>>().join(" OR ");
-            query.push(" AND (").push(&any).push(")");
-        }
-        (query.sql.into(), query.args)
-    };
-    if names.is_empty() {
-        return Ok(Vec::new());
-    }
-    let rows = tx.query_all(kinds.iter().map(query).collect()).await?.into_iter().flatten();
-    rows.map(|mut row| row.text_opt("description").and_then(|text| Ok((stored(row)?, text)))).collect()
 }

@@ -9,6 +9,7 @@ mod bounded;
 mod change_context;
 mod changeset_context;
 pub(crate) mod checked;
+pub(crate) mod dependents;
 mod find;
 mod generated;
 mod indexes;

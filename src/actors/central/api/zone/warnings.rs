@@ -8,6 +8,7 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::check::Warning;
 use crate::domain::zone::check::changes::Changed;
+use crate::domain::zone::generation::Generation;
 use crate::rpcs;
 use crate::transport::Open;
 
@@ -15,6 +16,7 @@ rpcs! { @visibility pub(crate), Central;
     "get_zone_warnings" GetZoneWarnings => Vec<String>,  repeatable;
     "check_zone"        CheckZone       => Open<CheckedPage>, repeatable;
     "check_changes"     CheckChanges    => Open<Vec<Warning>>, repeatable;
+    "check_write"       CheckWrite      => Open<Vec<Warning>>, repeatable;
 }
 
 /// Returns a sentence for each of the first 100 recordsets that a DNAME conflict keeps from being served,
@@ -43,9 +45,25 @@ pub(crate) struct CheckedPage {
     pub(crate) next: Option<(Name, RecordType)>,
 }
 
-/// Runs the zone checker on changes that were made, or only tried.
+/// What releases up to 0.6.0 have instead of [`CheckWrite`]. Its reply has no notes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CheckChanges {
     pub(crate) zone_id: ZoneId,
     pub(crate) changes: Vec<Changed>,
+}
+
+/// Runs the zone checker on changes that were made, or only tried. Returns the warnings, and then the notes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CheckWrite {
+    pub(crate) zone_id: ZoneId,
+    pub(crate) changes: Vec<CheckedChange>,
+    /// The generation whose journal entries have the earlier records. `None` if those are still stored.
+    pub(crate) written_in: Option<Generation>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CheckedChange {
+    /// `None` if the sender does not know the earlier records.
+    pub(crate) before: Option<Vec<String>>,
+    pub(crate) after: Changed,
 }

@@ -9,7 +9,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::Finding;
 use crate::domain::zone::alias;
-use crate::domain::zone::check::{Set, neighbours};
+use crate::domain::zone::check::{Remark, Set, neighbours};
 use crate::domain::zone::mention::Mention;
 use crate::domain::zone::recordset::Recordset;
 
@@ -30,8 +30,8 @@ pub(crate) fn copy<'a>(source: &Current, target: &'a Current) -> Result<Plan<'a>
             }
         }
         if is_bound_to_zone(set) {
-            plan.warnings.add(
-                None,
+            plan.remark(
+                Remark::NotCopied,
                 format!("{} {kind} is not copied, because it is valid only under that name", set.name),
             );
             continue;
@@ -44,8 +44,8 @@ pub(crate) fn copy<'a>(source: &Current, target: &'a Current) -> Result<Plan<'a>
                 if let Some(gap) = std::iter::successors(Some(host.clone()), Name::parent)
                     .find(|above| omitted.contains(above))
                 {
-                    plan.warnings.add(
-                        None,
+                    plan.remark(
+                        Remark::UnfitCopy,
                         format!("{name} {kind} points to {new}, but records of {gap} are not copied"),
                     );
                 }
@@ -57,8 +57,8 @@ pub(crate) fn copy<'a>(source: &Current, target: &'a Current) -> Result<Plan<'a>
             Some(old) if have_same_data(kind, &old.records, &records) => plan.unchanged += 1,
             Some(_) => return Err(occupied()),
             None => {
-                if let Some(doubt) = doubt(set, &records, to) {
-                    plan.warnings.add(None, format!("{name} {kind} {doubt}"));
+                if let Some((remark, doubt)) = doubt(set, &records, to) {
+                    plan.remark(remark, format!("{name} {kind} {doubt}"));
                 }
                 let content =
                     Content { description: set.description.clone(), ..Content::of(set.ttl, records) };
@@ -95,7 +95,7 @@ fn renamed(name: &Name, from: &Name, to: &Name) -> Option<Name> {
 }
 
 /// Why the copied `records` of a recordset may be wrong in the zone `to`.
-fn doubt(set: &Recordset, records: &[String], to: &Name) -> Option<String> {
+fn doubt(set: &Recordset, records: &[String], to: &Name) -> Option<(Remark, String)> {
     let (from, to) = (set.zone_name.key(), to.key());
     let (from, to) = (from.trim_end_matches('.'), to.trim_end_matches('.'));
     let text = records.join(" ").to_ascii_lowercase();
@@ -103,11 +103,15 @@ fn doubt(set: &Recordset, records: &[String], to: &Name) -> Option<String> {
     let names_source = |text: &str| text.contains(from) || text.contains(&from.replace('.', "-"));
     let is_proof = |word: &str| word.contains("verif") || word.starts_with("ms=");
     if has_label(&set.name, "_domainkey") {
-        Some(format!("is a DKIM key of {from}; get one for the new domain from the mail provider"))
+        let doubt = format!("is a DKIM key of {from}; get one for the new domain from the mail provider");
+        Some((Remark::UnfitCopy, doubt))
     } else if set.kind == RecordType::Txt && text.split(['"', ' ']).any(is_proof) {
-        Some(format!("has a verification string of {from}; the new domain needs its own"))
+        Some((
+            Remark::CopiedProof,
+            format!("has a verification string of {from}; the new domain needs its own"),
+        ))
     } else {
         let rest = if to.contains(from) { text.replace(to, "") } else { text };
-        names_source(&rest).then(|| format!("still names {from}"))
+        names_source(&rest).then(|| (Remark::UnfitCopy, format!("still names {from}")))
     }
 }

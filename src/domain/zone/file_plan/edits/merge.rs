@@ -10,14 +10,13 @@
 //!
 //! Invariants:
 //! - Without `replace`, a recordset that exists keeps its TTL, and an SPF policy keeps its `all` or `redirect=`.
-//! - A TTL or an SPF term of the snippet that the result lacks gets a warning.
+//! - A TTL or an SPF term of the snippet that the result lacks gets a note.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use super::losses::Mail;
 use super::{
-    Content, Current, Plan, comparable, data_of, error, have_same_data, losses, policies, protection,
-    snippet, version_tag,
+    Content, Current, Difference, Plan, comparable, data_of, error, have_same_data, losses, policies,
+    protection, snippet, version_tag,
 };
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
@@ -27,7 +26,8 @@ use crate::domain::dns::zonefile::import::AutomaticTtl;
 use crate::domain::dns::zonefile::{Finding, ZoneRecord, read_stored, to_text};
 use crate::domain::ids::ProjectId;
 use crate::domain::zone::alias;
-use crate::domain::zone::check::{is_dkim_key, spf, text_of};
+use crate::domain::zone::check::changes::Edit;
+use crate::domain::zone::check::{Remark, Set, dependents, is_dkim_key, spf, text_of};
 use crate::domain::zone::mention::distinct;
 use crate::domain::zone::ownership::Operation;
 use crate::domain::zone::recordset::Recordset;
@@ -71,7 +71,7 @@ pub(crate) fn merge<'a>(
         }
     }
     automatic_ttl.warn(Some(current.zone.ttl), &mut plan.warnings);
-    let mail = Mail::of(current, &snippet);
+    let mut remarks = Vec::new();
     for difference in &plan.differences {
         let subject = format!("{} {}", difference.name, difference.kind);
         let operation =
@@ -84,11 +84,26 @@ pub(crate) fn merge<'a>(
                 refusal.explanation()
             )));
         }
-        for loss in losses::of(difference, &mail) {
-            plan.warnings.add(None, format!("{subject} {loss}"));
+        for (remark, loss) in losses::of(difference) {
+            remarks.push((remark, format!("{subject} {loss}")));
         }
     }
+    for (remark, message) in remarks {
+        plan.remark(remark, message);
+    }
+    let edits = Vec::from_iter(plan.differences.iter().map(edit_of));
+    for found in dependents::of_merge(&current.zone.name, &current.sets, &edits) {
+        let list = if found.is_note() { &mut plan.notes } else { &mut plan.warnings };
+        list.add(None, found.to_string());
+    }
     if errors.is_empty() { Ok(plan.sorted()) } else { Err(errors) }
+}
+
+fn edit_of(Difference { name, kind, old, new }: &Difference<'_>) -> Edit {
+    let before = old.map(|old| old.records.as_slice()).unwrap_or_default();
+    let after = new.as_ref().map(|new| new.records.as_slice()).unwrap_or_default();
+    let description = old.and_then(|old| old.description.clone());
+    Edit::new(before, Set { description, ..Set::read(name.clone(), *kind, after) })
 }
 
 /// Whether a new recordset removes one of another type at its name.
@@ -118,14 +133,18 @@ impl<'a> Merger<'a, '_> {
         let other_ttl = self.given.iter().filter_map(|record| record.ttl).find(|given| *given != served);
         let policy = data_of(kind, &records).find_map(|data| spf::terms_of(&data));
         let not_taken = [
-            other_ttl.map(|other| format!("does not take the snippet's TTL {other}, and has {served}")),
+            other_ttl.map(|other| format!("does not take the given TTL {other}, and has {served}")),
             policy
                 .filter(|_| !given_policies.is_empty())
                 .and_then(|terms| policies::not_taken(&terms, &given_policies)),
         ];
-        let advice = if old.is_some() && !self.replace { "; --replace lets the snippet win" } else { "" };
+        let advice = if old.is_some() && !self.replace {
+            "; the option to replace the SPF policy and the TTLs changes that"
+        } else {
+            ""
+        };
         for remark in not_taken.into_iter().flatten() {
-            plan.warnings.add(None, format!("{name} {kind} {remark}{advice}"));
+            plan.remark(Remark::NotTaken, format!("{name} {kind} {remark}{advice}"));
         }
         if old.is_some_and(|old| old.ttl == ttl && have_same_data(kind, &old.records, &records)) {
             plan.unchanged += 1;
@@ -167,7 +186,7 @@ impl<'a> Merger<'a, '_> {
         let keys: HashSet<String> =
             new.iter().filter_map(text_of).filter(|text| is_dkim_key(self.name, text)).collect();
         if keys.len() > 1 {
-            return Err("the snippet has several DKIM keys for this selector; keep one");
+            return Err("several DKIM keys are given for this selector; keep one");
         }
         let is_added = keys.is_empty() && matches!(kind, RecordType::Txt | RecordType::Spf | RecordType::Caa);
         let tags: HashSet<String> = new.iter().filter_map(version_tag).collect();

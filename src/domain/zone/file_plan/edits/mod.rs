@@ -15,7 +15,7 @@ pub(crate) mod snippet;
 mod tests;
 mod undo;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
 pub(crate) use self::copy::copy;
 pub(crate) use self::merge::merge;
@@ -27,13 +27,12 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::dns::zonefile::{Finding, read_stored, to_text};
 use crate::domain::ids::ProjectId;
-use crate::domain::zone::alias::ADDRESS_TYPES;
-use crate::domain::zone::check::text_of;
+use crate::domain::zone::check::{Remark, text_of};
 use crate::domain::zone::mention::{self, Match, Mention, distinct};
 use crate::domain::zone::ownership::{Editor, Operation, Refusal, Verdict};
 use crate::domain::zone::recordset::Recordset;
 
-/// Replaces an address or a host name in the recordsets of `project`. Every other place that has it gets a warning.
+/// Replaces an address or a host name in the recordsets of `project`. Every other place that has it gets a remark.
 pub(crate) fn replace<'a>(
     current: &'a Current,
     project: Option<&ProjectId>,
@@ -44,43 +43,27 @@ pub(crate) fn replace<'a>(
     for set in &current.sets {
         let Recordset { name, kind, .. } = set;
         let records = rewritten(set, |seen| (seen == old).then(|| new.clone()));
-        let in_network = |text: &String| {
-            read_stored(*kind, text).is_ok_and(|data| old.find_in(&data) == Some(Match::InNetwork))
-        };
-        if records.iter().any(in_network) {
-            plan.warnings.add(
-                None,
-                format!("{name} {kind} has a network that contains {old}; the network is not changed"),
-            );
+        if let Some(data) = data_of(*kind, &records).find(|data| old.find_in(data) == Some(Match::InNetwork))
+        {
+            let (remark, effect) = if new.find_in(&data).is_some() {
+                (Remark::WithinNetwork, String::from("the network is not changed"))
+            } else {
+                (Remark::LeavesNetwork, format!("the network is not changed, and does not allow {new}"))
+            };
+            plan.remark(remark, format!("{name} {kind} has a network that contains {old}; {effect}"));
         }
         if have_same_data(*kind, &records, &set.records) {
             continue;
         }
         // A replacement declares no recordset, so it may change only those that it could delete.
         if let Some((why, _)) = protection(current, project, set, Operation::Delete) {
-            plan.warnings.add(None, format!("{name} {kind} keeps {old}, because {why}"));
+            plan.remark(Remark::NotReplaced, format!("{name} {kind} keeps {old}, because {why}"));
             plan.left_alone += 1;
         } else {
             plan.put(name, *kind, Some(set), Some(Content::of(set.ttl, records)));
         }
     }
-    warn_of_other_family(current, &mut plan);
     plan.sorted()
-}
-
-/// A host that moves usually changes both of its addresses, but a replacement changes only one.
-fn warn_of_other_family(current: &Current, plan: &mut Plan<'_>) {
-    let addresses = plan.differences.iter().filter(|one| ADDRESS_TYPES.contains(&one.kind));
-    let moved: HashMap<&Name, RecordType> = addresses.map(|one| (&one.name, one.kind)).collect();
-    for Recordset { name, kind, records, .. } in &current.sets {
-        if ADDRESS_TYPES.contains(kind)
-            && moved.get(name).is_some_and(|changed| changed != kind)
-            && let Some(address) = records.first()
-        {
-            plan.warnings
-                .add(None, format!("{name} {kind} keeps {address}; replace that too if the host has moved"));
-        }
-    }
 }
 
 impl Content {
@@ -94,6 +77,11 @@ impl<'a> Plan<'a> {
         let difference = Difference { name: name.clone(), kind, old, new };
         *self.counts.entry(difference.step()).or_default() += 1;
         self.differences.push(difference);
+    }
+
+    fn remark(&mut self, remark: Remark, message: String) {
+        let list = if remark.is_note() { &mut self.notes } else { &mut self.warnings };
+        list.add(None, message);
     }
 
     fn sorted(mut self) -> Self {
@@ -121,7 +109,9 @@ fn protection(
 /// The records of a recordset, with the values that `substitute` replaces.
 fn rewritten(set: &Recordset, mut substitute: impl FnMut(&Mention) -> Option<Mention>) -> Vec<String> {
     let records = set.records.iter().map(|text| {
-        let new = read_stored(set.kind, text).ok().and_then(|data| mention::rewrite(&data, &mut substitute));
+        let new = read_stored(set.kind, text)
+            .ok()
+            .and_then(|data| mention::rewrite(&data, &mut |_, seen| substitute(seen)));
         new.map_or_else(|| text.clone(), |data| to_text(&data))
     });
     distinct(records.collect(), |text| comparable(set.kind, text))

@@ -32,7 +32,7 @@ pub(super) fn not_taken(result: &[String], given: &[Vec<String>]) -> Option<Stri
     let kept = senders(result);
     if !kept.is_empty() && given.iter().all(|terms| senders(terms).is_empty()) {
         return Some(format!(
-            "keeps its SPF terms '{}', although the snippet allows no sender",
+            "keeps its SPF terms '{}', although the given policy allows no sender",
             excerpt(&result.join(" "))
         ));
     }
@@ -42,7 +42,7 @@ pub(super) fn not_taken(result: &[String], given: &[Vec<String>]) -> Option<Stri
     let mut missing = Vec::from_iter(given.iter().flatten().map(spelling).filter(is_missing));
     missing.dedup();
     (!missing.is_empty())
-        .then(|| format!("does not take '{}' from the snippet's SPF policy", excerpt(&missing.join(" "))))
+        .then(|| format!("does not take '{}' from the given SPF policy", excerpt(&missing.join(" "))))
 }
 
 /// The mechanisms before `all`. A `redirect=`, which counts only without `all`, becomes an `include:`.

@@ -43,6 +43,22 @@ fn warnings(plan: &Plan<'_>) -> Vec<String> {
     plan.warnings.listed().iter().map(|warning| warning.message.clone()).collect()
 }
 
+/// The warnings and then the notes, each after its level.
+fn remarks(plan: &Plan<'_>) -> Vec<String> {
+    let notes = plan.notes.listed().iter().map(|note| format!("note: {}", note.message));
+    warnings(plan).into_iter().map(|text| format!("warning: {text}")).chain(notes).collect()
+}
+
+/// Asserts that a remark of the level before the colon has the text after it, and that a note comes without a warning.
+fn assert_remark(plan: &Plan<'_>, expected: Option<&str>, case: &str) {
+    let said = remarks(plan);
+    let Some((level, text)) = expected.and_then(|expected| expected.split_once(": ")) else {
+        return assert_eq!(said, [""; 0], "{case}");
+    };
+    assert!(said.iter().any(|one| one.starts_with(level) && one.contains(text)), "{case}: {said:?}");
+    assert_eq!(plan.warnings.total() > 0, level == "warning", "{case}: {said:?}");
+}
+
 fn replaced<'a>(current: &'a Current, old: &str, new: &str) -> Plan<'a> {
     replace(current, None, &Mention::parse(old).unwrap(), &Mention::parse(new).unwrap())
 }
@@ -89,11 +105,13 @@ fn networks_and_managed_records_are_reported_and_stay() {
     let current = holding(r#"@ TXT "v=spf1 ip4:192.0.2.1/24 -all" | managed A 192.0.2.1"#);
     let plan = replaced(&current, "192.0.2.1", "192.0.2.2");
     let expected = [
-        "example.org. TXT has a network that contains 192.0.2.1; the network is not changed",
-        "managed.example.org. A keeps 192.0.2.1, because the service manages it",
+        "warning: managed.example.org. A keeps 192.0.2.1, because the service manages it",
+        "note: example.org. TXT has a network that contains 192.0.2.1; the network is not changed",
     ];
-    assert_eq!(warnings(&plan), expected);
+    assert_eq!(remarks(&plan), expected);
     assert_eq!(plan.total(), 0);
+    let outside = replaced(&current, "192.0.2.1", "198.51.100.7");
+    assert_remark(&outside, Some("warning: does not allow 198.51.100.7"), "another network");
 }
 
 #[test]
@@ -141,36 +159,45 @@ fn snippet_displaces_only_what_conflicts() {
 fn merge_warns_of_what_is_lost() {
     #[rustfmt::skip]
     let cases = [
-        ("a AAAA ::1", "a A 192.0.2.1", Some("AAAA is deleted")),
-        ("s._domainkey TXT p=AB", "s._domainkey TXT p=CD", Some("loses its present DKIM key")),
-        ("@ MX 0 example.org. | @ A 192.0.2.1", "@ A 192.0.2.2", Some("incoming mail goes")),
+        ("a AAAA ::1", "a A 192.0.2.1", Some("note: AAAA is deleted")),
+        ("s._domainkey TXT p=AB", "s._domainkey TXT p=CD", Some("warning: loses its present DKIM key")),
+        ("@ MX 0 example.org. | @ A 192.0.2.1", "@ A 192.0.2.2", Some("warning: incoming mail goes")),
         ("@ MX 0 example.org. | @ A 192.0.2.1", "@ A 192.0.2.2\n@ MX 1 b.example", None),
-        ("@ MX 0 a.example.", "@ MX 32767 proof.invalid", Some("incoming mail stops")),
-        ("a A 192.0.2.1", "a 77 A 192.0.2.1", Some("does not take the snippet's TTL 77")),
-        ("", "a 77 A 192.0.2.1\na 88 A 192.0.2.2", Some("TTL 88, and has 77")),
-        ("", "mail.example.com TXT x", Some("another domain")),
-        ("", "em7.example.de TXT x", Some("another domain")),
+        ("@ MX 0 a.example.", "@ MX 32767 proof.invalid", Some("warning: incoming mail stops")),
+        ("a A 192.0.2.1", "a 77 A 192.0.2.1", Some("note: does not take the given TTL 77")),
+        ("", "a 77 A 192.0.2.1\na 88 A 192.0.2.2", Some("note: TTL 88, and has 77")),
+        ("", "mail.example.com TXT x", Some("warning: another domain")),
+        ("", "em7.example.de TXT x", Some("warning: another domain")),
         ("", "email.mg TXT x\ns._domainkey.mg TXT x", None),
-        (r#"@ TXT "v=spf1 mx -all""#, "@ TXT v=spf1 -all", Some("allows no sender; --replace")),
-        (r#"@ TXT "v=spf1 mx ~all""#, "@ TXT v=spf1 mx -all", Some("does not take '-all'")),
-        (r#"@ TXT "v=spf1 a mx -all""#, "@ TXT v=spf1 a ~all\n@ TXT v=spf1 mx ~all", Some("take '~all' from")),
-        (r#"@ TXT "v=spf1 ?a""#, "@ TXT v=spf1 a", Some("does not take 'a'")),
-        (r#"@ TXT "v=spf1 mx""#, "@ TXT v=spf1 include:a.example", Some("lookups is unchecked")),
+        (r#"@ TXT "v=spf1 mx -all""#, "@ TXT v=spf1 -all", Some("note: allows no sender; the option to replace")),
+        (r#"@ TXT "v=spf1 mx ~all""#, "@ TXT v=spf1 mx -all", Some("note: does not take '-all'")),
+        (r#"@ TXT "v=spf1 a mx -all""#, "@ TXT v=spf1 a ~all\n@ TXT v=spf1 mx ~all", Some("note: take '~all' from")),
+        (r#"@ TXT "v=spf1 ?a""#, "@ TXT v=spf1 a", Some("note: does not take 'a'")),
+        (r#"@ TXT "v=spf1 mx""#, "@ TXT v=spf1 include:a.example", Some("note: lookups is unchecked")),
         (r#"@ TXT "v=spf1 +include:A.example.""#, "@ TXT v=spf1 redirect=a.example", None),
-        ("a TXT x", "a CNAME b", Some("TXT is deleted")),
-        ("", "@ CAA 0 issue a.example", Some("only the authorities that it names")),
+        ("a TXT x", "a CNAME b", Some("warning: TXT is deleted")),
+        ("", "@ CAA 0 issue a.example", Some("note: only the authorities that it names")),
         ("@ CAA 0 issue b.example", "@ CAA 0 issue a.example", None),
-        ("a CNAME b.example.", "a A 192.0.2.1", Some("CNAME is deleted")),
-        (r#"d TXT "v=DMARC1; p=reject""#, r#"d TXT "v=DMARC1; p=none""#, Some("same v= tag")),
+        ("a CNAME b.example.", "a A 192.0.2.1", Some("note: CNAME is deleted")),
+        (r#"d TXT "v=DMARC1; p=reject""#, r#"d TXT "v=DMARC1; p=none""#, Some("warning: same v= tag")),
+        (r#"d TXT "v=DMARC1; p=none""#, r#"d TXT "v=DMARC1; p=reject""#, Some("note: same v= tag")),
         (r#"d TXT "v=DMARC1; p=reject""#, "d TXT x", None),
         ("", r#"a._report._dmarc TXT "v=DMARC1;""#, None),
         (r#"@ TXT "v=spf1 mx""#, r#"@ TXT "v=spf1 a""#, None),
-        (r#"@ MX 1 a.example. | @ TXT "v=spf1 +MX -all""#, "@ MX 1 b", Some("SPF term mx")),
+        (r#"@ MX 1 a.example. | @ TXT "v=spf1 +MX -all""#, "@ MX 1 b", Some("note: now allows b.example.org")),
+        (r#"@ A 192.0.2.1 | @ TXT "v=spf1 a""#, "@ A 192.0.2.2\n@ TXT x", Some("warning: from 192.0.2.1 is no longer")),
+        (r#"@ A 192.0.2.1 | @ TXT "v=spf1 a ip4:192.0.2.0/31""#, "@ A 192.0.2.2", Some("note: now allows 192.0.2.2")),
+        (r#"@ A 192.0.2.1 | m A 192.0.2.1 | @ MX 1 m.example.org. | @ TXT "v=spf1 a mx""#, "@ A 192.0.2.2", Some("note: now allows")),
+        ("@ A 192.0.2.1 | @ HTTPS 1 . ipv4hint=192.0.2.1", "@ A 192.0.2.2", Some("warning: [stale_hint]")),
+        ("@ A 192.0.2.1 | @ HTTPS 1 . ipv4hint=192.0.2.1", "@ A 192.0.2.1\n@ A 192.0.2.2", None),
+        ("@ MX 1 a.example. | _mta-sts TXT v=STSv1", "@ MX 1 b.example.", Some("warning: [stale_mta_sts]")),
+        ("@ MX 1 a.example. | _mta-sts TXT v=STSv1", "@ MX 5 a.example.", None),
+        ("db.lab A 192.0.2.1", "lab NS ns.example.", Some("warning: db.lab.example.org. A")),
+        ("ns.lab A 192.0.2.1", "lab NS ns.lab.example.org.", None),
         (r#"@ MX 1 a.example. | @ TXT "v=spf1 mx:c.example""#, "@ MX 1 b", None),
     ];
     for (before, snippet, warning) in cases {
-        let said = warnings(&merge(&holding(before), None, snippet, false).unwrap()).concat();
-        assert!(warning.map_or(said.is_empty(), |text| said.contains(text)), "{snippet}: {said}");
+        assert_remark(&merge(&holding(before), None, snippet, false).unwrap(), warning, snippet);
     }
 }
 
@@ -205,15 +232,6 @@ fn hyphenated_name_of_a_zone_with_a_hyphen_is_doubted() {
     let current = named("a-b.example.", "");
     let plan = merge(&current, None, "@ MX 0 {zone-with-hyphens}.post.example", false).unwrap();
     assert!(warnings(&plan).concat().contains("became a-b-example"));
-}
-
-#[test]
-fn address_of_the_other_family_is_reported() {
-    let current = holding("a A 192.0.2.1 | a AAAA 2001:db8::1 | b AAAA 2001:db8::1");
-    assert_eq!(
-        warnings(&replaced(&current, "192.0.2.1", "192.0.2.2")),
-        ["a.example.org. AAAA keeps 2001:db8::1; replace that too if the host has moved"]
-    );
 }
 
 #[test]
@@ -281,21 +299,20 @@ fn copy_renames_what_is_in_the_zone_and_warns_of_what_is_bound_to_it() {
         ("@ MX 1 Mail.Example.org. | @ MX 2 myexample.com.", "@ MX 1 Mail.new.test. | @ MX 2 myexample.com.", None),
         ("*.a CNAME example.org. | managed A 192.0.2.1", "*.a CNAME new.test.", None),
         (r#"@ TXT "v=spf1 include:_spf.example.org -all""#, r#"@ TXT "v=spf1 include:_spf.new.test -all""#, None),
-        ("_acme-challenge.a TXT x", "", Some("is not copied")),
-        ("a CNAME managed.example.org. | managed A 192.0.2.1", "a CNAME managed.new.test.", Some("are not copied")),
-        ("a CNAME b.managed.example.org. | managed NS ns.example.", "a CNAME b.managed.new.test.", Some("are not copied")),
-        ("lab NS ns.example. | a CNAME ci.lab.example.org.", "a CNAME ci.lab.new.test.", Some("are not copied")),
-        ("a DS 1 13 9 00", "", Some("is not copied")),
-        ("s._domainkey TXT p=x", "s._domainkey TXT p=x", Some("DKIM")),
-        ("@ TXT site-verification=x", "@ TXT site-verification=x", Some("verification string")),
-        ("@ MX 0 example-org.mail.example.", "@ MX 0 example-org.mail.example.", Some("still names example.org")),
+        ("_acme-challenge.a TXT x", "", Some("note: is not copied")),
+        ("a CNAME managed.example.org. | managed A 192.0.2.1", "a CNAME managed.new.test.", Some("warning: are not copied")),
+        ("a CNAME b.managed.example.org. | managed NS ns.example.", "a CNAME b.managed.new.test.", Some("warning: are not copied")),
+        ("lab NS ns.example. | a CNAME ci.lab.example.org.", "a CNAME ci.lab.new.test.", Some("warning: are not copied")),
+        ("a DS 1 13 9 00", "", Some("note: is not copied")),
+        ("s._domainkey TXT p=x", "s._domainkey TXT p=x", Some("warning: DKIM")),
+        ("@ TXT site-verification=x", "@ TXT site-verification=x", Some("note: verification string")),
+        ("@ MX 0 example-org.mail.example.", "@ MX 0 example-org.mail.example.", Some("warning: still names example.org")),
     ];
     for (records, expected, warning) in cases {
         let (source, empty) = (holding(records), named("new.test.", ""));
         let plan = copy(&source, &empty).unwrap();
         assert_eq!(after(&empty, &plan), expected);
-        let said = warnings(&plan).concat();
-        assert!(warning.map_or(said.is_empty(), |text| said.contains(text)), "{records}: {said}");
+        assert_remark(&plan, warning, records);
         assert_eq!(copy(&source, &named("new.test.", expected)).unwrap().total(), 0);
         assert!(copy(&source, &named("new.test.", "@ MX 9 other.example.")).is_err());
     }

@@ -1,0 +1,246 @@
+//! Compares the answers on which a record depends, before and after a change.
+//!
+//! Invariant: a remark is about what the change has done. A mistake that was there before is left to the check of the
+//! whole zone.
+
+use std::collections::{HashMap, HashSet};
+
+use super::changes::{Changed, Edit, Reach};
+use super::dependency::{Dependency, dependencies};
+use super::targets::{Lack, Zone, may_be_absent};
+use super::{Code, Excerpt, Set, Site, Stored, Warning};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::rdata::RData;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::zone::alias;
+use crate::domain::zone::lookup::Located;
+use crate::domain::zone::mention::{Mention, Role, mentions};
+use crate::domain::zone::recordset::Recordset;
+
+const ADDRESS_SOURCES: [RecordType; 4] =
+    [RecordType::A, RecordType::Aaaa, RecordType::ALIAS, RecordType::Cname];
+/// The values of an answer that a remark lists.
+const MAX_LISTED: usize = 3;
+
+/// Where a recordset stands in relation to a change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Place {
+    /// The change has written it, so [`super::in_zone`] reports what it lacks.
+    Changed,
+    SameZone,
+    OtherZone,
+}
+
+/// The remarks about a recordset that the change in `excerpt` causes. `site` is the zone of that change.
+pub(crate) fn check(site: &Site, set: &Set, place: Place, excerpt: &Excerpt) -> Vec<Warning> {
+    compare(site, set, place, excerpt, false)
+}
+
+/// The remarks about all dependent records of a zone for a merge, which has not been applied to `stored`.
+pub(crate) fn of_merge(apex: &Name, stored: &[Recordset], edits: &[Edit]) -> Vec<Warning> {
+    let reach = Reach::of(apex, edits);
+    if reach.is_empty() {
+        return Vec::new();
+    }
+    let site = Site::new(apex.clone(), None);
+    let mut excerpt = Excerpt::default();
+    edits.iter().for_each(|edit| excerpt.change(edit));
+    let changed: HashSet<_> = edits.iter().map(|edit| (&edit.after.name, edit.after.kind)).collect();
+    let mut sets: Vec<_> = edits.iter().map(|edit| (edit.after.clone(), Place::Changed)).collect();
+    let mut by_name: HashMap<&Name, Vec<&Recordset>> = HashMap::new();
+    for set in stored.iter().filter(|set| !set.records.is_empty() && !alias::is_derived(set)) {
+        by_name.entry(&set.name).or_default().push(set);
+        let parsed = Changed::of(set, false).parse();
+        if !changed.contains(&(&set.name, set.kind)) && reach.concerns(&parsed) {
+            sets.push((parsed, Place::SameZone));
+        }
+    }
+    let mut found = Vec::new();
+    for (set, place) in &sets {
+        loop {
+            let remarks = compare(&site, set, *place, &excerpt, true);
+            let names = excerpt.take_missing();
+            if names.is_empty() {
+                found.extend(remarks);
+                break;
+            }
+            let at_names = names.iter().filter_map(|name| by_name.get(name)).flatten();
+            let loaded = at_names
+                .map(|set| Stored { name: set.name.clone(), kind: set.kind, records: set.records.clone() })
+                .collect();
+            excerpt.add(names, loaded, Vec::new());
+        }
+    }
+    found
+}
+
+fn compare(site: &Site, set: &Set, place: Place, excerpt: &Excerpt, is_merge: bool) -> Vec<Warning> {
+    let earlier = excerpt.before();
+    let is_foreign = place == Place::OtherZone;
+    let before = Zone { site, contents: &earlier, is_foreign };
+    let after = Zone { site, contents: excerpt, is_foreign };
+    if !is_foreign && let Some(hidden) = after.hidden(set) {
+        let is_new = place == Place::SameZone && before.hidden(set).is_none();
+        return set.unsilenced(Vec::from_iter(is_new.then_some(hidden)));
+    }
+    let comparison = Comparison { before, after, set, place, is_merge };
+    let mut found = Vec::new();
+    for (index, data) in set.records.iter().enumerate() {
+        for dependency in dependencies(&set.name, data) {
+            // All addresses of a recordset would get the same note.
+            let is_repeat = index > 0 && dependency.role == Role::OtherFamily;
+            if !is_repeat && !may_be_absent(&site.apex, &set.name, &dependency) {
+                found.extend(comparison.remark(data, &dependency).map(|remark| remark.at(index, data)));
+            }
+        }
+    }
+    set.unsilenced(found)
+}
+
+/// The addresses or the mail servers of a name. A host name also stands for the addresses behind a CNAME or an ALIAS.
+#[derive(Default)]
+struct Answer {
+    values: Vec<Mention>,
+    is_from_wildcard: bool,
+}
+
+impl Answer {
+    /// `None` if the zone does not answer for the name.
+    fn of(zone: &Zone<'_>, role: Role, name: &Name) -> Option<Self> {
+        let owner = match zone.locate(name)? {
+            Located::Owner(owner) => owner,
+            Located::Nowhere => return Some(Self::default()),
+            Located::Cut(_) => return None,
+        };
+        let kinds: &[RecordType] = match role {
+            Role::MailSenders | Role::MailPolicy => &[RecordType::Mx],
+            _ => &ADDRESS_SOURCES,
+        };
+        let records = kinds.iter().flat_map(|kind| zone.contents.records(&owner, *kind));
+        let values = records.flat_map(|data| mentions(&data)).map(|(_, value)| value).collect();
+        Some(Self { values, is_from_wildcard: owner != *name })
+    }
+
+    fn without(&self, other: &Self) -> Vec<Mention> {
+        self.values.iter().filter(|value| !other.values.contains(value)).cloned().collect()
+    }
+}
+
+struct Comparison<'a> {
+    before: Zone<'a>,
+    after: Zone<'a>,
+    set: &'a Set,
+    place: Place,
+    /// The new records come from a provider, who does not know what else uses their names. Any other change of an
+    /// address is taken for a move of the whole host.
+    is_merge: bool,
+}
+
+impl Comparison<'_> {
+    fn remark(&self, data: &RData, dependency: &Dependency) -> Option<Warning> {
+        let Some(lack) = self.after.lack(self.set, data, dependency) else {
+            return self.altered(data, dependency);
+        };
+        let is_new =
+            self.place != Place::Changed && self.before.lack(self.set, data, dependency) != Some(lack);
+        is_new.then(|| self.after.warning(self.set, &dependency.name, lack))
+    }
+
+    /// The remark for a name that still has an answer, but another one.
+    fn altered(&self, data: &RData, dependency: &Dependency) -> Option<Warning> {
+        let set = self.set;
+        let (role, name) = (dependency.role, &dependency.name);
+        let old = Answer::of(&self.before, role, name)?;
+        let new = Answer::of(&self.after, role, name)?;
+        let removed = old.without(&new);
+        let added = new.without(&old);
+        let falls_to_wildcard =
+            new.is_from_wildcard && !old.is_from_wildcard && (old.values.is_empty() || !removed.is_empty());
+        // A record that the change itself has written is meant for the new answer.
+        let is_kept =
+            self.place != Place::Changed || self.before.contents.records(&set.name, set.kind).contains(data);
+        let is_mail_server = set.kind == RecordType::Mx && is_kept;
+        let (code, harm, correction) = match role {
+            Role::Canonical | Role::Host | Role::Target | Role::Policy if falls_to_wildcard && is_kept => (
+                Code::FallsToWildcard,
+                format!("{name} has no records left, so a wildcard answers for it"),
+                "restore them, or correct this record",
+            ),
+            Role::MailPolicy if is_kept && !old.values.is_empty() && !added.is_empty() => (
+                Code::StaleMtaSts,
+                format!("senders refuse to deliver to {} unless the MTA-STS policy lists it", listed(&added)),
+                "add it to the policy first, and then change the policy's id",
+            ),
+            _ if removed.is_empty() => return None,
+            Role::Canonical if new.values.is_empty() && is_kept => {
+                return Some(self.after.warning(set, name, Lack::Address));
+            }
+            Role::Service => {
+                let hint =
+                    removed.iter().find(|value| mentions(data).contains(&(Role::Hint, (*value).clone())))?;
+                (
+                    Code::StaleHint,
+                    format!("{name} no longer has the hinted address {hint}"),
+                    "correct the hint",
+                )
+            }
+            Role::Sender if self.is_merge && !removed.iter().all(|value| self.allows(data, value)) => (
+                Code::MovesMail,
+                format!(
+                    "the SPF term a follows {name}, so mail from {} is no longer allowed",
+                    listed(&removed)
+                ),
+                "if that server sends mail, name it with ip4: or ip6:",
+            ),
+            Role::Host if is_mail_server && self.is_merge && *name == self.after.site.apex => (
+                Code::MovesMail,
+                format!(
+                    "the target is the zone's own name, so incoming mail goes to {}",
+                    listed(&new.values)
+                ),
+                "give the mail server a name of its own first",
+            ),
+            Role::Sender | Role::MailSenders => (
+                Code::FollowsChange,
+                format!("through {name}, the SPF policy now allows {}", listed(&new.values)),
+                "check that it still allows every server that sends mail",
+            ),
+            Role::Host if is_mail_server => (
+                Code::FollowsChange,
+                format!("incoming mail now goes to {}", listed(&new.values)),
+                "check that the server there accepts it",
+            ),
+            Role::OtherFamily if self.place == Place::SameZone && !added.is_empty() => (
+                Code::OtherFamily,
+                String::from("it stays, although the name's address of the other family changes"),
+                "change it too if it is the old host's",
+            ),
+            _ => return None,
+        };
+        Some(set.warning(code, harm, correction))
+    }
+
+    /// Whether the SPF policy `data` still allows a server after the change, as far as this zone tells.
+    fn allows(&self, data: &RData, server: &Mention) -> bool {
+        let values = |role: Role, name: &Name| Answer::of(&self.after, role, name).unwrap_or_default().values;
+        let has_server = |name: &Name| values(Role::Sender, name).contains(server);
+        let lists_server = |policy: &RData| server.find_in(policy).is_some();
+        lists_server(data)
+            || dependencies(&self.set.name, data).iter().any(|Dependency { role, name }| match role {
+                Role::Sender => has_server(name),
+                Role::MailSenders => values(*role, name)
+                    .iter()
+                    .any(|host| matches!(host, Mention::Host(host) if has_server(host))),
+                _ => self.after.contents.records(name, RecordType::Txt).iter().any(lists_server),
+            })
+    }
+}
+
+fn listed(values: &[Mention]) -> String {
+    let first = Vec::from_iter(values.iter().take(MAX_LISTED).map(ToString::to_string)).join(", ");
+    match values.len() {
+        0 => String::from("no server"),
+        1..=MAX_LISTED => first,
+        _ => format!("{first} and others"),
+    }
+}
