@@ -76,7 +76,9 @@
  * @typedef {Findings & {id: string, status: string, message: string | null, zone_id: string | null}} Task
  * @typedef {Required<Findings> & {zone_id: string | null, zone_name: string | null, mass_deletion: boolean,
  *   summary: Record<'create' | 'replace' | 'delete' | 'unchanged' | 'left_alone', number>,
- *   differences: (Difference & {lines: number[]})[], changeset: {changes: object[]} | null}} Plan
+ *   differences: (Difference & {lines: number[]})[], changeset: {changes: object[]} | null,
+ *   notes?: Finding[], total_notes?: number}} Plan
+ * @typedef {{warnings?: Warning[], notes?: Warning[]}} Remarks
  * @typedef {{id: string, name: string, names: string[] | null, types: string[] | null, created_at: string,
  *   created_by: string | null, created_by_name: string | null, secret?: string}} UpdateKey
  */

@@ -78,6 +78,7 @@ export function manyZoneTests() {
     await click(page, 'Clone');
     await enter(page, { 'Name of the new zone': 'clone.example' });
     await click(page, 'Review');
+    await review(page).locator('.notes > summary').click();
     await shows(review(page), 'verification string');
     assert.deepEqual((await server.api('GET', '/zones?name=clone.example.')).zones, []);
     await apply(page, '1 zone');

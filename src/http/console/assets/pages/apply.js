@@ -1,12 +1,13 @@
 // The dialog that shows how a zone differs from a file, and makes it equal in one change set.
 
-/** @import {Plan, Violation} from '../../types.js' */
+/** @import {Plan, Remarks, Violation, Warning} from '../../types.js' */
 import { ApiError, request } from '../lib/api.js';
 import { diffs } from '../lib/diff.js';
 import { fill, h } from '../lib/dom.js';
 import { count, number } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { button, dialog, failure, field, form, input, notice, submit } from '../lib/ui.js';
+import { remarksView } from '../zone/warnings.js';
 
 const CONFLICTS = ['version_mismatch', 'recordset_not_found', 'duplicate_recordset'];
 
@@ -41,7 +42,18 @@ export function openPlan(file, first, allProjects, applied) {
   const [result, apply] = [h('div', { class: 'stack' }), submit('')];
   const options = () => ({ zone_id: first.zone_id ?? '', ignore: ignore.value.trim(), delete: keep.checked ? 'false' : '' });
   let [plan, planned] = [first, JSON.stringify(options())];
+  // Only a change set knows the records outside the file that depend on it. Applying the plan shows its errors.
+  const check = async (/** @type {HTMLElement} */ place) => {
+    const { zone_id: zone, changeset, warnings: shown } = plan;
+    if (!changeset) return;
+    /** @type {Remarks} */
+    const found = await request('POST', `v2/zones/${zone}/changesets`, { body: { ...changeset, dry_run: true }, allProjects }).catch(() => ({}));
+    const isNew = (/** @type {Warning} */ { name, type, code }) =>
+      !shown.some(({ message }) => message.startsWith(`${name} ${type}`) && message.endsWith(`[${code}]`));
+    fill(place, remarksView({ warnings: found.warnings?.filter(isNew) ?? [], notes: found.notes ?? [] }));
+  };
   const draw = () => {
+    const checked = h('div', { class: 'stack tight' });
     const { summary: amounts, errors, warnings, differences, changeset } = plan;
     const remark = (/** @type {Plan['errors'][number]} */ { line, message }) => (line ? `Line ${line}: ${message}` : message);
     fill(result,
@@ -50,7 +62,9 @@ export function openPlan(file, first, allProjects, applied) {
       plan.mass_deletion && notice('bad', h('div', {}, 'This deletes much of the zone. Check that the file is complete.',
         h('label', { class: 'check' }, h('input', { type: 'checkbox', required: true }), `Delete ${count(amounts.delete, 'recordset')}`))),
       diffs(differences),
-      warnings.length > 0 && notice('warn', warnings.map(remark).join('\n')));
+      warnings.length > 0 && notice('warn', warnings.map(remark).join('\n')),
+      checked);
+    check(checked);
     apply.textContent = `Apply ${count(changeset?.changes.length ?? 0, 'change')}`;
     apply.disabled = !changeset;
   };

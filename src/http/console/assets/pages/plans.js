@@ -9,6 +9,7 @@ import { newEditId } from '../lib/edits.js';
 import { count } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { badge, button, dialog, form, notice, submit, toast } from '../lib/ui.js';
+import { notesView, warningText } from '../zone/warnings.js';
 
 /**
  * @typedef {object} Review
@@ -25,6 +26,7 @@ import { badge, button, dialog, form, notice, submit, toast } from '../lib/ui.js
  * @property {string} name
  * @property {keyof typeof TONES} state
  * @property {Warning[]} warnings
+ * @property {Warning[]} [notes]
  * @property {Plan} [plan]
  * @property {string} [error]
  * @property {boolean} [isOutsideEdit] The server was too old to record the edit's id.
@@ -64,6 +66,7 @@ async function send({ allProjects, editId }, outcome, isDryRun) {
   const body = { ...plan.changeset, dry_run: isDryRun };
   const done = await request('POST', `v2/zones/${plan.zone_id}/changesets`, { query: { edit_id: editId }, body, allProjects });
   outcome.warnings = done.warnings ?? [];
+  outcome.notes = done.notes;
   outcome.isOutsideEdit = !isDryRun && !done.edit_id;
 }
 
@@ -107,29 +110,49 @@ async function applyZone(review, outcome) {
   outcome.state = 'Applied';
 }
 
+/**
+ * The remarks of a plan and of its change set, each once. The plan has those of the zone checker with their codes.
+ * @param {Plan['errors']} planned
+ * @param {Warning[]} checked
+ */
+const distinct = (planned, checked) =>
+  [...new Set([...planned.map((one) => sentence(one).replace(/ \[[a-z_]+\]$/, '.')), ...checked.map(warningText)])];
+
 /** @param {Outcome} outcome */
 function warningTexts({ plan, warnings, isOutsideEdit }) {
   const unlisted = plan ? plan.total_warnings - plan.warnings.length : 0;
-  return [...new Set([
-    ...(plan?.warnings ?? []).map(sentence),
-    ...warnings.map(({ name, type, record, harm, correction }) => `${[name, type, record].filter(Boolean).join(' ')}: ${harm}; ${correction}.`),
+  return [
+    ...distinct(plan?.warnings ?? [], warnings),
     ...(unlisted > 0 ? [`And ${count(unlisted, 'more warning')}.`] : []),
     ...(isOutsideEdit ? ['An older server made this change, so it has its own entry in the history.'] : []),
-  ])];
+  ];
+}
+
+/** @param {Outcome} outcome */
+function noteTexts({ plan, notes = [] }) {
+  const listed = plan?.notes ?? [];
+  const unlisted = (plan?.total_notes ?? 0) - listed.length;
+  return [...distinct(listed, notes), ...(unlisted > 0 ? [`And ${count(unlisted, 'more note')}.`] : [])];
 }
 
 /**
- * The warnings of all zones. One that several zones have is shown once.
+ * The remarks of all zones. One that several zones have is shown once.
  * @param {Outcome[]} outcomes
+ * @param {(outcome: Outcome) => string[]} texts
  */
-function warningsView(outcomes) {
-  const all = outcomes.flatMap((one) => warningTexts(one).map((text) => ({ name: one.name, text })));
+function byZones(outcomes, texts) {
+  const all = outcomes.flatMap((one) => texts(one).map((text) => ({ name: one.name, text })));
   const zones = (/** @type {typeof all} */ group) =>
     (group.length === outcomes.length ? `all ${count(group.length, 'zone')}` : group.map(({ name }) => readable(name)).join(', '));
-  return all.length > 0 && h('section', { class: 'stack tight', 'aria-label': 'Warnings', tabindex: 0 },
-    h('strong', {}, count(all.length, 'warning')),
-    alike(all, ({ name, text }) => [name, text]).map((group) =>
-      notice('warn', h('div', {}, group[0].text, outcomes.length > 1 && h('div', {}, `In ${zones(group)}`)))));
+  return alike(all, ({ name, text }) => [name, text]).map((group) =>
+    h('div', {}, group[0].text, outcomes.length > 1 && h('div', {}, `In ${zones(group)}`)));
+}
+
+/** @param {Outcome[]} outcomes */
+function warningsView(outcomes) {
+  const amount = outcomes.flatMap(warningTexts).length;
+  return amount > 0 && h('section', { class: 'stack tight', 'aria-label': 'Warnings', tabindex: 0 },
+    h('strong', {}, count(amount, 'warning')), byZones(outcomes, warningTexts).map((text) => notice('warn', text)));
 }
 
 /**
@@ -162,6 +185,7 @@ export function likewise(names, content) {
 export function reviewPlans(given) {
   const review = { editId: newEditId(), ...given };
   const remarks = h('div', { class: 'remarks' });
+  const notes = h('div');
   /** @type {Outcome[]} */
   let outcomes = [];
   const [status, list, apply] = [h('p', { class: 'row', role: 'status' }), h('div', { class: 'stack' }), submit('Apply')];
@@ -193,6 +217,7 @@ export function reviewPlans(given) {
       [name, [state, error, state === 'Planned' && plan && effects(plan.differences)]]);
     fill(list, groups.map(outcomeView));
     fill(remarks, warningsView(outcomes));
+    fill(notes, notesView(byZones(outcomes, noteTexts)));
     apply.textContent = `Apply to ${count(planned, 'zone')}`;
     apply.hidden = apply.disabled = planned === 0;
     again.hidden = having('Failed').length === 0;
@@ -208,7 +233,7 @@ export function reviewPlans(given) {
   /** @type {HTMLButtonElement} */
   const leave = button('Cancel', () => opened.close());
   const hint = h('p', { class: 'hint' }, 'Each zone changes completely or not at all. You can undo this under Changes.');
-  const opened = dialog(review.title, () => form([hint, status, list], [remarks, leave, again, apply], async () => {
+  const opened = dialog(review.title, () => form([hint, status, list, notes], [remarks, leave, again, apply], async () => {
     // Ctrl+Enter also submits a form whose button is disabled.
     if (apply.disabled) return;
     await each('Changing', having('Planned'), (outcome) => applyZone(review, outcome));

@@ -9,17 +9,17 @@ import { ask, badge, button, empty, toast } from '../lib/ui.js';
 import { changeView, headline, undoButton } from '../pages/changes.js';
 import { isSoaOrApexNs, mayEdit } from './access.js';
 import { keyOf } from './draft.js';
-import { warningView } from './warnings.js';
+import { remarksView } from './warnings.js';
 
 /**
  * What a rollback would change now. The dry run has the outcome; the present state is in the later history.
  * @param {ZonePage} page
  * @param {number} serial
- * @returns {Promise<{differences: Difference[], warnings: Warning[], isShortened?: boolean}>}
+ * @returns {Promise<{differences: Difference[], warnings: Warning[], notes: Warning[], isShortened?: boolean}>}
  */
 async function preview({ call }, serial) {
-  /** @type {{changes: {result: string, recordset: Recordset}[], warnings?: Warning[], shortened?: boolean}} */
-  const { changes, warnings = [], shortened } = await call('POST', '/tasks/rollback', { body: { serial, dry_run: true } });
+  /** @type {{changes: {result: string, recordset: Recordset}[], warnings?: Warning[], notes?: Warning[], shortened?: boolean}} */
+  const { changes, warnings = [], notes = [], shortened } = await call('POST', '/tasks/rollback', { body: { serial, dry_run: true } });
   /** @type {Map<string, Content | null>} */
   const present = new Map();
   let isShortened = !!shortened;
@@ -35,7 +35,7 @@ async function preview({ call }, serial) {
     if (result === 'deleted') return { name, type, old: { ttl, records }, new: null };
     return { name, type, old: present.get(keyOf(recordset)) ?? null, new: { ttl, records } };
   });
-  return { differences, warnings, isShortened };
+  return { differences, warnings, notes, isShortened };
 }
 
 /**
@@ -49,7 +49,7 @@ async function rollBack(page, serial) {
     toast('The records are already as they were then');
     return;
   }
-  const view = () => [shown.warnings.map(warningView), changeView({ recordsets: shown.differences, shortened: shown.isShortened })];
+  const view = () => [remarksView(shown), changeView({ recordsets: shown.differences, shortened: shown.isShortened })];
   const list = h('div', { class: 'stack tight' }, view());
   const hint = h('p', { class: 'hint' }, 'This makes the following changes under a new serial, so it can be undone too.');
   ask({ title: `Roll back to serial ${serial}`, label: 'Roll back' }, [hint, list], async () => {

@@ -1,6 +1,6 @@
 // The dialog that shows the draft as a diff, applies it as one change set, and resolves conflicts.
 
-/** @import {Edit, Recordset, Warning, ZonePage} from '../../types.js' */
+/** @import {Edit, Recordset, Remarks, ZonePage} from '../../types.js' */
 /** @import {Draft} from './draft.js' */
 import { ApiError } from '../lib/api.js';
 import { diff, isSame } from '../lib/diff.js';
@@ -8,7 +8,7 @@ import { fill, h } from '../lib/dom.js';
 import { count } from '../lib/format.js';
 import { button, dialog, form, notice, submit, toast } from '../lib/ui.js';
 import { itemOf, stored } from './draft.js';
-import { warningView } from './warnings.js';
+import { remarksView } from './warnings.js';
 
 const CONFLICTS = ['version_mismatch', 'recordset_not_found', 'duplicate_recordset'];
 
@@ -23,16 +23,16 @@ export function openReview(page, draft) {
   const apply = submit('');
   apply.autofocus = true;
   const warnings = h('div', { class: 'stack tight' });
-  /** @type {Promise<Warning[]> | null} The check whose warnings are not shown yet. */
+  /** @type {Promise<Remarks> | null} The check whose warnings are not shown yet. */
   let checking = null;
   const check = async () => {
     const body = { dry_run: true, changes: draft.edits.map(itemOf) };
     // Applying the draft shows its errors.
-    const own = (checking = page.call('POST', '/changesets', { body }).then((result) => result.warnings ?? [], () => []));
+    const own = (checking = page.call('POST', '/changesets', { body }).catch(() => ({})));
     const found = await own;
     if (checking !== own) return;
     checking = null;
-    fill(warnings, found.map(warningView));
+    fill(warnings, remarksView(found));
   };
 
   dialog('Review changes', (close) => {
@@ -72,7 +72,7 @@ export function openReview(page, draft) {
     const hint = h('p', { class: 'hint' }, 'These are applied together, or not at all.');
     return form([hint, warnings, list], [button('Keep editing', close), apply], async () => {
       // Whoever is faster than the check must still see its warnings first.
-      if (checking && (await checking).length > 0) return;
+      if (checking && (await checking).warnings?.length) return;
       const edits = draft.edits;
       refused.clear();
       try {

@@ -1,6 +1,6 @@
-// The probable mistakes that the server finds in a zone, or in the draft.
+// The probable mistakes that the server finds in a zone, or in the draft, and its notes.
 
-/** @import {Warning, Zone, ZonePage} from '../../types.js' */
+/** @import {Remarks, Warning, Zone, ZonePage} from '../../types.js' */
 import { ApiError, request } from '../lib/api.js';
 import { fill, h } from '../lib/dom.js';
 import { count } from '../lib/format.js';
@@ -14,9 +14,26 @@ const MAX_PAGES = 5;
 const MAX_UNFOLDED = 3;
 
 /** @param {Warning} warning */
-export const warningView = ({ name, type, record, harm, correction }) => notice('warn', h('div', {},
+const warningView = ({ name, type, record, harm, correction }) => notice('warn', h('div', {},
   h('code', { class: 'line' }, [readable(name), type, record].filter(Boolean).join(' ')),
   `${harm.charAt(0).toUpperCase()}${harm.slice(1)}; ${correction}.`));
+
+/** @param {Warning} warning */
+export const warningText = ({ name, type, record, harm, correction }) => `${[name, type, record].filter(Boolean).join(' ')}: ${harm}; ${correction}.`;
+
+/**
+ * Folds notes away, since they probably need no action.
+ * @param {import('../lib/dom.js').Child[]} notes
+ */
+export const notesView = (notes) => notes.length > 0 &&
+  h('details', { class: 'notes' }, h('summary', {}, count(notes.length, 'note')),
+    h('div', { class: 'stack tight' }, notes.map((note) => h('div', { class: 'hint' }, note))));
+
+/**
+ * The warnings and the notes of a change set.
+ * @param {Remarks} remarks
+ */
+export const remarksView = ({ warnings = [], notes = [] }) => [warnings.map(warningView), notesView(notes.map(warningText))];
 
 /**
  * Shows the parent zone's records that a zone hides. The other warnings of its status have their own places.
