@@ -50,6 +50,7 @@ mod audit;
 mod baseline;
 mod changes;
 mod cluster;
+mod dependents;
 mod dns;
 mod dnssec;
 mod everyday;
@@ -83,7 +84,7 @@ mod writes;
 use table::Table;
 
 /// What runs if no part is named.
-const PARTS: [&str; 23] = [
+const PARTS: [&str; 24] = [
     "changes",
     "bind",
     "nameservers",
@@ -105,6 +106,7 @@ const PARTS: [&str; 23] = [
     "audit",
     "everyday",
     "tokens",
+    "dependents",
     "neighbours",
     "cluster",
 ];
@@ -133,6 +135,7 @@ async fn measure(part: &str, table: &mut Table) {
         "bind" => changes::two_binds(table).await,
         "changes" => changes::built_in(table).await,
         "cluster" => cluster::measure(table).await,
+        "dependents" => dependents::measure(table).await,
         "dns" => dns::measure(table).await,
         "dnssec" => dnssec::measure(table).await,
         "everyday" => everyday::measure(table).await,
