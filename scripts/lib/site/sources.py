@@ -18,6 +18,16 @@ INDEX = DOCS / "README.md"
 # The path in a link, without its anchor. A URL does not match, because it has a colon.
 LINK = re.compile(r"(?<=\]\()[^\s:#)]+(?=[#)])")
 DIAGRAM = re.compile(r"^```mermaid\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+# A diagram's source is an attribute, because the search indexes a page's text and inserts highlights into it.
+# This script runs after the highlighting, and before Mermaid draws on the event `load`.
+FILL_DIAGRAMS = """<script>
+addEventListener("DOMContentLoaded", () => {
+    for (const diagram of document.querySelectorAll("pre.mermaid")) {
+        diagram.textContent = diagram.dataset.source;
+    }
+});
+</script>
+"""
 
 
 def place_of(source: Path) -> Path:
@@ -101,6 +111,10 @@ def contents() -> dict[str, list[Path]]:
     return parts
 
 
+def empty_diagram(block: re.Match[str]) -> str:
+    return f'<pre class="mermaid" data-source="{html.escape(block[1])}"></pre>'
+
+
 def converted(source: Path) -> str:
     """A page with its links and diagrams adapted to the book."""
     text = markdown_of(source)
@@ -112,10 +126,10 @@ def converted(source: Path) -> str:
         return os.path.relpath(place_of((source.parent / link[0]).resolve()), folder)
 
     text = LINK.sub(moved, text)
-    text, diagrams = DIAGRAM.subn(lambda block: f'<pre class="mermaid">{html.escape(block[1])}</pre>', text)
+    text, diagrams = DIAGRAM.subn(empty_diagram, text)
     if diagrams:
         script = os.path.relpath("mermaid/mermaid.min.js", folder)
-        text += f'\n<script src="{script}"></script>\n'
+        text += f'\n<script src="{script}"></script>\n{FILL_DIAGRAMS}'
     return text
 
 
