@@ -283,7 +283,7 @@ def broker_alarm(operator: Operator) -> None:
 
 @procedure
 def reboots(operator: Operator) -> None:
-    hosts, load, heading = operator.hosts, operator.load, "Reboot every host"
+    hosts, load, heading = operator.hosts, operator.load, "Prepare RabbitMQ or Patroni"
     for host in (*PRODUCERS, "ns1", "ns2", *BROKERS, *DATABASES):
         if host in BROKERS:
             operator.follow(host, MAINTENANCE, "Drain a node")
@@ -294,7 +294,7 @@ def reboots(operator: Operator) -> None:
                 operator.follow(host, MAINTENANCE, heading, 2, "Successfully", STANDBY=roles["sync_standby"])
                 example.database_roles(hosts)
         load.rebooting = host
-        operator.follow(host, MAINTENANCE, heading, 3)
+        operator.follow(host, MAINTENANCE, "Reboot every host")
         hosts.disconnect(host)
         load.await_propagation(*{"ns1", "ns2"} - {host})
         hosts.connect(host)

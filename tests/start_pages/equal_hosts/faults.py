@@ -57,9 +57,9 @@ def rebuilt(site: Site, host: str) -> Iterator[None]:
     survivor = others(host)[0]
     site.install(host)
     site.run(survivor, f"rm -f {HOME}/cluster.join")
-    site.follow(survivor, HOSTS, "Rebuild a lost host")
+    site.follow(survivor, HOSTS, "Replace a dead disk or host")
     site.copy(survivor, f"{HOME}/cluster.join", host)
-    site.follow(host, HOSTS, "Rebuild a lost host", 2)
+    site.follow(host, HOSTS, "Replace a dead disk or host", 2)
     guide.await_revoked(site, token)
 
 

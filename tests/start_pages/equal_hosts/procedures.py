@@ -54,7 +54,7 @@ def open_api(site: Site) -> None:
 
 
 def grow(clients: Clients) -> None:
-    site, heading = clients.site, "Grow to five hosts"
+    site, heading = clients.site, "Add a fourth or fifth host"
     site.install(*FIVE[3:])
     site.follow("ns1", HOSTS, heading)
     for host in FIVE[3:]:

@@ -377,7 +377,7 @@ def bad_setting(site: Site) -> None:
 
 def replace(site: Site, lost: str, successor: str) -> None:
     """Rebuilds a host on a machine with another address."""
-    heading, survivors = "Rebuild a lost host", others(lost)
+    heading, survivors = "Replace a dead disk or host", others(lost)
     command = pages.span(HOSTS, "ordain pool change-address")
     for host in survivors:
         site.run(host, command.replace("OLD", ADDRESSES[lost]).replace("NEW", ADDRESSES[successor]))
