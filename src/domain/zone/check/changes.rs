@@ -129,7 +129,6 @@ impl Set {
         is_deep
             || points_inside
             || is_paired
-            || super::spf_lookups::has_inner_include(self, apex)
             || self.records.iter().any(|data| !super::targets::requirements(&self.name, data).is_empty())
             || self.host_without_address(apex).is_some()
             || has_low_ttl

@@ -45,11 +45,6 @@ pub(super) fn check_includes(site: &Site, set: &Set, contents: &dyn Contents) ->
     vec![warning.at(index, data)]
 }
 
-/// Whether [`check_includes`] reads other recordsets for this one.
-pub(super) fn has_inner_include(set: &Set, apex: &Name) -> bool {
-    policy_with_inner_include(set, apex).is_some()
-}
-
 fn policy_with_inner_include<'a>(set: &'a Set, apex: &Name) -> Option<(usize, &'a RData, String)> {
     if set.kind != RecordType::Txt {
         return None;
