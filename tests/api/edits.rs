@@ -72,6 +72,38 @@ fn snippet_is_limited_by_its_own_size() {
     });
 }
 
+#[test]
+fn merge_returns_its_rows_and_takes_corrections() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let plans = format!("/v2/zones/{}/plans", world.api().create_zone("example.org.").await?.id);
+        let snippet = "Host;Value\nwww;{zone}.site.example\nk._domainkey;p=QUJD\nold;192.0.2.1";
+        let plan = world.api().post(&plans, json!({"merge": {"snippet": snippet}})).await.is(200);
+        assert_eq!(plan["changeset"], Value::Null);
+        let error = &plan["errors"][0]["message"];
+        assert_eq!(
+            plan["pasted"]["rows"],
+            json!([
+                {"line": 2, "name": "www", "type": "", "ttl": "", "value": "{zone}.site.example", "errors": [error]},
+                {"line": 3, "name": "k._domainkey", "type": "TXT", "ttl": "", "value": "p=QUJD", "errors": []},
+                {"line": 4, "name": "old", "type": "A", "ttl": "", "value": "192.0.2.1", "errors": []},
+            ])
+        );
+
+        let corrections = json!([
+            {"line": 2, "name": "www", "type": "CNAME", "ttl": "1h", "value": "{zone}.site.example"},
+            {"line": 4, "omit": true},
+        ]);
+        let merge = json!({"merge": {"snippet": snippet, "corrections": corrections}});
+        let plan = world.api().post(&plans, merge).await.is(200);
+        assert_eq!(plan["summary"]["create"], 2);
+        let alias = plan["differences"].as_array().unwrap().iter().find(|one| one["type"] == "CNAME");
+        assert_eq!(alias.unwrap()["new"], json!({"ttl": 3600, "records": ["example.org.site.example."]}));
+        assert!(plan["pasted"]["warnings_if_shared"][0].as_str().unwrap().contains("the same DKIM key"));
+        Ok(())
+    });
+}
+
 fn malformed_requests_name_their_cause(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;

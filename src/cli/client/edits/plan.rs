@@ -1,7 +1,7 @@
 //! The plan that the API computes for a zone file or an edit, and its description.
 //!
-//! Invariant: every field but the notes is required. The plan decides whether a zone is created, changed or left
-//! alone, and whether the change needs `--force`, so no default would be safe.
+//! Invariant: every field but the notes and `pasted` is required. The plan decides whether a zone is created, changed
+//! or left alone, and whether the change needs `--force`, so no default would be safe.
 
 use std::path::Path;
 
@@ -37,6 +37,13 @@ pub(in crate::cli::client) struct Plan {
     notes: Vec<Finding>,
     #[serde(default)]
     total_notes: usize,
+    /// Only a merge has it, and not on a server of release 0.6.0. It decides nothing.
+    pasted: Option<Pasted>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Pasted {
+    warnings_if_shared: Vec<String>,
 }
 
 /// Numbers of recordsets.
@@ -76,16 +83,9 @@ impl Plan {
         ]
     }
 
-    /// For a merge into several zones, a warning about each DKIM key that the plan writes. A revoked key is empty.
-    pub(in crate::cli::client) fn shared_keys(&self) -> Vec<String> {
-        let has_key = |text: &String| {
-            text.split_once("p=").is_some_and(|(_, key)| key.starts_with(char::is_alphanumeric))
-        };
-        let texts =
-            self.differences.iter().filter(|one| one.kind == "TXT" && one.name.contains("._domainkey."));
-        let keys = texts.filter(|one| one.new.iter().flat_map(|new| &new.records).any(has_key));
-        let doubt = "gets the same DKIM key as the other zones, but providers issue one for each domain";
-        keys.map(|one| format!("{} TXT {doubt}", one.name)).collect()
+    /// The further warnings of a merge into several zones.
+    pub(in crate::cli::client) fn warnings_if_shared(&self) -> Vec<String> {
+        self.pasted.as_ref().map(|pasted| pasted.warnings_if_shared.clone()).unwrap_or_default()
     }
 
     pub(in crate::cli::client) fn diff(&self) -> Vec<String> {

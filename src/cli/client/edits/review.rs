@@ -92,9 +92,9 @@ impl Review<'_> {
             }
         })
         .await?;
-        if zones.len() > 1 && self.edit.get("merge").is_some() {
+        if zones.len() > 1 {
             for outcome in &mut outcomes {
-                outcome.warnings.extend(outcome.plan.iter().flat_map(|plan| plan.shared_keys()));
+                outcome.warnings.extend(outcome.plan.iter().flat_map(|plan| plan.warnings_if_shared()));
             }
         }
         self.show_and_ask(&outcomes)?;

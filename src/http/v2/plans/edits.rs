@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::rows::{CorrectionBody, RowsView};
 use super::undo::UndoEdit;
 use super::view::View;
 use super::{blocking, load};
@@ -12,6 +13,7 @@ use crate::actors::central::api::zones::GetZone;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::Report;
 use crate::domain::zone::Zone;
+use crate::domain::zone::file_plan::edits::snippet::{Correction, Input};
 use crate::domain::zone::file_plan::{Current, Limits, edits};
 use crate::domain::zone::mention::Mention;
 use crate::domain::zone::ownership::Editor;
@@ -55,11 +57,14 @@ struct Request {
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct MergeEdit {
-    /// Lines of a zone file or rows of a table, with names relative to the zone and without an SOA record.
+    /// Lines of a zone file, rows of a table or labelled lines, with names relative to the zone and without an SOA record.
     snippet: String,
     /// With true, the snippet's SPF policies and TTLs replace the zone's.
     #[serde(default)]
     replace: bool,
+    /// Changes to the `rows` of an earlier plan for the same text.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    corrections: Vec<CorrectionBody>,
 }
 
 /// Replaces an address by another of its family, or a host name by another.
@@ -87,11 +92,14 @@ struct EditView<'a> {
     /// The change that an undo reverses.
     #[serde(skip_serializing_if = "Option::is_none")]
     undoes: Option<ChangeView<'a>>,
+    /// Only for a merge: how its text was read, also if it has errors.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pasted: Option<RowsView>,
 }
 
 /// A request with everything that its plan needs besides the zone.
 enum Edit {
-    Merge(MergeEdit),
+    Merge { text: String, corrections: Vec<Correction>, replace: bool },
     Replace(Mention, Mention),
     Copy { target: Box<Current>, exists: bool },
     Undo(Box<edits::Undo>),
@@ -110,9 +118,13 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
     let limits = Limits { items: settings.max_changeset_items, body: settings.max_changeset_body };
     let body = blocking(move || {
         let _permit = permit;
+        let mut pasted = None;
         let (zone, plan) = match &edit {
-            Edit::Merge(MergeEdit { snippet, replace }) => {
-                (&current.zone, edits::merge(&current, project.as_ref(), snippet, *replace))
+            Edit::Merge { text, corrections, replace } => {
+                let input = Input { text, corrections };
+                let plan = edits::merge(&current, project.as_ref(), input, *replace);
+                pasted = Some(RowsView::of(input, &current.zone.name, &plan));
+                (&current.zone, plan)
             }
             Edit::Replace(old, new) => {
                 (&current.zone, Ok(edits::replace(&current, project.as_ref(), old, new)))
@@ -134,8 +146,11 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
             plan.warnings
                 .add_first(format!("the zone {} exists already{owner}; the copy fills it", zone.name));
         }
-        let mut view =
-            EditView { plan: View::of(None, Some(zone), plan.as_ref(), &mut report, limits), undoes: None };
+        let mut view = EditView {
+            plan: View::of(None, Some(zone), plan.as_ref(), &mut report, limits),
+            undoes: None,
+            pasted,
+        };
         let has_alias =
             plan.iter().flat_map(|plan| &plan.differences).any(|one| one.kind == RecordType::ALIAS);
         if has_alias && matches!(edit, Edit::Copy { .. }) {
@@ -155,7 +170,10 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
 impl Request {
     async fn load(self, ctx: &Ctx, zone: &Zone) -> Result<Edit, ApiError> {
         match (self.merge, self.replace, self.copy, self.undo) {
-            (Some(merge), None, None, None) => Ok(Edit::Merge(merge)),
+            (Some(MergeEdit { snippet, replace, corrections }), None, None, None) => {
+                let corrections = corrections.into_iter().map(Correction::from).collect();
+                Ok(Edit::Merge { text: snippet, corrections, replace })
+            }
             (None, Some(ReplaceEdit { old, new }), None, None) => {
                 let read =
                     |text: &str| Mention::parse(text).map_err(|why| Fault::invalid("invalid_value", why));

@@ -8,6 +8,7 @@
 mod edits;
 mod load;
 mod matches;
+mod rows;
 mod undo;
 mod view;
 

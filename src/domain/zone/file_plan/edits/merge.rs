@@ -33,15 +33,15 @@ use crate::domain::zone::ownership::Operation;
 use crate::domain::zone::recordset::Recordset;
 
 /// Merges the snippet `text`. With `replace`, its SPF policies and TTLs win over the zone's.
-pub(crate) fn merge<'a>(
+pub(crate) fn merge<'a, 't>(
     current: &'a Current,
     project: Option<&ProjectId>,
-    text: &str,
+    text: impl Into<snippet::Input<'t>>,
     replace: bool,
 ) -> Result<Plan<'a>, Vec<Finding>> {
     let mut plan = Plan::default();
     let owners = current.sets.iter().map(|set| &set.name).collect();
-    let snippet = snippet::read(text, &current.zone.name, &owners, &mut plan.warnings)?;
+    let snippet = snippet::read(text.into(), &current.zone.name, &owners, &mut plan.warnings)?;
     let mut stored = HashMap::new();
     let mut errors = Vec::new();
     // The addresses of an ALIAS go with it.

@@ -4,18 +4,26 @@ use crate::domain::dns::rdata::parse_seconds;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 
+/// What stands between cells, besides two or more spaces.
+pub(super) const SEPARATORS: [char; 4] = ['\t', '|', ',', ';'];
+/// A line with more cells is no header row.
+pub(super) const MAX_COLUMNS: usize = 40;
+/// A line break inside a cell, as Markdown writes it, and the console for a copied table.
+const LINE_BREAK: &str = " <br> ";
 /// What tables show in a cell that does not apply.
 const BLANKS: [&str; 6] = ["", "-", "--", "\u{2013}", "\u{2014}", "n/a"];
-const DEFAULT_TTLS: [&str; 3] = ["auto", "automatic", "default"];
-const UNITS: [(&str, u32); 8] = [
-    ("sec", 1),
-    ("second", 1),
-    ("min", 60),
-    ("minute", 60),
-    ("hr", 3600),
-    ("hour", 3600),
-    ("day", 86_400),
-    ("week", 604_800),
+#[rustfmt::skip]
+pub(super) const WORDS_FOR_RECORD: [&str; 10] = [
+    "record", "records", "entry", "entries", "eintrag", "einträge", "enregistrement", "enregistrements", "registro",
+    "registros",
+];
+const DEFAULT_TTLS: [&str; 6] = ["auto", "automatic", "default", "automatisch", "automatique", "automático"];
+const UNITS: [(&[&str], u32); 5] = [
+    (&["sec", "second", "sekunden", "seconde", "segundo"], 1),
+    (&["min", "minute", "minuten", "minuto"], 60),
+    (&["hr", "hour", "stunde", "stunden", "heure", "hora"], 3600),
+    (&["day"], 86_400),
+    (&["week"], 604_800),
 ];
 
 /// Follows quotes and escapes through a text.
@@ -94,6 +102,55 @@ pub(super) fn split(text: &str, separator: char) -> Option<Vec<&str>> {
     (!quoting.is_quoted).then_some(cells)
 }
 
+/// The cells of a row, without the syntax of CSV or Markdown. A space as `separator` stands for two or more.
+pub(super) fn of(line: &str, separator: char) -> Option<Vec<String>> {
+    let cells = split(line, separator)?;
+    Some(match separator {
+        ',' | ';' => cells.into_iter().map(unquoted).collect(),
+        // With tabs, quotes belong to a text unless every cell has them.
+        '\t' if cells.iter().all(|cell| cell.is_empty() || cell.starts_with('"')) => {
+            cells.into_iter().map(unquoted).collect()
+        }
+        ' ' => {
+            let groups = cells.split(|word| word.is_empty());
+            groups.filter(|words| !words.is_empty()).map(|words| words.join(" ")).collect()
+        }
+        '|' => {
+            let cells = cells.strip_prefix(&[""]).unwrap_or(&cells);
+            let cells = cells.strip_suffix(&[""]).unwrap_or(cells);
+            cells.iter().map(|cell| without_markdown(&cell.replace("\\|", "|"))).collect()
+        }
+        _ => cells.into_iter().map(str::to_owned).collect(),
+    })
+}
+
+/// The lines of a cell. There is at least one.
+pub(super) fn lines(cell: &str) -> impl Iterator<Item = &str> {
+    cell.split(LINE_BREAK)
+}
+
+/// Removes the marks of code and emphasis, and the escapes before `_` and `*`.
+pub(super) fn without_markdown(cell: &str) -> String {
+    let plain = |line: &str| {
+        let line = line.replace("**", "");
+        let inner = line.strip_prefix('*').and_then(|rest| rest.strip_suffix('*'));
+        let line = inner.filter(|inner| inner.starts_with(char::is_alphabetic)).unwrap_or(&line);
+        line.replace('`', "").replace("\\_", "_").replace("\\*", "*")
+    };
+    let cell = cell.replace("<br/>", "<br>").replace("<br />", "<br>");
+    let lines = cell.split("<br>").map(str::trim).filter(|line| !line.is_empty());
+    Vec::from_iter(lines.map(plain)).join(LINE_BREAK)
+}
+
+/// Whether a line is empty, an empty row, a table's rule, a fence of Markdown, or a spreadsheet's `sep=;`.
+pub(super) fn is_decoration(line: &str) -> bool {
+    let line = line.trim();
+    let is_gap = |c: char| c.is_whitespace() || SEPARATORS.contains(&c);
+    let is_rule = line.len() > 2 && line.chars().all(|c| is_gap(c) || "-=+:\u{2500}".contains(c));
+    let names_separator = line.strip_prefix("sep=").is_some_and(|rest| rest.len() < 2);
+    line.chars().all(is_gap) || is_rule || names_separator || line.starts_with("```")
+}
+
 /// Removes the quotes that CSV puts around a cell (RFC 4180). Several strings, or one with escapes, keep theirs.
 pub(super) fn unquoted(cell: &str) -> String {
     let inner = cell.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
@@ -111,10 +168,34 @@ pub(super) fn is_blank(cell: &str) -> bool {
     is_among(cell, &BLANKS)
 }
 
-/// Reads `MX`, or `MX Record`.
+/// Splits `3600 (or the default)` before its parenthesis.
+fn split_remark(cell: &str) -> (&str, &str) {
+    let parts = cell.strip_suffix(')').and_then(|rest| rest.split_once('('));
+    parts.map_or((cell, ""), |(text, remark)| (text.trim_end(), remark))
+}
+
+/// Reads `MX`, `MX Record` or `CNAME (Alias)`.
 pub(super) fn kind(cell: &str) -> Option<RecordType> {
-    let (word, rest) = first_word(cell);
-    word.parse().ok().filter(|_| is_among(rest.trim(), &["", "record"]))
+    let (text, remark) = split_remark(cell.trim());
+    let parts = text.rsplit_once([' ', '-', '\u{a0}']).filter(|(_, last)| is_among(last, &WORDS_FOR_RECORD));
+    let kind: RecordType = parts.map_or(text, |(word, _)| word.trim_end()).parse().ok()?;
+    // In a zone file, the parenthesis holds the data.
+    let is_remark = remark.chars().all(|c| c.is_alphanumeric() || c == ' ') && !remark.starts_with(' ');
+    let other = remark.split(' ').filter_map(RecordType::from_uppercase).find(|other| *other != kind);
+    match (kind, other) {
+        (RecordType::Txt | RecordType::Spf, Some(RecordType::Txt | RecordType::Spf)) => Some(RecordType::Txt),
+        (_, None) if is_remark => Some(kind),
+        _ => None,
+    }
+}
+
+pub(super) const fn has_priority(kind: RecordType) -> bool {
+    matches!(kind, RecordType::Mx | RecordType::Srv | RecordType::Https | RecordType::Svcb)
+}
+
+/// Like [`ttl`], for a cell that is known to hold the TTL.
+pub(super) fn ttl_with_remark(cell: &str) -> Option<Option<Ttl>> {
+    ttl(split_remark(cell).0)
 }
 
 /// Reads `3600`, `1h` or `1 hour`. The inner `None` is for a word such as `Auto`.
@@ -125,7 +206,7 @@ pub(super) fn ttl(cell: &str) -> Option<Option<Ttl>> {
     let in_words = || {
         let (count, unit) = cell.split_at_checked(cell.find(|c: char| !c.is_ascii_digit())?)?;
         let unit = unit.trim_start().trim_end_matches(['s', 'S']);
-        let (_, seconds) = UNITS.iter().find(|(name, _)| unit.eq_ignore_ascii_case(name))?;
+        let (_, seconds) = UNITS.iter().find(|(names, _)| is_among(unit, names))?;
         count.parse::<u32>().ok()?.checked_mul(*seconds)
     };
     Ttl::try_from(parse_seconds(cell).or_else(in_words)?).ok().map(Some)

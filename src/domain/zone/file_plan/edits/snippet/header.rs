@@ -1,166 +1,198 @@
-//! Reads a table whose header row names its columns, which may then come in any order.
+//! Finds a table's header row, and splits the lines below it into the cells of rows.
+//!
+//! Invariant: a row whose cells may have moved into other columns is in doubt.
 
-use super::cells::{self, is_among, is_blank};
-use super::row::Row;
+use super::cells::{self, MAX_COLUMNS, SEPARATORS, is_blank};
+use super::columns::{Columns, Sample};
+use super::fields::{Fields, Found};
+use super::titles::Column;
+use super::words;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::excerpt;
-
-const EXPECTED: &str = "expected the columns Type, Name and Value, and optionally TTL and Priority";
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Column {
-    Type,
-    Name,
-    Value,
-    Ttl,
-    Priority,
-    Weight,
-    Port,
-    Service,
-    Protocol,
-    /// It is no part of the record.
-    Remark,
-}
-
-#[rustfmt::skip]
-const TITLES: [(Column, &[&str]); 10] = [
-    (Column::Type, &["type"]),
-    (Column::Name, &["name", "host", "hostname", "host name", "host record", "owner", "domain", "subdomain"]),
-    (Column::Value, &[
-        "value", "data", "content", "target", "destination", "answer", "address", "ip address", "mail server",
-        "points to", "points to address", "required value", "enter this value", "add this value",
-    ]),
-    (Column::Ttl, &["ttl", "time to live"]),
-    (Column::Priority, &["priority", "prio", "preference", "pref"]),
-    (Column::Weight, &["weight"]),
-    (Column::Port, &["port"]),
-    (Column::Service, &["service"]),
-    (Column::Protocol, &["protocol"]),
-    (Column::Remark, &[
-        "status", "proxy status", "current value", "class", "purpose", "description", "comment", "note", "notes",
-        "action", "actions",
-    ]),
-];
-
-impl Column {
-    /// Reads titles such as `Record type`, `Name/Host/Alias` and `TTL (seconds)`.
-    fn titled(title: &str) -> Option<Self> {
-        let title = title.to_ascii_lowercase();
-        let title = title.split(['/', '(', ':']).next()?.split(" or ").next()?.trim();
-        let short = ["record ", "txt ", "mx "].iter().find_map(|prefix| title.strip_prefix(prefix));
-        TITLES.iter().find(|(_, titles)| is_among(short.unwrap_or(title), titles)).map(|(column, _)| *column)
-    }
-}
 
 pub(super) struct Header {
     /// A space stands for two or more, which is what a terminal makes of tabs.
+    pub(super) separator: char,
+    pub(super) columns: Columns,
+}
+
+/// The titles with which some lines start.
+pub(super) struct Titles {
+    /// The number of lines that they take.
+    pub(super) used: usize,
     separator: char,
-    columns: Vec<Column>,
+    texts: Vec<String>,
+}
+
+impl Titles {
+    pub(super) fn first_of(lines: &[&str]) -> Option<Self> {
+        let (first, below) = lines.split_first()?;
+        // Above the lines of a zone file, `# Name   Type   Value` is a comment.
+        let separators = SEPARATORS.into_iter().chain((!first.starts_with('#')).then_some(' '));
+        let mut candidates = separators.filter(|separator| first.contains(*separator));
+        let in_one_line = candidates.find_map(|separator| {
+            let mut texts = cells::of(first, separator)?;
+            // A spreadsheet may add any number of empty columns.
+            if texts.iter().skip(MAX_COLUMNS).all(String::is_empty) {
+                texts.truncate(MAX_COLUMNS);
+            }
+            are_titles(&texts, separator, below).then_some(Self { used: 1, separator, texts })
+        });
+        in_one_line.or_else(|| Self::one_to_a_line(lines))
+    }
+
+    fn one_to_a_line(lines: &[&str]) -> Option<Self> {
+        let is_known = |line: &str| Column::titled(line) != Column::Unknown;
+        if !is_known(lines.first()?.trim()) {
+            return None;
+        }
+        let is_title = |line: &str| {
+            words::is_prose(line, "")
+                && !line.contains('\t')
+                && cells::kind(line).is_none()
+                && cells::ttl(line).is_none()
+        };
+        let filled = lines.iter().map(|line| line.trim()).enumerate().filter(|(_, line)| !line.is_empty());
+        let mut titles = Vec::from_iter(filled.take(MAX_COLUMNS).take_while(|(_, line)| is_title(line)));
+        // What follows the last known title may be the first cell.
+        titles.truncate(titles.iter().rposition(|(_, line)| is_known(line))? + 1);
+        let (last, _) = titles.last()?;
+        let has_value = titles.iter().any(|(_, line)| Column::titled(line) == Column::Value);
+        let texts = titles.iter().map(|(_, line)| (*line).to_owned()).collect();
+        (titles.len() > 1 && has_value).then_some(Self { used: last + 1, separator: '\t', texts })
+    }
+}
+
+/// Whether some cells are titles: two are known, or none is data and the next row has a type.
+fn are_titles(texts: &[String], separator: char, below: &[&str]) -> bool {
+    let width = texts.len();
+    let texts = Vec::from_iter(texts.iter().map(String::as_str).filter(|text| !text.is_empty()));
+    if texts.len() < 2 || width > MAX_COLUMNS {
+        return false;
+    }
+    let unknown =
+        Vec::from_iter(texts.iter().copied().filter(|text| Column::titled(text) == Column::Unknown));
+    let known = texts.len() - unknown.len();
+    let has_type = |text: &&str| text.split_whitespace().any(|word| cells::kind(word).is_some());
+    let are_capitalized = texts.iter().all(|text| words::starts_like_sentence(text));
+    // `host CNAME target` is a record, although `CNAME target` is a title.
+    let may_be_type = if known > 2 || are_capitalized { &unknown } else { &texts };
+    if may_be_type.iter().any(has_type)
+        || unknown.iter().any(|text| words::is_data(text) && !text.contains(' '))
+    {
+        return false;
+    }
+    let has_typed_row = || {
+        let next =
+            below.iter().find(|line| !cells::is_decoration(line)).and_then(|line| cells::of(line, separator));
+        next.is_some_and(|row| row.len() >= texts.len() && row.iter().any(|cell| cells::kind(cell).is_some()))
+    };
+    known >= 2 || texts.len() > 2 && separator != ' ' && are_capitalized && has_typed_row()
 }
 
 impl Header {
-    /// `None` if the line is no header row.
-    pub(super) fn read(line: &str) -> Option<Result<Self, String>> {
-        let separator = ['\t', ','].into_iter().find(|c| line.contains(*c)).unwrap_or(' ');
-        let titles = cells_of(line, separator)?;
-        let known = titles.iter().filter_map(|title| Column::titled(title)).count();
-        // `host CNAME target` is a record.
-        let has_type = |title: &String| {
-            Column::titled(title).is_none()
-                && title.split_whitespace().any(|word| cells::kind(word).is_some())
-        };
-        (known >= 2 && !titles.iter().any(has_type)).then(|| Self::of(separator, &titles))
-    }
-
-    fn of(separator: char, titles: &[String]) -> Result<Self, String> {
-        let mut columns = Vec::new();
-        for title in titles {
-            let column = if title.is_empty() { Some(Column::Remark) } else { Column::titled(title) };
-            match column.filter(|column| *column == Column::Remark || !columns.contains(column)) {
-                Some(column) => columns.push(column),
-                None => {
-                    return Err(format!(
-                        "the column '{}' is unknown or repeated; {EXPECTED}",
-                        excerpt(title)
-                    ));
-                }
-            }
-        }
-        match [Column::Type, Column::Name, Column::Value].iter().find(|column| !columns.contains(column)) {
-            Some(missing) => Err(format!("the table has no column {missing:?}; {EXPECTED}")),
-            None => Ok(Self { separator, columns }),
+    /// `below` are the lines after the titles, and `heading` is the type that the line above them names.
+    pub(super) fn of(titles: &Titles, below: &[&str], heading: Option<RecordType>, domain: &str) -> Self {
+        let Titles { separator, texts, .. } = titles;
+        let lines = below.iter().filter(|line| !cells::is_decoration(line));
+        let rows = lines.map_while(|line| cells::of(line, *separator));
+        let rows = rows.take_while(|row| !are_titles(row, *separator, &[]));
+        let rows = Vec::from_iter(rows.filter(|row| row.len() >= texts.len() && !is_one_cell(row)));
+        Self {
+            separator: *separator,
+            columns: Columns::of(&Sample { titles: texts, rows: &rows, heading, domain }),
         }
     }
 
-    /// `None` if the line lacks the table's separator.
-    pub(super) fn row(&self, line: &str) -> Option<Result<Row, String>> {
-        let Some(cells) = cells_of(line, self.separator) else {
-            return Some(Err("a quote is not closed".into()));
+    /// The row with which some lines start, and the number of its lines. `None` if the first is no row of this table.
+    pub(super) fn row(&self, lines: &[&str], domain: &str) -> Option<(usize, Found)> {
+        let first = lines.first()?;
+        let Some(cells) = cells::of(first, self.separator) else {
+            let doubt = Some("a quote is not closed".into());
+            return Some((1, Found { fields: Fields::roughly(first), doubt, notes: Vec::new() }));
         };
-        (cells.len() > 1).then(|| self.check_width(&cells).and_then(|()| self.record(&cells)))
+        let in_one_line = (!is_one_cell(&cells)).then(|| {
+            let mut found = Found::in_row(&self.columns, &cells, domain);
+            found.doubt = self.check_width(&cells).err().or(found.doubt.take());
+            (1, found)
+        });
+        if self.separator != '\t' || in_one_line.as_ref().is_some_and(|(_, found)| found.doubt.is_none()) {
+            return in_one_line;
+        }
+        let in_several = self.one_cell_to_a_line(lines).filter(|(used, _)| *used > 1);
+        in_several.map(|(used, cells)| (used, Found::in_row(&self.columns, &cells, domain))).or(in_one_line)
     }
 
     /// Editors remove the empty cells at a row's end. Any other gap would move cells into the wrong columns.
     fn check_width(&self, cells: &[String]) -> Result<(), String> {
-        let mut missing = self.columns.iter().skip(cells.len());
-        let mut before_value = self.columns.iter().take_while(|column| **column != Column::Value);
-        let may_hide_gap = self.separator == ' ' || before_value.any(|column| *column == Column::Remark);
+        let roles = &self.columns.roles;
+        let mut missing = roles.iter().skip(cells.len());
+        let mut before_value = roles.iter().take_while(|role| **role != Column::Value);
+        let may_hide_gap = matches!(self.separator, ' ' | '|') || before_value.any(|role| role.is_ignored());
         let is_optional =
-            |column: &Column| !may_hide_gap && !matches!(column, Column::Type | Column::Name | Column::Value);
-        if missing.all(is_optional) && cells.iter().skip(self.columns.len()).all(String::is_empty) {
-            return Ok(());
+            |role: &Column| !may_hide_gap && !matches!(role, Column::Type | Column::Name | Column::Value);
+        let separators = if self.separator == ';' { "semicolons" } else { "commas" };
+        if !missing.all(is_optional) || !cells.iter().skip(roles.len()).all(String::is_empty) {
+            let counts = format!("the row has {} cells, but the header has {}", cells.len(), roles.len());
+            return Err(format!("{counts}; write - in an empty cell, and quote a value with {separators}"));
         }
-        Err(format!(
-            "the row has {} cells, but the header has {}; write - in an empty cell, and quote a value with commas",
-            cells.len(),
-            self.columns.len()
-        ))
+        let after_value = roles.iter().zip(cells).skip_while(|(role, _)| **role != Column::Value).nth(1);
+        let continues_value = after_value.is_some_and(|(role, cell)| match self.separator {
+            ';' => role.is_ignored() && cell.split(' ').next().is_some_and(|word| word.contains('=')),
+            ',' => role.is_ignored() && cell.starts_with("mailto:"),
+            _ => false,
+        });
+        if continues_value {
+            return Err(format!(
+                "the value seems to continue in the next cell; quote a value with {separators}"
+            ));
+        }
+        Ok(())
     }
 
-    fn record(&self, row: &[String]) -> Result<Row, String> {
-        let cell = |wanted: Column| {
-            let (_, cell) = self.columns.iter().zip(row).find(|(column, _)| **column == wanted)?;
-            Some(cell.as_str()).filter(|cell| !is_blank(cell))
-        };
-        let kind = cell(Column::Type).unwrap_or_default();
-        let kind = cells::kind(kind).ok_or_else(|| format!("'{}' is not a record type", excerpt(kind)))?;
-        let ttl = match cell(Column::Ttl) {
-            Some(ttl) => cells::ttl(ttl).ok_or_else(|| {
-                format!("'{}' is not a TTL; expected 3600, 1h, 1 hour or Auto", excerpt(ttl))
-            })?,
-            None => None,
-        };
-        let mut fields =
-            Vec::from_iter([Column::Priority, Column::Weight, Column::Port].into_iter().filter_map(cell));
-        if !matches!(kind, RecordType::Mx | RecordType::Srv | RecordType::Https | RecordType::Svcb) {
-            // Some exports have a 0 in every row.
-            if let Some(number) = fields.iter().find(|number| **number != "0") {
-                return Err(format!(
-                    "{kind} has no priority, weight or port, but the row has '{}'",
-                    excerpt(number)
-                ));
+    /// A browser copies a cell that holds a paragraph as a line, and an empty cell as nothing. So each cell must
+    /// fit its column, and only a priority, a weight and a port may be missing.
+    fn one_cell_to_a_line(&self, lines: &[&str]) -> Option<(usize, Vec<String>)> {
+        let numbered = lines.iter().enumerate();
+        let all = numbered.flat_map(|(at, line)| line.split('\t').map(move |cell| (at, cell.trim())));
+        let mut all = all.filter(|(_, cell)| !matches!(*cell, "" | "Copy")).peekable();
+        let mut row = Vec::new();
+        let mut kind = None;
+        let mut last_line = 0;
+        let mut follows_value = false;
+        for role in self.columns.roles.iter().copied() {
+            let fits = |(_, cell): &(usize, &str)| fits(role, cell, kind, follows_value);
+            let cell = all.next_if(fits);
+            if cell.is_none() && !role.is_number() {
+                return None;
             }
-            fields.clear();
+            let (at, cell) = cell.unwrap_or((last_line, ""));
+            kind = kind.or(cells::kind(cell).filter(|_| role == Column::Type));
+            follows_value |= role == Column::Value;
+            last_line = at;
+            row.push(cell.to_owned());
         }
-        fields.push(cell(Column::Value).ok_or("the row has no value")?);
-        let service = [Column::Service, Column::Protocol].into_iter().filter_map(cell);
-        let mut labels = Vec::from_iter(service.map(|label| format!("_{}", label.trim_start_matches('_'))));
-        if !labels.is_empty() && kind != RecordType::Srv {
-            return Err(format!("{kind} has no service or protocol; leave those cells empty"));
-        }
-        labels.extend(cell(Column::Name).filter(|name| *name != "@").map(str::to_owned));
-        Ok(Row { owner: labels.join("."), ttl, kind, value: fields.join(" "), is_from_table: true })
+        all.peek().is_none_or(|(at, _)| *at > last_line).then_some((last_line + 1, row))
     }
 }
 
-fn cells_of(line: &str, separator: char) -> Option<Vec<String>> {
-    let cells = cells::split(line, separator)?;
-    Some(match separator {
-        ',' => cells.into_iter().map(cells::unquoted).collect(),
-        ' ' => {
-            let groups = cells.split(|word| word.is_empty());
-            groups.filter(|words| !words.is_empty()).map(|words| words.join(" ")).collect()
+fn fits(role: Column, cell: &str, kind: Option<RecordType>, follows_value: bool) -> bool {
+    let is_type = RecordType::from_uppercase(cell).is_some();
+    match role {
+        Column::Type => cells::kind(cell).is_some(),
+        Column::Ttl => is_blank(cell) || cells::ttl_with_remark(cell).is_some(),
+        _ if role.is_number() => {
+            is_blank(cell)
+                || cell == "0"
+                || cell.parse::<u16>().is_ok() && kind.is_none_or(cells::has_priority)
         }
-        _ => cells.into_iter().map(str::to_owned).collect(),
-    })
+        _ if words::is_record(cell) => false,
+        Column::Value => !is_type && cells::ttl(cell).is_none() && !words::is_prose(cell, ""),
+        Column::Name => words::describes_apex(cell) || !is_type && !words::is_prose(cell, ""),
+        _ => !(is_type && follows_value),
+    }
+}
+
+/// Whether only the first cell is filled, as in a heading that spans the table.
+fn is_one_cell(cells: &[String]) -> bool {
+    cells.iter().skip(1).all(String::is_empty)
 }

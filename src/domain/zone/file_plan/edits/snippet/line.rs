@@ -2,14 +2,15 @@
 
 use super::cells::{self, Entry, first_word, is_among};
 use super::row::{Completed, Row};
+use super::words::{self, MAX_HEAD_WORDS};
 use super::{Context, value};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::record_rules::is_text;
 
-const EXPECTED: &str = "write NAME [TTL] TYPE VALUE, or a table with tabs or commas and a header row";
+const EXPECTED: &str = "write NAME [TTL] TYPE VALUE, or copy the table with its header row";
 const CLASSES: [&str; 2] = ["IN", "CLASS1"];
-/// A name, a TTL, a class and a type.
-const MAX_HEAD_WORDS: usize = 4;
+const HOUR: u32 = 3600;
+const DAY: u32 = 86_400;
 
 /// A row without its value, and the text that follows.
 type Head<'a> = (Row, &'a str);
@@ -19,31 +20,74 @@ pub(super) fn has_class(entry: &Entry<'_>) -> bool {
     words.split_last().is_some_and(|(_, head)| head.contains(&"IN"))
 }
 
-/// `None` if commas do not separate the line's first fields.
-pub(super) fn with_commas(line: &str, context: &Context<'_>) -> Option<Result<Completed, String>> {
-    let row = Vec::from_iter(cells::split(line, ',')?.into_iter().map(cells::unquoted));
-    let at = row.iter().take(MAX_HEAD_WORDS).position(|cell| cells::kind(cell).is_some())?;
-    if row.len() < 3 || row.iter().take(at).any(|cell| cell.contains(char::is_whitespace)) {
-        return None;
-    }
-    let apex = if row.first()?.is_empty() { "@" } else { "" };
-    let raw = format!("{apex}{}", row.join("\t"));
+/// Whether a line is a comment, and no row with semicolons whose first cell is empty.
+pub(super) fn is_comment(line: &str) -> bool {
+    let mut cells = line.split(';').skip(1).take(MAX_HEAD_WORDS);
+    let has_type = cells.any(|cell| RecordType::from_uppercase(cell).is_some()) && cells.next().is_some();
+    line.trim_start().starts_with(';') && !has_type
+}
+
+/// `None` if no separator stands between the line's first fields, or if it may be a line of a zone file.
+pub(super) fn with_cells(line: &str, context: &Context<'_>) -> Option<Result<Completed, String>> {
+    let cells = [',', ';', '|', '\t'].into_iter().find_map(|separator| plain_cells(line, separator))?;
+    let apex = if cells.first()?.is_empty() { "@" } else { "" };
+    let raw = format!("{apex}{}", cells.join("\t"));
     Some(read(&Entry { raw: &raw, code: raw.clone(), is_closed: true }, context, true))
 }
 
-pub(super) fn with_spaces(entry: &Entry<'_>, context: &Context<'_>) -> Result<Completed, String> {
-    let has_bars = entry.raw.split_whitespace().take(2).any(|word| word.starts_with('|'));
-    read(entry, context, false)
-        .map_err(|error| if has_bars { format!("| does not separate cells; {EXPECTED}") } else { error })
+/// The cells of a row, with a bare type for `CNAME (Alias)` and `@` for `Blank or @`.
+fn plain_cells(line: &str, separator: char) -> Option<Vec<String>> {
+    let mut row = cells::of(line, separator).filter(|row| row.len() >= 3)?;
+    let at = row.iter().take(MAX_HEAD_WORDS).position(|cell| cells::kind(cell).is_some())?;
+    let is_last = at + 1 == row.len();
+    let mut is_changed = false;
+    for (index, cell) in row.iter_mut().enumerate().take(at.max(1) + 1) {
+        if let Some(kind) = cells::kind(cell).filter(|_| index == at && !is_last && cell.contains('(')) {
+            (*cell, is_changed) = (kind.to_string(), true);
+        } else if index <= 1 && words::describes_apex(cell) {
+            (*cell, is_changed) = ("@".into(), true);
+        }
+    }
+    let has_head = !row.iter().take(at).any(|cell| cell.contains(char::is_whitespace));
+    (has_head && (is_changed || separator != '\t')).then_some(row)
 }
 
-fn read(entry: &Entry<'_>, context: &Context<'_>, has_commas: bool) -> Result<Completed, String> {
+/// In a zone file, an indented line has no name. Where that cannot be meant, the whole text is indented.
+pub(super) fn with_spaces(entry: &Entry<'_>, context: &mut Context<'_>) -> Result<Completed, String> {
+    let raw = entry.raw.trim_start();
+    let (indentation, code) = entry.code.split_at_checked(entry.raw.len() - raw.len()).unwrap_or_default();
+    let unindented = Entry { raw, code: code.to_owned(), is_closed: true };
+    if !indentation.is_empty() && context.indentation == indentation {
+        return read(&unindented, context, false);
+    }
+    let as_it_is = read(entry, context, false);
+    if indentation.is_empty() || as_it_is.is_ok() || !starts_with_name(code, context) {
+        return as_it_is;
+    }
+    let record = read(&unindented, context, false)?;
+    indentation.clone_into(&mut context.indentation);
+    Ok(record)
+}
+
+/// Whether an indented line has a name of its own, first or after its type.
+fn starts_with_name(code: &str, context: &Context<'_>) -> bool {
+    let (first, rest) = first_word(code);
+    let (second, _) = first_word(rest);
+    let Some(kind) = RecordType::from_uppercase(first) else {
+        return cells::ttl(first).is_none() && !is_among(first, &CLASSES);
+    };
+    // `TXT two words` and `A 192.0.2.1 192.0.2.2` have no name.
+    let is_name = words::type_of(second).is_none() && (!is_text(kind) || words::is_data(second));
+    is_name && !context.is_zone_file && (context.last_owner.is_none() || context.follows_table_row)
+}
+
+fn read(entry: &Entry<'_>, context: &Context<'_>, has_cells: bool) -> Result<Completed, String> {
     let complete = |(mut row, code): Head<'_>| -> Result<Completed, String> {
         // In a text without quotes, a semicolon or a parenthesis may be data.
         let raw = entry.raw.get(entry.code.len() - code.len()..).unwrap_or(code);
         let is_grouped = raw.trim_start().starts_with('(') && !raw.contains(';') && !row.is_from_table;
         let is_bare = is_text(row.kind) && !code.contains('"') && !is_grouped;
-        row.is_from_table |= has_commas;
+        row.is_from_table |= has_cells;
         value::fill(&mut row, if is_bare { raw } else { code })?;
         row.complete(context)
     };
@@ -94,7 +138,11 @@ fn type_first<'a>(first: &str, rest: &'a str) -> Option<Head<'a>> {
     let is_name_first = RecordType::from_uppercase(next).is_some() || is_among(next, &CLASSES);
     // In `A 3600 192.0.2.1` and `TXT token 3600`, the name is missing.
     let is_number = |text: &str| cells::ttl(text.trim()).flatten().is_some();
-    let lacks_name = kind != RecordType::Ptr && is_number(owner) || is_number(rest) || rest.trim().is_empty();
+    // Some providers verify a domain with a long number as the name.
+    let is_code = matches!(kind, RecordType::Cname | RecordType::Txt)
+        && owner.parse::<u32>().is_ok_and(|number| number > DAY && number % HOUR != 0);
+    let lacks_name =
+        kind != RecordType::Ptr && !is_code && is_number(owner) || is_number(rest) || rest.trim().is_empty();
     let row = Row { owner: owner.into(), ttl: None, kind, value: String::new(), is_from_table: true };
     (!is_name_first && !lacks_name).then_some((row, rest))
 }
@@ -107,7 +155,7 @@ fn omitted_owner(line: &str, context: &Context<'_>) -> Result<String, String> {
         Some(last) if may_be_table && context.follows_table_row && last != context.zone => {
             Err(format!("the empty name may mean the zone or {last}; write @ or that name"))
         }
-        Some(last) => Ok(last.to_string()),
+        Some(last) => Ok(context.last_written_owner.clone().unwrap_or_else(|| last.to_string())),
         None if may_be_table => Ok("@".into()),
         None => Err(format!("the line has no name, and follows no valid record; {EXPECTED}")),
     }

@@ -1,7 +1,8 @@
 //! Completes and validates one record with the functions of `record add`, and refuses what only a merge would break.
 
-use super::Context;
-use super::cells::{is_among, unquoted};
+use super::cells::{self, is_among, unquoted};
+use super::fields::Fields;
+use super::{Context, placeholders};
 use crate::domain::dns::hostname::parse_owner;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
@@ -34,17 +35,57 @@ pub(super) struct Completed {
     /// What a zone file means by the line, if its target has several labels and no final dot.
     pub(super) relative: Option<RData>,
     pub(super) is_from_table: bool,
+    pub(super) fields: Fields,
 }
 
 impl Row {
+    pub(super) fn of(fields: &Fields) -> Result<Self, String> {
+        let (kind, ttl, value) = (fields.kind.trim(), fields.ttl.trim(), fields.value.trim());
+        if kind.is_empty() {
+            return Err("the row has no type".into());
+        }
+        let kind = cells::kind(kind).ok_or_else(|| format!("'{}' is not a record type", excerpt(kind)))?;
+        let not_ttl = || format!("'{}' is not a TTL; expected 3600, 1h, 1 hour or Auto", excerpt(ttl));
+        let ttl = if ttl.is_empty() { None } else { cells::ttl_with_remark(ttl).ok_or_else(not_ttl)? };
+        if value.is_empty() {
+            return Err("the row has no value".into());
+        }
+        Ok(Self { owner: fields.name.trim().into(), ttl, kind, value: value.into(), is_from_table: true })
+    }
+
+    /// Replaces the placeholders for the zone only now, so that [`Completed::fields`] suit every zone.
     pub(super) fn complete(&self, context: &Context<'_>) -> Result<Completed, String> {
+        let expanded =
+            Self { owner: context.expand(&self.owner), value: context.expand(&self.value), ..*self };
+        let mut record = expanded.complete_expanded(context)?;
+        record.fields = Fields {
+            name: self.owner.clone(),
+            kind: self.kind.to_string(),
+            ttl: record.ttl.map(|ttl| ttl.to_string()).unwrap_or_default(),
+            value: self.value.clone(),
+        };
+        Ok(record)
+    }
+
+    /// Leaves [`Completed::fields`] empty.
+    pub(super) fn complete_expanded(&self, context: &Context<'_>) -> Result<Completed, String> {
         let name = self.name(context)?;
         let (data, relative) = self
-            .data(&name, context.origin())
+            .data(&name, context)
             .map_err(|rule| format!("'{}' is not valid {} data: {rule}", excerpt(&self.value), self.kind))?;
         check_policy(&name, &data)?;
+        if is_text(self.kind) {
+            placeholders::check_text(&self.value, context.domain())?;
+        }
         let ttl = self.ttl.or(context.default_ttl).or(context.last_ttl.filter(|_| !self.is_from_table));
-        Ok(Completed { name, ttl, data, relative, is_from_table: self.is_from_table })
+        Ok(Completed {
+            name,
+            ttl,
+            data,
+            relative,
+            is_from_table: self.is_from_table,
+            fields: Fields::default(),
+        })
     }
 
     fn name(&self, context: &Context<'_>) -> Result<Name, String> {
@@ -59,21 +100,22 @@ impl Row {
         if self.is_from_table && (is_among(&owner, &WORDS_FOR_APEX) || owner.contains([' ', '('])) {
             return Err(format!("'{}' seems to describe a name; {ADVICE}", excerpt(&owner)));
         }
-        check_placeholders(&owner)?;
+        placeholders::check_name(&owner, context.domain())?;
         let owner = typed::owner(&owner, Some(kind), context.origin().as_str())?;
         let name = parse_owner(&owner, "name").map_err(|error| error.explain())?;
         if !name.is_within(zone) {
             return Err(format!("{name} is outside the zone {zone}; {ADVICE}"));
         }
         if name == *zone && matches!(kind, RecordType::Soa | RecordType::Ns | RecordType::Cname) {
-            return Err(format!("a snippet cannot have a record of type {kind} at the zone's apex"));
+            return Err(format!("a record of type {kind} cannot be added at the zone's apex"));
         }
         check_owner(kind, &name).and(check_creatable(kind, &name)).map_err(|error| error.to_string())?;
         Ok(name)
     }
 
     /// Returns [`Completed::data`] and [`Completed::relative`].
-    fn data(&self, name: &Name, origin: &Name) -> Result<(RData, Option<RData>), String> {
+    fn data(&self, name: &Name, context: &Context<'_>) -> Result<(RData, Option<RData>), String> {
+        let origin = context.origin();
         let kind = self.kind;
         let fields = split_record(&self.value).unwrap_or_default();
         if is_text(kind) && self.value.starts_with('"') && fields.iter().any(|field| !field.quoted) {
@@ -83,7 +125,7 @@ impl Row {
         if target.contains("://") {
             return Err("the target is a URL; write only its host name".into());
         }
-        check_placeholders(target)?;
+        placeholders::check_name(target, context.domain())?;
         let may_be_file = !self.is_from_table && !is_text(kind) && target.is_ascii();
         let in_file = RData::from_fields(kind, &fields, Some(origin)).ok().filter(|_| may_be_file);
         // A zone file also completes the names in other fields, such as the mailbox of RP.
@@ -95,14 +137,6 @@ impl Row {
         let value = typed::record(kind, &self.value, origin.as_str()).map_err(|error| error.to_string())?;
         Ok((check_record(kind, Some(name), &value)?, in_file))
     }
-}
-
-fn check_placeholders(name: &str) -> Result<(), String> {
-    // The instance name of a service may have such characters in escapes.
-    if name == "@" || name.contains('\\') || !name.contains(['@', '<', '>', '{', '}', '[', ']', '$', '%']) {
-        return Ok(());
-    }
-    Err(format!("{} has a placeholder; only {{zone}} and {{zone-with-hyphens}} are replaced", excerpt(name)))
 }
 
 /// Refuses a text that would spoil or replace a working policy.

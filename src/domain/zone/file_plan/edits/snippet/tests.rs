@@ -1,4 +1,5 @@
-//! The layouts in which providers publish records, with invented data. `→` is a tab, and ` | ` separates lines.
+//! The layouts in which providers publish records, with invented data. `→` is a tab, `¦` is a bar, and ` | `
+//! separates lines.
 
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -11,12 +12,22 @@ use crate::domain::zone::typed;
 
 const APEX: &str = "example.org.";
 
-fn records(lines: &str) -> Result<Vec<ZoneRecord>, Vec<Finding>> {
-    let text = lines.replace('→', "\t").replace(" | ", "\r\n");
-    let snippet = read(&text, &Name::parse(APEX).unwrap(), &HashSet::new(), &mut Findings::default())?;
-    let mut records = Vec::from_iter(snippet.into_values().flat_map(BTreeMap::into_values).flatten());
+fn text(lines: &str) -> String {
+    lines.replace('→', "\t").replace(" | ", "\r\n").replace('¦', "|")
+}
+
+fn read_in(zone: &str, input: Input<'_>, warnings: &mut Findings) -> Result<Snippet, Vec<Finding>> {
+    read(input, &Name::parse(zone).unwrap(), &HashSet::new(), warnings)
+}
+
+fn in_order(snippet: Snippet) -> Vec<ZoneRecord> {
+    let mut records = Vec::from_iter(snippet.records.into_values().flat_map(BTreeMap::into_values).flatten());
     records.sort_by_key(|record| record.line);
-    Ok(records)
+    records
+}
+
+fn records(lines: &str) -> Result<Vec<ZoneRecord>, Vec<Finding>> {
+    read_in(APEX, Input::from(&text(lines)), &mut Findings::default()).map(in_order)
 }
 
 fn printed(ZoneRecord { name, ttl, data, .. }: &ZoneRecord) -> String {
@@ -46,6 +57,7 @@ const TAKEN: &[(&str, &str)] = &[
     ("\u{feff}Type,Name,Value | CNAME,k1._domainkey.example.org,k1.keys.example", "k1._domainkey CNAME k1.keys.example."),
     (r#""Name","Type","Value" | "example.org.","TXT","""v=spf1 mx ~all""""#, r#"@ TXT "v=spf1 mx ~all""#),
     (r#"name,type,content,ttl,prio | _dmarc,txt,"v=DMARC1; rua=mailto:a@a.example,mailto:b@a.example",600,0"#, r#"_dmarc 600 TXT "v=DMARC1; rua=mailto:a@a.example,mailto:b@a.example""#),
+    (r#""Name"→"Type"→"Value" | ""→"TXT"→"two words""#, r#"@ TXT "two words""#),
     ("MX, @, post.example, 10", "@ MX 10 post.example."),
     ("www,300,A,192.0.2.4 | ,TXT,proof=1", r#"www 300 A 192.0.2.4 | @ TXT "proof=1""#),
     // Rows without their header.
@@ -69,19 +81,61 @@ const TAKEN: &[(&str, &str)] = &[
     ("_dmarc TXT v=DMARC1; p=reject;", r#"_dmarc TXT "v=DMARC1; p=reject;""#),
     ("büro CNAME bücher.example", "xn--bro-hoa CNAME xn--bcher-kva.example."),
     ("@\u{a0} A\u{a0}192.0.2.4", "@ A 192.0.2.4"),
+    // Titles that are unknown, or in another language.
+    ("Type→Name→Value→Region | A→@→192.0.2.4→north", "@ A 192.0.2.4"),
+    ("# Name→Type→Contents→Comments | www→A→192.0.2.4→the shop", "www A 192.0.2.4"),
+    ("Domain Name,Record Name,Record Type,Record Value | *.example.org,_k.example.org.,CNAME,_v.ca.example.", "_k CNAME _v.ca.example."),
+    ("Domain→Subdomain→Type→Target | example.org→shop→CNAME→site.example", "shop CNAME site.example."),
+    ("Domain→TTL→Eintrag→Priorität→Ziel | leer lassen→1 Stunde→MX→5→post.example.", "@ 3600 MX 5 post.example."),
+    ("Nimi→Kesto→Tyyppi→Sija→Arvo | @→3600→MX→10→post.example | _dmarc→300→TXT→→v=DMARC1; p=none", r#"@ 3600 MX 10 post.example. | _dmarc 300 TXT "v=DMARC1; p=none""#),
+    // Tables that lack a column.
+    ("Host→Priority→Mail server | @→10→post.example", "@ MX 10 post.example."),
+    ("Priority→Server | 10→a.post.example | 20→b.post.example", "@ MX 10 a.post.example. | @ MX 20 b.post.example."),
+    ("Service→Protocol→Priority→Weight→Port→Target | _sip→tls→100→1→443→talk.example", "_sip._tls SRV 100 1 443 talk.example."),
+    ("Host→Value | @→192.0.2.4 | @→proof=1 | k._domainkey→k.keys.example", r#"@ A 192.0.2.4 | @ TXT "proof=1" | k._domainkey CNAME k.keys.example."#),
+    ("CNAME records | Host→Points to | www→site.example", "www CNAME site.example."),
+    // Cells with remarks.
+    ("Type→Name→Value→TTL | CNAME (Alias)→www→site.example→3600 (or the default) | SPF (TXT)→Blank or @→v=spf1 -all→", r#"www 3600 CNAME site.example. | @ TXT "v=spf1 -all""#),
+    ("Type→Name→Value | A→Leave blank→192.0.2.4 | MX→mg→post.example (priority 10)", "@ A 192.0.2.4 | mg MX 10 post.example."),
+    ("Type→Name→Value | TXT→@→proof=1 <br> Copy this exactly as it is.", r#"@ TXT "proof=1""#),
+    ("CNAME (Alias)→www→site.example | Blank or @→3600→MX→1→post.example", "www CNAME site.example. | @ 3600 MX 1 post.example."),
+    ("CNAME→7301942→proof.example", "7301942 CNAME proof.example."),
+    // Bars and semicolons.
+    (r"¦ **Type** ¦ Name ¦ Value ¦ | ¦:--¦---¦---¦ | ¦ **Mail** ¦ | ¦ TXT ¦ \_dmarc ¦ `v=DMARC1; p=none` ¦ | ¦ A ¦ `*` ¦ 192.0.2.4 ¦", r#"_dmarc TXT "v=DMARC1; p=none" | * A 192.0.2.4"#),
+    ("Name ¦ Type ¦ Value | ---¦---¦--- | *leave blank* ¦ TXT ¦ a\\¦b=1", r#"@ TXT "a|b=1""#),
+    ("¦ TXT→¦ @→¦ proof=1 ¦", r#"@ TXT "proof=1""#),
+    (r#"sep=; | Name;Typ;Wert | ;a;192.0.2.4 | ;; | ; a comment | _dmarc;TXT;"v=DMARC1; p=none""#, r#"@ A 192.0.2.4 | _dmarc TXT "v=DMARC1; p=none""#),
+    (";TXT;proof=1 | www;A;192.0.2.4", r#"@ TXT "proof=1" | www A 192.0.2.4"#),
+    // One cell to a line.
+    ("Type→Host→Value | CNAME |  | www |  | site.example |  | TXT→ | @ | →v=spf1 mx -all", r#"www CNAME site.example. | @ TXT "v=spf1 mx -all""#),
+    ("Type | Name | Priority | Value | Status | MX | @ | 10 | post.example | Pending | CNAME | 4711 | site.example | Copy | Verified", "@ MX 10 post.example. | 4711 CNAME site.example."),
+    // Labelled lines.
+    ("Type: TXT | Name: @ | Value: proof=1", r#"@ TXT "proof=1""#),
+    ("- **Type:** `A` | - **Host**: @ (or leave empty) | - Proxy: off | - Points to: 192.0.2.4 | Type: A | Host: b | Value: 192.0.2.5 | TTL: 60", "@ A 192.0.2.4 | b 60 A 192.0.2.5"),
+    ("Host name:   k._domainkey | Points to address or value:   k.keys.example |  | TTL: 300 | Host: b | Value: 192.0.2.5", "k._domainkey CNAME k.keys.example. | b 300 A 192.0.2.5"),
+    ("a. Typ: TXT | b. Name: @ | c. Wert: \u{201e}v=spf1 -all\u{201c}", r#"@ TXT "v=spf1 -all""#),
+    ("Type: A, Host: www, Value: 192.0.2.4, TTL: 30 min", "www 1800 A 192.0.2.4"),
+    ("Type | CNAME | Name | www | Value | site.example", "www CNAME site.example."),
+    ("Field→Value | Record type→MX | Host→@ | Priority→0 | Points to→post.example", "@ MX 0 post.example."),
+    // Headings, sentences and indentation.
+    ("DNS records for example.org,, | Exported,2031-01-02, | ,, | Type,Name,Value | A,@,192.0.2.4 | Changes take an hour.", "@ A 192.0.2.4"),
+    ("DMARC TXT record | _dmarc TXT v=DMARC1; p=none | TXT record for SPF | ## Web | www A 192.0.2.4", r#"_dmarc TXT "v=DMARC1; p=none" | www A 192.0.2.4"#),
+    ("Shop CNAME site | CNAME Record www shop | host→CNAME target | Type→Name→Value | A→@→192.0.2.4", "Shop CNAME site.example.org. | www CNAME shop.example.org. | host CNAME target.example.org. | @ A 192.0.2.4"),
+    ("# Name   Type   Value | @   IN MX 10   post.example.", "@ MX 10 post.example."),
+    ("  www A 192.0.2.4 |     AAAA 2001:db8::4 |   7301942 CNAME proof.example.", "www A 192.0.2.4 | www AAAA 2001:db8::4 | 7301942 CNAME proof.example."),
+    ("→TXT→@→proof=1 | →A→www→192.0.2.4", r#"@ TXT "proof=1" | www A 192.0.2.4"#),
+    // Brackets that are no placeholders.
+    (r#"a TXT "<b>bold</b>" | b TXT "id={0f3a-77}" | c TXT "a note (short)" | d TXT "\060token>""#, r#"a TXT "<b>bold</b>" | b TXT "id={0f3a-77}" | c TXT "a note (short)" | d TXT "<token>""#),
 ];
 
 #[rustfmt::skip]
 const REFUSED: &[(&str, &str)] = &[
-    ("Host→Priority→Mail server | @→10→post.example", "no column Type"),
-    ("Type→Name→Value→Region | A→@→192.0.2.4→north", "'Region' is unknown"),
     ("Type,Name,Value | TXT,_dmarc,v=DMARC1; rua=mailto:a@a.example,mailto:b@a.example", "quote a value with commas"),
     ("Type→Name→Status→Value→TTL | TXT→@→proof=1→3600", "the row has 4 cells"),
     ("Type→Name→Value→Priority→TTL | TXT→@→proof=1→3600", "TXT has no priority"),
     ("Type→Name→Value→TTL | A→@→192.0.2.4→lowest", "is not a TTL"),
     ("Type→Name→Value | URL Redirect→@→site.example", "is not a record type"),
-    ("Type→Name→Value | A→Leave blank→192.0.2.4", "@ for itself"),
-    ("Type: TXT | Name: @ | Value: proof=1", "write NAME [TTL] TYPE VALUE"),
+    ("Type→Name→Value | A→Your own domain→192.0.2.4", "@ for itself"),
     ("www→A→192.0.2.4→3600 | →TXT→proof=1", "may mean the zone or www.example.org."),
     ("@ TXT ID=ab4711 3600", "may be a TTL"),
     ("TXT @ ID=ab4711 1 Hour", "may be a TTL"),
@@ -93,7 +147,6 @@ const REFUSED: &[(&str, &str)] = &[
     ("A 3600 192.0.2.4", "lacks a name"),
     ("CNAME ns site.example.", "the name or the type"),
     ("@ MX post.example", "expected <"),
-    ("| TXT→| @→| proof=1 |", "does not separate cells"),
     ("@ TXT \u{201c}v=spf1 mx -all\u{201d}", "curly quotes"),
     ("@ TXT two words", "quote the whole text"),
     ("TXT @ proof=1 Pending", "quote the whole text"),
@@ -108,6 +161,45 @@ const REFUSED: &[(&str, &str)] = &[
     ("ci.lab A 192.0.2.4 | build CNAME ci.lab", "write ci.lab. or ci.lab.example.org."),
     ("$ORIGIN {zone}. | @ MX 1 post.example", "lacks its final dot"),
     ("$INCLUDE other", "not allowed"),
+    // Columns.
+    ("Type→Host→Name→Value | A→a→b→192.0.2.4", "'Host' and 'Name' may both hold the name"),
+    ("Type→Name→Before→After | A→@→192.0.2.4→192.0.2.5", "which column holds the value"),
+    ("Prefix→Priority→Server | send→10→post.example", "'Prefix' may hold the name"),
+    ("Domain→Name→Type→Value | example.net→www→A→192.0.2.4", "is for example.net"),
+    ("Host→Value | www→site.example", "no type is given"),
+    ("Protocol→Priority→Weight→Port→Target | _tls→1→1→443→talk.example", "no name is given"),
+    ("Type→Value | TXT→proof=1", "no name is given"),
+    ("Type→Name→Value | A→root→192.0.2.4", "@ for itself"),
+    ("Type→Name→Value | A→* or @→192.0.2.4", "@ for itself"),
+    ("Type→Name→Value | A (or AAAA)→@→192.0.2.4", "is not a record type"),
+    ("Type;Name;Value;Note | TXT;k._domainkey;k=rsa; p=QUJD", "continue in the next cell"),
+    ("¦ Type ¦ Name ¦ Value ¦ TTL ¦ | ¦ TXT ¦ proof ¦ 3600 ¦", "the row has 3 cells"),
+    // Cells.
+    ("Type→Name→Value | A→@→192.0.2.4 <br> 192.0.2.5", "the value has several lines"),
+    ("Type→Name→Value | TXT→k._domainkey→p=QUJD <br> REVG", "the value has several lines"),
+    ("Type→Name→Value | TXT→@→proof=1Copy", "label of a button"),
+    ("Type→Name→Value | TXT→@→\u{ab}one\u{bb} or \u{ab}two\u{bb}", "curly quotes"),
+    ("Type→Name→Value | TXT→_dmarc→v=DMARC1; p=none (optional)", "end in a remark"),
+    ("CNAME→3600→site.example", "lacks a name"),
+    ("Type→Name→Value→TTL | TXT | proof | 3600 | TXT | other | 3600", "do not fit the table's columns"),
+    ("Type→Name→Value | TXT | k._domainkey | p=QUJD | REVGSElK0", "do not fit the table's columns"),
+    // Labels, prose and indentation.
+    ("Type: MX | Host: send | Value: 10 a.post.example | Value: 20 b.post.example | Type: MX", "no name is given"),
+    ("Type: MX | Host: @ | Value: 10 a.post.example | Backup: 20 b.post.example", "lacks a name"),
+    ("Type: TXT | Host: @ | Value: Paste the code here", "an instruction"),
+    ("Type: A | Host: @ | Value: 192.0.2.4 |  | TTL: 300", "lack a part"),
+    ("www CNAM site | Type→Name→Value | A→@→192.0.2.4", "a known type"),
+    ("Point www to 192.0.2.4 | Type→Name→Value | A→@→192.0.2.4", "a known type"),
+    ("www A 192.0.2.4 |   A 192.0.2.5 192.0.2.6", "is not valid A data"),
+    ("  300 A 192.0.2.4", "has no name"),
+    // Placeholders.
+    ("TXT→@→code:<token>", "has a placeholder"),
+    (r#"@ TXT "[your code]""#, "has a placeholder"),
+    ("Type→Name→Value | TXT→@→(from the dashboard)", "has a placeholder"),
+    ("k._domainkey TXT k=rsa; p=QUJD...", "has a placeholder"),
+    ("k._domainkey CNAME k.YourDomain.com.keys.example.", "placeholder for your domain"),
+    ("@ MX 0 your-domain-com.post.example.", "placeholder for your domain"),
+    ("_dmarc TXT v=DMARC1; rua=mailto:a@yourdomain.com", "placeholder for your domain"),
 ];
 
 #[test]
@@ -131,6 +223,83 @@ fn every_bad_line_is_reported() {
     let errors =
         records(r#"a A x | b TXT ( "1" | "2" ) | c TXT "open | d A 192.0.2.4 | e MX 1"#).unwrap_err();
     assert_eq!(Vec::from_iter(errors.iter().filter_map(|error| error.line)), [1, 4, 6]);
+}
+
+#[test]
+fn what_is_ignored_or_inferred_gets_a_note() {
+    let notes = |lines: &str| {
+        let snippet = read_in(APEX, Input::from(&text(lines)), &mut Findings::default()).unwrap();
+        Vec::from_iter(snippet.notes.listed().iter().map(Finding::to_string))
+    };
+    assert_eq!(
+        notes("Mail servers | Host→Priority→Exchange→Region | @→10→post.example→north"),
+        [
+            "line 1: 'Mail servers' is no record, and is ignored",
+            "line 2: the column 'Exchange' is read as the value",
+            "line 2: the column 'Region' is unknown, and is ignored",
+            "line 3: no type is given, so the record is read as MX",
+        ]
+    );
+    assert!(notes("Type→Name→Value→Status | A→@→192.0.2.4→Pending").is_empty());
+}
+
+#[test]
+fn rows_are_returned_as_written_and_can_be_corrected() {
+    let text =
+        text("www.{zone}. 60 A 192.0.2.4 |   TXT {zone} | Host→Value | shop→site.example | old→192.0.2.400");
+    let fields = |[name, kind, ttl, value]: [&str; 4]| Fields {
+        name: name.into(),
+        kind: kind.into(),
+        ttl: ttl.into(),
+        value: value.into(),
+    };
+    assert_eq!(
+        understand(Input::from(&text), &Name::parse(APEX).unwrap(), |_, _| false).rows,
+        [
+            (1, fields(["www.{zone}.", "A", "60", "192.0.2.4"])),
+            (2, fields(["www.{zone}.", "TXT", "60", "\"{zone}\""])),
+            (4, fields(["shop", "", "", "site.example"])),
+            (5, fields(["old", "", "", "192.0.2.400"])),
+        ]
+    );
+    let corrections = [
+        Correction { line: 4, fields: Some(fields(["shop", "cname", "5 min", "{zone}.site.example"])) },
+        Correction { line: 1, fields: None },
+        Correction { line: 5, fields: None },
+    ];
+    let read = |corrections| read_in(APEX, Input { text: &text, corrections }, &mut Findings::default());
+    // A row in doubt stays refused until it is corrected itself.
+    let errors = read(&corrections[..2]).map(in_order).unwrap_err();
+    assert_eq!(Vec::from_iter(errors.iter().map(|error| error.line)), [Some(5)]);
+    assert_eq!(
+        Vec::from_iter(read(&corrections[..]).map(in_order).unwrap().iter().map(printed)),
+        [r#"www 60 TXT "example.org""#, "shop 300 CNAME example.org.site.example."]
+    );
+}
+
+#[test]
+fn value_for_one_domain_is_doubted_in_others() {
+    // Whether it warns in this zone alone, and whether it warns if other zones get it too.
+    for (zone, line, expected) in [
+        ("example.org.", "k._domainkey CNAME k.example.org.keys.post.example.", (false, true)),
+        ("example.net.", "k._domainkey CNAME k.example.org.keys.post.example.", (true, false)),
+        ("example.net.", "k._domainkey CNAME k-example-org._domainkey.t.post.example.", (true, false)),
+        ("a-b.org.", "k._domainkey CNAME k-ab-org._domainkey.t.post.example.", (false, false)),
+        ("example.net.", "k._domainkey CNAME k.{zone}.keys.post.example.", (false, false)),
+        ("example.org.", "k._domainkey CNAME k._domainkey.example.org.", (false, false)),
+        ("example.net.", "k._domainkey CNAME k._domainkey.example.org.", (false, false)),
+        ("example.org.", "@ MX 0 example-org.in.post.example.", (false, true)),
+        ("example.org.", "k._domainkey TXT k=rsa; p=QUJD", (false, true)),
+        ("example.org.", "k._domainkey TXT k=rsa; p=", (false, false)),
+    ] {
+        let mut warnings = Findings::default();
+        assert!(read_in(zone, Input::from(line), &mut warnings).is_ok(), "{line}");
+        let zone = Name::parse(zone).unwrap();
+        let if_shared =
+            |is_written| understand(Input::from(line), &zone, |_, _| is_written).if_shared.total();
+        assert_eq!((warnings.total() > 0, if_shared(true) > 0), expected, "{line} in {zone}");
+        assert_eq!(if_shared(false), 0, "{line}");
+    }
 }
 
 #[test]
@@ -168,9 +337,12 @@ $GENERATE 1-2 h$.rack A 192.0.2.$
 #[test]
 fn expansion_has_a_budget() {
     let strings = format!(" \"{}\"", " a".repeat(127)).repeat(240);
-    for lines in
-        [format!("$GENERATE 1-1000 @ TXT \"v=spf1\"{strings}"), ZONE.repeat(30_000), "x | ".repeat(2000)]
-    {
+    for lines in [
+        format!("$GENERATE 1-1000 @ TXT \"v=spf1\"{strings}"),
+        ZONE.repeat(30_000),
+        "x | ".repeat(2000),
+        "# x | ".repeat(2000),
+    ] {
         assert_eq!(records(&lines), Err(too_large()));
     }
     assert_eq!(records("$GENERATE 1-1000 h$ A 192.0.2.4").unwrap().len(), MAX_RECORDS);
@@ -219,9 +391,9 @@ proptest! {
     fn damaged_layout_keeps_the_invariants(
         (lines, _) in select([TAKEN, REFUSED].concat()),
         at in 0..120_usize,
-        noise in r#"[ \t\n,;()"\\$@.1ü\u{a0}]{1,3}"#,
+        noise in r#"[ \t\n,;:|*()"\\$@.1ü\u{a0}]{1,3}"#,
     ) {
-        let mut text = Vec::from_iter(lines.replace('→', "\t").replace(" | ", "\n").chars());
+        let mut text = Vec::from_iter(text(lines).replace('\r', "").chars());
         let at = at % text.len();
         text.splice(at..at, noise.chars());
         fuzz(&String::from_iter(text));

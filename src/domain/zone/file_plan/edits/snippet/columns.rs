@@ -1,0 +1,164 @@
+//! Gives each column of a table its role: by its title, and where that fails by its cells.
+//!
+//! Invariants:
+//! - Content gives a role only to a column with an unknown title, and only if no other column fits the role.
+//! - Each role from content, and each unknown column that is ignored, gets a note.
+
+use super::cells::{self, is_blank};
+use super::titles::{self, Column};
+use super::words;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::zonefile::excerpt;
+
+const MINUTE: u32 = 60;
+
+pub(super) struct Columns {
+    pub(super) roles: Vec<Column>,
+    /// The type that a title or the heading names.
+    pub(super) named_type: Option<RecordType>,
+    /// Why no row can be trusted.
+    pub(super) doubt: Option<String>,
+    pub(super) notes: Vec<String>,
+}
+
+/// A table's titles and its first rows.
+pub(super) struct Sample<'a> {
+    pub(super) titles: &'a [String],
+    pub(super) rows: &'a [Vec<String>],
+    /// The type that the heading above the table names.
+    pub(super) heading: Option<RecordType>,
+    /// The zone's name, without its final dot.
+    pub(super) domain: &'a str,
+}
+
+impl Sample<'_> {
+    fn cells(&self, at: usize) -> impl Iterator<Item = &str> {
+        self.rows.iter().filter_map(move |row| cells::lines(row.get(at)?).next())
+    }
+
+    fn filled(&self, at: usize) -> impl Iterator<Item = &str> {
+        self.cells(at).filter(|cell| !is_blank(cell))
+    }
+
+    fn title(&self, at: usize) -> String {
+        match self.titles.get(at).filter(|title| !title.is_empty()) {
+            Some(title) => format!("'{}'", excerpt(title)),
+            None => format!("number {}", at + 1),
+        }
+    }
+
+    fn has_names(&self, at: usize) -> bool {
+        let may_be_name = |cell: &str| words::is_surely_name(cell, self.domain) || !words::has_data(cell);
+        self.filled(at).any(|cell| words::is_surely_name(cell, self.domain))
+            && self.filled(at).all(may_be_name)
+    }
+
+    fn has_values(&self, at: usize) -> bool {
+        self.filled(at).any(words::has_data)
+            && !self.cells(at).any(|cell| is_blank(cell) || words::is_prose(cell, ""))
+            && !self.filled(at).any(|cell| cell.starts_with("http"))
+            && !self.has_names(at)
+    }
+
+    fn has_ttls(&self, at: usize) -> bool {
+        let is_ttl = |cell: &str| {
+            cells::ttl(cell).is_some_and(|ttl| ttl.is_none_or(|ttl| ttl.seconds() % MINUTE == 0))
+        };
+        self.filled(at).all(|cell| cell != "0" && is_ttl(cell))
+    }
+}
+
+impl Columns {
+    pub(super) fn of(sample: &Sample<'_>) -> Self {
+        let mut columns = Self {
+            roles: sample.titles.iter().map(|title| Column::titled(title)).collect(),
+            named_type: titles::named_type(sample.titles.iter().map(String::as_str)).or(sample.heading),
+            doubt: None,
+            notes: Vec::new(),
+        };
+        columns.assign_by_content(sample);
+        columns.doubt = columns.check(sample).err();
+        let ignored = Vec::from_iter(columns.unknown(sample).map(|at| sample.title(at)));
+        columns
+            .notes
+            .extend(ignored.iter().map(|title| format!("the column {title} is unknown, and is ignored")));
+        columns
+    }
+
+    pub(super) fn position(&self, role: Column) -> Option<usize> {
+        self.roles.iter().position(|other| *other == role)
+    }
+
+    /// The columns that have no role, but are not empty.
+    fn unknown(&self, sample: &Sample<'_>) -> impl Iterator<Item = usize> {
+        let is_filled = |at: usize| {
+            let has_title = sample.titles.get(at).is_some_and(|title| !title.is_empty());
+            sample.filled(at).next().is_some() || sample.rows.is_empty() && has_title
+        };
+        let unknown = self.roles.iter().enumerate().filter(|(_, role)| **role == Column::Unknown);
+        Vec::from_iter(unknown.map(|(at, _)| at).filter(|at| is_filled(*at))).into_iter()
+    }
+
+    fn assign_by_content(&mut self, sample: &Sample<'_>) {
+        // Beside the three main titles, a column without a title holds a counter or a button.
+        let is_titled =
+            [Column::Type, Column::Name, Column::Value].iter().all(|role| self.roles.contains(role));
+        let may_have_number =
+            |at: usize| !is_titled || sample.titles.get(at).is_some_and(|title| !title.is_empty());
+        self.assign(Column::Type, sample, |at| sample.cells(at).all(|cell| cells::kind(cell).is_some()));
+        self.assign(Column::Value, sample, |at| sample.has_values(at));
+        let value = self.position(Column::Value);
+        self.assign(Column::Name, sample, |at| value.is_some_and(|value| at < value) && sample.has_names(at));
+        if self.position(Column::Name).is_none()
+            && let Some(role) = self.roles.iter_mut().find(|role| **role == Column::Domain)
+        {
+            *role = Column::Name;
+        }
+        self.assign(Column::Ttl, sample, |at| may_have_number(at) && sample.has_ttls(at));
+        // Only the priority of MX stands alone, and the value must lack it.
+        let Some((kind, value)) = self.position(Column::Type).zip(value) else { return };
+        let has_ttl = self.position(Column::Ttl).is_some();
+        let fits = |row: &Vec<String>, at: usize| {
+            let cell = |at: usize| row.get(at).map_or("", String::as_str);
+            if cells::kind(cell(kind)) != Some(RecordType::Mx) || cell(value).contains(' ') {
+                return is_blank(cell(at));
+            }
+            cell(at).parse::<u32>().is_ok_and(|number| has_ttl || number < MINUTE)
+        };
+        self.assign(Column::Priority, sample, |at| sample.rows.iter().all(|row| fits(row, at)));
+    }
+
+    /// Gives a role that no column has to the only unknown column that fits it.
+    fn assign(&mut self, role: Column, sample: &Sample<'_>, fits: impl Fn(usize) -> bool) {
+        if self.roles.contains(&role) || sample.rows.is_empty() {
+            return;
+        }
+        let fitting = Vec::from_iter(self.unknown(sample).filter(|at| fits(*at)));
+        if let [at] = fitting.as_slice()
+            && let Some(place) = self.roles.get_mut(*at)
+        {
+            *place = role;
+            self.notes.push(format!("the column {} is read as the {}", sample.title(*at), role.noun()));
+        }
+    }
+
+    fn check(&self, sample: &Sample<'_>) -> Result<(), String> {
+        for (at, role) in self.roles.iter().enumerate().filter(|(_, role)| !role.is_ignored()) {
+            if let Some(first) = self.position(*role).filter(|first| *first != at) {
+                let titles = format!("{} and {}", sample.title(first), sample.title(at));
+                return Err(format!("the columns {titles} may both hold the {}; remove one", role.noun()));
+            }
+        }
+        if self.position(Column::Value).is_none() {
+            return Err("it is unclear which column holds the value; give it the title Value".into());
+        }
+        let unknown = self.unknown(sample).next();
+        match unknown.filter(|_| self.position(Column::Name).is_none()) {
+            Some(at) => Err(format!(
+                "the column {} may hold the name; give it the title Name, or remove it",
+                sample.title(at)
+            )),
+            None => Ok(()),
+        }
+    }
+}

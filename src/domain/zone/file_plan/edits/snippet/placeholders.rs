@@ -1,0 +1,78 @@
+//! Refuses what instructions write where the customer's own value belongs.
+
+use super::words;
+use crate::domain::dns::zonefile::excerpt;
+
+/// What instructions call the customer's domain, without hyphens and underscores.
+const DOMAINS: [&str; 6] =
+    ["yourdomain", "yourdomainname", "ihredomain", "deinedomain", "votredomaine", "tudominio"];
+const BRACKETS: [(char, char); 4] = [('<', '>'), ('[', ']'), ('{', '}'), ('(', ')')];
+const CURLY_QUOTES: [char; 4] = ['\u{201c}', '\u{201d}', '\u{201e}', '\u{ab}'];
+
+/// Checks an owner or a target in the zone `domain`.
+pub(super) fn check_name(name: &str, domain: &str) -> Result<(), String> {
+    // The instance name of a service may have such characters in escapes.
+    let has_mark =
+        name != "@" && !name.contains('\\') && name.contains(['@', '<', '>', '{', '}', '[', ']', '$', '%']);
+    if has_mark {
+        let rule = "only {zone} and {zone-with-hyphens} are replaced";
+        return Err(format!("{} has a placeholder; {rule}", excerpt(name)));
+    }
+    check_domain(name, domain)
+}
+
+/// Checks a text as it is written. One with a backslash is taken as it is, so that any text can be pasted.
+pub(super) fn check_text(text: &str, domain: &str) -> Result<(), String> {
+    if text.contains('\\') {
+        return Ok(());
+    }
+    let is_quoted = text.starts_with('"');
+    let text = text.trim_matches('"');
+    let has_tag = text.split(' ').next().is_some_and(|word| word.contains('='));
+    if !is_quoted && text.starts_with(CURLY_QUOTES) {
+        return Err("the text is in curly quotes; replace them with straight ones".into());
+    }
+    let is_masked = ["XXXXXX", "######", "...", "\u{2026}"].iter().any(|mask| text.contains(mask));
+    if has_tag && is_masked || has_bracketed_words(text, is_quoted) {
+        return Err(format!(
+            "'{}' has a placeholder; replace it with the value from your provider",
+            excerpt(text)
+        ));
+    }
+    if has_tag && !is_quoted && text.ends_with(')') && text.contains(" (") {
+        return Err("the text seems to end in a remark; remove that, or quote the whole text".into());
+    }
+    check_domain(text, domain)
+}
+
+/// Whether words in brackets stand for the text or a part of a value, as in `code=<your token>`.
+fn has_bracketed_words(text: &str, is_quoted: bool) -> bool {
+    let is_word = |c: char| c.is_alphabetic() || matches!(c, ' ' | '-' | '_' | '.');
+    // Markup and sentences have brackets too.
+    let mut brackets =
+        BRACKETS.into_iter().filter(|(open, _)| !text.contains("</") && (*open != '(' || !is_quoted));
+    brackets.any(|(open, close)| {
+        text.match_indices(open).any(|(at, _)| {
+            let (before, after) =
+                (text.get(..at).unwrap_or_default(), text.get(at + 1..).unwrap_or_default());
+            let rest = after.trim_start_matches(is_word);
+            let starts_value = before.is_empty() || before.ends_with(['=', ':', '.', '-', '_', '@', open]);
+            starts_value && after.len() - rest.len() > 1 && rest.starts_with(close)
+        })
+    })
+}
+
+fn check_domain(text: &str, domain: &str) -> Result<(), String> {
+    let is_example = |label: &str| {
+        let label = label.replace(['-', '_'], "").to_ascii_lowercase();
+        DOMAINS.iter().any(|example| label.ends_with(example) || label.ends_with(&format!("{example}com")))
+    };
+    let mut labels = text.split(|c: char| !c.is_alphanumeric() && c != '-' && c != '_');
+    match labels.find(|label| is_example(label)) {
+        Some(label) if words::has_data(text) && !domain.split('.').any(is_example) => Err(format!(
+            "{} is a placeholder for your domain; write {{zone}} for the whole domain",
+            excerpt(label)
+        )),
+        _ => Ok(()),
+    }
+}

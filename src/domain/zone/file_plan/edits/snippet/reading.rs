@@ -1,0 +1,287 @@
+//! Goes through a snippet's lines, and decides for each whether it starts a table, a record, a directive or prose.
+
+use super::cells::{self, Entry};
+use super::fields::{Fields, Found};
+use super::header::{Header, Titles};
+use super::labels::{self, Labelled};
+use super::row::{Completed, Row};
+use super::titles::{self, Column};
+use super::{Context, Correction, Input, MAX_BYTES, MAX_RECORDS, line, words};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::rdata::{complete_name, parse_seconds};
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::ttl::Ttl;
+use crate::domain::dns::zonefile::{ALIAS_COMMENT, Finding, Findings, Reader, excerpt, to_text};
+
+/// The lines that one row may take, and from which the content of columns is judged.
+const LOOKAHEAD: usize = 64;
+/// A longer line is read only by itself, which bounds the work of looking ahead.
+const MAX_LOOKAHEAD_BYTES: usize = 4096;
+/// How many lines of prose may stand above the first table.
+const MAX_INTRODUCTION: usize = 8;
+
+pub(super) struct Reading<'a> {
+    pub(super) context: Context<'a>,
+    corrections: &'a [Correction],
+    header: Option<Header>,
+    /// A header row or a labelled record was seen.
+    has_table: bool,
+    /// The type that the last heading names, until a table takes it.
+    heading: Option<RecordType>,
+    bytes: usize,
+    /// The number of headings, header rows and rows that were left out.
+    skipped: usize,
+    pub(super) rows: Vec<(u32, Fields)>,
+    pub(super) records: Vec<(u32, Completed)>,
+    pub(super) errors: Vec<Finding>,
+    pub(super) notes: Findings,
+}
+
+impl<'a> Reading<'a> {
+    /// `None` beyond the budget.
+    pub(super) fn of(input: Input<'a>, zone: &'a Name) -> Option<Self> {
+        let context = Context::new(zone);
+        let mut reading = Self {
+            bytes: input.texts().map(|text| context.expanded_size(text)).sum(),
+            context,
+            corrections: input.corrections,
+            header: None,
+            has_table: false,
+            heading: None,
+            skipped: 0,
+            rows: Vec::new(),
+            records: Vec::new(),
+            errors: Vec::new(),
+            notes: Findings::default(),
+        };
+        let text = input.text.replace("\r\n", "\n").replace('\r', "\n");
+        let mut rest = text.trim_start_matches('\u{feff}');
+        let mut number = 1_u32;
+        while !rest.is_empty() && !reading.is_too_large() {
+            rest = rest.strip_prefix(ALIAS_COMMENT).unwrap_or(rest);
+            for _ in 0..reading.take(rest, number) {
+                rest = rest.split_once('\n').map_or("", |(_, after)| after);
+                number = number.saturating_add(1);
+            }
+        }
+        (!reading.is_too_large()).then_some(reading)
+    }
+
+    const fn is_too_large(&self) -> bool {
+        self.bytes > MAX_BYTES
+            || self.records.len() + self.errors.len() > MAX_RECORDS
+            || self.skipped > MAX_RECORDS
+            || self.corrections.len() > MAX_RECORDS
+    }
+
+    /// Reads the first line of `text`, and those that belong to it. Returns their number, which is at least 1.
+    fn take(&mut self, text: &str, number: u32) -> usize {
+        let first = text.split('\n').next().unwrap_or_default();
+        let has_semicolons = self.header.as_ref().is_some_and(|header| header.separator == ';');
+        let is_row = has_semicolons && first.matches(';').count() > 1;
+        if cells::is_decoration(first) || line::is_comment(first) && !is_row {
+            return 1;
+        }
+        let below =
+            text.split('\n').skip(1).take(LOOKAHEAD).take_while(|line| line.len() <= MAX_LOOKAHEAD_BYTES);
+        let lines = Vec::from_iter(std::iter::once(first).chain(below));
+        self.take_from_table(&lines, number).unwrap_or_else(|| self.take_line(text, &lines, number))
+    }
+
+    /// Reads a labelled record, a header row, or a row below one.
+    fn take_from_table(&mut self, lines: &[&str], number: u32) -> Option<usize> {
+        let domain = self.context.domain();
+        let (used, found) = if let Some(labelled) = Labelled::first_of(lines) {
+            self.header = None;
+            (labelled.used, labelled.read(self.heading, domain))
+        } else if let Some(titles) = Titles::first_of(lines) {
+            let below = lines.get(titles.used..).unwrap_or_default();
+            let mut header = Header::of(&titles, below, self.heading.take(), domain);
+            self.note_all(number, std::mem::take(&mut header.columns.notes));
+            self.header = Some(header);
+            self.has_table = true;
+            self.skipped += 1;
+            return Some(titles.used);
+        } else {
+            self.header.as_ref()?.row(lines, domain)?
+        };
+        self.has_table = true;
+        let Found { fields, doubt, notes } = found;
+        if self.correction(number).is_none() {
+            self.note_all(number, notes);
+        }
+        let record = doubt.map_or_else(|| Row::of(&fields), Err).and_then(|row| row.complete(&self.context));
+        self.add(number, fields, record);
+        Some(used)
+    }
+
+    /// Reads a directive, a record without titles, or prose.
+    fn take_line(&mut self, text: &str, lines: &[&str], number: u32) -> usize {
+        let first = lines.first().copied().unwrap_or_default();
+        let entry = Entry::first_of(text);
+        let mut used = entry.raw.split('\n').count();
+        if entry.is_closed && first.trim_start().starts_with('$') {
+            let outcome = self.directive(&self.context.expand(&entry.code), number);
+            self.errors.extend(outcome.err().map(|message| Finding { line: Some(number), message }));
+            return used;
+        }
+        let record = if let Some(record) = line::with_cells(first, &self.context) {
+            used = 1;
+            record
+        } else if entry.is_closed {
+            self.context.is_zone_file |= line::has_class(&entry);
+            line::with_spaces(&entry, &mut self.context)
+        } else {
+            Err("quotes or parentheses do not match".into())
+        };
+        if let Some(prose) = self.prose(lines, record.is_ok()) {
+            self.heading = titles::named_type([prose].into_iter()).filter(|_| is_short(prose));
+            self.notes.add(Some(number), format!("'{}' is no record, and is ignored", excerpt(prose)));
+            self.skipped += 1;
+            return 1;
+        }
+        self.heading = None;
+        let record = record.map_err(|error| self.reason(first).map_or(error, str::to_owned));
+        let fields =
+            record.as_ref().map_or_else(|_| Fields::roughly(entry.raw), |record| record.fields.clone());
+        self.add(number, fields, record);
+        used
+    }
+
+    /// The first line's text, if that is a heading or a sentence. `is_valid` says whether it is also a valid record.
+    fn prose<'t>(&self, lines: &[&'t str], is_valid: bool) -> Option<&'t str> {
+        let (first, below) = lines.split_first()?;
+        let text = first.trim_matches(|c: char| c.is_whitespace() || cells::SEPARATORS.contains(&c));
+        if let Some(heading) =
+            text.strip_prefix('#').and_then(|rest| rest.trim_start_matches('#').strip_prefix(' '))
+        {
+            return Some(heading);
+        }
+        // CSV may quote a title.
+        let text = if is_valid { text } else { text.trim_matches('"') };
+        if !words::is_prose(text, self.context.domain()) || labels::has_label(text) {
+            return None;
+        }
+        let filled = below.iter().enumerate().filter(|(_, line)| !cells::is_decoration(line));
+        let reach = if self.skipped + self.rows.len() < MAX_INTRODUCTION { MAX_INTRODUCTION } else { 1 };
+        let mut tables = filled.take(reach).map(|(at, _)| below.get(at..).is_some_and(starts_table));
+        let is_above_table = tables.next() == Some(true);
+        let is_sure = words::is_surely_prose(text);
+        let is_prose = if is_valid {
+            let ends_in_title =
+                text.rsplit(' ').next().is_some_and(|word| !Column::titled(word).is_ignored());
+            !self.context.is_zone_file && !text.contains('\t') && (is_sure || is_above_table && ends_in_title)
+        } else if words::leading_types(text).next().is_some() {
+            // It may be a record with a mistake.
+            is_above_table || is_sure && !text.contains('\t')
+        } else {
+            is_above_table || is_sure || self.has_table || tables.any(|starts| starts)
+        };
+        is_prose.then_some(text)
+    }
+
+    /// Why a line is no record, if it rather is a part of one.
+    fn reason(&self, line: &str) -> Option<&'static str> {
+        if labels::has_label(line) {
+            return Some(
+                "the labelled lines around this one lack a part; give each record its Type, Name and Value",
+            );
+        }
+        let is_cell = self.header.is_some() && line.split_whitespace().nth(1).is_none();
+        is_cell.then_some(
+            "this cell and its neighbours do not fit the table's columns; write each row in one line, with - for an empty cell",
+        )
+    }
+
+    fn correction(&self, number: u32) -> Option<&'a Correction> {
+        self.corrections.iter().find(|correction| correction.line == number)
+    }
+
+    fn note_all(&mut self, number: u32, notes: Vec<String>) {
+        for note in notes {
+            self.notes.add(Some(number), note);
+        }
+    }
+
+    /// Adds a row, or what the user has put in its place.
+    fn add(&mut self, number: u32, fields: Fields, record: Result<Completed, String>) {
+        let (fields, record) = match self.correction(number).map(|correction| &correction.fields) {
+            None => (fields, record),
+            Some(Some(fields)) => {
+                (fields.clone(), Row::of(fields).and_then(|row| row.complete(&self.context)))
+            }
+            Some(None) => {
+                // The next line may omit the same name.
+                if let Ok(record) = &record {
+                    self.follow(record);
+                }
+                self.skipped += 1;
+                return self.rows.push((number, fields));
+            }
+        };
+        self.rows.push((number, fields));
+        match record {
+            Ok(record) => {
+                self.follow(&record);
+                self.records.push((number, record));
+            }
+            Err(message) => self.errors.push(Finding { line: Some(number), message }),
+        }
+    }
+
+    fn follow(&mut self, record: &Completed) {
+        self.context.last_owner = Some(record.name.clone());
+        self.context.last_written_owner = Some(record.fields.name.clone());
+        self.context.follows_table_row = record.is_from_table;
+        self.context.last_ttl = record.ttl.filter(|_| !record.is_from_table);
+    }
+
+    fn directive(&mut self, text: &str, number: u32) -> Result<(), String> {
+        self.context.is_zone_file = true;
+        let mut words = text.split_whitespace();
+        let name = words.next().unwrap_or_default().to_ascii_uppercase();
+        match (name.as_str(), words.next(), words.next()) {
+            ("$ORIGIN", Some(origin), None) => {
+                let origin = complete_name(origin, Some(self.context.origin()));
+                self.context.origin = Some(origin.map_err(|error| error.to_string())?);
+                self.context.last_written_owner = None;
+            }
+            ("$TTL", Some(ttl), None) => {
+                let ttl = parse_seconds(ttl).and_then(|seconds| Ttl::try_from(seconds).ok());
+                self.context.default_ttl = Some(ttl.ok_or("$TTL takes seconds, or units as in 1h")?);
+            }
+            _ => return self.generate(text, number),
+        }
+        Ok(())
+    }
+
+    /// The reader of zone files expands `$GENERATE`, and refuses `$INCLUDE` and what is malformed.
+    fn generate(&mut self, text: &str, number: u32) -> Result<(), String> {
+        let mut reader = Reader::new(Some(self.context.origin()));
+        while !self.is_too_large()
+            && let Some(record) = reader.next(text).map_err(|error| error.problem.to_string())?
+        {
+            let row = Row {
+                owner: record.name.to_string(),
+                ttl: record.ttl,
+                kind: record.data.record_type(),
+                value: to_text(&record.data),
+                is_from_table: false,
+            };
+            self.bytes += text.len().max(row.owner.len() + row.value.len());
+            let record = row.complete_expanded(&self.context)?;
+            self.context.last_ttl = record.ttl;
+            self.records.push((number, record));
+        }
+        Ok(())
+    }
+}
+
+fn starts_table(lines: &[&str]) -> bool {
+    Labelled::first_of(lines).is_some() || Titles::first_of(lines).is_some()
+}
+
+/// A sentence may name a type that is to be deleted, but a short heading names that of its table.
+fn is_short(heading: &str) -> bool {
+    words::without_bullet(heading).split_whitespace().count() <= 3
+}

@@ -1,0 +1,138 @@
+//! Tells data from prose: what a word, a cell or a line holds, judged by its content alone.
+
+use std::net::IpAddr;
+
+use super::cells::{WORDS_FOR_RECORD, is_among};
+use crate::domain::dns::record_type::RecordType;
+
+const PUNCTUATION: [char; 11] = ['.', ',', ':', ';', '!', '?', '(', ')', '*', '`', '\''];
+const BULLETS: [&str; 5] = ["-", "*", "+", ">", "\u{2022}"];
+/// A longer word is a key or a token.
+const MAX_WORD_BYTES: usize = 25;
+/// The length of `DMARC`. A longer word in capitals may be the end of a wrapped key.
+const MAX_ACRONYM_BYTES: usize = 5;
+/// A name, a TTL, a class and a type.
+pub(super) const MAX_HEAD_WORDS: usize = 4;
+const CONJUNCTIONS: [&str; 11] = ["and", "or", "for", "the", "your", "+", "&", "und", "für", "et", "pour"];
+#[rustfmt::skip]
+const WORDS_FOR_APEX: [&str; 12] =
+    ["@", "blank", "empty", "root", "apex", "leer", "vide", "blanco", "branco", "vuoto", "leeg", "puste"];
+/// The other words of phrases such as `Leave blank or use @`.
+#[rustfmt::skip]
+const WORDS_AROUND_APEX: [&str; 23] = [
+    "or", "leave", "use", "it", "this", "field", "the", "domain", "oder", "lassen", "ou", "laisser", "o", "en", "em",
+    "dejar", "deixar", "lasciare", "of", "laten", "lub", "pozostaw", "zostaw",
+];
+
+fn bare(word: &str) -> &str {
+    word.trim_matches(PUNCTUATION)
+}
+
+/// Whether a word is a name, an address, a tag or a key, even a malformed one.
+pub(super) fn is_data(word: &str) -> bool {
+    let is_ipv6 = word.contains("::") || word.matches(':').count() > 2;
+    let word = bare(word);
+    // `e.g.` and dates have dots too.
+    let has_label = word.split('.').any(|label| label.len() > 1 && label.contains(char::is_alphabetic));
+    let is_dotted = word.contains('.') && has_label || word.matches('.').count() > 2;
+    let is_token = word.len() > MAX_WORD_BYTES && word.is_ascii();
+    is_ipv6 || is_dotted || is_token || word == "@" || word.starts_with('_') || word.contains(['=', '"', '{'])
+}
+
+pub(super) fn has_data(text: &str) -> bool {
+    text.split_whitespace().any(is_data)
+}
+
+/// The types, in capitals, among the words with which a record would start.
+pub(super) fn leading_types(text: &str) -> impl Iterator<Item = RecordType> {
+    text.split_whitespace().take(MAX_HEAD_WORDS).filter_map(|word| RecordType::from_uppercase(bare(word)))
+}
+
+/// Whether a text could be a whole record, or one without its name.
+pub(super) fn is_record(text: &str) -> bool {
+    leading_types(text).next().is_some() && has_data(text)
+}
+
+/// A line without its indentation, and without the bullet or the number of a list.
+pub(super) fn without_bullet(line: &str) -> &str {
+    let line = line.trim();
+    let Some((first, rest)) = line.split_once(char::is_whitespace) else { return line };
+    // Without a label after it, `a.` is a name.
+    let is_letter = |mark: &str| mark.len() == 1 && rest.contains(": ");
+    let is_number =
+        first.strip_suffix(['.', ')']).is_some_and(|mark| mark.parse::<u8>().is_ok() || is_letter(mark));
+    if is_number || BULLETS.contains(&first) { rest.trim_start() } else { line }
+}
+
+pub(super) fn starts_like_sentence(text: &str) -> bool {
+    text.starts_with(|c: char| c.is_uppercase() || !c.is_ascii() && !c.is_lowercase())
+}
+
+/// Whether a text starts like a sentence, and has no data except the zone's name `domain`.
+pub(super) fn is_prose(text: &str, domain: &str) -> bool {
+    let text = without_bullet(text).trim_start_matches(['(', '*']);
+    let words =
+        Vec::from_iter(text.split([' ', '\t', ',', ';', '|']).map(bare).filter(|word| !word.is_empty()));
+    let is_token = |word: &str| {
+        word.contains(|c: char| c.is_ascii_digit() || c == '+' || c == '/')
+            || word.len() > MAX_ACRONYM_BYTES && word.bytes().all(|byte| byte.is_ascii_uppercase())
+    };
+    starts_like_sentence(text)
+        && !text.contains("::")
+        && !matches!(words.as_slice(), [word] if is_token(word))
+        && words.iter().all(|word| !is_data(word) || word.eq_ignore_ascii_case(domain))
+}
+
+/// Whether prose has a word that no record has there, although `DKIM TXT record` is a valid line of a zone file.
+pub(super) fn is_surely_prose(text: &str) -> bool {
+    let words = Vec::from_iter(text.split_whitespace().map(bare));
+    // `CNAME Record www shop` is a record.
+    let skipped = if words.len() == MAX_HEAD_WORDS { 2 } else { 1 };
+    text.trim_end().ends_with(':')
+        || words.iter().skip(1).any(|word| is_among(word, &CONJUNCTIONS))
+        || words.iter().skip(skipped).any(|word| is_among(word, &WORDS_FOR_RECORD))
+}
+
+/// Whether a further line of a cell explains the first, and is neither more of it nor a second value.
+pub(super) fn is_explanation(line: &str) -> bool {
+    let is_word = |word: &str| !word.is_ascii() || word.bytes().all(|byte| byte.is_ascii_lowercase());
+    let has_words = line.starts_with('(') || line.split_whitespace().any(is_word);
+    line == "Copy" || has_words && is_prose(line, "")
+}
+
+/// Whether a cell says in several words that the name is the zone's, as `Blank or @` does.
+pub(super) fn describes_apex(cell: &str) -> bool {
+    let is_gap = |c: char| c.is_whitespace() || ",.\"'()[]/\u{201c}\u{201d}".contains(c);
+    let words = Vec::from_iter(cell.split(is_gap).filter(|word| !word.is_empty()));
+    cell.contains([' ', '(', '[', '/'])
+        && words.iter().any(|word| is_among(word, &WORDS_FOR_APEX))
+        && words.iter().all(|word| is_among(word, &WORDS_FOR_APEX) || is_among(word, &WORDS_AROUND_APEX))
+}
+
+/// Whether a name is the zone's name `domain` or ends in it.
+pub(super) fn is_in(name: &str, domain: &str) -> bool {
+    let name = format!(".{}", name.trim_end_matches('.').to_ascii_lowercase());
+    name.ends_with(".{zone}") || name.ends_with(&format!(".{}", domain.to_ascii_lowercase()))
+}
+
+/// Whether a cell is an owner name, and could hardly be a value or a remark.
+pub(super) fn is_surely_name(cell: &str, domain: &str) -> bool {
+    let is_service = cell.rsplit('.').take(2).any(|label| label.starts_with('_'));
+    let is_one_name = !cell.contains([' ', '=', '"', ':']);
+    describes_apex(cell)
+        || is_one_name && (is_among(cell, &["@", "*", "www"]) || is_service || is_in(cell, domain))
+}
+
+/// The only type that can have a value, in which any priority, weight and port stand first.
+pub(super) fn type_of(value: &str) -> Option<RecordType> {
+    let words = Vec::from_iter(value.split_whitespace());
+    let numbers = words.iter().take_while(|word| word.parse::<u16>().is_ok()).count();
+    match (value.parse::<IpAddr>(), numbers, words.len()) {
+        (Ok(IpAddr::V4(_)), ..) => Some(RecordType::A),
+        (Ok(IpAddr::V6(_)), ..) => Some(RecordType::Aaaa),
+        (_, 1, 2) => Some(RecordType::Mx),
+        (_, 3, 4) if words.last().is_some_and(|target| target.contains('.')) => Some(RecordType::Srv),
+        (_, 0, _) if words.first().is_some_and(|word| word.contains('=')) => Some(RecordType::Txt),
+        _ => None,
+    }
+}

@@ -1,0 +1,82 @@
+//! The API representation of the rows that a merge has found in its text, and of a user's corrections to them.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::domain::dns::name::Name;
+use crate::domain::dns::zonefile::Finding;
+use crate::domain::zone::file_plan::Plan;
+use crate::domain::zone::file_plan::edits::snippet::{self, Correction, Fields, Input};
+
+/// Replaces the row that starts in `line`. The fields are written as in a table.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "RowCorrection")]
+pub(super) struct CorrectionBody {
+    line: u32,
+    /// With true, the row is left out.
+    #[serde(default)]
+    omit: bool,
+    #[serde(default)]
+    name: String,
+    #[serde(default, rename = "type")]
+    kind: String,
+    #[serde(default)]
+    ttl: String,
+    #[serde(default)]
+    value: String,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "PastedRows")]
+pub(super) struct RowsView {
+    /// A directive such as `$GENERATE` has no row.
+    rows: Vec<RowView>,
+    /// Warnings for a client to show if it merges the same text into other zones too.
+    warnings_if_shared: Vec<String>,
+}
+
+/// A record as it is written, with any placeholder for the zone. A part that is missing or unknown is empty.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "PastedRow")]
+struct RowView {
+    /// The row's first line.
+    line: u32,
+    name: String,
+    #[serde(rename = "type")]
+    kind: String,
+    ttl: String,
+    /// It starts with any priority, weight and port.
+    value: String,
+    /// The plan's errors for this line.
+    errors: Vec<String>,
+}
+
+impl From<CorrectionBody> for Correction {
+    fn from(CorrectionBody { line, omit, name, kind, ttl, value }: CorrectionBody) -> Self {
+        Self { line, fields: (!omit).then_some(Fields { name, kind, ttl, value }) }
+    }
+}
+
+impl RowsView {
+    pub(super) fn of(input: Input<'_>, zone: &Name, plan: &Result<Plan<'_>, Vec<Finding>>) -> Self {
+        let differences = plan.as_ref().map(|plan| plan.differences.as_slice()).unwrap_or_default();
+        let errors = plan.as_ref().err().map(Vec::as_slice).unwrap_or_default();
+        let understood = snippet::understand(input, zone, |name, kind| {
+            differences.iter().any(|one| one.kind == kind && one.name == *name)
+        });
+        let rows = understood.rows.into_iter().map(|(line, Fields { name, kind, ttl, value })| {
+            let errors = errors.iter().filter(|error| error.line == Some(line));
+            RowView {
+                line,
+                name,
+                kind,
+                ttl,
+                value,
+                errors: errors.map(|error| error.message.clone()).collect(),
+            }
+        });
+        let warnings = understood.if_shared.listed().iter().map(|warning| warning.message.clone());
+        Self { rows: rows.collect(), warnings_if_shared: warnings.collect() }
+    }
+}
