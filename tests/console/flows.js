@@ -11,6 +11,7 @@ import { fileTests } from './flows/files.js';
 import { layoutTests } from './flows/layout.js';
 import { manyZoneTests } from './flows/many-zones.js';
 import { operatorTests } from './flows/operators.js';
+import { pasteTests } from './flows/paste.js';
 import { recordTests } from './flows/records.js';
 import { searchTests } from './flows/search.js';
 import { sessionTests } from './flows/sessions.js';
@@ -27,6 +28,7 @@ describe('the console', () => {
   describe('bulk changes', bulkTests);
   describe('many zones', manyZoneTests);
   describe('edits', editTests);
+  describe('paste', pasteTests);
   describe('search', searchTests);
   describe('editor', editorTests);
   describe('aliases', aliasTests);

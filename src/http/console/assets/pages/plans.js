@@ -87,9 +87,8 @@ async function planZone(review, outcome, retries = 0) {
   }
   Object.assign(outcome, { plan, name: plan.zone_name, state: plan.changeset || !plan.zone_id ? 'Planned' : 'Unchanged' });
   if (plan.errors.length > 0) throw new Error(plan.errors.map(sentence).join('\n'));
-  for (const { name, type, new: written } of 'merge' in review.edit && review.zones.length > 1 ? plan.differences : []) {
-    if (type !== 'TXT' || !name.includes('._domainkey.') || !written?.records.some((text) => /p=\w/.test(text))) continue;
-    plan.warnings.push({ line: null, message: `${name} TXT gets the same DKIM key as the other zones, but providers issue one for each domain` });
+  for (const message of review.zones.length > 1 ? plan.pasted?.warnings_if_shared ?? [] : []) {
+    plan.warnings.push({ line: null, message });
     plan.total_warnings += 1;
   }
   // Only a change set knows the user's rights, the quotas and the zone checker's warnings.

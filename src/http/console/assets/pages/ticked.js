@@ -8,19 +8,15 @@ import { readable } from '../lib/idn.js';
 import { naturally } from '../lib/order.js';
 import { button, field, iconButton, input, toast } from '../lib/ui.js';
 import { isOfOtherProject, mayCreateZone } from '../zone/access.js';
+import { pasteFields } from './paste.js';
 import { askAndReview } from './plans.js';
 
 /** @typedef {Pick<Review, 'zones' | 'allProjects' | 'applied'>} Target */
 
 /** @param {Target} target */
 export function pasteRecords(target) {
-  const placeholder = '@ MX 10 mx.mail.example.\n@ TXT "v=spf1 include:spf.mail.example ~all"';
-  const snippet = h('textarea', { required: true, autofocus: true, rows: 8, spellcheck: 'false', autocapitalize: 'off', placeholder });
-  const hint = 'Lines of a zone file, or a provider’s table with its header row. @ is each zone. The review shows what they replace.';
-  const replace = h('input', { type: 'checkbox' });
-  const fields = [field('Records', snippet, hint), h('label', { class: 'check' }, replace, 'Replace the SPF policy and the TTLs (--replace)')];
-  askAndReview(`Paste records into ${count(target.zones.length, 'zone')}`, fields,
-    () => ({ ...target, edit: { merge: { snippet: snippet.value, replace: replace.checked || undefined } } }));
+  const { fields, edit } = pasteFields(target.zones[0]?.id, target.allProjects);
+  askAndReview(`Paste records into ${count(target.zones.length, 'zone')}`, fields, () => ({ ...target, edit: edit() }));
 }
 
 /**

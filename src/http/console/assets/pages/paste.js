@@ -1,0 +1,136 @@
+// The fields of the dialog for pasted records: the text, and the rows that the server finds in it, which can be corrected.
+
+/** @import {PastedRow, Plan} from '../../types.js' */
+import { request } from '../lib/api.js';
+import { tablesAsText } from '../lib/copied.js';
+import { fill, h } from '../lib/dom.js';
+import { count } from '../lib/format.js';
+import { failure, field, input, notice } from '../lib/ui.js';
+
+/** The pause in typing, in milliseconds, after which the rows are read again. */
+const PAUSE = 400;
+const PARTS = /** @type {const} */ ([['name', 'Name', ''], ['type', 'Type', 'short'], ['ttl', 'TTL', 'short'], ['value', 'Value', 'long']]);
+
+/**
+ * @param {number} line
+ * @param {() => void} changed
+ */
+function rowEditor(line, changed) {
+  let isEdited = false;
+  const errors = h('div', { class: 'problem', id: `pasted-line-${line}` });
+  const edited = () => {
+    isEdited = true;
+    changed();
+  };
+  const parts = PARTS.map(([key, label, width]) => ({
+    key,
+    label,
+    width,
+    control: input({ 'aria-describedby': errors.id, 'data-key': `${key} ${line}`, oninput: edited }),
+  }));
+  const omit = h('input', { type: 'checkbox', 'data-key': `omit ${line}`, onchange: changed });
+  const element = h('div', { class: 'pasted', role: 'group', 'aria-label': `Line ${line}` },
+    h('div', { class: 'row' }, h('strong', {}, `Line ${line}`), h('label', { class: 'check' }, omit, 'Leave out')),
+    h('div', { class: 'parts' }, parts.map(({ label, width, control }) => h('label', { class: width }, h('span', {}, label), control))),
+    errors);
+  return {
+    element,
+    /** @param {PastedRow} row */
+    show(row) {
+      for (const { key, control } of parts) {
+        if (!isEdited) control.value = row[key];
+        control.ariaInvalid = String(row.errors.length > 0);
+        control.disabled = omit.checked;
+      }
+      fill(errors, row.errors.map((error) => h('div', {}, error)));
+    },
+    /** A row that was not touched is not sent, so the server's doubts about it stay. */
+    corrections() {
+      if (omit.checked) return [{ line, omit: true }];
+      return isEdited ? [{ line, ...Object.fromEntries(parts.map(({ key, control }) => [key, control.value])) }] : [];
+    },
+  };
+}
+
+/**
+ * Puts the clipboard's tables into a field as text, in place of the browser's own rendering, which loses empty cells.
+ * @param {ClipboardEvent} event
+ * @param {HTMLTextAreaElement} area
+ */
+function pasteTables(event, area) {
+  const text = tablesAsText(event.clipboardData?.getData('text/html') ?? '');
+  if (text === null) return;
+  event.preventDefault();
+  const startsLine = /(^|\n)$/.test(area.value.slice(0, area.selectionStart));
+  const lines = `${startsLine ? '' : '\n'}${text}\n`;
+  // Only this command keeps the field's history for undo.
+  if (document.execCommand('insertText', false, lines)) return;
+  area.setRangeText(lines, area.selectionStart, area.selectionEnd, 'end');
+  area.dispatchEvent(new Event('input'));
+}
+
+/**
+ * @param {string | undefined} zoneId The zone for which the rows are read. The review covers all zones.
+ * @param {boolean} allProjects
+ */
+export function pasteFields(zoneId, allProjects) {
+  /** @type {Map<number, ReturnType<typeof rowEditor>>} */
+  const editors = new Map();
+  let timer = 0;
+  let version = 0;
+  const placeholder = '@ MX 10 mx.mail.example.\n@ TXT "v=spf1 include:spf.mail.example ~all"';
+  const text = h('textarea', { required: true, autofocus: true, rows: 8, spellcheck: 'false', autocapitalize: 'off', placeholder });
+  const replace = h('input', { type: 'checkbox' });
+  const status = h('div', { class: 'stack tight', role: 'status' });
+  const list = h('div', { class: 'stack tight' });
+
+  // A server of release 0.6.0 refuses the member `corrections`, even if it is empty.
+  const edit = () => {
+    const corrections = [...editors.values()].flatMap((editor) => editor.corrections());
+    return { merge: { snippet: text.value, replace: replace.checked || undefined, corrections: corrections.length > 0 ? corrections : undefined } };
+  };
+  const show = (/** @type {Plan} */ { pasted, errors }) => {
+    const rows = pasted?.rows ?? [];
+    const elements = rows.map((row) => {
+      const editor = editors.get(row.line) ?? rowEditor(row.line, readLater);
+      editors.set(row.line, editor);
+      editor.show(row);
+      return editor.element;
+    });
+    // Drawing the same rows again would disturb typing.
+    if (elements.length !== list.children.length || elements.some((element, at) => element !== list.children[at])) fill(list, elements);
+    const faulty = rows.filter((row) => row.errors.length > 0).length;
+    const others = errors.filter(({ line }) => !rows.some((row) => row.line === line));
+    fill(status,
+      rows.length > 0 && h('strong', {}, `${count(rows.length, 'row')}, ${faulty || 'none'} with errors`),
+      others.map(({ line, message }) => notice('warn', line ? `Line ${line}: ${message}` : message)));
+  };
+  const read = async () => {
+    const asked = version;
+    if (!text.isConnected || !text.value.trim()) return;
+    try {
+      const plan = await request('POST', `v2/zones/${zoneId}/plans`, { body: edit(), allProjects });
+      if (asked === version) show(plan);
+    } catch (error) {
+      if (asked === version) fill(status, failure(error));
+    }
+  };
+  function readLater() {
+    version += 1;
+    clearTimeout(timer);
+    timer = setTimeout(read, PAUSE);
+  }
+
+  text.addEventListener('paste', (event) => pasteTables(event, text));
+  text.addEventListener('input', () => {
+    // A correction belongs to a line's number, which may now be another line's.
+    editors.clear();
+    fill(list);
+    fill(status);
+    readLater();
+  });
+  replace.addEventListener('change', readLater);
+  const hint = 'Lines of a zone file, or a provider’s table or list. @ is each zone. Correct the rows below; changing this text resets them.';
+  const fields = [field('Records', text, hint), h('label', { class: 'check' }, replace, 'Replace the SPF policy and the TTLs'), status, list];
+  return { fields, edit };
+}
