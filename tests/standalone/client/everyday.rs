@@ -77,6 +77,19 @@ fn pasted_table_lowers_ttls_and_warnings_span_the_readable_zones() {
 }
 
 #[test]
+fn each_error_of_a_merge_is_printed_once_in_its_own_line() {
+    let shell = Shell::new();
+    shell.run(0, "zone create a.example");
+    std::fs::write(shell.folder.path().join("lines"), "a A one\nb A two\n").unwrap();
+    let output = shell.run(1, "zone merge lines a.example --dry-run");
+    let errors = Vec::from_iter(output.lines().filter(|line| line.contains("is not valid A data")));
+    assert!(
+        matches!(errors[..], [one, two] if one.starts_with("error: line 1:") && two.starts_with("error: line 2:")),
+        "{output}"
+    );
+}
+
+#[test]
 fn child_zone_from_a_file_warns_of_the_records_that_it_hides() {
     let shell = Shell::new();
     shell.run(0, "zone create a.example");

@@ -15,7 +15,7 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use ordain::domain::dns::zonefile::Finding;
 use ordain::domain::zone::edit_id::EditId;
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::plan::Plan;
@@ -78,6 +78,9 @@ struct Outcome {
     warnings: Vec<String>,
     notes: Vec<String>,
     plan: Option<Reply<Plan>>,
+    /// The plan's errors, which `message` joins.
+    #[serde(skip)]
+    errors: Vec<String>,
     #[serde(skip)]
     written: Vec<AppliedChange>,
 }
@@ -137,7 +140,7 @@ impl Review<'_> {
         let unchanged = count(outcomes, Status::Unchanged);
         let listed =
             outcomes.iter().zip(rows).filter(|(one, _)| unchanged == 1 || one.status != Status::Unchanged);
-        let listed: Vec<&Value> = listed.map(|(_, row)| row).collect();
+        let listed: Vec<Value> = listed.map(|(one, row)| one.briefly(row)).collect();
         let mut out = if listed.is_empty() { String::new() } else { table(&COLUMNS, &listed) };
         if unchanged > 1 {
             out += &format!("{unchanged} zones are UNCHANGED.\n");
@@ -162,7 +165,8 @@ impl Review<'_> {
         outcome.zone = plan.zone_name.clone().unwrap_or_default();
         outcome.zone_id.clone_from(&plan.zone_id);
         (outcome.message, outcome.warnings) = (plan.summary.describe(), warnings);
-        ensure!(errors.is_empty(), "{}", errors.join("; "));
+        outcome.errors = errors;
+        ensure!(outcome.errors.is_empty(), "{}", outcome.errors.join("; "));
         if plan.changeset.is_some() || plan.zone_id.is_none() {
             outcome.status = Status::Planned;
         }
@@ -267,6 +271,17 @@ impl Outcome {
         }
     }
 
+    /// The table's cells of this outcome's JSON. The plan's errors are printed above the table.
+    fn briefly(&self, row: &Value) -> Value {
+        let message = if self.errors.is_empty() { self.message.as_str() } else { "refused, see above" };
+        json!({"zone": self.zone, "status": row.get("status"), "message": message})
+    }
+
+    /// Each of the plan's errors, or else the one that ended this zone's run.
+    fn failures(&self) -> &[String] {
+        if self.errors.is_empty() { std::slice::from_ref(&self.message) } else { &self.errors }
+    }
+
     fn diff(&self) -> Vec<String> {
         self.plan.as_ref().map(|plan| plan.diff()).unwrap_or_default()
     }
@@ -301,7 +316,8 @@ fn folded_plans(outcomes: &[Outcome]) -> String {
 /// The errors, the notes and then the warnings of all zones.
 fn folded_remarks(outcomes: &[Outcome]) -> String {
     let failed = outcomes.iter().filter(|one| one.status == Status::Error);
-    let errors = failed.map(|one| (one.zone.as_str(), one.message.as_str()));
+    let errors =
+        failed.flat_map(|one| one.failures().iter().map(move |text| (one.zone.as_str(), text.as_str())));
     let warnings = outcomes
         .iter()
         .flat_map(|one| one.warnings.iter().map(move |text| (one.zone.as_str(), text.as_str())));
