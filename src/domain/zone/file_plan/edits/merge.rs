@@ -42,6 +42,7 @@ pub(crate) fn merge<'a, 't>(
     let mut plan = Plan::default();
     let owners = current.sets.iter().map(|set| &set.name).collect();
     let snippet = snippet::read(text.into(), &current.zone.name, &owners, &mut plan.warnings)?;
+    plan.notes.merge(snippet.notes.clone());
     let mut stored = HashMap::new();
     let mut errors = Vec::new();
     // The addresses of an ALIAS go with it.
