@@ -3,6 +3,9 @@
 //! Any function can fail with a database error. Only more specific errors are documented. A *deferred* statement may be
 //! sent as late as the commit, so its errors may only surface there.
 //!
+//! The private folders only group the files by subject. Their modules are re-exported here, and callers use those
+//! paths, such as `repo::journal`.
+//!
 //! Invariants:
 //! - Rows of deleted zones are never returned.
 //! - Every list has a total order.
@@ -10,51 +13,36 @@
 
 use std::borrow::Cow;
 
+pub(crate) use self::changes::{activity, journal_usage};
+pub use self::changes::{differences, history, journal, versions};
+pub(crate) use self::derived::{aliases, catalogs, delegations};
+pub(crate) use self::guards::identity;
+pub use self::guards::{fences, idempotency};
+#[cfg(feature = "testing")]
+pub(crate) use self::jobs::due_times;
+pub use self::jobs::{imports, outbox, refreshes, tasks};
 pub(crate) use self::list::indexed::{Effort, ListError};
+pub use self::list::tombstones;
+pub use self::propagation::{claims, nameserver_states, pool_work, pools};
+pub(crate) use self::propagation::{former_sources, lagging, survey, zone_problems};
+pub(crate) use self::publication::{key_holds, next_versions, occlusion, serial_checks, zone_states};
+pub use self::publication::{published, publishing};
 use super::row::Row;
 use super::value::Value;
 
+mod changes;
+mod derived;
+mod guards;
+mod jobs;
 mod list;
+mod propagation;
+mod publication;
 mod shards;
 
-pub(crate) mod activity;
 pub mod admin;
-pub(crate) mod aliases;
-pub(crate) mod catalogs;
-pub mod claims;
-pub(crate) mod delegations;
-pub mod differences;
 pub(crate) mod dnssec;
-#[cfg(feature = "testing")]
-pub(crate) mod due_times;
-pub mod fences;
-pub(crate) mod former_sources;
-pub mod history;
-pub mod idempotency;
-pub(crate) mod identity;
-pub mod imports;
-pub mod journal;
-pub(crate) mod journal_usage;
-pub(crate) mod key_holds;
-pub(crate) mod lagging;
-pub mod nameserver_states;
-pub(crate) mod next_versions;
-pub(crate) mod occlusion;
-pub mod outbox;
 pub mod ownership;
-pub mod pool_work;
-pub mod pools;
-pub mod published;
-pub mod publishing;
 pub mod recordsets;
-pub mod refreshes;
-pub(crate) mod serial_checks;
-pub(crate) mod survey;
-pub mod tasks;
-pub mod tombstones;
-pub mod versions;
-pub(crate) mod zone_problems;
-pub(crate) mod zone_states;
 pub mod zones;
 
 // Module paths of release 0.1.0.

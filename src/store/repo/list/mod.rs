@@ -36,6 +36,7 @@
 pub(super) mod counts;
 pub(super) mod indexed;
 pub(super) mod range;
+pub mod tombstones;
 
 use uuid::Uuid;
 

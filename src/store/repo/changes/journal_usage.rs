@@ -2,11 +2,11 @@
 
 use uuid::Uuid;
 
-use super::journal;
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::zone::journal_share::Entries;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::journal;
 use crate::store::row::Row;
 use crate::store::value::args;
 

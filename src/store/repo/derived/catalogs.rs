@@ -7,7 +7,6 @@
 //! - A pool has at most one catalog.
 //! - A catalog is locked after the member zones, and its members change only under its lock.
 
-use super::recordsets::{self, RecordsetKey};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{PoolId, ZoneId};
@@ -17,6 +16,7 @@ use crate::domain::zone::Zone;
 use crate::domain::zone::recordset::Recordset;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::recordsets::{self, RecordsetKey};
 use crate::store::sql::Query;
 use crate::store::value::{Value, args};
 

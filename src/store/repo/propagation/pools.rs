@@ -7,10 +7,6 @@
 
 use std::collections::HashMap;
 
-use super::admin::secrets::{self, Options};
-use super::list::{List, everything};
-use super::zones::hold_pools;
-use super::{BoundQuery, QueryResults, former_sources, pool_work};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::soa;
 use crate::domain::ids::{PoolId, TargetId};
@@ -20,6 +16,10 @@ use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool, Target, ns_add
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::admin::secrets::{self, Options};
+use crate::store::repo::list::{List, everything};
+use crate::store::repo::zones::hold_pools;
+use crate::store::repo::{BoundQuery, QueryResults, former_sources, pool_work};
 use crate::store::row::Row;
 use crate::store::sql::{Query, insert_many};
 use crate::store::table::{self, Table, columns};
@@ -283,7 +283,7 @@ async fn load(tx: &mut dyn Tx, only: &Query) -> Result<Vec<Pool>, StoreError> {
 }
 
 /// Builds the queries for one pool, or for all if `only` is `None`.
-pub(super) fn queries_for(only: Option<PoolId>) -> Vec<BoundQuery> {
+pub(in crate::store::repo) fn queries_for(only: Option<PoolId>) -> Vec<BoundQuery> {
     let mut query = Query::default();
     if let Some(id) = only {
         query = Query::new(" WHERE p.id = ");
@@ -312,7 +312,7 @@ fn queries(only: &Query) -> Vec<BoundQuery> {
 }
 
 /// Decodes the results of [`queries_for`].
-pub(super) fn read(tx: &dyn Tx, results: &mut QueryResults) -> Result<Vec<Pool>, StoreError> {
+pub(in crate::store::repo) fn read(tx: &dyn Tx, results: &mut QueryResults) -> Result<Vec<Pool>, StoreError> {
     let mut next = || results.next().unwrap_or_default();
     let mut pools = next().into_iter().map(table::read).collect::<Result<Vec<Pool>, _>>()?;
     for mut row in next() {

@@ -14,9 +14,6 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use super::dnssec::owners;
-use super::recordsets::RecordsetKey;
-use super::{BoundQuery, journal, occlusion, versions};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
@@ -29,6 +26,9 @@ use crate::domain::zone::generation::Generation;
 use crate::domain::zone::occlusion::Cuts;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::dnssec::owners;
+use crate::store::repo::recordsets::RecordsetKey;
+use crate::store::repo::{BoundQuery, journal, occlusion, versions};
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::{Value, args};
@@ -83,11 +83,11 @@ pub struct Transfer {
 
 /// SQL condition for a `zones` row that must not be served: the zone is being deleted, has no published version, or is
 /// a secondary zone that never arrived or has expired.
-pub(super) const WITHHELD: &str = "(action = 'DELETE' OR published_generation = 0 \
+pub(in crate::store::repo) const WITHHELD: &str = "(action = 'DELETE' OR published_generation = 0 \
      OR (kind = 'SECONDARY' AND (transferred_at IS NULL \
      OR EXISTS (SELECT 1 FROM zone_refreshes w WHERE w.zone_id = zones.id AND w.expired))))";
 
-pub(super) fn columns() -> String {
+pub(in crate::store::repo) fn columns() -> String {
     format!(
         "id, pool_id, name, kind, published_ttl, serial, published_generation, action <> 'DELETE' AS stays, \
          {WITHHELD} AS withheld"
@@ -145,7 +145,7 @@ fn published_query(id: ZoneId) -> (Cow<'static, str>, Vec<Value>) {
     (sql.into(), args![id])
 }
 
-pub(super) fn read_zone(mut row: Row) -> Result<PublishedZone, StoreError> {
+pub(in crate::store::repo) fn read_zone(mut row: Row) -> Result<PublishedZone, StoreError> {
     let withheld = row.bool("withheld")?;
     Ok(PublishedZone {
         id: row.id("id")?,

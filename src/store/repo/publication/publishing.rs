@@ -4,7 +4,6 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::{identity, recordsets, serial_checks, zones};
 #[doc(hidden)]
 pub use crate::compat::store::publishing::*;
 use crate::domain::ids::{InstanceId, ZoneId};
@@ -15,6 +14,7 @@ use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::serial_check::SerialCheck;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::{identity, recordsets, serial_checks, zones};
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::{Value, args};

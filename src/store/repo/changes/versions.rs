@@ -29,13 +29,13 @@ use crate::store::value::{Value, args};
 const AMBIGUOUS: i64 = -1;
 /// SQL expression for the stored form of a version that cannot serve as an IXFR base. Applied to that stored form, the
 /// same expression gives the generation back.
-pub(super) const WITHOUT_IXFR: &str = "-2 - generation";
+pub(in crate::store::repo) const WITHOUT_IXFR: &str = "-2 - generation";
 /// SQL expression for a row's generation, whether or not it is an IXFR base.
 pub(super) const GENERATION: &str =
     statement!("(CASE WHEN generation < -1 THEN ", WITHOUT_IXFR, " ELSE generation END)");
 
 /// The value of [`WITHOUT_IXFR`] for a generation.
-pub(super) fn without_ixfr(generation: Generation) -> i64 {
+pub(in crate::store::repo) fn without_ixfr(generation: Generation) -> i64 {
     -2 - generation.number().cast_signed()
 }
 
@@ -177,7 +177,7 @@ pub async fn reach_back_to(
 }
 
 /// Builds the query for [`find`].
-pub(super) fn find_query(zone: ZoneId, serial: Serial) -> (Cow<'static, str>, Vec<Value>) {
+pub(in crate::store::repo) fn find_query(zone: ZoneId, serial: Serial) -> (Cow<'static, str>, Vec<Value>) {
     let sql = "SELECT generation FROM zone_versions WHERE zone_id = $1 AND serial = $2 AND generation >= 0";
     (sql.into(), args![zone, serial])
 }

@@ -2,8 +2,6 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::dnssec::State;
-use super::{pools, recordsets};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dnssec::lifecycle::Lifecycle;
@@ -15,6 +13,8 @@ use crate::domain::zone::generation::Generation;
 use crate::domain::zone::recordset::Recordset;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::dnssec::State;
+use crate::store::repo::{pools, recordsets};
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::{Value, args};

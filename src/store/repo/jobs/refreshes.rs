@@ -8,7 +8,6 @@
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
 
-use super::shards;
 #[doc(hidden)]
 pub use crate::compat::store::refreshes::*;
 use crate::domain::dns::serial::Serial;
@@ -18,6 +17,7 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::SoaTimers;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::shards;
 use crate::store::sql::Query;
 use crate::store::value::args;
 

@@ -7,8 +7,6 @@ use std::collections::{BTreeMap, HashSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::list::counts::Counts;
-use super::shards;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
@@ -20,16 +18,18 @@ use crate::domain::zone::alias::{self, ADDRESS_TYPES};
 use crate::domain::zone::recordset::Recordset;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::list::counts::Counts;
+use crate::store::repo::shards;
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::{Value, args};
 
 /// The aliases of zones that are served. CROSS JOIN makes SQLite start from the aliases.
-pub(super) const LIVE: &str =
+pub(in crate::store::repo) const LIVE: &str =
     "aliases a CROSS JOIN zones z WHERE z.id = a.zone_id AND z.deleted = '0' AND z.action <> 'DELETE'";
 /// The aliases that are a problem: the last lookup has failed or found nothing, and it was the third in a row or no
 /// address is served. The first term selects the index `aliases_failing`.
-pub(super) const FAILING: &str = "a.error IS NOT NULL AND (a.failures >= 3 OR a.empties >= 3 OR COALESCE(\
+pub(in crate::store::repo) const FAILING: &str = "a.error IS NOT NULL AND (a.failures >= 3 OR a.empties >= 3 OR COALESCE(\
     (SELECT 1 FROM recordsets v WHERE v.zone_id = a.zone_id AND v.name_key = a.name_key AND v.kind = 'A'), \
     (SELECT 1 FROM recordsets v WHERE v.zone_id = a.zone_id AND v.name_key = a.name_key AND v.kind = 'AAAA')) IS NULL)";
 /// Maximum ids per statement.

@@ -7,7 +7,6 @@
 
 use std::collections::HashMap;
 
-use super::{BoundQuery, zones};
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::rng;
@@ -15,6 +14,7 @@ use crate::domain::zone::Zone;
 use crate::domain::zone::serial_check::{POOL_VERSION_GAP, Raises, SerialCheck};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::{BoundQuery, zones};
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::{Value, args};

@@ -1,11 +1,11 @@
 //! Writes the next version of zones: the SOA record, and the serial that stands for the generation.
 
-use super::{journal, recordsets, versions, zones};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::history::Author;
 use crate::domain::zone::recordset::Recordset;
+use crate::store::repo::{journal, recordsets, versions, zones};
 use crate::store::{StoreError, Tx};
 
 /// A locked zone whose generation is to be published under its serial.

@@ -1,14 +1,14 @@
 //! Reads the pools with sample zones and keys, for trying their servers.
 
-use super::admin::tsig_keys;
-use super::published::WITHHELD;
-use super::{catalogs, pools};
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{TsigKeyId, ZoneId};
 use crate::domain::pool::Pool;
 use crate::domain::pool::survey::{PoolSurvey, SampleZone};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::admin::tsig_keys;
+use crate::store::repo::published::WITHHELD;
+use crate::store::repo::{catalogs, pools};
 use crate::store::value::args;
 
 pub(crate) async fn all(tx: &mut dyn Tx) -> Result<Vec<PoolSurvey>, StoreError> {

@@ -7,7 +7,6 @@
 
 use std::collections::HashMap;
 
-use super::{journal, versions};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{ProjectId, ZoneId};
@@ -20,6 +19,7 @@ use crate::domain::zone::history::{
 };
 use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;
+use crate::store::repo::{journal, versions};
 use crate::store::sql::Query;
 use crate::store::value::args;
 

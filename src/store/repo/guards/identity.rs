@@ -3,11 +3,11 @@
 //! PostgreSQL computes its identity (`current_database_identity` in V0018). SQLite's is a constant, which a backup
 //! replaces in its copy.
 
-use super::BoundQuery;
 use crate::domain::service::database::Timeline;
 use crate::domain::time::Timestamp;
 use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;
+use crate::store::repo::BoundQuery;
 use crate::store::row::Row;
 use crate::store::value::args;
 
@@ -65,7 +65,7 @@ pub(crate) async fn get(tx: &mut dyn Tx) -> Result<Identity, StoreError> {
 }
 
 /// Builds the query for [`get`].
-pub(super) fn query(dialect: Dialect) -> BoundQuery {
+pub(in crate::store::repo) fn query(dialect: Dialect) -> BoundQuery {
     let actual = match dialect {
         Dialect::Sqlite => format!("'{SQLITE}'"),
         Dialect::Postgres => String::from("current_database_identity()"),
@@ -77,7 +77,7 @@ pub(super) fn query(dialect: Dialect) -> BoundQuery {
     (sql.into(), args![])
 }
 
-pub(super) fn read(rows: Vec<Row>) -> Result<Identity, StoreError> {
+pub(in crate::store::repo) fn read(rows: Vec<Row>) -> Result<Identity, StoreError> {
     let mut row = rows.into_iter().next().ok_or_else(|| StoreError::corrupt("actual", "no row"))?;
     Ok(Identity {
         stored: row.text_opt("stored")?,

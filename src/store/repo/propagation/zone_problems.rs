@@ -35,7 +35,7 @@ pub(crate) async fn active_zones(
     tx.rows(sql, args![json(&source)?, i64::from(limit)])
         .await?
         .into_iter()
-        .map(super::lagging::version)
+        .map(crate::store::repo::lagging::version)
         .collect()
 }
 

@@ -7,8 +7,6 @@
 
 use std::borrow::Cow;
 
-use super::recordsets::RecordsetKey;
-use super::versions::GENERATION;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
@@ -19,6 +17,8 @@ use crate::domain::zone::history::Author;
 use crate::domain::zone::ownership::FormerSet;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::recordsets::RecordsetKey;
+use crate::store::repo::versions::GENERATION;
 use crate::store::row::Row;
 use crate::store::sql::{Query, statement_chunks};
 use crate::store::value::{Value, args, json};
@@ -27,7 +27,8 @@ const INSERT: &str = "INSERT INTO zone_journal (zone_id, generation, seq, name, 
      after_ttl, after_records, at, request_id, user_id, project_id, managed, former_set) VALUES";
 
 /// Whether an entry's recordset was managed. Entries of earlier releases do not say, but the service's have no author.
-pub(super) const IS_MANAGED: &str = "COALESCE(managed, user_id IS NULL AND project_id IS NULL)";
+pub(in crate::store::repo) const IS_MANAGED: &str =
+    "COALESCE(managed, user_id IS NULL AND project_id IS NULL)";
 
 /// About the bytes that an entry takes in memory. Neither database reads a long text to find its length.
 pub(super) const ENTRY_BYTES: &str = "(200 + octet_length(name) + COALESCE(octet_length(before_records), 0) \
@@ -113,7 +114,7 @@ pub async fn append_by(
 }
 
 /// Appends one entry to each of these zones, with deferred inserts.
-pub(super) async fn append_each(
+pub(in crate::store::repo) async fn append_each(
     tx: &mut dyn Tx,
     entries: &[(ZoneId, &JournalEntry)],
     at: Timestamp,
@@ -279,7 +280,7 @@ pub(super) fn first_page(rows: Vec<Row>) -> Result<Vec<Generation>, StoreError> 
 }
 
 /// Builds the query for [`between`]. Decode its rows with [`entry`].
-pub(super) fn between_query(
+pub(in crate::store::repo) fn between_query(
     zone: ZoneId,
     after: Generation,
     upto: Generation,
@@ -301,7 +302,7 @@ pub async fn since(
 
 /// Returns the state at `generation` of up to `limit` recordsets that changed since, ordered by name and type. `after`
 /// is an exclusive and `upto` an inclusive bound.
-pub(super) async fn undo(
+pub(in crate::store::repo) async fn undo(
     tx: &mut dyn Tx,
     zone: ZoneId,
     generation: Generation,
@@ -329,7 +330,7 @@ pub(super) async fn undo(
     rows.into_iter().map(read).collect()
 }
 
-pub(super) fn entry(mut row: Row) -> Result<JournalEntry, StoreError> {
+pub(in crate::store::repo) fn entry(mut row: Row) -> Result<JournalEntry, StoreError> {
     Ok(JournalEntry {
         generation: row.generation("generation")?,
         name: row.name("name")?,

@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::BoundQuery;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ProjectId, ZoneId};
@@ -15,13 +14,13 @@ use crate::domain::zone::occlusion::{Cuts, Served};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::recordsets::RecordsetKey;
-use crate::store::repo::zones;
+use crate::store::repo::{BoundQuery, zones};
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::args;
 
 /// SQL condition: the zone `$1` has a DNAME recordset. `name <> ''` and the order select the index on zone and type.
-pub(super) const HAS_DNAME: &str = "(SELECT d.id FROM recordsets d WHERE d.zone_id = $1 AND d.kind = 'TYPE39' \
+pub(in crate::store::repo) const HAS_DNAME: &str = "(SELECT d.id FROM recordsets d WHERE d.zone_id = $1 AND d.kind = 'TYPE39' \
      AND d.name <> '' ORDER BY d.kind, d.id LIMIT 1) IS NOT NULL";
 const SELECT: &str = "SELECT name_key, kind, project_id FROM recordsets WHERE records <> '[]' AND zone_id = ";
 /// Maximum names per statement.
@@ -36,7 +35,7 @@ fn served(mut row: Row) -> Result<Served, StoreError> {
 }
 
 /// Builds a query that returns a row if the zone has a DNAME recordset.
-pub(super) fn has_dname_query(zone: ZoneId) -> BoundQuery {
+pub(in crate::store::repo) fn has_dname_query(zone: ZoneId) -> BoundQuery {
     (format!("SELECT 1 AS n WHERE {HAS_DNAME}").into(), args![zone])
 }
 

@@ -1,9 +1,9 @@
 //! Reads the published state of zones, including the deleted ones that are not purged yet. Those count as withheld.
 
-use super::published::{PublishedZone, columns, read_zone};
 use crate::domain::ids::ZoneId;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::published::{PublishedZone, columns, read_zone};
 use crate::store::sql::Query;
 use crate::store::value::Value;
 

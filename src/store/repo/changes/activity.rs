@@ -11,8 +11,6 @@
 //!   several authors, because a colleague can complete it.
 //! - A marker has no records on either side, so transfers and earlier releases take it for an entry without effect.
 
-use super::list::range::{self, lookup};
-use super::{Effort, ListError, journal, zones};
 use crate::domain::auth::api_token::USER_PREFIX;
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::page::Scope;
@@ -25,6 +23,8 @@ use crate::domain::zone::generation::Generation;
 use crate::domain::zone::history::{Author, ChangedSet, UPDATE_KEY_PREFIX};
 use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;
+use crate::store::repo::list::range::{self, lookup};
+use crate::store::repo::{Effort, ListError, journal, zones};
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::{Value, args};

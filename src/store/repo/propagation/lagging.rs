@@ -1,6 +1,5 @@
 //! The zones that one name server of a pool lacks.
 
-use super::published::WITHHELD;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{NameserverId, PoolId, ZoneId};
@@ -8,6 +7,7 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::{MISSED_DELETION, Source};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::published::WITHHELD;
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::{args, json};

@@ -7,7 +7,6 @@
 
 use std::time::Duration;
 
-use super::list::{List, owned};
 #[doc(hidden)]
 pub use crate::compat::store::tasks::*;
 use crate::domain::ids::{ProjectId, TaskId};
@@ -16,6 +15,7 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::task::{Task, TaskKind, TaskOutcome};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::list::{List, owned};
 use crate::store::sql::Query;
 use crate::store::table::{self, Table, columns};
 use crate::store::value::args;
@@ -90,7 +90,7 @@ pub async fn find(
 /// Deletes a job in any state and returns whether it existed.
 pub async fn delete(tx: &mut dyn Tx, id: TaskId) -> Result<bool, StoreError> {
     let existed = tx.run("DELETE FROM tasks WHERE id = $1", args![id]).await? > 0;
-    super::imports::discard(tx, id).await?;
+    crate::store::repo::imports::discard(tx, id).await?;
     Ok(existed)
 }
 
@@ -189,7 +189,7 @@ pub async fn finish(
     ];
     let Some(row) = tx.row(sql, args).await? else { return Ok(None) };
     tx.run("DELETE FROM task_orders WHERE task_id = $1", args![id]).await?;
-    super::imports::discard(tx, id).await?;
+    crate::store::repo::imports::discard(tx, id).await?;
     table::read(row).map(Some)
 }
 

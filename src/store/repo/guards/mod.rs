@@ -1,0 +1,5 @@
+//! Guards against a write that comes too late, comes twice, or follows a restore of the database.
+
+pub mod fences;
+pub mod idempotency;
+pub(crate) mod identity;
