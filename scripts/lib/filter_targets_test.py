@@ -6,6 +6,7 @@ for expression, expected in {
     "binary(api)": "--test=api",
     "test(/^(zones|names)::/) & binary(api) - test(amqp)": "--test=api",
     "binary(api) & test(a) | binary(simulated) + kind(lib)": "--lib --test=api --test=simulated",
+    "binary(servers) & test(/^(amqp|cluster)::/)": "--test=servers",
     "test(zones)": "--tests",
     "binary(api) | test(zones)": "--tests",
     "binary(api) & test(a) or test(b)": "--tests",

@@ -32,7 +32,7 @@ rabbitmq4_tests() {
     ORDAIN_RABBITMQ_PREFIX=$(scripts/lib/rabbitmq4.sh) || return
     rm -rf "$work/rabbitmq"
     ORDAIN_TEST_POSTGRES=0 start_shared_servers
-    rust_tests 'binary(amqp) - test(/^(faults|stalls|mixed_transport)::/)' || status=1
+    rust_tests 'binary(servers) & test(/^amqp::/) - test(/^amqp::(faults|stalls|mixed_transport)::/)' || status=1
     stop_shared_servers
     return "$status"
 }

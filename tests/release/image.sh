@@ -41,7 +41,7 @@ migrates_into_postgres() {
     sleep infinity | TMPDIR=$storage scripts/lib/postgres.sh 5432 &>>"$work/log" &
     until_true psql --no-password "$url" --command 'SELECT 1'
     until_true "${mariadb[@]}" --execute 'CREATE DATABASE designate CHARACTER SET utf8'
-    cat tests/support/programs/designate_schema.sql <(echo 'SET @mdns = 1, @closed = 1;') tests/standalone/migrate/dump.sql |
+    cat tests/support/programs/designate_schema.sql <(echo 'SET @mdns = 1, @closed = 1;') tests/servers/standalone/migrate/dump.sql |
         "${mariadb[@]}" --default-character-set utf8 designate
     printf '[storage:sqlalchemy]\nconnection = %s\n' "$url" >"$work/designate/postgres.conf"
     chown 10053 "$work/designate/postgres.conf"

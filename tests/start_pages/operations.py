@@ -40,7 +40,7 @@ TIMEOUT = 3600
 # that both the block and that test must contain.
 ON_ONE_SERVER = {
     Place(SECRETS, "Back up the key"): ("tests/release/second_day.sh", "grep '^keys' /etc/ordain/ordain.toml"),
-    Place(SECRETS, "Continue without a lost key"): ("tests/standalone/secrets/commands.rs", "db forget-key"),
+    Place(SECRETS, "Continue without a lost key"): ("tests/servers/standalone/secrets/commands.rs", "db forget-key"),
 }
 
 

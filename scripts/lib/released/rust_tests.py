@@ -48,6 +48,8 @@ MODULES = {
         "tokens",
     ],
 }
+# After release 0.6.0, these two folders are modules of the program `servers`.
+MODULES |= {f"tests/servers/{name}": MODULES[f"tests/{name}"] for name in ("compat", "standalone")}
 
 # A test is left out if its path has one of these modules. They need a server, or a machine that is otherwise idle.
 SKIPPED_MODULES = {"latency", "postgres", "slow"}

@@ -31,7 +31,7 @@
 //! All randomness derives from the seed, so runs are reproducible ([`Report::hash`]).
 //! Replay is exact only if all randomness comes from `domain::rng` and no order depends on a hash map or an
 //! unbiased `select!`; `--twice` finds violations. Database statements never interleave here, so races between
-//! transactions are tested in `tests/postgres`. Adding a fault (`faults.rs`) or a mutant (`mutants.rs`) changes
+//! transactions are tested in `tests/servers/postgres`. Adding a fault (`faults.rs`) or a mutant (`mutants.rs`) changes
 //! what each seed does.
 #![expect(
     clippy::indexing_slicing,

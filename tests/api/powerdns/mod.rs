@@ -1,4 +1,4 @@
-//! The PowerDNS API where it meets the rest of Ordain. `tests/nameservers/powerdns_api` compares it with PowerDNS.
+//! The PowerDNS API where it meets the rest of Ordain. `tests/servers/nameservers/powerdns_api` compares it with PowerDNS.
 
 mod by_name;
 mod rrsets;

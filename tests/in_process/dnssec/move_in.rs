@@ -1,4 +1,4 @@
-//! Imported keys and the keys of another signer. `tests/nameservers/move_in.rs` moves zones of real signers.
+//! Imported keys and the keys of another signer. `tests/servers/nameservers/move_in.rs` moves zones of real signers.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;

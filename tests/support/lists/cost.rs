@@ -14,7 +14,7 @@ use ordain::store::suite::fixtures::{at, of};
 use ordain::store::{Dialect, Mode, Row, Store, StoreError, Tx, Value, Vault};
 use uuid::Uuid;
 
-use crate::engine::Database;
+use super::super::engine::Database;
 use crate::support::filled;
 
 /// More zones than a list reads to choose an index.

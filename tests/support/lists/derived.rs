@@ -11,8 +11,8 @@ use ordain::store::suite::fixtures::{at, project, set, zone};
 use ordain::store::{Mode, Row, Store};
 use uuid::Uuid;
 
+use super::super::engine::Database;
 use super::sample::Sample;
-use crate::engine::Database;
 
 /// Each pair of queries must return the same rows.
 const EQUAL: [(&str, &str); 1] = [(

@@ -12,8 +12,8 @@ use ordain::store::repo::zones;
 use ordain::store::suite::fixtures::of;
 use uuid::Uuid;
 
+use super::super::engine::Database;
 use super::sample::Sample;
-use crate::engine::Database;
 
 const LIMIT: usize = 12;
 

@@ -20,7 +20,7 @@
 //!    encrypted (`docs/reference/security.md`). List the options in `src/domain/pool/options.rs`, so that others get
 //!    a warning, and in the reference (`docs/reference/pool-file.md`).
 //! 3. Run `testing::driver_suite` against the real server, with the configuration from its page in
-//!    `docs/nameservers/`, as `tests/nameservers/drivers/` does.
+//!    `docs/nameservers/`, as `tests/servers/nameservers/drivers/` does.
 
 mod akamai_v2;
 mod bind9;

@@ -1,4 +1,4 @@
-//! RFC 4035, section 3.1: signed responses. The signatures are placeholders; `tests/nameservers/presigned.rs` validates real
+//! RFC 4035, section 3.1: signed responses. The signatures are placeholders; `tests/servers/nameservers/presigned.rs` validates real
 //! ones.
 
 use hickory_proto::op::Message;

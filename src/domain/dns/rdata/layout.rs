@@ -11,7 +11,7 @@
 //!    syntax for errors in `validity.rs`.
 //! 3. Put any rule about its owner name in `src/domain/zone/recordset_rules.rs`, and any that only the API applies to
 //!    its data in `record_rules.rs`.
-//! 4. Add a line to `RECORDS` in `tests/nameservers/imports.rs`, and the type to `docs/reference/record-types.md`.
+//! 4. Add a line to `RECORDS` in `tests/servers/nameservers/imports.rs`, and the type to `docs/reference/record-types.md`.
 
 use std::fmt::Write as _;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};

@@ -1,4 +1,4 @@
-//! Tests of import validation. The comparison with BIND is in `tests/nameservers`.
+//! Tests of import validation. The comparison with BIND is in `tests/servers/nameservers`.
 
 use proptest::prelude::*;
 

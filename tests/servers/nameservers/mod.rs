@@ -1,0 +1,30 @@
+//! Tests that need BIND 9, its tools or other name servers.
+
+mod apex;
+mod bind_driver;
+mod copies;
+mod dname;
+mod dnssec;
+mod drivers;
+mod edns;
+mod encrypted;
+mod following;
+mod imports;
+mod key_import;
+mod lost_versions;
+mod master_restart;
+mod mdns;
+mod mistakes;
+mod move_in;
+mod ownership;
+mod pool_file;
+mod powerdns_api;
+mod presigned;
+mod records;
+mod restore;
+mod secondary;
+mod serve;
+mod slow;
+mod transfers;
+mod update_comparison;
+mod updates;

@@ -1,0 +1,19 @@
+//! Tests that need PostgreSQL.
+
+mod alias;
+mod apex;
+mod central_batching;
+mod central_races;
+mod dnssec;
+mod engine;
+mod failover;
+mod hosts;
+#[path = "../../support/lists/mod.rs"]
+mod lists;
+mod serve;
+mod singletons;
+mod sizes;
+mod standby;
+mod store;
+mod tls;
+mod undelete;
