@@ -93,6 +93,11 @@ impl GroupCommit {
         self.is_committing.store(true, Ordering::SeqCst);
     }
 
+    /// Withdraws the announcement of a commit that has failed. Must be called before the write connection is released.
+    pub(super) fn cancel_commit(&self) {
+        self.is_committing.store(false, Ordering::SeqCst);
+    }
+
     /// Registers a commit. Must be called before the write connection is released.
     pub(super) fn committed(&self) -> Commit {
         let commit = self.next_commit();

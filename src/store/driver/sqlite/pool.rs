@@ -257,8 +257,13 @@ impl Lease {
         if let Some(group_commit) = &self.pool.file.group_commit {
             group_commit.begin_commit();
         }
-        let committed = self.connection()?.prepare_cached("COMMIT")?.raw_execute();
-        committed.inspect_err(|error| self.record_sync_error(error))?;
+        if let Err(error) = self.run_commit() {
+            self.record_sync_error(&error);
+            if let Some(group_commit) = &self.pool.file.group_commit {
+                group_commit.cancel_commit();
+            }
+            return Err(error);
+        }
         let rows = rows.max(1);
         if self.pool.wal_rows.fetch_add(rows, Ordering::Relaxed) + rows >= CHECKPOINT_ROWS {
             self.pool.wal_rows.store(0, Ordering::Relaxed);
@@ -270,6 +275,10 @@ impl Lease {
             }
         }
         Ok(self.release())
+    }
+
+    fn run_commit(&mut self) -> Result<usize, rusqlite::Error> {
+        self.connection()?.prepare_cached("COMMIT")?.raw_execute()
     }
 
     /// Forwards an fsync error to the group commit. The kernel reports it only once, so it would otherwise be missed.
@@ -321,6 +330,7 @@ impl Drop for Lease {
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt as _;
     use tokio::sync::oneshot;
     use tokio::task::JoinHandle;
 
@@ -378,6 +388,19 @@ mod tests {
             work.await.unwrap().unwrap();
             assert!(taken.await.unwrap().is_err());
         });
+    }
+
+    #[tokio::test]
+    async fn reader_waits_for_no_sync_after_a_failed_commit() {
+        let folder = tempfile::tempdir().unwrap();
+        let (store, group_commit) = open(&folder).await;
+        // A deferred constraint makes the COMMIT itself fail, as a full disk does.
+        let table = "CREATE TABLE tree (id INTEGER PRIMARY KEY, \
+                     parent INTEGER REFERENCES tree (id) DEFERRABLE INITIALLY DEFERRED)";
+        work(&store, table).0.await.unwrap().unwrap();
+        work(&store, "INSERT INTO tree VALUES (1, 2)").0.await.unwrap().unwrap_err();
+        group_commit.stall();
+        assert!(store.wait_for_syncs().now_or_never().is_some());
     }
 
     #[tokio::test]
