@@ -181,7 +181,9 @@ fn create_dir(folder: &Path, mode: u32, created: &mut Vec<PathBuf>) -> anyhow::R
     let flags = nix::libc::O_DIRECTORY | nix::libc::O_NOFOLLOW;
     let opened = fs::File::options().read(true).custom_flags(flags).open(folder);
     let set = opened.and_then(|opened| opened.set_permissions(Permissions::from_mode(mode)));
-    set.with_context(|| format!("failed to set the mode of {}", folder.display()))
+    set.with_context(|| format!("failed to set the mode of {}", folder.display()))?;
+    // Otherwise a power cut could drop the directory, with the synced files in it.
+    sync_folder_of(folder)
 }
 
 fn sync_folder_of(path: &Path) -> anyhow::Result<()> {
