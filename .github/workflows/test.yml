@@ -3,8 +3,10 @@ name: test
 on: [push, pull_request]
 permissions:
   contents: read
+# As in .ci/run, which gives the reasons.
 env:
   CARGO_INCREMENTAL: 0
+  CARGO_PROFILE_DEV_DEBUG: 0
 jobs:
   gate:
     name: ${{ matrix.name }}
