@@ -152,7 +152,7 @@ fn omitted_owner(line: &str, context: &Context<'_>) -> Result<String, String> {
     let cells = line.trim_start_matches(' ').strip_prefix('\t').and_then(|rest| rest.split_once('\t'));
     let may_be_table = !context.is_zone_file && cells.is_some_and(|(second, _)| !second.is_empty());
     match &context.last_owner {
-        Some(last) if may_be_table && context.follows_table_row && last != context.zone => {
+        Some(last) if may_be_table && last != context.zone => {
             Err(format!("the empty name may mean the zone or {last}; write @ or that name"))
         }
         Some(last) => Ok(context.last_written_owner.clone().unwrap_or_else(|| last.to_string())),

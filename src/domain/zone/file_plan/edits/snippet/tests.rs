@@ -72,8 +72,8 @@ const TAKEN: &[(&str, &str)] = &[
     ("CNAME Record→www→site.example→30 min", "www 1800 CNAME site.example."),
     ("SRV→_imaps._tcp→0 1 993 post.example→3600", "_imaps._tcp 3600 SRV 0 1 993 post.example."),
     (r#"CAA→@→0 issue "ca.example"→300"#, r#"@ 300 CAA 0 issue "ca.example""#),
-    // Valid lines of a zone file are read as such, although they could be rows.
-    ("www→A→192.0.2.5 | →AAAA→2001:db8::5", "www A 192.0.2.5 | www AAAA 2001:db8::5"),
+    // A class shows that the lines are no rows.
+    ("www→IN→A→192.0.2.5 | →AAAA→2001:db8::5", "www A 192.0.2.5 | www AAAA 2001:db8::5"),
     // Lines in a page of instructions.
     ("A @ 192.0.2.4 | A mx 192.0.2.5", "@ A 192.0.2.4 | mx A 192.0.2.5"),
     ("example.org MX 1 in.post.example", "@ MX 1 in.post.example."),
@@ -136,6 +136,7 @@ const REFUSED: &[(&str, &str)] = &[
     ("Type→Name→Value→TTL | A→@→192.0.2.4→lowest", "is not a TTL"),
     ("Type→Name→Value | URL Redirect→@→site.example", "is not a record type"),
     ("Type→Name→Value | A→Your own domain→192.0.2.4", "@ for itself"),
+    ("www→A→192.0.2.4 | →MX→10 post.example", "may mean the zone or www.example.org."),
     ("www→A→192.0.2.4→3600 | →TXT→proof=1", "may mean the zone or www.example.org."),
     ("@ TXT ID=ab4711 3600", "may be a TTL"),
     ("TXT @ ID=ab4711 1 Hour", "may be a TTL"),
