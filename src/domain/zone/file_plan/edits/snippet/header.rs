@@ -188,7 +188,11 @@ fn fits(role: Column, cell: &str, kind: Option<RecordType>, follows_value: bool)
         _ if words::is_record(cell) => false,
         Column::Value => !is_type && cells::ttl(cell).is_none() && !words::is_prose(cell, ""),
         Column::Name => words::describes_apex(cell) || !is_type && !words::is_prose(cell, ""),
-        _ => !(is_type && follows_value),
+        // A remark must not take the next row's type, a second value or the rest of a wrapped one.
+        _ => {
+            let is_value = !cell.contains(' ') && (words::is_data(cell) || words::is_token(cell));
+            !follows_value || is_blank(cell) || !is_type && !is_value
+        }
     }
 }
 

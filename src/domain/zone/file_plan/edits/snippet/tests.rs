@@ -184,6 +184,10 @@ const REFUSED: &[(&str, &str)] = &[
     ("CNAME→3600→site.example", "lacks a name"),
     ("Type→Name→Value→TTL | TXT | proof | 3600 | TXT | other | 3600", "do not fit the table's columns"),
     ("Type→Name→Value | TXT | k._domainkey | p=QUJD | REVGSElK0", "do not fit the table's columns"),
+    ("Type→Name→Value | TXT→k._domainkey→p=QUJD | XkwIDAQAB", "do not fit the table's columns"),
+    ("Type: TXT | Name: k._domainkey | Value: p=QUJD | AQAB", "a known type"),
+    ("Type→Name→Value→Note | TXT | k._domainkey | p=QUJD | REVG0000", "do not fit the table's columns"),
+    ("Name→Type→Value→Note | a | A | 192.0.2.4 | 192.0.2.5", "do not fit the table's columns"),
     // Labels, prose and indentation.
     ("Type: MX | Host: send | Value: 10 a.post.example | Value: 20 b.post.example | Type: MX", "no name is given"),
     ("Type: MX | Host: @ | Value: 10 a.post.example | Backup: 20 b.post.example", "lacks a name"),

@@ -11,6 +11,8 @@ const BULLETS: [&str; 5] = ["-", "*", "+", ">", "\u{2022}"];
 const MAX_WORD_BYTES: usize = 25;
 /// The length of `DMARC`. A longer word in capitals may be the end of a wrapped key.
 const MAX_ACRONYM_BYTES: usize = 5;
+/// The end of an RSA key in base64, which holds the exponent 65537.
+const END_OF_KEY: &str = "IDAQAB";
 /// A name, a TTL, a class and a type.
 pub(super) const MAX_HEAD_WORDS: usize = 4;
 const CONJUNCTIONS: [&str; 11] = ["and", "or", "for", "the", "your", "+", "&", "und", "für", "et", "pour"];
@@ -68,15 +70,19 @@ pub(super) fn starts_like_sentence(text: &str) -> bool {
     text.starts_with(|c: char| c.is_uppercase() || !c.is_ascii() && !c.is_lowercase())
 }
 
+/// Whether a word that stands alone may be a code, or a piece of a wrapped key.
+pub(super) fn is_token(word: &str) -> bool {
+    word.contains(|c: char| c.is_ascii_digit() || c == '+' || c == '/')
+        || word.len() > MAX_ACRONYM_BYTES && word.bytes().all(|byte| byte.is_ascii_uppercase())
+        || word.ends_with(END_OF_KEY)
+        || END_OF_KEY.ends_with(word)
+}
+
 /// Whether a text starts like a sentence, and has no data except the zone's name `domain`.
 pub(super) fn is_prose(text: &str, domain: &str) -> bool {
     let text = without_bullet(text).trim_start_matches(['(', '*']);
     let words =
         Vec::from_iter(text.split([' ', '\t', ',', ';', '|']).map(bare).filter(|word| !word.is_empty()));
-    let is_token = |word: &str| {
-        word.contains(|c: char| c.is_ascii_digit() || c == '+' || c == '/')
-            || word.len() > MAX_ACRONYM_BYTES && word.bytes().all(|byte| byte.is_ascii_uppercase())
-    };
     starts_like_sentence(text)
         && !text.contains("::")
         && !matches!(words.as_slice(), [word] if is_token(word))
