@@ -4,7 +4,7 @@
 //! - Content gives a role only to a column with an unknown title, and only if no other column fits the role.
 //! - Each role from content, and each unknown column that is ignored, gets a note.
 
-use super::cells::{self, is_blank};
+use super::cells::{self, is_among, is_blank};
 use super::titles::{self, Column};
 use super::words;
 use crate::domain::dns::record_type::RecordType;
@@ -152,8 +152,28 @@ impl Columns {
         if self.position(Column::Value).is_none() {
             return Err("it is unclear which column holds the value; give it the title Value".into());
         }
-        let unknown = self.unknown(sample).next();
-        match unknown.filter(|_| self.position(Column::Name).is_none()) {
+        // Titles such as `IPv6` and `Value 2` end in a digit.
+        let is_numbered = |at: usize| {
+            sample.titles.get(at).is_some_and(|title| title.ends_with(|c: char| c.is_ascii_digit()))
+        };
+        if let Some(at) =
+            self.unknown(sample).find(|at| is_numbered(*at) && sample.filled(*at).any(words::is_data))
+        {
+            return Err(format!(
+                "the column {} may hold further values; give each its own row",
+                sample.title(at)
+            ));
+        }
+        // A column Domain that repeats the zone's name leaves room for a column with the rest of the name.
+        let has_names = self.position(Column::Name).is_some_and(|at| {
+            sample.titles.get(at).is_none_or(|title| Column::titled(title) != Column::Domain)
+                || !sample
+                    .filled(at)
+                    .all(|cell| is_among(cell.trim_end_matches('.'), &["{zone}", sample.domain]))
+        });
+        let has_title = |at: usize| sample.titles.get(at).is_some_and(|title| !title.is_empty());
+        let lacks_name = self.position(Column::Name).is_none();
+        match self.unknown(sample).find(|at| lacks_name || !has_names && has_title(*at)) {
             Some(at) => Err(format!(
                 "the column {} may hold the name; give it the title Name, or remove it",
                 sample.title(at)

@@ -130,8 +130,14 @@ impl Header {
         let may_hide_gap = matches!(self.separator, ' ' | '|') || before_value.any(|role| role.is_ignored());
         let is_optional =
             |role: &Column| !may_hide_gap && !matches!(role, Column::Type | Column::Name | Column::Value);
-        let separators = if self.separator == ';' { "semicolons" } else { "commas" };
-        if !missing.all(is_optional) || !cells.iter().skip(roles.len()).all(String::is_empty) {
+        let separators = match self.separator {
+            ';' => "semicolons",
+            '|' => "bars",
+            _ => "commas",
+        };
+        // A spreadsheet adds empty cells. Between bars, one more means that a value has a bar.
+        let is_padding = |cell: &String| cell.is_empty() && self.separator != '|';
+        if !missing.all(is_optional) || !cells.iter().skip(roles.len()).all(is_padding) {
             let counts = format!("the row has {} cells, but the header has {}", cells.len(), roles.len());
             return Err(format!("{counts}; write - in an empty cell, and quote a value with {separators}"));
         }

@@ -175,6 +175,10 @@ const REFUSED: &[(&str, &str)] = &[
     ("Type→Name→Value | A (or AAAA)→@→192.0.2.4", "is not a record type"),
     ("Type;Name;Value;Note | TXT;k._domainkey;k=rsa; p=QUJD", "continue in the next cell"),
     ("¦ Type ¦ Name ¦ Value ¦ TTL ¦ | ¦ TXT ¦ proof ¦ 3600 ¦", "the row has 3 cells"),
+    ("Type→Domain→Prefix→Target | A→example.org→shop→192.0.2.4", "'Prefix' may hold the name"),
+    ("Name→IP→IPv6 | www→192.0.2.4→2001:db8::4", "'IPv6' may hold further values"),
+    ("¦ Type ¦ Name ¦ Value ¦ Note ¦ | ¦ TXT ¦ n ¦ a¦b ¦ ¦", "quote a value with bars"),
+    ("Name→Value | n→2031 edition", "no type is given"),
     // Cells.
     ("Type→Name→Value | A→@→192.0.2.4 <br> 192.0.2.5", "the value has several lines"),
     ("Type→Name→Value | TXT→k._domainkey→p=QUJD <br> REVG", "the value has several lines"),

@@ -133,11 +133,12 @@ pub(super) fn is_surely_name(cell: &str, domain: &str) -> bool {
 pub(super) fn type_of(value: &str) -> Option<RecordType> {
     let words = Vec::from_iter(value.split_whitespace());
     let numbers = words.iter().take_while(|word| word.parse::<u16>().is_ok()).count();
+    let has_host = words.last().is_some_and(|target| target.contains('.'));
     match (value.parse::<IpAddr>(), numbers, words.len()) {
         (Ok(IpAddr::V4(_)), ..) => Some(RecordType::A),
         (Ok(IpAddr::V6(_)), ..) => Some(RecordType::Aaaa),
-        (_, 1, 2) => Some(RecordType::Mx),
-        (_, 3, 4) if words.last().is_some_and(|target| target.contains('.')) => Some(RecordType::Srv),
+        (_, 1, 2) if has_host => Some(RecordType::Mx),
+        (_, 3, 4) if has_host => Some(RecordType::Srv),
         (_, 0, _) if words.first().is_some_and(|word| word.contains('=')) => Some(RecordType::Txt),
         _ => None,
     }
