@@ -132,14 +132,19 @@ pub(super) fn lines(cell: &str) -> impl Iterator<Item = &str> {
 /// Removes the marks of code and emphasis, and the escapes before `_` and `*`.
 pub(super) fn without_markdown(cell: &str) -> String {
     let plain = |line: &str| {
-        let line = line.replace("**", "");
+        let line = without_pairs(line, "**");
         let inner = line.strip_prefix('*').and_then(|rest| rest.strip_suffix('*'));
         let line = inner.filter(|inner| inner.starts_with(char::is_alphabetic)).unwrap_or(&line);
-        line.replace('`', "").replace("\\_", "_").replace("\\*", "*")
+        without_pairs(line, "`").replace("\\_", "_").replace("\\*", "*")
     };
     let cell = cell.replace("<br/>", "<br>").replace("<br />", "<br>");
     let lines = cell.split("<br>").map(str::trim).filter(|line| !line.is_empty());
     Vec::from_iter(lines.map(plain)).join(LINE_BREAK)
+}
+
+/// A mark without its partner is data.
+fn without_pairs(line: &str, mark: &str) -> String {
+    if line.matches(mark).count() == 1 { line.to_owned() } else { line.replace(mark, "") }
 }
 
 /// Whether a line is empty, an empty row, a table's rule, a fence of Markdown, or a spreadsheet's `sep=;`.

@@ -107,7 +107,9 @@ fn pairs_of(lines: &[&str]) -> Option<(usize, Vec<(String, String)>)> {
     while pairs.len() < cells::MAX_COLUMNS {
         let next = rest.match_indices(cells::SEPARATORS).take(cells::MAX_COLUMNS).find_map(|(at, _)| {
             let (role, label, after) = with_colon(rest.get(at + 1..)?)?;
-            (role != Column::Unknown).then_some((rest.get(..at)?, label, after))
+            // In a line with one label, `note:` may be a part of the text.
+            let is_label = !role.is_ignored() || role == Column::Remark && !pairs.is_empty();
+            is_label.then_some((rest.get(..at)?, label, after))
         });
         let Some((cell, next_label, after)) = next else { break };
         pairs.push((label.to_owned(), cells::without_markdown(cell)));

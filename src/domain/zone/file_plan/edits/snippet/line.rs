@@ -22,8 +22,8 @@ pub(super) fn has_class(entry: &Entry<'_>) -> bool {
 
 /// Whether a line is a comment, and no row with semicolons whose first cell is empty.
 pub(super) fn is_comment(line: &str) -> bool {
-    let mut cells = line.split(';').skip(1).take(MAX_HEAD_WORDS);
-    let has_type = cells.any(|cell| RecordType::from_uppercase(cell).is_some()) && cells.next().is_some();
+    let mut rest = line.split(';').skip(1).skip_while(|cell| cells::ttl(cell).is_some() || *cell == "IN");
+    let has_type = rest.next().and_then(RecordType::from_uppercase).is_some() && rest.next().is_some();
     line.trim_start().starts_with(';') && !has_type
 }
 

@@ -170,7 +170,9 @@ impl<'a> Reading<'a> {
         let is_prose = if is_valid {
             let ends_in_title =
                 text.rsplit(' ').next().is_some_and(|word| !Column::titled(word).is_ignored());
-            !self.context.is_zone_file && !text.contains('\t') && (is_sure || is_above_table && ends_in_title)
+            let has_number = words::without_bullet(text).split(' ').any(|word| word.parse::<u32>().is_ok());
+            let is_record = self.context.is_zone_file || text.contains('\t') || has_number;
+            !is_record && (is_sure || is_above_table && ends_in_title)
         } else if words::leading_types(text).next().is_some() {
             // It may be a record with a mistake.
             is_above_table || is_sure && !text.contains('\t')

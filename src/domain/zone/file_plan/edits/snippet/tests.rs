@@ -124,6 +124,10 @@ const TAKEN: &[(&str, &str)] = &[
     ("# Name   Type   Value | @   IN MX 10   post.example.", "@ MX 10 post.example."),
     ("  www A 192.0.2.4 |     AAAA 2001:db8::4 |   7301942 CNAME proof.example.", "www A 192.0.2.4 | www AAAA 2001:db8::4 | 7301942 CNAME proof.example."),
     ("→TXT→@→proof=1 | →A→www→192.0.2.4", r#"@ TXT "proof=1" | www A 192.0.2.4"#),
+    // Data that looks like a mark, a label or a heading, and a comment that looks like a row.
+    ("Type: TXT | Name: n | Value: a**b`c, note: call first", r#"n TXT "a**b`c, note: call first""#),
+    ("a A 192.0.2.4 |   MX 10 entry", "a A 192.0.2.4 | a MX 10 entry.example.org."),
+    (";old;A;192.0.2.5 | a A 192.0.2.4", "a A 192.0.2.4"),
     // Brackets that are no placeholders.
     (r#"a TXT "<b>bold</b>" | b TXT "id={0f3a-77}" | c TXT "a note (short)" | d TXT "\060token>""#, r#"a TXT "<b>bold</b>" | b TXT "id={0f3a-77}" | c TXT "a note (short)" | d TXT "<token>""#),
 ];
