@@ -101,7 +101,8 @@ impl Found {
         if let Some(line) = more.first() {
             self.notes.push(format!("'{}' below the {} is ignored", excerpt(line), role.noun()));
         }
-        if first.ends_with("Copy") {
+        // A text of plain words may end so.
+        if first.ends_with("Copy") && (role != Column::Value || words::has_data(first)) {
             self.doubt(format!("the {} ends in Copy, which may be the label of a button", role.noun()));
         }
         let mut quotes = TYPOGRAPHIC_QUOTES.iter();

@@ -1,11 +1,20 @@
 //! Refuses what instructions write where the customer's own value belongs.
 
+use super::cells::is_among;
 use super::words;
 use crate::domain::dns::zonefile::excerpt;
 
 /// What instructions call the customer's domain, without hyphens and underscores.
 const DOMAINS: [&str; 6] =
     ["yourdomain", "yourdomainname", "ihredomain", "deinedomain", "votredomaine", "tudominio"];
+/// As in `your-domain-name-com`.
+const MAX_DOMAIN_WORDS: usize = 4;
+/// The words by which a placeholder differs from real data in brackets, such as `env=[prod]`.
+#[rustfmt::skip]
+const TELLING_WORDS: [&str; 20] = [
+    "your", "token", "code", "key", "value", "domain", "selector", "string", "id", "email", "address", "unique",
+    "verification", "here", "insert", "from", "example", "optional", "placeholder", "provided",
+];
 const BRACKETS: [(char, char); 4] = [('<', '>'), ('[', ']'), ('{', '}'), ('(', ')')];
 const CURLY_QUOTES: [char; 4] = ['\u{201c}', '\u{201d}', '\u{201e}', '\u{ab}'];
 
@@ -32,14 +41,22 @@ pub(super) fn check_text(text: &str, domain: &str) -> Result<(), String> {
     if !is_quoted && text.starts_with(CURLY_QUOTES) {
         return Err("the text is in curly quotes; replace them with straight ones".into());
     }
-    let is_masked = ["XXXXXX", "######", "...", "\u{2026}"].iter().any(|mask| text.contains(mask));
+    // A sentence may end in dots too.
+    let is_cut = |word: &str| {
+        ["...", "\u{2026}"]
+            .iter()
+            .any(|dots| word.starts_with(dots) || word.contains('=') && word.contains(dots))
+    };
+    let is_masked = text.contains("XXXXXX") || text.contains("######") || text.split(' ').any(is_cut);
     if has_tag && is_masked || has_bracketed_words(text, is_quoted) {
         return Err(format!(
             "'{}' has a placeholder; replace it with the value from your provider",
             excerpt(text)
         ));
     }
-    if has_tag && !is_quoted && text.ends_with(')') && text.contains(" (") {
+    let remark = text.strip_suffix(')').and_then(|rest| rest.rsplit_once(" ("));
+    let is_policy = text.starts_with("v=") || text.starts_with("k=");
+    if has_tag && !is_quoted && remark.is_some_and(|(_, remark)| is_policy || is_telling(remark)) {
         return Err("the text seems to end in a remark; remove that, or quote the whole text".into());
     }
     check_domain(text, domain)
@@ -48,24 +65,35 @@ pub(super) fn check_text(text: &str, domain: &str) -> Result<(), String> {
 /// Whether words in brackets stand for the text or a part of a value, as in `code=<your token>`.
 fn has_bracketed_words(text: &str, is_quoted: bool) -> bool {
     let is_word = |c: char| c.is_alphabetic() || matches!(c, ' ' | '-' | '_' | '.');
-    // Markup and sentences have brackets too.
-    let mut brackets =
-        BRACKETS.into_iter().filter(|(open, _)| !text.contains("</") && (*open != '(' || !is_quoted));
+    // Markup, sentences and the templates of URLs have brackets too.
+    let is_data =
+        |open: char| text.contains("</") || open == '(' && is_quoted || open == '{' && text.contains("://");
+    let mut brackets = BRACKETS.into_iter().filter(|(open, _)| !is_data(*open));
     brackets.any(|(open, close)| {
         text.match_indices(open).any(|(at, _)| {
             let (before, after) =
                 (text.get(..at).unwrap_or_default(), text.get(at + 1..).unwrap_or_default());
             let rest = after.trim_start_matches(is_word);
             let starts_value = before.is_empty() || before.ends_with(['=', ':', '.', '-', '_', '@', open]);
-            starts_value && after.len() - rest.len() > 1 && rest.starts_with(close)
+            let inner = after.strip_suffix(rest).unwrap_or_default();
+            let is_placeholder = open == '<' && !is_quoted && inner.len() > 1 || is_telling(inner);
+            starts_value && rest.starts_with(close) && is_placeholder
         })
     })
 }
 
+fn is_telling(text: &str) -> bool {
+    text.split([' ', '-', '_', '.']).any(|word| is_among(word, &TELLING_WORDS))
+}
+
 fn check_domain(text: &str, domain: &str) -> Result<(), String> {
+    // Only whole words count: `s1-your-domain-com` is a placeholder, and `parkyourdomain` is not.
     let is_example = |label: &str| {
-        let label = label.replace(['-', '_'], "").to_ascii_lowercase();
-        DOMAINS.iter().any(|example| label.ends_with(example) || label.ends_with(&format!("{example}com")))
+        let mut end = String::new();
+        label.rsplit(['-', '_']).take(MAX_DOMAIN_WORDS).any(|word| {
+            end.insert_str(0, &word.to_ascii_lowercase());
+            DOMAINS.contains(&end.strip_suffix("com").unwrap_or(&end))
+        })
     };
     let mut labels = text.split(|c: char| !c.is_alphanumeric() && c != '-' && c != '_');
     match labels.find(|label| is_example(label)) {

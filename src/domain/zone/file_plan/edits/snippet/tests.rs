@@ -129,6 +129,9 @@ const TAKEN: &[(&str, &str)] = &[
     ("a A 192.0.2.4 |   MX 10 entry", "a A 192.0.2.4 | a MX 10 entry.example.org."),
     (";old;A;192.0.2.5 | a A 192.0.2.4", "a A 192.0.2.4"),
     // Brackets that are no placeholders.
+    (r#"a TXT "env=[prod]" | b TXT "owner=<team-a>" | c TXT "u=https://a.example/{id}""#, r#"a TXT "env=[prod]" | b TXT "owner=<team-a>" | c TXT "u=https://a.example/{id}""#),
+    ("Name→Type→Value | a→TXT→site=Oslo (main office) | b→TXT→(unused) | c→TXT→HardCopy", r#"a TXT "site=Oslo (main office)" | b TXT "(unused)" | c TXT "HardCopy""#),
+    (r#"a TXT "note=to be continued..." | b CNAME parkyourdomain.example."#, r#"a TXT "note=to be continued..." | b CNAME parkyourdomain.example."#),
     (r#"a TXT "<b>bold</b>" | b TXT "id={0f3a-77}" | c TXT "a note (short)" | d TXT "\060token>""#, r#"a TXT "<b>bold</b>" | b TXT "id={0f3a-77}" | c TXT "a note (short)" | d TXT "<token>""#),
 ];
 
@@ -207,6 +210,7 @@ const REFUSED: &[(&str, &str)] = &[
     ("  300 A 192.0.2.4", "has no name"),
     // Placeholders.
     ("TXT→@→code:<token>", "has a placeholder"),
+    (r#"k._domainkey TXT "k=rsa; p=<public-key>""#, "has a placeholder"),
     (r#"@ TXT "[your code]""#, "has a placeholder"),
     ("Type→Name→Value | TXT→@→(from the dashboard)", "has a placeholder"),
     ("k._domainkey TXT k=rsa; p=QUJD...", "has a placeholder"),
