@@ -118,15 +118,17 @@ impl<'a> Reading<'a> {
     /// Reads a directive, a record without titles, or prose.
     fn take_line(&mut self, text: &str, lines: &[&str], number: u32) -> usize {
         let first = lines.first().copied().unwrap_or_default();
-        let entry = Entry::first_of(text);
-        let mut used = entry.raw.split('\n').count();
-        if entry.is_closed && first.trim_start().starts_with('$') {
+        let is_directive = first.trim_start().starts_with('$');
+        let in_cells = line::with_cells(first, &self.context).filter(|_| !is_directive);
+        // In a cell, a parenthesis joins no lines.
+        let entry = Entry::first_of(if in_cells.is_some() { first } else { text });
+        let used = entry.raw.split('\n').count();
+        if entry.is_closed && is_directive {
             let outcome = self.directive(&self.context.expand(&entry.code), number);
             self.errors.extend(outcome.err().map(|message| Finding { line: Some(number), message }));
             return used;
         }
-        let record = if let Some(record) = line::with_cells(first, &self.context) {
-            used = 1;
+        let record = if let Some(record) = in_cells {
             record
         } else if entry.is_closed {
             self.context.is_zone_file |= line::has_class(&entry);
@@ -137,6 +139,8 @@ impl<'a> Reading<'a> {
         if let Some(prose) = self.prose(lines, record.is_ok()) {
             self.heading = titles::named_type([prose].into_iter()).filter(|_| is_short(prose));
             self.notes.add(Some(number), format!("'{}' is no record, and is ignored", excerpt(prose)));
+            // The lines that an open parenthesis has joined are read again.
+            self.bytes += entry.raw.len().saturating_sub(first.len());
             self.skipped += 1;
             return 1;
         }

@@ -359,6 +359,7 @@ fn expansion_has_a_budget() {
         ZONE.repeat(30_000),
         "x | ".repeat(2000),
         "# x | ".repeat(2000),
+        format!("{};{}", "# x ( | ".repeat(900), "x".repeat(100_000)),
     ] {
         assert_eq!(records(&lines), Err(too_large()));
     }
