@@ -84,6 +84,20 @@ export function pasteTests() {
     assert.deepEqual(await server.dig('b.example', 'TXT'), []);
   }));
 
+  test('the review names the checkbox that replaces a TTL', () => open(server, path, async (page) => {
+    await click(page, 'Paste records');
+    await enter(page, { Records: 'ttl 300 A 192.0.2.4' });
+    await click(page, 'Review');
+    await click(page, 'Apply to 1 zone');
+    await server.resolves('ttl.a.example', 'A', '192.0.2.4');
+    await page.reload();
+    await click(page, 'Paste records');
+    await enter(page, { Records: 'ttl 900 A 192.0.2.4' });
+    await click(page, 'Review');
+    await review(page).locator('.notes > summary').click();
+    await shows(review(page), 'tick “Replace the SPF policy and the TTLs”');
+  }));
+
   test('a change of the text drops the corrections of its rows', () => open(server, path, async (page) => {
     await click(page, 'Paste records');
     await enter(page, { Records: 'one A 192.0.2.400' });

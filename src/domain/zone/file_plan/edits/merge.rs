@@ -140,7 +140,7 @@ impl<'a> Merger<'a, '_> {
                 .and_then(|terms| policies::not_taken(&terms, &given_policies)),
         ];
         let advice = if old.is_some() && !self.replace {
-            "; the option to replace the SPF policy and the TTLs changes that"
+            "; with --replace, the given SPF policy and TTLs win"
         } else {
             ""
         };

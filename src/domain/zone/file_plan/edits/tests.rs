@@ -169,7 +169,7 @@ fn merge_warns_of_what_is_lost() {
         ("", "mail.example.com TXT x", Some("warning: another domain")),
         ("", "em7.example.de TXT x", Some("warning: another domain")),
         ("", "email.mg TXT x\ns._domainkey.mg TXT x", None),
-        (r#"@ TXT "v=spf1 mx -all""#, "@ TXT v=spf1 -all", Some("note: allows no sender; the option to replace")),
+        (r#"@ TXT "v=spf1 mx -all""#, "@ TXT v=spf1 -all", Some("note: allows no sender; with --replace")),
         (r#"@ TXT "v=spf1 mx ~all""#, "@ TXT v=spf1 mx -all", Some("note: does not take '-all'")),
         (r#"@ TXT "v=spf1 a mx -all""#, "@ TXT v=spf1 a ~all\n@ TXT v=spf1 mx ~all", Some("note: take '~all' from")),
         (r#"@ TXT "v=spf1 ?a""#, "@ TXT v=spf1 a", Some("note: does not take 'a'")),

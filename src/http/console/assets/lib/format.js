@@ -147,12 +147,14 @@ export function patternWithin(text, zone) {
  */
 export const creator = ({ created_by: id, created_by_name: name }) => id && (name ? ` by ${name} (${id})` : ` by ${author(id)}`);
 
-/** @type {[advice: string, control: string][]} The server's advice to run a command for which the console has a control. */
+/** @type {[advice: string | RegExp, control: string][]} The server's advice to run a command for which the console has a control. */
 const CONTROLS = [
   ['that `ordain zone dnssec show ZONE` prints', 'that the DNSSEC tab shows'],
   ['with `ordain zone ns ZONE --add HOST`', 'by entering it under “Further name servers”'],
   ['add name servers with `ordain zone ns`, or change the pool', 'further name servers are under Settings'],
   ['with `ordain quota set`', 'on the Quotas page'],
+  ['with --replace, the given SPF policy and TTLs win', 'to change that, tick “Replace the SPF policy and the TTLs” in “Paste records”'],
+  [/run `ordain zone undo [^`]*`/g, 'choose Undo at the later entry under Changes'],
   ['in the same change set', 'in the same draft'],
   ['in one change set', 'in one draft'],
 ];

@@ -4,7 +4,7 @@
 import { ApiError, request } from '../lib/api.js';
 import { diffs } from '../lib/diff.js';
 import { fill, h } from '../lib/dom.js';
-import { count, number } from '../lib/format.js';
+import { count, inConsoleTerms, number } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { button, dialog, failure, field, form, input, notice, submit } from '../lib/ui.js';
 import { remarksView } from '../zone/warnings.js';
@@ -55,7 +55,7 @@ export function openPlan(file, first, allProjects, applied) {
   const draw = () => {
     const checked = h('div', { class: 'stack tight' });
     const { summary: amounts, errors, warnings, differences, changeset } = plan;
-    const remark = (/** @type {Plan['errors'][number]} */ { line, message }) => (line ? `Line ${line}: ${message}` : message);
+    const remark = (/** @type {Plan['errors'][number]} */ { line, message }) => inConsoleTerms(line ? `Line ${line}: ${message}` : message);
     fill(result,
       h('p', { role: 'status' }, h('strong', {}, 'Recordsets: '), summary(plan) || 'none'),
       errors.length > 0 && notice('bad', errors.map(remark).join('\n')),

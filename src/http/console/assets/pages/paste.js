@@ -4,7 +4,7 @@
 import { request } from '../lib/api.js';
 import { tablesAsText } from '../lib/copied.js';
 import { fill, h } from '../lib/dom.js';
-import { count } from '../lib/format.js';
+import { count, inConsoleTerms } from '../lib/format.js';
 import { failure, field, input, notice } from '../lib/ui.js';
 
 /** The pause in typing, in milliseconds, after which the rows are read again. */
@@ -42,7 +42,7 @@ function rowEditor(line, changed) {
         control.ariaInvalid = String(row.errors.length > 0);
         control.disabled = omit.checked;
       }
-      fill(errors, row.errors.map((error) => h('div', {}, error)));
+      fill(errors, row.errors.map((error) => h('div', {}, inConsoleTerms(error))));
     },
     /** A row that was not touched is not sent, so the server's doubts about it stay. */
     corrections() {
@@ -103,7 +103,7 @@ export function pasteFields(zoneId, allProjects) {
     const others = errors.filter(({ line }) => !rows.some((row) => row.line === line));
     fill(status,
       rows.length > 0 && h('strong', {}, `${count(rows.length, 'row')}, ${faulty || 'none'} with errors`),
-      others.map(({ line, message }) => notice('warn', line ? `Line ${line}: ${message}` : message)));
+      others.map(({ line, message }) => notice('warn', inConsoleTerms(line ? `Line ${line}: ${message}` : message))));
   };
   const read = async () => {
     const asked = version;

@@ -6,7 +6,7 @@ import { ApiError, request, sleep } from '../lib/api.js';
 import { diffs } from '../lib/diff.js';
 import { fill, h } from '../lib/dom.js';
 import { newEditId } from '../lib/edits.js';
-import { count } from '../lib/format.js';
+import { count, inConsoleTerms } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { badge, button, dialog, form, notice, submit, toast } from '../lib/ui.js';
 import { notesView, warningText } from '../zone/warnings.js';
@@ -40,7 +40,8 @@ const CONCURRENT_ZONES = 4;
 const MAX_RETRIES = 3;
 
 /** @param {Plan['errors'][number]} finding */
-const sentence = ({ line, message }) => (line ? `Line ${line}: ${message}` : message.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()));
+const sentence = ({ line, message }) =>
+  inConsoleTerms(line ? `Line ${line}: ${message}` : message.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()));
 
 /**
  * @param {unknown} error
