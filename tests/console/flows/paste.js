@@ -57,6 +57,12 @@ export function pasteTests() {
     await server.resolves('proof.a.example', 'TXT', '"a=1&b=2"');
   }));
 
+  test('an instruction in a name cell does not become the zone', () => open(server, path, async (page) => {
+    await click(page, 'Paste records');
+    await copyAndPaste(page, '<table><tr><th>Type<th>Host<th>Value<tr><td>A<td>Copy it from your account<td>192.0.2.4</table>');
+    await shows(line(page, 2), 'seems to describe a name');
+  }));
+
   test('rows are corrected by keyboard beside their errors, for all zones', () => open(server, '/zones', async (page) => {
     for (const name of ['a.example.', 'b.example.']) await click(page, `Select ${name}`, 'checkbox');
     await click(page, 'Paste records');

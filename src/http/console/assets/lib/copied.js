@@ -14,7 +14,7 @@ const TOKENS = /<!--[^]*?(?:-->|$)|<(style|script|title)\b[^]*?(?:<\/\1>|$)|<(\/
 const VOID = /^(area|base|br|col|embed|hr|img|input|link|meta|source|track|wbr|[!?].*)$/;
 const BLOCKS = /^(article|blockquote|br|caption|d[dlt]|details|div|fig\w+|footer|h[1-6r]|header|li|[ou]l|p|pre|section|summary|t[dhr])$/;
 const NOT_CONTENT = /^(head|select|sup|svg|template)$/;
-const COPY_LABEL = /^\s*(Cop(y|ied|ier|iar|ia)|Kopieren|Kopiëren|Click to copy|content_copy)( [\p{L} ]+)?!?\s*$/u;
+const COPY_LABEL = /^\s*(Cop(y|ied|ier|iar|ia)|Kopieren|Kopiëren|Click to copy|content_copy)( \p{L}+| to clipboard)?!?\s*$/u;
 /** @type {Record<string, string>} */
 const ENTITIES = { amp: '&', lt: '<', gt: '>', quot: '"', apos: '\'', nbsp: '\u00a0' };
 
