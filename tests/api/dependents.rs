@@ -279,14 +279,19 @@ fn single_calls_have_warnings_and_notes_in_headers(wire: &Wire) {
         let rig = Rig::on(wire).await;
         let pair = Pair::new(rig.member(), rig.member(), 0).await;
         let api = rig.member().in_zone(&pair.id);
-        let path_of = async |name: &str| {
-            let list = api.read(&pair.named(&format!("/recordsets?type=A&name={name}"))).await;
+        let path_of = async |kind: &str, name: &str| {
+            let list = api.read(&pair.named(&format!("/recordsets?type={kind}&name={name}"))).await;
             format!("/recordsets/{}", list["recordsets"][0]["id"].as_str().unwrap())
         };
-        let moved = api.put(&path_of("ZONE.").await, json!({"records": ["192.0.2.50"]})).await.is(202);
+        let moved = api.put(&path_of("A", "ZONE.").await, json!({"records": ["192.0.2.50"]})).await.is(202);
         assert!(moved.header("x-ordain-note").is_some() && moved.header("x-ordain-warning").is_none());
-        let deleted = api.delete(&path_of("relay.ZONE.").await).await.is(202);
-        assert!(deleted.header("x-ordain-warning").unwrap().starts_with("o0.example. MX"));
+        let key = api.delete(&path_of("TXT", "mail._domainkey.ZONE.").await).await.is(202);
+        assert!(key.header("x-ordain-warning").unwrap().starts_with("mail._domainkey.o0.example. CNAME"));
+        // The deletion of a host is followed only within its zone.
+        let mail = api.delete(&path_of("A", "mail.ZONE.").await).await.is(202);
+        assert!(mail.header("x-ordain-warning").unwrap().starts_with("z0.example. MX"));
+        let relay = api.delete(&path_of("A", "relay.ZONE.").await).await.is(202);
+        assert!(relay.header("x-ordain-warning").is_none());
 
         let change = json!({"changes": [item("z0.example", "app AAAA 2001:db8::50")]});
         let done = api.post("/changesets", change).await.is(202);

@@ -16,7 +16,7 @@ use crate::actors::central::api::warnings::{CheckChanges, CheckWrite, CheckZone,
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::changeset::{Applied, Effect, ItemOutcome};
-use crate::domain::zone::check::changes::{Changed, Edit, MAX_CHANGES};
+use crate::domain::zone::check::changes::{Call, Changed, Edit, MAX_CHANGES};
 use crate::domain::zone::check::{self, Site, Warning};
 use crate::domain::zone::recordset::Recordset;
 use crate::http::context::{Ctx, default_if_unknown};
@@ -109,6 +109,7 @@ pub(super) async fn of_applied(ctx: &Ctx, applied: &Applied) -> [Vec<WarningView
     let update = applied.effects.iter().find(|one| one.effect == Effect::Updated && !applied.dry_run);
     let write = CheckWrite {
         zone_id: applied.zone.id,
+        call: Call::ChangeSet,
         changes: effects.map(change).collect(),
         written_in: update.map(|one| one.recordset.generation),
     };
@@ -130,7 +131,7 @@ pub(super) async fn add_headers(
     let edit = Edit::new(before, after.parse());
     let warnings = if edit.needs_zone(&set.zone_name) {
         let changes = vec![CheckedChange { before: Some(before.to_vec()), after }];
-        ask(ctx, CheckWrite { zone_id: set.zone_id, changes, written_in: None }).await
+        ask(ctx, CheckWrite { zone_id: set.zone_id, call: Call::Single, changes, written_in: None }).await
     } else {
         check::by_itself(&Site::new(set.zone_name.clone(), None), &edit.after)
     };

@@ -18,7 +18,7 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::ns_addresses;
 use crate::domain::zone::alias::ADDRESS_TYPES;
-use crate::domain::zone::check::changes::{Changed, MAX_CHANGES, MAX_WARNINGS, Reach};
+use crate::domain::zone::check::changes::{Call, Changed, MAX_CHANGES, MAX_WARNINGS, Reach};
 use crate::domain::zone::check::dependents::Place;
 use crate::domain::zone::check::{self, Code, Excerpt, Set, Site, Warning, neighbours};
 use crate::domain::zone::recordset::Recordset;
@@ -65,7 +65,7 @@ impl Handle<CheckZone> for CentralService {
 impl Handle<CheckChanges> for CentralService {
     async fn handle(&self, cx: &Cx, m: CheckChanges) -> Result<Open<Vec<Warning>>, Fault> {
         let changes = m.changes.into_iter().map(|after| CheckedChange { before: None, after }).collect();
-        let write = CheckWrite { zone_id: m.zone_id, changes, written_in: None };
+        let write = CheckWrite { zone_id: m.zone_id, call: Call::ChangeSet, changes, written_in: None };
         let mut found = self.check_changed_sets(cx, &write).await?;
         found.retain(|warning| !warning.is_note());
         Ok(Open(found))
@@ -156,7 +156,7 @@ async fn of_write(
         found.extend(check::by_itself(&site, set).into_iter().chain(related.next().unwrap_or_default()));
         found.truncate(MAX_WARNINGS);
     }
-    let reach = Reach::of(&zone.name, &edits);
+    let reach = Reach::of(&zone.name, &edits, write.call);
     if !reach.is_empty() {
         let sets = dependents::find(tx, cx, zone, &edits, &reach).await?;
         let compare = |(set, place): &(Set, Place), excerpt: &Excerpt| {

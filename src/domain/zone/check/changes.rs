@@ -4,12 +4,12 @@ use std::collections::HashSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::Set;
 use super::dependency::{dependencies, implying_owners};
 use super::excerpt::MAX_RECORDS;
 use super::mail::is_spf_policy;
 use super::records::named_host;
 use super::targets::{ACME_LABEL, has_label};
+use super::{Set, is_reverse};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
@@ -24,6 +24,9 @@ pub(crate) const MAX_CHANGES: usize = 1000;
 pub(crate) const MAX_WARNINGS: usize = 100;
 /// The new delegations of one write below which hidden recordsets are looked for.
 const MAX_CUTS: usize = 32;
+/// The types that give a name its addresses.
+pub(super) const ADDRESS_SOURCES: [RecordType; 4] =
+    [RecordType::A, RecordType::Aaaa, RecordType::ALIAS, RecordType::Cname];
 /// The types whose records can have the name of a dependency in their data.
 const DEPENDENT_TYPES: [RecordType; 8] = [
     RecordType::Mx,
@@ -35,6 +38,15 @@ const DEPENDENT_TYPES: [RecordType; 8] = [
     RecordType::Https,
     RecordType::Svcb,
 ];
+
+/// How a write was made.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Call {
+    /// One of Designate's calls for a single recordset.
+    Single,
+    /// A change set, a rollback or a plan.
+    ChangeSet,
+}
 
 /// A recordset as a write leaves it. A deleted one has no records.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,36 +97,54 @@ impl Edit {
         Self { before: after.records.iter().take(MAX_RECORDS).cloned().collect(), after }
     }
 
-    /// Whether a single recordset call asks for the check against its zone. Programs change the addresses of hosts all
-    /// day and ignore the warnings, so such a call does not look for what depends on them, except at the apex.
+    /// Whether a single call asks for the check against its zone.
     pub(crate) fn needs_zone(&self, apex: &Name) -> bool {
-        let is_host = ADDRESS_TYPES.contains(&self.after.kind) && self.after.name != *apex;
-        self.after.needs_zone(apex) || !is_host && !Reach::of(apex, std::slice::from_ref(self)).is_empty()
+        !self.after.records.is_empty() && self.after.needs_zone(apex)
+            || !Reach::of(apex, std::slice::from_ref(self), Call::Single).is_empty()
+    }
+
+    /// Whether these are the addresses or the CNAME of a host, or a text that marks who manages it.
+    fn is_of_host(&self, apex: &Name) -> bool {
+        let Set { name, kind, .. } = &self.after;
+        matches!(kind, RecordType::A | RecordType::Aaaa | RecordType::Cname | RecordType::Txt)
+            && name != apex
+            && !name.labels().any(|label| label.starts_with('_'))
+            && !has_policy(&self.before)
     }
 
     /// Whether the recordset is gone, or the SPF policy among its texts.
     fn is_removal(&self) -> bool {
-        let has_policy = |records: &[RData]| records.iter().any(is_spf_policy);
         !self.before.is_empty() && self.after.records.is_empty()
             || has_policy(&self.before) && !has_policy(&self.after.records)
     }
 
-    /// The types of the records that can be affected.
-    fn affected_types(&self) -> &'static [RecordType] {
+    /// The types of the records that can be affected. A routine edit is followed only to the targets that it breaks.
+    fn affected_types(&self, apex: &Name, is_routine: bool) -> &'static [RecordType] {
         let Self { before, after } = self;
+        let gives_addresses = ADDRESS_SOURCES.contains(&after.kind);
+        let is_cut = matches!(after.kind, RecordType::Ns | RecordType::DNAME);
         match after.kind {
+            // A CNAME may point to these names while they do not exist.
             _ if has_label(&after.name, ACME_LABEL) => &[],
+            RecordType::Ptr if is_reverse(apex) => &[],
+            _ if self.is_removal() && !gives_addresses && !is_cut => &[RecordType::Cname, RecordType::Txt],
+            _ if self.is_removal() && is_routine => {
+                &[RecordType::Mx, RecordType::Ns, RecordType::Srv, RecordType::Cname, RecordType::ALIAS]
+            }
             _ if self.is_removal() => &DEPENDENT_TYPES,
             RecordType::Cname if before.is_empty() => &[RecordType::Mx, RecordType::Ns, RecordType::Srv],
+            _ if is_routine => &[],
             RecordType::Mx if !before.is_empty() && *before != after.records => &[RecordType::Txt],
-            RecordType::A | RecordType::Aaaa | RecordType::ALIAS | RecordType::Cname
-                if before.iter().any(|data| !after.records.contains(data)) =>
-            {
+            _ if gives_addresses && before.iter().any(|data| !after.records.contains(data)) => {
                 &[RecordType::Mx, RecordType::Txt, RecordType::Https, RecordType::Svcb]
             }
             _ => &[],
         }
     }
+}
+
+fn has_policy(records: &[RData]) -> bool {
+    records.iter().any(is_spf_policy)
 }
 
 impl Set {
@@ -132,7 +162,6 @@ impl Set {
             || self.records.iter().any(|data| !super::targets::requirements(&self.name, data).is_empty())
             || self.host_without_address(apex).is_some()
             || has_low_ttl
-            || self.records.is_empty()
             || self.may_be_name_server()
     }
 
@@ -161,7 +190,7 @@ pub(crate) struct Reach {
 }
 
 impl Reach {
-    pub(crate) fn of(apex: &Name, edits: &[Edit]) -> Self {
+    pub(crate) fn of(apex: &Name, edits: &[Edit], call: Call) -> Self {
         let mut reach = Self::default();
         let mut kinds: HashSet<RecordType> = HashSet::new();
         for edit in edits {
@@ -170,18 +199,20 @@ impl Reach {
             if is_delegation && edit.before.is_empty() && !records.is_empty() && reach.cuts.len() < MAX_CUTS {
                 reach.cuts.push(name.clone());
             }
-            let affected = edit.affected_types();
+            // Programs change hosts through single calls all day, and ignore the warnings.
+            let is_routine = call == Call::Single && edit.is_of_host(apex);
+            let affected = edit.affected_types(apex, is_routine);
             if affected.is_empty() {
                 continue;
             }
             kinds.extend(affected);
-            reach.crosses_zones |= edit.is_removal();
+            reach.crosses_zones |= !is_routine && edit.is_removal();
             reach.names.insert(name.clone());
             reach.subtrees.extend(name.parent().filter(|_| name.is_wildcard()));
             if is_delegation || *kind == RecordType::DNAME {
                 reach.subtrees.insert(name.clone());
             }
-            if !edit.before.is_empty() {
+            if !is_routine && !edit.before.is_empty() {
                 reach.owners.extend(implying_owners(name));
             }
         }
@@ -209,5 +240,50 @@ impl Reach {
                 .iter()
                 .flat_map(|data| dependencies(&set.name, data))
                 .any(|one| is_changed(&one.name))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The types that are searched after an edit in the zone `apex`, and where else the search looks.
+    fn searched(apex: &str, call: Call, subject: &str, before: &str, after: &str) -> String {
+        let (label, kind) = subject.split_once(' ').unwrap();
+        let name = Name::parse(format!("{label}.{apex}").trim_start_matches("@.")).unwrap();
+        let records = |text: &str| Vec::from_iter(text.split_terminator(" | ").map(str::to_owned));
+        let kind = RecordType::from_uppercase(kind).unwrap();
+        let edit = Edit::new(&records(before), Set::read(name, kind, &records(after)));
+        let reach = Reach::of(&Name::parse(apex).unwrap(), &[edit], call);
+        let mut words = Vec::from_iter(reach.kinds.iter().map(ToString::to_string));
+        words.extend((!reach.owners.is_empty()).then(|| String::from("owners")));
+        words.extend(reach.crosses_zones.then(|| String::from("zones")));
+        words.join(" ")
+    }
+
+    #[test]
+    fn search_is_as_narrow_as_the_edit_allows() {
+        let all = "MX NS SRV CNAME ALIAS TXT HTTPS SVCB owners zones";
+        let texts = "CNAME TXT owners zones";
+        // The recordset, its records before and after, and the search for a single call and for a change set.
+        #[rustfmt::skip]
+        let cases = [
+            ("vm A", "", "192.0.2.1", "", ""),
+            ("vm.dev A", "192.0.2.1", "192.0.2.2", "", "MX TXT HTTPS SVCB owners"),
+            ("vm A", "192.0.2.1", "", "MX NS SRV CNAME ALIAS", all),
+            ("vm CNAME", "a.example.", "", "MX NS SRV CNAME ALIAS", all),
+            ("vm CNAME", "", "a.example.", "MX NS SRV", "MX NS SRV"),
+            ("vm TXT", "owner=a", "", "CNAME TXT", texts),
+            ("@ A", "192.0.2.1", "", all, all),
+            ("spf TXT", r#""v=spf1 mx""#, "", texts, texts),
+            ("s._domainkey TXT", "p=", "", texts, texts),
+            ("_acme-challenge TXT", "token", "", "", ""),
+        ];
+        for (subject, before, after, single, change_set) in cases {
+            let found = [Call::Single, Call::ChangeSet]
+                .map(|call| searched("example.org.", call, subject, before, after));
+            assert_eq!(found, [single, change_set], "{subject}: {before} to {after}");
+        }
+        assert_eq!(searched("2.0.192.in-addr.arpa.", Call::Single, "1 PTR", "a.example.", ""), "");
     }
 }

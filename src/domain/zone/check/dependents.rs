@@ -5,7 +5,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::changes::{Changed, Edit, Reach};
+use super::changes::{ADDRESS_SOURCES, Call, Changed, Edit, Reach};
 use super::dependency::{Dependency, dependencies};
 use super::targets::{Lack, Zone, may_be_absent};
 use super::{Code, Excerpt, Set, Site, Stored, Warning};
@@ -17,8 +17,6 @@ use crate::domain::zone::lookup::Located;
 use crate::domain::zone::mention::{Mention, Role, mentions};
 use crate::domain::zone::recordset::Recordset;
 
-const ADDRESS_SOURCES: [RecordType; 4] =
-    [RecordType::A, RecordType::Aaaa, RecordType::ALIAS, RecordType::Cname];
 /// The values of an answer that a remark lists.
 const MAX_LISTED: usize = 3;
 
@@ -38,7 +36,7 @@ pub(crate) fn check(site: &Site, set: &Set, place: Place, excerpt: &Excerpt) -> 
 
 /// The remarks about all dependent records of a zone for a merge, which has not been applied to `stored`.
 pub(crate) fn of_merge(apex: &Name, stored: &[Recordset], edits: &[Edit]) -> Vec<Warning> {
-    let reach = Reach::of(apex, edits);
+    let reach = Reach::of(apex, edits, Call::ChangeSet);
     if reach.is_empty() {
         return Vec::new();
     }

@@ -7,7 +7,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::check::Warning;
-use crate::domain::zone::check::changes::Changed;
+use crate::domain::zone::check::changes::{Call, Changed};
 use crate::domain::zone::generation::Generation;
 use crate::rpcs;
 use crate::transport::Open;
@@ -56,6 +56,7 @@ pub(crate) struct CheckChanges {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CheckWrite {
     pub(crate) zone_id: ZoneId,
+    pub(crate) call: Call,
     pub(crate) changes: Vec<CheckedChange>,
     /// The generation whose journal entries have the earlier records. `None` if those are still stored.
     pub(crate) written_in: Option<Generation>,
