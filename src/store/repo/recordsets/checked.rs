@@ -16,7 +16,7 @@ use crate::store::value::Value;
 /// Maximum names per statement.
 const BATCH_SIZE: usize = 512;
 
-fn stored(mut row: Row) -> Result<Stored, StoreError> {
+pub(super) fn stored(mut row: Row) -> Result<Stored, StoreError> {
     Ok(Stored { name: row.name("name")?, kind: row.record_type("kind")?, records: row.json("records")? })
 }
 

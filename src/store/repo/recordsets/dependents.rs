@@ -7,6 +7,7 @@
 
 use std::collections::HashMap;
 
+use super::checked::stored;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
@@ -38,9 +39,8 @@ const COLUMNS: &str = "name, kind, records, description";
 pub(crate) type Candidate = (Stored, Option<String>);
 
 fn candidate(mut row: Row) -> Result<Candidate, StoreError> {
-    let set =
-        Stored { name: row.name("name")?, kind: row.record_type("kind")?, records: row.json("records")? };
-    Ok((set, row.text_opt("description")?))
+    let description = row.text_opt("description")?;
+    Ok((stored(row)?, description))
 }
 
 /// Appends the condition that the records contain one of `names`. An SPF policy has them without the final dot, and
@@ -63,12 +63,19 @@ pub(crate) async fn in_zone(
 ) -> Result<Vec<Candidate>, StoreError> {
     let names = reach.suffixes();
     let mut queries = Vec::new();
-    for kind in &reach.kinds {
-        let mut query =
-            Query::new(&format!("SELECT * FROM (SELECT {COLUMNS} FROM recordsets WHERE zone_id = "));
+    if !reach.kinds.is_empty() {
+        let mut query = Query::new("SELECT * FROM (");
+        let zone = query.argument(zone);
         // `name <> ''` and the order select the index on zone and type.
-        query.bind(zone).push(" AND kind = ").bind(*kind).push(" AND name <> '' ORDER BY kind, id LIMIT ");
-        query.bind(MAX_CANDIDATES).push(") c WHERE ").push(IS_SMALL);
+        let of_kind = |kind: &RecordType| {
+            format!(
+                "SELECT * FROM (SELECT {COLUMNS} FROM recordsets WHERE zone_id = {zone} AND kind = {} \
+                 AND name <> '' ORDER BY kind, id LIMIT {MAX_CANDIDATES}) k",
+                query.argument(*kind)
+            )
+        };
+        let all = reach.kinds.iter().map(of_kind).collect::<Vec<_>>().join(" UNION ALL ");
+        query.push(&all).push(") c WHERE ").push(IS_SMALL);
         if names.len() <= MAX_COMPARED {
             and_contains(&mut query, &names);
         }
@@ -90,17 +97,16 @@ pub(crate) async fn in_zone(
 /// The other primary zones of the project and the pool of `zone`, each with its number of recordsets.
 pub(crate) async fn other_zones(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<(ZoneId, u64)>, StoreError> {
     let Some(project) = &zone.project_id else { return Ok(Vec::new()) };
-    let count = "SELECT CAST(COALESCE(SUM(n), 0) AS BIGINT) AS n FROM list_counts WHERE scope = $1 AND source = 'zones'";
     let scope = format!("={project}");
-    let zones = tx.count(count, args![scope]).await?;
-    if !(2..=MAX_ZONES).contains(&zones) {
-        return Ok(Vec::new());
-    }
     // `name <> ''` and the order select the index on project and name.
-    let sql = "SELECT id, recordset_count FROM (SELECT id, pool_id, kind, action, recordset_count FROM zones \
-               WHERE deleted = '0' AND name <> '' AND project_id = $1 ORDER BY name_key LIMIT $2) z \
-               WHERE pool_id = $3 AND id <> $4 AND kind = 'PRIMARY' AND action <> 'DELETE'";
-    let rows = tx.rows(sql, args![project, MAX_ZONES, zone.pool_id, zone.id]).await?;
+    let sql = format!(
+        "SELECT id, recordset_count FROM (SELECT id, pool_id, kind, action, recordset_count FROM zones \
+         WHERE deleted = '0' AND name <> '' AND project_id = $1 ORDER BY name_key \
+         LIMIT (SELECT CASE WHEN SUM(n) <= {MAX_ZONES} THEN {MAX_ZONES} ELSE 0 END FROM list_counts \
+         WHERE scope = $2 AND source = 'zones')) z \
+         WHERE pool_id = $3 AND id <> $4 AND kind = 'PRIMARY' AND action <> 'DELETE'"
+    );
+    let rows = tx.rows(sql, args![project, scope, zone.pool_id, zone.id]).await?;
     rows.into_iter().map(|mut row| Ok((row.id("id")?, row.number("recordset_count")?))).collect()
 }
 
