@@ -96,13 +96,17 @@ impl Mention {
     }
 
     pub(crate) fn find_in(&self, data: &RData) -> Option<Match> {
-        let found = mentions(data).into_iter().filter_map(|(_, seen)| match (&seen, self) {
+        mentions(data).iter().filter_map(|(_, seen)| self.matches(seen)).max()
+    }
+
+    /// How the value `seen` in a record stands for this one.
+    pub(crate) fn matches(&self, seen: &Self) -> Option<Match> {
+        match (seen, self) {
             (Self::Network(network), Self::Address(address)) => {
                 network.contains(address).then_some(Match::InNetwork)
             }
-            _ => (seen == *self).then_some(Match::Exact),
-        });
-        found.max()
+            _ => (seen == self).then_some(Match::Exact),
+        }
     }
 }
 

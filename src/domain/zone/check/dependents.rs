@@ -7,6 +7,7 @@ use std::collections::{HashMap, HashSet};
 
 use super::changes::{ADDRESS_SOURCES, Call, Changed, Edit, Reach};
 use super::dependency::{Dependency, dependencies};
+use super::mail::is_spf_policy;
 use super::targets::{Lack, Zone, may_be_absent};
 use super::{Code, Excerpt, Set, Site, Stored, Warning};
 use crate::domain::dns::name::Name;
@@ -17,6 +18,12 @@ use crate::domain::zone::lookup::Located;
 use crate::domain::zone::mention::{Mention, Role, mentions};
 use crate::domain::zone::recordset::Recordset;
 
+/// The dependencies of one recordset that are compared.
+const MAX_COMPARED: usize = 128;
+/// The hosts of the SPF term `mx` that a receiver looks up (RFC 7208, section 4.6.4).
+const MAX_MAIL_SERVERS: usize = 10;
+/// After this many lookups of names, no further recordset is compared for a merge.
+const MAX_MERGE_LOOKUPS: usize = 50_000;
 /// The values of an answer that a remark lists.
 const MAX_LISTED: usize = 3;
 
@@ -34,7 +41,7 @@ pub(crate) fn check(site: &Site, set: &Set, place: Place, excerpt: &Excerpt) -> 
     compare(site, set, place, excerpt, false)
 }
 
-/// The remarks about all dependent records of a zone for a merge, which has not been applied to `stored`.
+/// The remarks about the dependent records of a zone for a merge, which has not been applied to `stored`.
 pub(crate) fn of_merge(apex: &Name, stored: &[Recordset], edits: &[Edit]) -> Vec<Warning> {
     let reach = Reach::of(apex, edits, Call::ChangeSet);
     if reach.is_empty() {
@@ -54,7 +61,12 @@ pub(crate) fn of_merge(apex: &Name, stored: &[Recordset], edits: &[Edit]) -> Vec
         }
     }
     let mut found = Vec::new();
+    let mut lookups = 0;
     for (set, place) in &sets {
+        lookups += excerpt.take_lookups();
+        if lookups > MAX_MERGE_LOOKUPS {
+            break;
+        }
         loop {
             let remarks = compare(&site, set, *place, &excerpt, true);
             let names = excerpt.take_missing();
@@ -83,13 +95,14 @@ fn compare(site: &Site, set: &Set, place: Place, excerpt: &Excerpt, is_merge: bo
     }
     let comparison = Comparison { before, after, set, place, is_merge };
     let mut found = Vec::new();
-    for (index, data) in set.records.iter().enumerate() {
-        for dependency in dependencies(&set.name, data) {
-            // All addresses of a recordset would get the same note.
-            let is_repeat = index > 0 && dependency.role == Role::OtherFamily;
-            if !is_repeat && !may_be_absent(&site.apex, &set.name, &dependency) {
-                found.extend(comparison.remark(data, &dependency).map(|remark| remark.at(index, data)));
-            }
+    let all = set.records.iter().enumerate().flat_map(|(index, data)| {
+        dependencies(&set.name, data).into_iter().map(move |dependency| (index, data, dependency))
+    });
+    for (index, data, dependency) in all.take(MAX_COMPARED) {
+        // All addresses of a recordset would get the same note.
+        let is_repeat = index > 0 && dependency.role == Role::OtherFamily;
+        if !is_repeat && !may_be_absent(&site.apex, &set.name, &dependency) {
+            found.extend(comparison.remark(data, &dependency).map(|remark| remark.at(index, data)));
         }
     }
     set.unsilenced(found)
@@ -182,7 +195,7 @@ impl Comparison<'_> {
                     "correct the hint",
                 )
             }
-            Role::Sender if self.is_merge && !removed.iter().all(|value| self.allows(data, value)) => (
+            Role::Sender if self.is_merge && !self.allows(data, &removed) => (
                 Code::MovesMail,
                 format!(
                     "the SPF term a follows {name}, so mail from {} is no longer allowed",
@@ -218,19 +231,28 @@ impl Comparison<'_> {
         Some(set.warning(code, harm, correction))
     }
 
-    /// Whether the SPF policy `data` still allows a server after the change, as far as this zone tells.
-    fn allows(&self, data: &RData, server: &Mention) -> bool {
+    /// Whether the SPF policy `data` still allows all `servers` after the change, as far as this zone tells.
+    fn allows(&self, data: &RData, servers: &[Mention]) -> bool {
         let values = |role: Role, name: &Name| Answer::of(&self.after, role, name).unwrap_or_default().values;
-        let has_server = |name: &Name| values(Role::Sender, name).contains(server);
-        let lists_server = |policy: &RData| server.find_in(policy).is_some();
-        lists_server(data)
-            || dependencies(&self.set.name, data).iter().any(|Dependency { role, name }| match role {
-                Role::Sender => has_server(name),
-                Role::MailSenders => values(*role, name)
-                    .iter()
-                    .any(|host| matches!(host, Mention::Host(host) if has_server(host))),
-                _ => self.after.contents.records(name, RecordType::Txt).iter().any(lists_server),
-            })
+        let terms = |policy: &RData| Vec::from_iter(mentions(policy).into_iter().map(|(_, value)| value));
+        let mut allowed = terms(data);
+        for Dependency { role, name } in dependencies(&self.set.name, data) {
+            match role {
+                Role::Sender => allowed.extend(values(role, &name)),
+                Role::MailSenders => {
+                    for server in values(role, &name).iter().take(MAX_MAIL_SERVERS) {
+                        if let Mention::Host(host) = server {
+                            allowed.extend(values(Role::Sender, host));
+                        }
+                    }
+                }
+                _ => {
+                    let texts = self.after.contents.records(&name, RecordType::Txt);
+                    allowed.extend(texts.iter().filter(|text| is_spf_policy(text)).take(1).flat_map(terms));
+                }
+            }
+        }
+        servers.iter().all(|server| allowed.iter().any(|value| server.matches(value).is_some()))
     }
 }
 

@@ -202,6 +202,15 @@ fn merge_warns_of_what_is_lost() {
 }
 
 #[test]
+fn merge_compares_a_bounded_number_of_dependent_records() {
+    let policies = (0..10_000).map(|number| format!(r#"h{number} TXT "v=spf1 a:web.example.org""#));
+    let mut current = holding("web A 192.0.2.1");
+    current.sets.extend(policies.flat_map(|policy| holding(&policy).sets));
+    let warned = merge(&current, None, "web A 192.0.2.2", false).unwrap().warnings.total();
+    assert!((100..10_000).contains(&warned), "{warned}");
+}
+
+#[test]
 fn replace_lets_the_snippets_policy_and_ttls_win() {
     let current = holding(r#"@ TXT proof | @ TXT "v=spf1 mx ~all" | @ TXT "v=spf1 a" | a A 192.0.2.1"#);
     let plan = merge(&current, None, "@ TXT v=spf1 -all\na 77 A 192.0.2.1", true).unwrap();
