@@ -154,6 +154,7 @@ fn correct_edits_have_no_warning() {
         &["_acme-challenge.app TXT"],
         &[r#"@ TXT "v=spf1 a mx include:_spf.ZONE -all" | "proof=2""#],
         &[r#"_spf TXT "v=spf1 ip4:203.0.113.0/24 -all""#],
+        &[r#"_spf TXT "v=spf1 include:spf.example.net -all""#],
         &["@ MX 10 mail.ZONE. | 20 relay.ZONE."],
         &["@ MX 10 relay.ZONE.", "mail A"],
         &["dev NS ns1.example.com. | ns2.example.com."],
@@ -202,6 +203,8 @@ fn harmful_edits_name_the_dependent_record(wire: &Wire) {
     let cases: &[Case] = &[
         (None, "_spf TXT", POLICIES),
         (None, r#"_spf TXT "moved""#, POLICIES),
+        (None, r#"_spf TXT "v=spf1 a mx a a a a a a -all""#, &[("ZONE. TXT", "spf_lookups")]),
+        (None, r#"_spf TXT "v=spf1 a mx a a a a a a a a -all""#, &[("OTHER. TXT", "spf_lookups"), ("ZONE. TXT", "spf_lookups")]),
         (None, "mail._domainkey TXT", &[("mail._domainkey.OTHER. CNAME", "missing_in_other_zone")]),
         (None, "relay A", &[("OTHER. MX", "missing_in_other_zone")]),
         (Some("* A 192.0.2.1"), "relay A", &[("OTHER. MX", "falls_to_wildcard")]),

@@ -9,7 +9,7 @@ use super::excerpt::MAX_RECORDS;
 use super::mail::is_spf_policy;
 use super::records::named_host;
 use super::targets::{ACME_LABEL, has_label};
-use super::{Set, is_reverse};
+use super::{Set, is_reverse, spf, text_of};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
@@ -118,6 +118,11 @@ impl Edit {
             || has_policy(&self.before) && !has_policy(&self.after.records)
     }
 
+    /// Whether an SPF policy gains a term that also costs the policies which include it a lookup.
+    fn adds_lookup(&self) -> bool {
+        has_policy(&self.before) && !lookup_terms(&self.after.records).is_subset(&lookup_terms(&self.before))
+    }
+
     /// The types of the records that can be affected. A routine edit is followed only to the targets that it breaks.
     fn affected_types(&self, apex: &Name, is_routine: bool) -> &'static [RecordType] {
         let Self { before, after } = self;
@@ -135,6 +140,7 @@ impl Edit {
             RecordType::Cname if before.is_empty() => &[RecordType::Mx, RecordType::Ns, RecordType::Srv],
             _ if is_routine => &[],
             RecordType::Mx if !before.is_empty() && *before != after.records => &[RecordType::Txt],
+            RecordType::Txt if self.adds_lookup() => &[RecordType::Txt],
             _ if gives_addresses && before.iter().any(|data| !after.records.contains(data)) => {
                 &[RecordType::Mx, RecordType::Txt, RecordType::Https, RecordType::Svcb]
             }
@@ -145,6 +151,14 @@ impl Edit {
 
 fn has_policy(records: &[RData]) -> bool {
     records.iter().any(is_spf_policy)
+}
+
+fn lookup_terms(records: &[RData]) -> HashSet<String> {
+    let mut terms = HashSet::new();
+    for text in records.iter().filter_map(text_of) {
+        terms.extend(spf::lookups(&text).into_iter().map(spf::mechanism));
+    }
+    terms
 }
 
 impl Set {
@@ -185,7 +199,7 @@ pub(crate) struct Reach {
     pub(crate) owners: Vec<Name>,
     /// The new delegations.
     pub(crate) cuts: Vec<Name>,
-    /// Only a removal is followed into other zones, because that search costs more than the write.
+    /// Only a removal or a further SPF lookup is followed into other zones, because that search costs more than the write.
     pub(crate) crosses_zones: bool,
 }
 
@@ -206,7 +220,7 @@ impl Reach {
                 continue;
             }
             kinds.extend(affected);
-            reach.crosses_zones |= !is_routine && edit.is_removal();
+            reach.crosses_zones |= !is_routine && (edit.is_removal() || edit.adds_lookup());
             reach.names.insert(name.clone());
             reach.subtrees.extend(name.parent().filter(|_| name.is_wildcard()));
             if is_delegation || *kind == RecordType::DNAME {
@@ -276,6 +290,8 @@ mod tests {
             ("vm TXT", "owner=a", "", "CNAME TXT", texts),
             ("@ A", "192.0.2.1", "", all, all),
             ("spf TXT", r#""v=spf1 mx""#, "", texts, texts),
+            ("spf TXT", r#""v=spf1 mx""#, r#""v=spf1 mx a""#, "TXT owners zones", "TXT owners zones"),
+            ("spf TXT", r#""v=spf1 mx a""#, r#""v=spf1 mx ip4:192.0.2.1""#, "", ""),
             ("s._domainkey TXT", "p=", "", texts, texts),
             ("_acme-challenge TXT", "token", "", "", ""),
         ];

@@ -8,6 +8,7 @@ use std::collections::{HashMap, HashSet};
 use super::changes::{ADDRESS_SOURCES, Call, Changed, Edit, Reach};
 use super::dependency::{Dependency, dependencies};
 use super::mail::is_spf_policy;
+use super::spf_lookups::check_includes;
 use super::targets::{Lack, Zone, may_be_absent};
 use super::{Code, Excerpt, Set, Site, Stored, Warning};
 use crate::domain::dns::name::Name;
@@ -104,6 +105,9 @@ fn compare(site: &Site, set: &Set, place: Place, excerpt: &Excerpt, is_merge: bo
         if !is_repeat && !may_be_absent(&site.apex, &set.name, &dependency) {
             found.extend(comparison.remark(data, &dependency).map(|remark| remark.at(index, data)));
         }
+    }
+    if place != Place::Changed && check_includes(site, set, &earlier).is_empty() {
+        found.extend(check_includes(site, set, excerpt));
     }
     set.unsilenced(found)
 }
