@@ -5,6 +5,7 @@ use icu_properties::CodePointSetData;
 use icu_properties::props::DefaultIgnorableCodePoint;
 
 use super::spf::{self, Flaw};
+use super::targets::has_label;
 use super::{Code, Set, Site, Warning, dkim, dmarc, private_key, tags};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
@@ -20,8 +21,8 @@ pub(super) fn is_spf_policy(data: &RData) -> bool {
     text_of(data).is_some_and(|text| spf::terms(&text).is_some())
 }
 
-fn is_dkim_name(owner: &Name) -> bool {
-    owner.labels().any(|label| label.eq_ignore_ascii_case("_domainkey"))
+pub(super) fn is_dkim_name(owner: &Name) -> bool {
+    has_label(owner, "_domainkey")
 }
 
 /// The tag `v=` is optional in a key, so the name and the tags `p=` and `k=` decide too.

@@ -42,7 +42,7 @@ pub(crate) use self::records::is_reverse;
 pub(super) use self::records::named_host;
 pub(crate) use self::remark::Remark;
 pub(crate) use self::targets::Contents;
-pub(super) use self::targets::ends_in_common_tld;
+pub(super) use self::targets::{ends_in_common_tld, has_label};
 pub use self::warning::CODES;
 pub(crate) use self::warning::{Code, Warning};
 use crate::domain::dns::name::Name;

@@ -6,26 +6,28 @@
 //! - The walk ends at the first lookup beyond the limit, so it reads at most that many policies.
 
 use super::spf::{self, MAX_LOOKUPS};
+use super::targets::Zone;
 use super::{Code, Contents, Set, Site, Warning, text_of};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::lookup::{self, Located};
+use crate::domain::zone::lookup::Located;
 
 /// CNAME records that are followed to an included policy.
 const MAX_CNAMES: usize = 3;
-/// Names with more labels below the apex are not followed, because each label costs several lookups.
-const MAX_DEPTH: usize = 10;
 /// After this many octets of other names' texts, no more are read for one policy.
 const MAX_OCTETS: usize = 16 * 1024;
 
 /// The warning for a policy that fails only because of the policies that it includes.
 pub(super) fn check_includes(site: &Site, set: &Set, contents: &dyn Contents) -> Vec<Warning> {
-    let Some((index, data, text)) = policy_with_inner_include(set, &site.apex) else { return Vec::new() };
+    let Some((index, data, text)) = only_policy(&set.records).filter(|_| set.kind == RecordType::Txt) else {
+        return Vec::new();
+    };
     if matches!(spf::flaw(&text, &set.name), Some((Code::InvalidSpf | Code::SpfLookups, ..))) {
         return Vec::new();
     }
-    let mut walk = Walk { apex: &site.apex, contents, path: vec![set.name.clone()], lookups: 0, octets: 0 };
+    let zone = Zone { site, contents, is_foreign: false };
+    let mut walk = Walk { zone, path: vec![set.name.clone()], lookups: 0, octets: 0 };
     let warning = match walk.policy(&text) {
         Ok(()) => return Vec::new(),
         Err(Failure::Loop { from, to }) => set.warning(
@@ -45,19 +47,10 @@ pub(super) fn check_includes(site: &Site, set: &Set, contents: &dyn Contents) ->
     vec![warning.at(index, data)]
 }
 
-fn policy_with_inner_include<'a>(set: &'a Set, apex: &Name) -> Option<(usize, &'a RData, String)> {
-    if set.kind != RecordType::Txt {
-        return None;
-    }
-    let (index, text) = only_policy(set.records.iter().filter_map(text_of))?;
-    let data = set.records.get(index)?;
-    let has_include = spf::lookups(&text).into_iter().filter_map(target).any(|name| name.is_within(apex));
-    has_include.then_some((index, data, text))
-}
-
-/// The policy among a name's texts, and its index. Receivers use none of several.
-fn only_policy(texts: impl Iterator<Item = String>) -> Option<(usize, String)> {
-    let mut policies = texts.enumerate().filter(|(_, text)| spf::terms(text).is_some());
+/// The policy among a name's records, with its index and its text. Receivers use none of several.
+fn only_policy(records: &[RData]) -> Option<(usize, &RData, String)> {
+    let texts = records.iter().enumerate().filter_map(|(index, data)| Some((index, data, text_of(data)?)));
+    let mut policies = texts.filter(|(_, _, text)| spf::terms(text).is_some());
     let first = policies.next()?;
     policies.next().is_none().then_some(first)
 }
@@ -74,8 +67,7 @@ enum Failure {
 
 /// The evaluation for a sender that no term matches.
 struct Walk<'a> {
-    apex: &'a Name,
-    contents: &'a dyn Contents,
+    zone: Zone<'a>,
     /// The owners of the policies that are being evaluated, outermost first.
     path: Vec<Name>,
     lookups: usize,
@@ -103,9 +95,9 @@ impl Walk<'_> {
         if self.octets > MAX_OCTETS {
             return Ok(());
         }
-        let texts = Vec::from_iter(self.contents.records(&owner, RecordType::Txt).iter().filter_map(text_of));
-        self.octets += texts.iter().map(String::len).sum::<usize>();
-        if let Some((_, text)) = only_policy(texts.into_iter()) {
+        let records = self.zone.contents.records(&owner, RecordType::Txt);
+        self.octets += records.iter().filter_map(text_of).map(|text| text.len()).sum::<usize>();
+        if let Some((_, _, text)) = only_policy(&records) {
             self.path.push(owner);
             self.policy(&text)?;
             self.path.pop();
@@ -116,11 +108,8 @@ impl Walk<'_> {
     /// The owner in this zone whose TXT records answer for a name, after wildcards and CNAME records.
     fn owner_of(&self, mut name: Name) -> Option<Name> {
         for _ in 0..=MAX_CNAMES {
-            if !name.is_within(self.apex) || name.label_count() > self.apex.label_count() + MAX_DEPTH {
-                return None;
-            }
-            let Located::Owner(owner) = lookup::locate(self.apex, &name, self.contents) else { return None };
-            match self.contents.records(&owner, RecordType::Cname).pop() {
+            let Located::Owner(owner) = self.zone.locate(&name)? else { return None };
+            match self.zone.contents.records(&owner, RecordType::Cname).pop() {
                 Some(RData::Cname(next)) => name = next,
                 _ => return Some(owner),
             }
@@ -134,9 +123,9 @@ mod tests {
     use super::*;
     use crate::domain::zone::lookup::Owners;
 
-    struct Zone(Vec<Set>);
+    struct Sets(Vec<Set>);
 
-    impl Owners for Zone {
+    impl Owners for Sets {
         fn exists(&self, name: &Name) -> bool {
             self.0.iter().any(|set| set.name == *name)
         }
@@ -150,7 +139,7 @@ mod tests {
         }
     }
 
-    impl Contents for Zone {
+    impl Contents for Sets {
         fn records(&self, name: &Name, kind: RecordType) -> Vec<RData> {
             let sets = self.0.iter().filter(|set| set.name == *name && set.kind == kind);
             sets.flat_map(|set| set.records.clone()).collect()
@@ -196,7 +185,7 @@ mod tests {
             ("@ FIVE FIVE include:a.@ | a.@ mx", None),
             ("@ include:@", None),
         ] {
-            let zone = Zone(lines.split(" | ").map(set).collect());
+            let zone = Sets(lines.split(" | ").map(set).collect());
             let site = Site::new(Name::parse("example.org.").unwrap(), None);
             match (check_includes(&site, &zone.0[0], &zone).as_slice(), expected) {
                 ([], None) => {}

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::net::Ipv4Addr;
 
 use super::dependency::{Dependency, dependencies};
-use super::mail::is_spf_policy;
+use super::mail::{is_dkim_name, is_spf_policy};
 use super::records::{address_as_target, is_malformed_target, is_reverse, named_host, relative};
 use super::{Code, Set, Site, Warning, neighbours, spf};
 use crate::domain::dns::name::Name;
@@ -83,7 +83,7 @@ pub(super) fn may_be_absent(apex: &Name, owner: &Name, Dependency { role, name }
         && (has_label(owner, ACME_LABEL) || has_label(name, ACME_LABEL) || is_reverse(apex))
 }
 
-pub(super) fn has_label(name: &Name, wanted: &str) -> bool {
+pub(crate) fn has_label(name: &Name, wanted: &str) -> bool {
     name.labels().any(|label| label.eq_ignore_ascii_case(wanted))
 }
 
@@ -283,7 +283,7 @@ impl Zone<'_> {
         // Within a zone, the selector of the next DKIM key often gets its CNAME before the key is made.
         let awaits_key = dependency.role == Role::Canonical
             && !self.is_foreign
-            && (has_label(&set.name, "_domainkey") || has_label(name, "_domainkey"));
+            && (is_dkim_name(&set.name) || is_dkim_name(name));
         if awaits_key || may_be_absent(&self.site.apex, &set.name, dependency) {
             return None;
         }

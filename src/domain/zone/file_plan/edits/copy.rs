@@ -9,7 +9,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::Finding;
 use crate::domain::zone::alias;
-use crate::domain::zone::check::{Remark, Set, neighbours};
+use crate::domain::zone::check::{Remark, Set, has_label, neighbours};
 use crate::domain::zone::mention::Mention;
 use crate::domain::zone::recordset::Recordset;
 
@@ -81,10 +81,6 @@ fn omitted_names(source: &Current) -> HashSet<Name> {
 /// challenge proves control of one name.
 fn is_bound_to_zone(set: &Recordset) -> bool {
     matches!(set.kind, RecordType::Ns | RecordType::DS) || has_label(&set.name, "_acme-challenge")
-}
-
-fn has_label(name: &Name, wanted: &str) -> bool {
-    name.labels().any(|label| label.eq_ignore_ascii_case(wanted))
 }
 
 /// `None` if the name is outside `from`, or becomes too long.
