@@ -199,7 +199,8 @@ pub(crate) struct Reach {
     pub(crate) owners: Vec<Name>,
     /// The new delegations.
     pub(crate) cuts: Vec<Name>,
-    /// Only a removal or a further SPF lookup is followed into other zones, because that search costs more than the write.
+    /// Only a removal or a further SPF lookup is followed into other zones, because that search costs more than
+    /// the write.
     pub(crate) crosses_zones: bool,
 }
 
