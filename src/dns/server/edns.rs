@@ -40,7 +40,7 @@ pub(super) struct Client {
     /// Its server cookie is valid.
     pub(super) is_verified: bool,
     wants_nsid: bool,
-    wants_expire: bool,
+    pub(super) wants_expire: bool,
     /// Set by [`Responder::read_expire`].
     expire: Option<u32>,
     /// The octets of `Request::reserve` that are for options.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use tokio::time::timeout;
 
+use super::edns::Client;
 use super::responder::Responder;
 use super::shares::Claim;
 use crate::dns::authority::zone_table::Pinned;
@@ -34,7 +35,7 @@ impl Responder {
         &self,
         request: &Request<'_>,
         key_zone: Option<&Name>,
-        peer: &Peer,
+        (peer, client): (&Peer, &Client),
         claim: Claim,
         out: &mut Vec<u8>,
     ) -> (Outcome, Subject) {
@@ -55,7 +56,8 @@ impl Responder {
         if let Some(zone) = key_zone.and_then(|zone| QName::read(&zone.to_wire())) {
             self.backing.refresh(&zone).await;
         } else if shows_serial(request) {
-            match fetched.retry(|listed| self.needs_refresh(request, peer, listed)).await {
+            match fetched.retry(|listed| self.needs_refresh(request, peer, client.wants_expire, listed)).await
+            {
                 Some(true) => self.backing.refresh(name).await,
                 Some(false) => {}
                 // A load that ends just now may have begun before the last publish.
@@ -74,20 +76,29 @@ impl Responder {
         outcome
     }
 
-    /// Whether a request that [shows a serial](shows_serial) is checked against the database. A SOA query at an
-    /// apex always is, because anyone may be a secondary. For other names, only a known secondary's or worker's request
-    /// is: it may ask for a new zone before the wake-up message arrives.
+    /// Whether a request that [shows a serial](shows_serial) is checked against the database.
+    ///
+    /// A secondary's or worker's request is, because it may arrive before the wake-up message of a new version or zone.
+    /// Such a client signs, may transfer, or is listed. The public gets the serial in memory, as it gets all other
+    /// records, unless it asks for a zone's EXPIRE option, which only the database knows.
     pub(super) fn needs_refresh(
         &self,
         request: &Request<'_>,
         peer: &Peer,
+        wants_expire: bool,
         listed: &[QName],
     ) -> Result<bool, Need> {
+        if self.sources.is_none() {
+            return Ok(true);
+        }
         let authority = self.authority();
-        Ok(self.sources.is_none()
-            || authority.is_at_apex(request, listed)? && request.question.kind == kind::SOA
-            || authority.may_transfer(request, peer)
-            || self.is_listed(peer.address.ip()))
+        let is_known = authority.may_transfer(request, peer) || self.is_listed(peer.address.ip());
+        if !is_known && !wants_expire {
+            return Ok(false);
+        }
+        // A known client's zone is looked up too, so that it is loaded before the check.
+        let is_at_apex = authority.is_at_apex(request, listed)?;
+        Ok(is_known || is_at_apex && request.question.kind == kind::SOA)
     }
 }
 

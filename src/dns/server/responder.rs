@@ -1,7 +1,8 @@
 //! Handles requests for the listeners, from memory or after a database check.
 //!
-//! Invariants: a zone's SOA record or transfer is at least as new as the last publish committed before the request,
-//! unless the database is unavailable. No request reads the database without a place in a waiting room.
+//! Invariants: the SOA record or transfer that a secondary or a worker gets is at least as new as the last publish
+//! committed before the request, unless the database is unavailable. No request reads the database without a place in a
+//! waiting room.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -188,7 +189,10 @@ impl Responder {
         if self.is_suspended() {
             return None;
         }
-        if shows_serial(request) && !is_fresh && self.needs_refresh(request, peer, &[]).unwrap_or(true) {
+        if shows_serial(request)
+            && !is_fresh
+            && self.needs_refresh(request, peer, wants_expire(request, options), &[]).unwrap_or(true)
+        {
             return None;
         }
         let Some(client) = self.read_options(request, options, peer, out) else {
@@ -208,8 +212,10 @@ impl Responder {
         let request = Request::read_with_options(message, &mut options).ok()?;
         let is_soa_query =
             !request.signed && request.opcode == Opcode::Query && request.question.kind == kind::SOA;
-        (is_soa_query && !wants_expire(&request, options) && self.needs_refresh(&request, peer, &[]).is_ok())
-            .then_some(request.question.name)
+        let is_outdated = is_soa_query
+            && !wants_expire(&request, options)
+            && self.needs_refresh(&request, peer, false, &[]).unwrap_or(false);
+        is_outdated.then_some(request.question.name)
     }
 
     /// See [`Backing::refresh`].
@@ -273,7 +279,8 @@ impl Responder {
         let key_zone = update_key.as_ref().map(|key| &key.zone);
         let outcome = match self.read_options(&mut request, options, peer, &mut out) {
             Some(mut client) => {
-                let (outcome, subject) = self.answer(&request, key_zone, peer, claim, &mut out).await;
+                let (outcome, subject) =
+                    self.answer(&request, key_zone, (peer, &client), claim, &mut out).await;
                 self.read_expire(&mut client, subject).await;
                 match outcome {
                     Outcome::Answered

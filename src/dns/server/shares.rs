@@ -8,8 +8,9 @@
 //!   It takes its own turn before a shared one, which keeps its backlog out of the shared queue.
 //!
 //! These requests use the database, unless it is down:
-//! - a SOA query for a zone's own name, so that no secondary or worker sees an old serial;
-//! - any other SOA query or transfer that is signed, or comes from a listed address or one in `allow_transfer`;
+//! - a SOA query or transfer that is signed, or comes from a listed address or one in `allow_transfer`, so that no
+//!   secondary or worker sees an old serial;
+//! - a SOA query for a zone's EXPIRE option;
 //! - a query for a zone that is not in the cache, and any query just after the start;
 //! - NOTIFY, updates, and signatures that no key in memory verifies.
 //!

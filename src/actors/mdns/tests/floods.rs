@@ -89,7 +89,11 @@ fn state(sent: &Sent<'_>) -> char {
 
 async fn answered_serial(sent: Sent<'_>) -> Option<u32> {
     let MaybeDone::Future(waiting) = sent else { panic!("the database was not asked: {}", state(&sent)) };
-    match &Message::from_vec(&waiting.await.concat()).unwrap().answers.first()?.data {
+    serial_in(&waiting.await.concat())
+}
+
+fn serial_in(response: &[u8]) -> Option<u32> {
+    match &Message::from_vec(response).unwrap().answers.first()?.data {
         RData::SOA(soa) => Some(soa.serial),
         _ => None,
     }
@@ -123,20 +127,57 @@ async fn rate_limit_applies_before_the_database() {
     assert_eq!(states(&notify, TransportProtocol::Udp), "aa----");
 }
 
+/// A query with an OPT record that asks for EXPIRE.
+fn with_expire(mut query: Vec<u8>) -> Vec<u8> {
+    query[11] = 1;
+    query.extend([0, 0, 41, 4, 0, 0, 0, 0, 0, 0, 4, 0, 9, 0, 0]);
+    query
+}
+
 #[tokio::test(start_paused = true)]
-async fn only_known_clients_have_names_below_an_apex_checked() {
+async fn only_secondaries_and_workers_have_serials_checked() {
+    const WORKER: [u8; 4] = [10, 1, 0, 1];
+    const SAME_HOST: [u8; 4] = [127, 0, 0, 1];
     let fx = Fixture::new().await;
     fx.create("example.org.", 1).await;
-    let mdns = fx.listed_mdns(json!({"rate_limit": {"exempt": ["10.0.0.0/8"]}})).await;
+    let (_, key) = fx.key("pool", TsigScope::Pool, PoolId::DEFAULT.uuid()).await;
+    let keys = json!({"allow_transfer": ["10.0.0.1"], "rate_limit": {"exempt": ["10.1.0.0/16"]}});
+    let mdns = fx.listed_mdns(keys).await;
     mdns.load().await.unwrap();
     let _held = fx.hold_database().await;
-    for (qname, qtype, expected) in [
-        ("example.org.", HickoryType::SOA, ['w', 'w']),
-        ("new.example.org.", HickoryType::SOA, ['a', 'w']),
-        ("example.org.", HickoryType::AXFR, ['a', 'w']),
+    let soa = |qname| query(qname, HickoryType::SOA);
+    for (what, message, expected) in [
+        ("apex", soa("example.org."), "awww"),
+        ("below an apex", soa("new.example.org."), "awww"),
+        ("unknown zone", soa("example.net."), "awww"),
+        ("signed", signed(&key, "example.org."), "wwww"),
+        ("EXPIRE", with_expire(soa("example.org.")), "wwww"),
+        ("EXPIRE below an apex", with_expire(soa("new.example.org.")), "awww"),
+        ("AXFR", query("example.org.", HickoryType::AXFR), "awww"),
+        ("IXFR", query("example.org.", HickoryType::IXFR), "awww"),
+        ("address", query("w0.example.org.", HickoryType::A), "aaaa"),
     ] {
-        let state = |from| state(&send(&mdns, query(qname, qtype), from, TransportProtocol::Tcp));
-        assert_eq!([STRANGER, SECONDARY].map(state), expected, "{qname} {qtype}");
+        for protocol in [TransportProtocol::Udp, TransportProtocol::Tcp] {
+            let state = |from| state(&send(&mdns, message.clone(), from, protocol));
+            let states = String::from_iter([STRANGER, SECONDARY, WORKER, SAME_HOST].map(state));
+            assert_eq!(states, expected, "{what}, {protocol:?}");
+        }
+    }
+}
+
+/// No wake-up message reaches this server, as if it were another host's.
+#[tokio::test(start_paused = true)]
+async fn a_secondary_gets_a_new_serial_before_the_public() {
+    let fx = Fixture::new().await;
+    let id = fx.create("example.org.", 1).await;
+    let mdns = fx.listed_mdns(json!({"allow_transfer": ["10.0.0.1"]})).await;
+    mdns.load().await.unwrap();
+    fx.change(id, "w0.example.org.", Some("192.0.2.9")).await;
+    let published = fx.publish(id).await.number();
+    for (from, expected) in [(STRANGER, 1), (SECONDARY, published), (STRANGER, published)] {
+        let peer = Peer { address: (from, 5300).into(), carrier: TransportProtocol::Udp };
+        let response = mdns.responder().exchange(&query("example.org.", HickoryType::SOA), &peer).await;
+        assert_eq!(serial_in(&response.concat()), Some(expected), "{from:?}");
     }
 }
 
