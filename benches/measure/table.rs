@@ -28,11 +28,6 @@ impl Table {
         self.row(format!("{what}: median / 99th percentile of {}", times.len()), figure);
     }
 
-    /// Adds a rate per second.
-    pub(crate) fn rate(&mut self, what: &str, count: usize, took: Duration) {
-        self.row(what, format!("{:.0}/s", count as f64 / took.as_secs_f64()));
-    }
-
     /// Adds a load's throughput with its median and 99th percentile latency.
     pub(crate) fn load(&mut self, what: &str, load: &Load) {
         self.row(what, load.to_string());

@@ -1,9 +1,9 @@
-//! Query and zone transfer throughput of the name server, compared with BIND 9 serving the same zone.
+//! Zone transfers beside BIND 9, and queries over TCP and TLS beside NSD.
 
-mod cpu;
+mod streams;
 
-use std::io::{ErrorKind, Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream, UdpSocket};
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use hickory_proto::op::{Message, Query};
@@ -20,15 +20,11 @@ const ORIGIN: &str = "large.example.";
 const RECORDS: usize = 100_000;
 /// Records per transfer: two SOA, one NS and the A records.
 const TRANSFERRED: usize = RECORDS + 3;
-const SPAN: Duration = Duration::from_secs(5);
-/// Queries in flight, as from a busy resolver.
-const WINDOW: usize = 64;
 const TRANSFERS: usize = 5;
 
-/// Measures UDP queries and zone transfers from one client, and then the CPU time of each kind of query.
 pub(crate) async fn measure(table: &mut Table) {
     beside_bind(table).await;
-    cpu::measure(table).await;
+    streams::measure(table).await;
 }
 
 async fn beside_bind(table: &mut Table) {
@@ -47,12 +43,6 @@ async fn beside_bind(table: &mut Table) {
     let ours = SocketAddr::from(([127, 0, 0, 1], server.dns().port));
     let places = [("ours", ours), ("BIND 9", binds[0].dns())];
     for (who, place) in places {
-        for (what, name) in [("an address", "host-77."), ("a missing name", "nobody.")] {
-            let (count, took) = questions(place, &question(&format!("{name}{ORIGIN}"), RecordType::A));
-            table.rate(&format!("{who}: answers over UDP with {what}, one client"), count, took);
-        }
-    }
-    for (who, place) in places {
         let mut times: Vec<Duration> = (0..TRANSFERS).map(|_| transfer(place)).collect();
         times.sort();
         let median = times[TRANSFERS / 2];
@@ -68,31 +58,6 @@ fn question(name: &str, kind: RecordType) -> Vec<u8> {
     let mut message = Message::query();
     message.add_query(Query::query(Name::from_ascii(name).unwrap(), kind));
     message.to_vec().unwrap()
-}
-
-/// Repeats one query for [`SPAN`] with [`WINDOW`] in flight. Returns the response count and the elapsed time.
-fn questions(to: SocketAddr, question: &[u8]) -> (usize, Duration) {
-    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    socket.connect(to).unwrap();
-    socket.set_read_timeout(Some(Duration::from_millis(100))).unwrap();
-    let mut answer = [0; 4096];
-    let open = || (0..WINDOW).for_each(|_| assert!(socket.send(question).is_ok()));
-    open();
-    let begun = Instant::now();
-    let mut count = 0;
-    while begun.elapsed() < SPAN {
-        match socket.recv(&mut answer) {
-            Ok(length) => {
-                assert!(length > question.len(), "empty response");
-                count += 1;
-                socket.send(question).unwrap();
-            }
-            // All queries in flight were lost: refill the window.
-            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => open(),
-            Err(error) => panic!("{error}"),
-        }
-    }
-    (count, begun.elapsed())
 }
 
 /// Transfers the zone once.
