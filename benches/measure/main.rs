@@ -34,7 +34,7 @@
 //! | Lists are forced onto an index, and statistics follow table growth | `store/repo/list/`, `store/driver/postgres/` | pages |
 //! | AXFR messages are cached, and only changed parts repacked | `dns/xfr/axfr_cache.rs` | transfers |
 //! | SOA queries share one database read | `dns/server/pending.rs` | SOA queries |
-//! | UDP datagrams are received and sent in batches | `dns/server/datagrams.rs` | queries |
+//! | UDP datagrams are received and sent in batches, by threads that block in their sockets | `dns/server/datagrams.rs`, `dns/server/threads.rs` | queries |
 //! | Indexes are built after the last row | `store/bulk.rs` | migration |
 //! | Raft proposals are batched and pipelined | `raft/src/cluster/batch/` | locks |
 #![allow(

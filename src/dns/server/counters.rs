@@ -61,7 +61,7 @@ impl Counters {
         by_rcode.count(message);
     }
 
-    /// The counters that only this receiving thread writes.
+    /// The counters of the receiving threads with this number, of which each address has one.
     pub(super) fn of_thread(&self, number: usize) -> &ByRcode {
         self.udp_by_thread.get(number).map_or(&self.udp, |own| &own.0)
     }

@@ -1,28 +1,25 @@
 //! A UDP socket that receives and sends in batches, and responds from the address that was queried (RFC 2181, section
 //! 4.1).
 //!
-//! A wildcard socket uses packet info to learn each datagram's destination and to set the response's source. Sending
-//! never waits: watching for free buffer space would wake the receivers after every response.
+//! A wildcard socket uses packet info to learn each datagram's destination and to set the response's source. The
+//! socket is in blocking mode, but sending never waits: a response that finds no buffer space is dropped.
 //!
 //! The receivers of an address each have a socket, and the kernel picks one by the sender's address and port
 //! (`SO_REUSEPORT`). The first socket gets that option only after it is bound, so an address in use is still an error.
 
 use std::io::{self, IoSlice, IoSliceMut};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr};
 use std::ops::Range;
-use std::os::fd::AsRawFd as _;
+use std::os::fd::{AsRawFd, RawFd};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use nix::cmsg_space;
-use nix::errno::Errno;
 use nix::libc::{in_addr, in_pktinfo, in6_addr, in6_pktinfo};
 use nix::sys::socket::{
     ControlMessage, ControlMessageOwned, MsgFlags, MultiHeaders, RecvMsg, SockaddrStorage, recvmmsg,
     sendmmsg, setsockopt, sockopt,
 };
 use socket2::{Domain, Socket, Type};
-use tokio::io::Interest;
-use tokio::io::unix::AsyncFd;
-use tokio::runtime::Handle;
 
 /// Datagrams per system call.
 const BATCH: usize = 32;
@@ -34,8 +31,15 @@ const SOCKET_BUFFER: usize = 1 << 20;
 
 #[derive(Debug)]
 pub(super) struct Datagrams {
-    socket: AsyncFd<Socket>,
+    socket: Socket,
     is_wildcard: bool,
+    is_stopped: AtomicBool,
+}
+
+impl AsRawFd for Datagrams {
+    fn as_raw_fd(&self) -> RawFd {
+        self.socket.as_raw_fd()
+    }
 }
 
 /// The sender of a datagram.
@@ -91,9 +95,8 @@ impl Responses {
 }
 
 impl Datagrams {
-    /// Binds a socket for each of the runtimes, which must receive from it. With `only_v6`, the IPv6 wildcard does not
-    /// include IPv4.
-    pub(super) fn bind(address: SocketAddr, only_v6: bool, runtimes: &[Handle]) -> io::Result<Vec<Self>> {
+    /// Binds `count` sockets, which all need a receiver. With `only_v6`, the IPv6 wildcard does not include IPv4.
+    pub(super) fn bind(address: SocketAddr, only_v6: bool, count: usize) -> io::Result<Vec<Self>> {
         let first = unbound(address, only_v6)?;
         first.bind(&address.into())?;
         let another = |_| {
@@ -102,45 +105,38 @@ impl Datagrams {
                 first.try_clone()
             })
         };
-        let others = (1..runtimes.len()).map(another).collect::<io::Result<Vec<_>>>()?;
-        let register = |(socket, runtime): (Socket, &Handle)| {
-            let _context = runtime.enter();
-            #[allow(
-                deprecated,
-                reason = "sound here, because `Socket` owns its descriptor; the successor is unsafe"
-            )]
-            let socket = AsyncFd::with_interest(socket, Interest::READABLE)?;
-            Ok(Self { socket, is_wildcard: address.ip().is_unspecified() })
-        };
-        std::iter::once(first).chain(others).zip(runtimes).map(register).collect()
+        let others = (1..count).map(another).collect::<io::Result<Vec<_>>>()?;
+        let is_wildcard = address.ip().is_unspecified();
+        let wrap = |socket| Self { socket, is_wildcard, is_stopped: AtomicBool::new(false) };
+        Ok(std::iter::once(first).chain(others).map(wrap).collect())
     }
 
     #[cfg(test)]
     pub(super) fn local_address(&self) -> SocketAddr {
-        self.socket.get_ref().local_addr().unwrap().as_socket().unwrap()
+        self.socket.local_addr().unwrap().as_socket().unwrap()
     }
 
-    /// Waits for datagrams and replaces the batch with them. It may be empty. Cancellation loses none.
-    pub(super) async fn receive(&self, requests: &mut Requests) -> io::Result<()> {
+    /// Ends a blocking [`Self::receive`], now and later. Responses can still be sent.
+    pub(super) fn stop_receiving(&self) {
+        self.is_stopped.store(true, Ordering::Release);
+        // Linux reports that the socket is not connected, and wakes its receivers nevertheless.
+        drop(self.socket.shutdown(Shutdown::Read));
+    }
+
+    pub(super) fn is_stopped(&self) -> bool {
+        self.is_stopped.load(Ordering::Acquire)
+    }
+
+    /// Replaces the batch with new datagrams. `flags` say whether to wait for the first one.
+    pub(super) fn receive(&self, requests: &mut Requests, flags: MsgFlags) -> nix::Result<()> {
         requests.received.clear();
-        let mut ready = self.socket.readable().await?;
-        match self.try_receive(requests) {
-            Ok(()) if requests.is_full() => {}
-            // A short batch has emptied the socket, which saves the call that would report it.
-            Ok(()) | Err(Errno::EAGAIN) => ready.clear_ready(),
-            Err(error) => return Err(error.into()),
-        }
-        Ok(())
-    }
-
-    fn try_receive(&self, requests: &mut Requests) -> nix::Result<()> {
         // The kernel overwrites the lengths in the headers, so they cannot be reused.
         let mut headers =
             MultiHeaders::preallocate(BATCH, self.is_wildcard.then(|| cmsg_space!(in6_pktinfo)));
         let mut buffers = requests.buffers.chunks_mut(BUFFER_SIZE);
         let mut parts: [_; BATCH] =
             std::array::from_fn(|_| [IoSliceMut::new(buffers.next().unwrap_or_default())]);
-        let received = recvmmsg(self.socket.as_raw_fd(), &mut headers, &mut parts, MsgFlags::empty(), None)?;
+        let received = recvmmsg(self.socket.as_raw_fd(), &mut headers, &mut parts, flags, None)?;
         requests.received.extend(received.map(|message| (message.bytes, sender_of(&message))));
         Ok(())
     }
@@ -190,13 +186,13 @@ impl Datagrams {
         };
         let mut headers = MultiHeaders::preallocate(messages.len(), space);
         let socket = self.socket.as_raw_fd();
-        Ok(sendmmsg(socket, &mut headers, &parts, &addresses, control.as_slice(), MsgFlags::empty())?.count())
+        Ok(sendmmsg(socket, &mut headers, &parts, &addresses, control.as_slice(), MsgFlags::MSG_DONTWAIT)?
+            .count())
     }
 }
 
 fn unbound(address: SocketAddr, only_v6: bool) -> io::Result<Socket> {
     let socket = Socket::new(Domain::for_address(address), Type::DGRAM, None)?;
-    socket.set_nonblocking(true)?;
     socket.set_recv_buffer_size(SOCKET_BUFFER)?;
     socket.set_send_buffer_size(SOCKET_BUFFER)?;
     if only_v6 {

@@ -48,7 +48,6 @@ use rustls::server::ResolvesServerCert;
 use socket2::SockRef;
 use thiserror::Error;
 use tokio::net::{TcpListener, TcpSocket};
-use tokio::runtime::Handle;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
@@ -69,7 +68,7 @@ pub(crate) use signed::{Updates, ZoneKey};
 
 use crate::config::MdnsConfig;
 use crate::dns::client::ALPN_DOT;
-use crate::sync::spawn::{SpawnBoxed as _, spawn_boxed};
+use crate::sync::spawn::spawn_boxed;
 
 /// Connections that may wait to be accepted.
 const BACKLOG: u32 = 1024;
@@ -144,19 +143,19 @@ pub struct Server {
 }
 
 impl Server {
-    fn new(threads: Threads) -> Self {
+    fn new() -> Self {
         Self {
             addresses: Vec::new(),
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
             acceptors: Vec::new(),
-            threads,
+            threads: Threads::default(),
         }
     }
 
     /// Listens on UDP and TCP at every address. With port 0 the system chooses one port for both.
     ///
-    /// If the current runtime has several workers, the server starts as many threads, up to 32, which answer UDP
+    /// On a multi-threaded runtime, each address gets a thread for each worker, up to 32. These threads answer UDP
     /// queries from memory. Everything else runs on the current runtime.
     ///
     /// # Errors
@@ -166,22 +165,16 @@ impl Server {
         responder: Arc<Responder>,
         limits: Limits,
     ) -> Result<Self, BindError> {
-        let mut server = Self::new(match listen.first() {
-            Some(&address) => {
-                Threads::start().map_err(|source| BindError { address, protocol: "UDP", source })?
-            }
-            None => Threads::default(),
-        });
-        let runtimes = server.threads.runtimes();
+        let mut server = Self::new();
         let mut sockets = Vec::with_capacity(listen.len());
         for address in listen {
-            sockets.push(bind_both(*address, only_v6(*address, listen), runtimes)?);
+            sockets.push(bind_both(*address, only_v6(*address, listen), Threads::receivers_per_address())?);
         }
         let room = WaitingRoom::new(limits.udp_waiting);
         let [admission, listed] = [limits.connections; 2].map(tcp::Admission::new);
         for (address, udp, tcp) in sockets {
             server.addresses.push(address);
-            for (thread, (socket, runtime)) in udp.into_iter().map(Arc::new).zip(runtimes).enumerate() {
+            for (thread, socket) in udp.into_iter().map(Arc::new).enumerate() {
                 let receiver = udp::Receiver {
                     pending: Pending::new(Arc::clone(&socket), Arc::clone(&responder), server.tasks.clone()),
                     socket,
@@ -189,8 +182,8 @@ impl Server {
                     room: Arc::clone(&room),
                     thread,
                 };
-                // A receiver locks its token at each wake-up, so each has its own.
-                runtime.spawn_boxed(server.tasks.track_future(receiver.run(server.stop.child_token())));
+                let started = server.threads.start(receiver, &server.tasks, &server.stop);
+                started.map_err(|source| BindError { address, protocol: "UDP", source })?;
             }
             let acceptor = tcp::Acceptor {
                 listener: tcp,
@@ -214,7 +207,7 @@ impl Server {
         responder: &Arc<Responder>,
         limits: Limits,
     ) -> Result<Self, BindError> {
-        let mut server = Self::new(Threads::default());
+        let mut server = Self::new();
         let [admission, listed] = [limits.connections; 2].map(tcp::Admission::new);
         for &address in listen {
             let failed = |source| BindError { address, protocol: "TLS", source };
@@ -251,6 +244,7 @@ impl Server {
     ///
     /// The TCP ports close a moment later, so that a secondary which is about to transfer a zone is not refused.
     pub async fn drain(mut self, deadline: Instant) -> bool {
+        self.threads.stop();
         self.stop.cancel();
         self.tasks.close();
         drop(tokio::time::timeout_at(deadline, futures::future::join_all(&mut self.acceptors)).await);
@@ -273,14 +267,14 @@ fn only_v6(address: SocketAddr, all: &[SocketAddr]) -> bool {
 fn bind_both(
     address: SocketAddr,
     only_v6: bool,
-    runtimes: &[Handle],
+    receivers: usize,
 ) -> Result<(SocketAddr, Vec<Datagrams>, TcpListener), BindError> {
     let mut attempt = 1;
     loop {
         let failed = |protocol| move |source| BindError { address, protocol, source };
         let tcp = listen_tcp(address, only_v6).map_err(failed("TCP"))?;
         let actual = tcp.local_addr().map_err(failed("TCP"))?;
-        match Datagrams::bind(actual, only_v6, runtimes) {
+        match Datagrams::bind(actual, only_v6, receivers) {
             Ok(udp) => return Ok((actual, udp, tcp)),
             Err(_) if address.port() == 0 && attempt < PORT_ATTEMPTS => attempt += 1,
             Err(source) => return Err(failed("UDP")(source)),

@@ -37,13 +37,13 @@ async fn the_largest_datagram_is_read_whole() {
 
 #[tokio::test]
 async fn a_waiting_request_takes_permits_by_its_size() {
-    let mut sockets = Datagrams::bind(([127, 0, 0, 1], 0).into(), false, &[Handle::current()]).unwrap();
+    let mut sockets = Datagrams::bind(([127, 0, 0, 1], 0).into(), false, 1).unwrap();
     let socket = Arc::new(sockets.remove(0));
     let (address, responder) = (socket.local_address(), responder([small()], Stalled));
     let pending = Pending::new(Arc::clone(&socket), Arc::clone(&responder), TaskTracker::new());
     let room = WaitingRoom::new(100);
     let receiver = udp::Receiver { socket, responder, pending, room: Arc::clone(&room), thread: 0 };
-    tokio::spawn(receiver.run(CancellationToken::new()));
+    tokio::spawn(receiver.into_task(CancellationToken::new()).unwrap());
     let client = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     for (padding, taken) in [(100, 1), (40_000, 11)] {
         client.send_to(&padded("example.org.", "SOA", padding), address).await.unwrap();

@@ -126,6 +126,28 @@ async fn each_worker_gets_a_receiving_thread_that_leaves_the_database_alone() {
     assert!(!has_refreshed);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_single_worker_gets_a_receiving_thread() {
+    assert_eq!(receiving_threads().await, (vec![String::from("dns-udp-0")], false));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn drain_answers_a_waiting_query_after_the_threads_have_stopped() {
+    let gate = Arc::new(Gate::default());
+    let responder = responder([small()], Arc::clone(&gate));
+    let server = Server::bind(&[([127, 0, 0, 1], 0).into()], responder, LIMITS).await.unwrap();
+    let client = client_of(server.addresses()[0]).await;
+    let soa = question("example.org.", "SOA").to_vec().unwrap();
+    let draining = async {
+        gate.entered.notified().await;
+        server.threads.stop();
+        gate.open.notify_one();
+        server.drain(Instant::now() + Duration::from_secs(60)).await
+    };
+    let (answer, is_drained) = tokio::join!(exchange(&client, &soa), draining);
+    assert_eq!((answer.answers.len(), is_drained), (1, true));
+}
+
 #[tokio::test]
 async fn single_threaded_runtime_gets_no_thread() {
     assert_eq!(receiving_threads().await, (Vec::new(), false));
@@ -162,14 +184,13 @@ async fn threads_share_one_rate_limit() {
 
 #[tokio::test]
 async fn address_is_in_use_even_if_its_owner_would_share_it() {
-    let runtimes = [Handle::current(), Handle::current()];
-    let ours = Datagrams::bind(([127, 0, 0, 1], 0).into(), false, &runtimes).unwrap();
+    let ours = Datagrams::bind(([127, 0, 0, 1], 0).into(), false, 2).unwrap();
     assert_eq!(ours[0].local_address(), ours[1].local_address());
     let other = Socket::new(Domain::IPV4, Type::DGRAM, None).unwrap();
     setsockopt(&other, sockopt::ReusePort, &true).unwrap();
     other.bind(&SocketAddr::from(([127, 0, 0, 1], 0)).into()).unwrap();
     for address in [ours[0].local_address(), other.local_addr().unwrap().as_socket().unwrap()] {
-        let error = Datagrams::bind(address, false, &runtimes).unwrap_err();
+        let error = Datagrams::bind(address, false, 2).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
     }
 }
