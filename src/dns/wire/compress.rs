@@ -7,8 +7,6 @@ use crate::domain::dns::name::MAX_WIRE;
 
 /// The most slots probed for one suffix.
 const PROBES: usize = 8;
-/// More labels than fit in a name of 255 octets.
-const MAX_LABELS: usize = 128;
 /// Offsets from here on do not fit a pointer.
 const POINTER_LIMIT: usize = 0x4000;
 
@@ -40,14 +38,10 @@ impl<const SLOTS: usize> Names<SLOTS> {
     /// Appends the uncompressed wire name `name` to `message`, which begins at octet `start` of the buffer, replacing
     /// its longest known suffix by a pointer.
     pub fn write(&mut self, buffer: &mut Vec<u8>, start: usize, name: &[u8]) {
-        // Two arrays, because an array of pairs is zeroed element by element.
-        let (mut starts, mut hashes) = ([0; MAX_LABELS], [0; MAX_LABELS]);
-        let count = split(name, &mut starts, &mut hashes);
         let base = buffer.len();
-        for (at, hash) in starts.iter().zip(&hashes).take(count) {
-            let at = usize::from(*at);
-            let suffix = name.get(at..).unwrap_or_default();
-            match self.find(buffer, start, suffix, *hash) {
+        let mut at = 0;
+        while let Some(suffix @ [length @ 1..=u8::MAX, ..]) = name.get(at..).filter(|_| at < MAX_WIRE) {
+            match self.find(buffer, start, suffix) {
                 Known::At(offset) => {
                     buffer.extend_from_slice(name.get(..at).unwrap_or_default());
                     buffer.extend_from_slice(&(0xc000 | offset).to_be_bytes());
@@ -61,14 +55,16 @@ impl<const SLOTS: usize> Names<SLOTS> {
                 }
                 Known::Crowded => {}
             }
+            at += usize::from(*length) + 1;
         }
         buffer.extend_from_slice(name);
     }
 
-    fn find(&self, buffer: &[u8], start: usize, suffix: &[u8], hash: u32) -> Known {
+    fn find(&self, buffer: &[u8], start: usize, suffix: &[u8]) -> Known {
+        let hash = hash(suffix);
         let message = buffer.get(start..).unwrap_or_default();
         for probe in 0..PROBES {
-            let slot = (hash as usize).wrapping_add(probe) & (SLOTS - 1);
+            let slot = hash.wrapping_add(probe) & (SLOTS - 1);
             match self.slots.get(slot) {
                 Some(0) => return Known::Free(slot),
                 Some(offset) if self.is_at(message, usize::from(*offset), suffix) => {
@@ -83,6 +79,10 @@ impl<const SLOTS: usize> Names<SLOTS> {
     /// True if the name at `offset` of the message is `suffix`. The offset of a suffix of the name that is being
     /// written is not in the message yet, and does not match.
     fn is_at(&self, message: &[u8], offset: usize, suffix: &[u8]) -> bool {
+        // Most matches are with the question, which has no pointer and usually the same case.
+        if message.get(offset..).is_some_and(|written| written.starts_with(suffix)) {
+            return true;
+        }
         let mut at = offset;
         let mut rest = suffix;
         for _ in 0..MAX_WIRE {
@@ -116,31 +116,18 @@ enum Known {
     Crowded,
 }
 
-/// Fills in where each suffix of the name begins and a hash of it without case, longest first; returns how many
-/// there are, the root not counted.
-fn split(name: &[u8], starts: &mut [u8; MAX_LABELS], hashes: &mut [u32; MAX_LABELS]) -> usize {
-    let mut count = 0;
-    let mut at = 0;
-    while let Some(length) = name.get(at).copied().filter(|l| *l > 0) {
-        let (Some(slot), Ok(start)) = (starts.get_mut(count), u8::try_from(at)) else { break };
-        *slot = start;
-        count += 1;
-        at += usize::from(length) + 1;
-    }
-    let mut hash = 0x811c_9dc5_u32;
-    let mut end = at;
-    let (starts, hashes) =
-        (starts.get(..count).unwrap_or_default(), hashes.get_mut(..count).unwrap_or_default());
-    for (start, slot) in starts.iter().zip(hashes).rev() {
-        let label = name.get(usize::from(*start)..end).unwrap_or_default();
-        for octet in label {
-            hash = (hash ^ u32::from(octet.to_ascii_lowercase())).wrapping_mul(0x0100_0193);
-        }
-        hash ^= hash >> 15;
-        *slot = hash;
-        end = usize::from(*start);
-    }
-    count
+/// Hashes a name without regard to case, eight octets at a time.
+fn hash(name: &[u8]) -> usize {
+    /// The bit of each octet in which a letter's two cases differ.
+    const CASE_BITS: u64 = 0x2020_2020_2020_2020;
+    let mix = |hash: u64, word: u64| {
+        let product = (hash ^ (word | CASE_BITS)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        product ^ (product >> 32)
+    };
+    let (words, rest) = name.as_chunks::<8>();
+    let last = rest.iter().fold(0, |word, octet| (word << 8) | u64::from(*octet));
+    let hash = words.iter().map(|word| u64::from_le_bytes(*word)).fold(0, mix);
+    (mix(hash, last) >> 32) as usize
 }
 
 #[cfg(test)]
@@ -160,6 +147,23 @@ mod tests {
             buffer.get(12..).unwrap(),
             b"\x01a\x07example\x03org\x00\x01b\xc0\x0e\xc0\x0c\xc0\x16\x00"
         );
+    }
+
+    #[test]
+    fn similar_names_do_not_crowd_each_other_out() {
+        let name = |n: usize| {
+            [b"\x0f_acme-challenge\x08", format!("host{n:04}").as_bytes(), b"\x03org\x00"].concat()
+        };
+        let mut names = Names::<4096>::any_case();
+        let mut buffer = vec![0xff; 12];
+        for n in 0..400 {
+            names.write(&mut buffer, 0, &name(n));
+        }
+        let before = buffer.len();
+        for n in 0..400 {
+            names.write(&mut buffer, 0, &name(n).to_ascii_uppercase());
+        }
+        assert_eq!(buffer.len() - before, 2 * 400, "each name is one pointer");
     }
 
     #[test]
