@@ -10,7 +10,7 @@ use super::index::{Index, Slot};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::check::{self, Code, Contents, Set, Site};
+use crate::domain::zone::check::{self, Code, Contents, Set, Site, Warning};
 use crate::domain::zone::lookup::Owners;
 use crate::domain::zone::recordset_rules::Volume;
 
@@ -54,13 +54,16 @@ pub(super) fn find(
         if !rules.is_partial {
             warnings.extend(check::in_zone(site, &set, &file));
         }
-        // The import has its own warning for a record below a DNAME or in a hosted child zone.
+        // The import has its own warning for a record below a DNAME or in a hosted child zone, and for a policy that
+        // ends after its version because it lacks quotes.
         let is_in_child =
             || set.name.ancestors().chain([set.name.clone()]).any(|name| file.is_child_zone(&name));
-        let is_said = |code: &str| {
-            code == Code::BelowDname.as_str() || code == Code::BelowDelegation.as_str() && is_in_child()
+        let is_said = |Warning { code, record, .. }: &Warning| {
+            code == Code::BelowDname.as_str()
+                || code == Code::BelowDelegation.as_str() && is_in_child()
+                || code == Code::InvalidDmarc.as_str() && record.as_deref() == Some("\"v=DMARC1\"")
         };
-        for warning in warnings.iter().filter(|warning| !is_said(&warning.code)) {
+        for warning in warnings.iter().filter(|warning| !is_said(warning)) {
             findings.add(lines.get(warning.index).copied(), warning.to_string());
         }
     }
