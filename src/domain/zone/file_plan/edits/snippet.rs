@@ -4,12 +4,13 @@
 //! |---|---|
 //! | Split lines into cells | [`header`] for tables, [`labels`] for labelled lines, both with [`cells`] |
 //! | Give the columns their roles | [`columns`], with [`titles`] and [`words`] |
-//! | Read a row as four fields | [`fields`]; without titles, [`line`](mod@line) and [`value`] |
+//! | Read a row as four fields | [`fields`], with [`ignored`]; without titles, [`line`](mod@line) and [`value`] |
 //! | Complete and validate them as `record add` does | [`row`], with [`placeholders`] |
 //!
 //! Invariants:
 //! - A line with two plausible meanings is refused. The lines after it are still read, so all errors are reported.
 //! - A line that is skipped as prose holds no data, and gets a note.
+//! - A row is refused if an ignored heading or cell marks it for deletion, or may hold its value.
 //! - Time and memory are bounded by [`MAX_BYTES`] and [`MAX_RECORDS`], whatever the snippet expands to.
 
 mod cells;
@@ -17,6 +18,7 @@ mod columns;
 mod domains;
 mod fields;
 mod header;
+mod ignored;
 mod labels;
 mod line;
 mod placeholders;
@@ -120,8 +122,11 @@ pub(super) fn read(
     owners: &HashSet<&Name>,
     warnings: &mut Findings,
 ) -> Result<Snippet, Vec<Finding>> {
-    let Reading { context, records, mut errors, notes, .. } =
+    let Reading { context, records, mut errors, notes, warnings: of_rows, .. } =
         Reading::of(input, zone).ok_or_else(too_large)?;
+    for (line, warning) in of_rows {
+        warnings.add(Some(line), warning);
+    }
     if context.domain().contains('-') && input.texts().any(|text| text.contains(ZONE_WITH_HYPHENS)) {
         let hyphenated = context.expand(ZONE_WITH_HYPHENS);
         let doubt =
@@ -130,7 +135,10 @@ pub(super) fn read(
     }
     let given: HashSet<Name> = records.iter().map(|(_, record)| record.name.clone()).collect();
     let mut by_name = Records::new();
-    for (line, Completed { name, ttl, mut data, relative, .. }) in records {
+    for (line, Completed { name, ttl, mut data, relative, fields, .. }) in records {
+        if let Some(doubt) = placeholders::doubt(&fields, &data) {
+            warnings.add(Some(line), doubt);
+        }
         if let Some(relative) = relative
             && let (Some(inside), Some(outside)) = (named_host(&relative), named_host(&data))
         {

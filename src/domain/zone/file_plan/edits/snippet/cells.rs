@@ -205,7 +205,7 @@ pub(super) fn ttl_with_remark(cell: &str) -> Option<Option<Ttl>> {
 
 /// Reads `3600`, `1h` or `1 hour`. The inner `None` is for a word such as `Auto`.
 pub(super) fn ttl(cell: &str) -> Option<Option<Ttl>> {
-    if is_among(cell, &DEFAULT_TTLS) {
+    if cell.split('/').all(|word| is_among(word.trim(), &DEFAULT_TTLS)) {
         return Some(None);
     }
     let in_words = || {

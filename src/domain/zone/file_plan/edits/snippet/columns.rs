@@ -5,6 +5,7 @@
 //! - Each role from content, and each unknown column that is ignored, gets a note.
 
 use super::cells::{self, is_among, is_blank};
+use super::ignored::{self, Mark};
 use super::titles::{self, Column};
 use super::words;
 use crate::domain::dns::record_type::RecordType;
@@ -14,6 +15,9 @@ const MINUTE: u32 = 60;
 
 pub(super) struct Columns {
     pub(super) roles: Vec<Column>,
+    pub(super) titles: Vec<String>,
+    /// The column that seems to have a button `Delete` in every row.
+    pub(super) buttons: Option<usize>,
     /// The type that a title or the heading names.
     pub(super) named_type: Option<RecordType>,
     /// Why no row can be trusted.
@@ -73,6 +77,8 @@ impl Columns {
         let mut columns = Self {
             roles: sample.titles.iter().map(|title| Column::titled(title)).collect(),
             named_type: titles::named_type(sample.titles.iter().map(String::as_str)).or(sample.heading),
+            titles: sample.titles.to_vec(),
+            buttons: None,
             doubt: None,
             notes: Vec::new(),
         };
@@ -149,8 +155,13 @@ impl Columns {
                 return Err(format!("the columns {titles} may both hold the {}; remove one", role.noun()));
             }
         }
-        if self.position(Column::Value).is_none() {
+        let Some(value) = self.position(Column::Value) else {
             return Err("it is unclear which column holds the value; give it the title Value".into());
+        };
+        if let Some(title) =
+            self.titles.get(value).filter(|title| ignored::mark(title) == Some(Mark::Unwanted))
+        {
+            return Err(ignored::refusal(title));
         }
         // Titles such as `IPv6` and `Value 2` end in a digit.
         let is_numbered = |at: usize| {

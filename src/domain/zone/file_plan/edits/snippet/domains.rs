@@ -1,8 +1,10 @@
-//! Finds the records that seem to be meant for another domain, or for only one.
+//! Finds the records that seem to be meant for another domain, for a subdomain, or for only one domain.
 
+use super::ignored::Objection;
 use super::row::Completed;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::check::{ends_in_common_tld, is_dkim_key, named_host, text_of};
 
 const GENERIC_TLDS: [&str; 3] = ["com", "net", "org"];
@@ -55,6 +57,31 @@ pub(super) fn why_not_shared(record: &Completed, zone: &Name) -> Option<String> 
         own.len() > 1 && words_before_provider(&target).windows(own.len()).any(|words| words == own);
     let advice = "write {zone} or {zone-with-hyphens} for the domain";
     names_zone.then(|| format!("{name} {kind} points to {target}, which the other zones get too; {advice}"))
+}
+
+/// Checks a row with an empty name, which some tables use to repeat the name of the row `above`.
+pub(super) fn check_empty_name(record: &Completed, above: &Completed) -> Option<Objection> {
+    let kind = above.data.record_type();
+    let is_host = kind != RecordType::Cname && !above.name.labels().any(|label| label.starts_with('_'));
+    if !is_host || above.name == record.name || above.data == record.data {
+        return None;
+    }
+    let doubt = format!("the empty name may mean the zone or {}", above.name);
+    Some(if kind == record.data.record_type() {
+        Objection::Refusal(format!("{doubt}; write @ or that name"))
+    } else {
+        Objection::Warning(format!("{doubt}, and is read as the zone"))
+    })
+}
+
+/// The subdomain whose mail a record sets up.
+pub(super) fn mail_subdomain(record: &Completed, zone: &Name) -> Option<String> {
+    let name = record.name.as_str();
+    let is_mail =
+        matches!(record.data.record_type(), RecordType::Mx | RecordType::Txt) && !name.starts_with('_');
+    let of_key = name.split_once("._domainkey.").map(|(_, domain)| domain);
+    let domain = of_key.or_else(|| name.strip_prefix("_dmarc.")).or(is_mail.then_some(name))?;
+    (!domain.eq_ignore_ascii_case(zone.as_str())).then(|| domain.to_owned())
 }
 
 /// The words of a target before its last two labels.

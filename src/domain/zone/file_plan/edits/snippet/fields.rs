@@ -4,6 +4,7 @@
 
 use super::cells::{self, is_among, is_blank};
 use super::columns::Columns;
+use super::ignored::{self, Objection};
 use super::titles::Column;
 use super::words;
 use crate::domain::dns::record_type::RecordType;
@@ -31,6 +32,9 @@ pub(super) struct Found {
     /// The first reason why the fields may be wrong.
     pub(super) doubt: Option<String>,
     pub(super) notes: Vec<String>,
+    pub(super) warnings: Vec<String>,
+    /// The table has no names, and the row is taken to be for the zone itself.
+    pub(super) assumes_apex: bool,
 }
 
 impl Fields {
@@ -76,7 +80,21 @@ impl Found {
         }
         found.check_zone(&zone, domain);
         found.add_service(&service);
+        found.check_ignored(columns, row, domain);
         found
+    }
+
+    fn check_ignored(&mut self, columns: &Columns, row: &[String], domain: &str) {
+        for (at, ((role, title), cell)) in columns.roles.iter().zip(&columns.titles).zip(row).enumerate() {
+            if !role.is_ignored() || is_blank(cell) || columns.buttons == Some(at) {
+                continue;
+            }
+            match ignored::check(title, cell, self.kind(), &self.fields.value, domain) {
+                Some(Objection::Refusal(why)) => self.doubt(why),
+                Some(Objection::Warning(why)) => self.warnings.push(why),
+                None => {}
+            }
+        }
     }
 
     pub(super) fn doubt(&mut self, why: String) {
@@ -157,6 +175,7 @@ impl Found {
     fn infer_name(&mut self, has_service_and_protocol: bool) {
         if self.kind() == Some(RecordType::Mx) {
             self.fields.name = "@".into();
+            self.assumes_apex = true;
             self.notes.push("no name is given, so the record is for the zone itself".into());
         } else if !has_service_and_protocol {
             self.doubt("no name is given; add it, or @ for the zone itself".into());

@@ -6,7 +6,7 @@ use super::cells::{self, MAX_COLUMNS, SEPARATORS, is_blank};
 use super::columns::{Columns, Sample};
 use super::fields::{Fields, Found};
 use super::titles::Column;
-use super::words;
+use super::{ignored, words};
 use crate::domain::dns::record_type::RecordType;
 
 pub(super) struct Header {
@@ -96,11 +96,16 @@ impl Header {
         let lines = below.iter().filter(|line| !cells::is_decoration(line));
         let rows = lines.map_while(|line| cells::of(line, *separator));
         let rows = rows.take_while(|row| !are_titles(row, *separator, &[]));
-        let rows = Vec::from_iter(rows.filter(|row| row.len() >= texts.len() && !is_one_cell(row)));
-        Self {
-            separator: *separator,
-            columns: Columns::of(&Sample { titles: texts, rows: &rows, heading, domain }),
-        }
+        let rows = Vec::from_iter(rows.filter(|row| !is_one_cell(row)));
+        let whole = Vec::from_iter(rows.iter().filter(|row| row.len() >= texts.len()).cloned());
+        let mut columns = Columns::of(&Sample { titles: texts, rows: &whole, heading, domain });
+        // An instruction usually stands before its record, and a button after it.
+        let value = columns.position(Column::Value).unwrap_or(texts.len());
+        columns.buttons = texts.iter().enumerate().skip(value + 1).find_map(|(at, title)| {
+            let cells = rows.iter().map(|row| row.get(at).map_or("", String::as_str));
+            ignored::has_buttons(title, cells).then_some(at)
+        });
+        Self { separator: *separator, columns }
     }
 
     /// The row with which some lines start, and the number of its lines. `None` if the first is no row of this table.
@@ -108,7 +113,7 @@ impl Header {
         let first = lines.first()?;
         let Some(cells) = cells::of(first, self.separator) else {
             let doubt = Some("a quote is not closed".into());
-            return Some((1, Found { fields: Fields::roughly(first), doubt, notes: Vec::new() }));
+            return Some((1, Found { fields: Fields::roughly(first), doubt, ..Found::default() }));
         };
         let in_one_line = (!is_one_cell(&cells)).then(|| {
             let mut found = Found::in_row(&self.columns, &cells, domain);

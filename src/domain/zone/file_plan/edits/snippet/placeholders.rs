@@ -1,8 +1,11 @@
-//! Refuses what instructions write where the customer's own value belongs.
+//! Finds what instructions write where the customer's own value belongs. What may also be real data gets a warning.
 
 use super::cells::is_among;
+use super::fields::Fields;
 use super::words;
+use crate::domain::dns::rdata::RData;
 use crate::domain::dns::zonefile::excerpt;
+use crate::domain::zone::check::{named_host, text_of};
 
 /// What instructions call the customer's domain, without hyphens and underscores.
 const DOMAINS: [&str; 6] =
@@ -15,6 +18,9 @@ const TELLING_WORDS: [&str; 20] = [
     "your", "token", "code", "key", "value", "domain", "selector", "string", "id", "email", "address", "unique",
     "verification", "here", "insert", "from", "example", "optional", "placeholder", "provided",
 ];
+/// The words that instructions put into names and codes, as in `your-site` and `domain.tld`.
+const STAND_INS: [&str; 8] =
+    ["your", "yoursite", "yourapp", "yourname", "username", "tld", "placeholder", "changeme"];
 const BRACKETS: [(char, char); 4] = [('<', '>'), ('[', ']'), ('{', '}'), ('(', ')')];
 const CURLY_QUOTES: [char; 4] = ['\u{201c}', '\u{201d}', '\u{201e}', '\u{ab}'];
 
@@ -60,6 +66,54 @@ pub(super) fn check_text(text: &str, domain: &str) -> Result<(), String> {
         return Err("the text seems to end in a remark; remove that, or quote the whole text".into());
     }
     check_domain(text, domain)
+}
+
+/// Why a valid record seems to have a description, an example or a shortened value.
+pub(super) fn doubt(fields: &Fields, data: &RData) -> Option<String> {
+    let text = text_of(data).filter(|_| !fields.value.contains('\\'));
+    let is_doubted = match &text {
+        Some(text) => {
+            is_description(text, fields.value.starts_with('"')) || is_shortened(text) || has_stand_in(text)
+        }
+        None => named_host(data).is_some() && has_stand_in(&fields.value),
+    };
+    let doubted =
+        if is_doubted { &fields.value } else { Some(&fields.name).filter(|name| is_example_name(name))? };
+    let advice = "if so, replace it with the value from your provider";
+    Some(format!(
+        "'{}' seems to be a description, an example or a shortened value; {advice}",
+        excerpt(doubted)
+    ))
+}
+
+/// Whether a text has only words, as `Site verification token` and `code=API_KEY` do.
+fn is_description(text: &str, is_quoted: bool) -> bool {
+    let count = text.split_whitespace().count();
+    if count > 1 {
+        return !text.contains('=') && (is_telling(text) || !is_quoted && count > 2);
+    }
+    let value = text.rsplit(['=', ':']).next().unwrap_or(text);
+    value.contains(['_', '-'])
+        && value.chars().all(|c| c.is_alphabetic() || c == '_' || c == '-')
+        && is_telling(value)
+}
+
+fn is_shortened(text: &str) -> bool {
+    let text = text.replace('\u{2026}', "...");
+    // A sentence may end in dots too.
+    text.trim_end_matches('.').contains("...") || text.ends_with("...") && !text.contains(' ')
+}
+
+fn has_stand_in(text: &str) -> bool {
+    let is_mask = |word: &str| word.len() > 3 && word.chars().all(|c| c.eq_ignore_ascii_case(&'x'));
+    let words = text.split_whitespace().filter(|word| word.contains(['.', '-', '_', '=']) || *word == text);
+    let mut parts = words.flat_map(|word| word.split(['.', '-', '_', '=', ':', ';', '@']));
+    parts.any(|part| is_among(part, &STAND_INS) || is_mask(part))
+}
+
+/// An owner is the user's choice, so only capitals mark a part of it as an example.
+fn is_example_name(name: &str) -> bool {
+    name.split(['.', '-', '_']).any(|part| part.chars().all(char::is_uppercase) && has_stand_in(part))
 }
 
 /// Whether words in brackets stand for the text or a part of a value, as in `code=<your token>`.

@@ -3,10 +3,11 @@
 use super::cells::{self, Entry};
 use super::fields::{Fields, Found};
 use super::header::{Header, Titles};
+use super::ignored::{self, Mark, Objection};
 use super::labels::{self, Labelled};
 use super::row::{Completed, Row};
 use super::titles::{self, Column};
-use super::{Context, Correction, Input, MAX_BYTES, MAX_RECORDS, line, words};
+use super::{Context, Correction, Input, MAX_BYTES, MAX_RECORDS, domains, line, words};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::{complete_name, parse_seconds};
 use crate::domain::dns::record_type::RecordType;
@@ -28,6 +29,14 @@ pub(super) struct Reading<'a> {
     has_table: bool,
     /// The type that the last heading names, until a table takes it.
     heading: Option<RecordType>,
+    /// Why the rows are refused, from a heading such as `Remove these records` up to one that asks to add.
+    unwanted: Option<String>,
+    /// The subdomain that a heading names.
+    subdomain: Option<String>,
+    /// The lines of the rows that are taken to be for the zone itself, because their table has no names.
+    nameless: Vec<u32>,
+    /// The number of records above the last header row.
+    table_start: usize,
     bytes: usize,
     /// The number of headings, header rows and rows that were left out.
     skipped: usize,
@@ -35,6 +44,7 @@ pub(super) struct Reading<'a> {
     pub(super) records: Vec<(u32, Completed)>,
     pub(super) errors: Vec<Finding>,
     pub(super) notes: Findings,
+    pub(super) warnings: Vec<(u32, String)>,
 }
 
 impl<'a> Reading<'a> {
@@ -48,11 +58,16 @@ impl<'a> Reading<'a> {
             header: None,
             has_table: false,
             heading: None,
+            unwanted: None,
+            subdomain: None,
+            nameless: Vec::new(),
+            table_start: 0,
             skipped: 0,
             rows: Vec::new(),
             records: Vec::new(),
             errors: Vec::new(),
             notes: Findings::default(),
+            warnings: Vec::new(),
         };
         let text = input.text.replace("\r\n", "\n").replace('\r', "\n");
         let mut rest = text.trim_start_matches('\u{feff}');
@@ -64,7 +79,28 @@ impl<'a> Reading<'a> {
                 number = number.saturating_add(1);
             }
         }
-        (!reading.is_too_large()).then_some(reading)
+        if reading.is_too_large() {
+            return None;
+        }
+        reading.check_nameless();
+        Some(reading)
+    }
+
+    /// Refuses the rows without a name, if the rest of the text sets up the mail of a subdomain.
+    fn check_nameless(&mut self) {
+        let of_record = |(_, record): &(u32, Completed)| domains::mail_subdomain(record, self.context.zone);
+        let Some(subdomain) = self.records.iter().find_map(of_record).or(self.subdomain.take()) else {
+            return;
+        };
+        for (line, fields) in self.rows.iter_mut().filter(|(line, _)| self.nameless.contains(line)) {
+            fields.name.clear();
+            let message = format!(
+                "the missing name may mean the zone or {}; write @ or that name",
+                excerpt(&subdomain)
+            );
+            self.errors.push(Finding { line: Some(*line), message });
+        }
+        self.errors.sort_by_key(|error| error.line);
     }
 
     const fn is_too_large(&self) -> bool {
@@ -98,7 +134,13 @@ impl<'a> Reading<'a> {
             let below = lines.get(titles.used..).unwrap_or_default();
             let mut header = Header::of(&titles, below, self.heading.take(), domain);
             self.note_all(number, std::mem::take(&mut header.columns.notes));
+            if header.columns.buttons.is_some() {
+                let warning =
+                    "every row ends in a word for Delete, which is read as a button, so the rows are added";
+                self.warnings.push((number, warning.into()));
+            }
             self.header = Some(header);
+            self.table_start = self.records.len();
             self.has_table = true;
             self.skipped += 1;
             return Some(titles.used);
@@ -106,11 +148,21 @@ impl<'a> Reading<'a> {
             self.header.as_ref()?.row(lines, domain)?
         };
         self.has_table = true;
-        let Found { fields, doubt, notes } = found;
+        let Found { fields, doubt, notes, mut warnings, assumes_apex } = found;
+        let mut record =
+            doubt.map_or_else(|| Row::of(&fields), Err).and_then(|row| row.complete(&self.context));
+        let above = self.records.iter().skip(self.table_start).next_back().filter(|_| fields.name.is_empty());
+        let pair = record.as_ref().ok().zip(above);
+        match pair.and_then(|(record, (_, above))| domains::check_empty_name(record, above)) {
+            Some(Objection::Refusal(why)) => record = Err(why),
+            Some(Objection::Warning(why)) => warnings.push(why),
+            None => {}
+        }
         if self.correction(number).is_none() {
             self.note_all(number, notes);
+            self.warnings.extend(warnings.into_iter().map(|warning| (number, warning)));
+            self.nameless.extend((assumes_apex && record.is_ok()).then_some(number));
         }
-        let record = doubt.map_or_else(|| Row::of(&fields), Err).and_then(|row| row.complete(&self.context));
         self.add(number, fields, record);
         Some(used)
     }
@@ -137,7 +189,7 @@ impl<'a> Reading<'a> {
             Err("quotes or parentheses do not match".into())
         };
         if let Some(prose) = self.prose(lines, record.is_ok()) {
-            self.heading = titles::named_type([prose].into_iter()).filter(|_| is_short(prose));
+            self.take_heading(prose, number);
             self.notes.add(Some(number), format!("'{}' is no record, and is ignored", excerpt(prose)));
             // The lines that an open parenthesis has joined are read again.
             self.bytes += entry.raw.len().saturating_sub(first.len());
@@ -152,6 +204,21 @@ impl<'a> Reading<'a> {
         used
     }
 
+    /// Remembers what a heading or a sentence says about the rows below it.
+    fn take_heading(&mut self, prose: &str, number: u32) {
+        self.heading = titles::named_type([prose].into_iter()).filter(|_| is_short(prose));
+        let domain = self.context.domain();
+        if let Some((_, name)) = words::heading_for(prose, domain) {
+            self.subdomain = Some(name.to_owned());
+        }
+        match ignored::mark(prose) {
+            Some(Mark::Wanted) => self.unwanted = None,
+            Some(Mark::Unwanted) => self.unwanted = Some(ignored::refusal(prose)),
+            Some(Mark::Unclear) => self.warnings.push((number, ignored::warning(prose))),
+            None => {}
+        }
+    }
+
     /// The first line's text, if that is a heading or a sentence. `is_valid` says whether it is also a valid record.
     fn prose<'t>(&self, lines: &[&'t str], is_valid: bool) -> Option<&'t str> {
         let (first, below) = lines.split_first()?;
@@ -163,14 +230,16 @@ impl<'a> Reading<'a> {
         }
         // CSV may quote a title.
         let text = if is_valid { text } else { text.trim_matches('"') };
-        if !words::is_prose(text, self.context.domain()) || labels::has_label(text) {
+        let domain = self.context.domain();
+        let without_name = words::heading_for(text, domain).map_or(text, |(start, _)| start);
+        if !words::is_prose(without_name, domain) || labels::has_label(text) {
             return None;
         }
         let filled = below.iter().enumerate().filter(|(_, line)| !cells::is_decoration(line));
         let reach = if self.skipped + self.rows.len() < MAX_INTRODUCTION { MAX_INTRODUCTION } else { 1 };
         let mut tables = filled.take(reach).map(|(at, _)| below.get(at..).is_some_and(starts_table));
         let is_above_table = tables.next() == Some(true);
-        let is_sure = words::is_surely_prose(text);
+        let is_sure = words::is_surely_prose(text) || words::is_heading_with_type(text);
         let is_prose = if is_valid {
             let ends_in_title =
                 text.rsplit(' ').next().is_some_and(|word| !Column::titled(word).is_ignored());
@@ -212,7 +281,7 @@ impl<'a> Reading<'a> {
     /// Adds a row, or what the user has put in its place.
     fn add(&mut self, number: u32, fields: Fields, record: Result<Completed, String>) {
         let (fields, record) = match self.correction(number).map(|correction| &correction.fields) {
-            None => (fields, record),
+            None => (fields, self.unwanted.clone().map_or(record, Err)),
             Some(Some(fields)) => {
                 (fields.clone(), Row::of(fields).and_then(|row| row.complete(&self.context)))
             }

@@ -128,6 +128,17 @@ const TAKEN: &[(&str, &str)] = &[
     ("Type: TXT | Name: n | Value: a**b`c, note: call first", r#"n TXT "a**b`c, note: call first""#),
     ("a A 192.0.2.4 |   MX 10 entry", "a A 192.0.2.4 | a MX 10 entry.example.org."),
     (";old;A;192.0.2.5 | a A 192.0.2.4", "a A 192.0.2.4"),
+    ("SPF Setup | Add this TXT record: | Type: TXT | Host: @ | Value: proof=1", r#"@ TXT "proof=1""#),
+    ("1) CNAME | www CNAME site.example | Tracking CNAME (optional) | t CNAME site.example", "www CNAME site.example. | t CNAME site.example."),
+    ("MX records for mg.example.org | Type→Name→Value→TTL | MX→mg→10 post.example→Auto/Default", "mg MX 10 post.example."),
+    // Ignored cells and headings that leave the meaning as it is.
+    ("Type→Name→Value→Actions | A→a→192.0.2.4→Edit Delete | A→b→192.0.2.5→Edit", "a A 192.0.2.4 | b A 192.0.2.5"),
+    ("Remove the old records, and add these: | Type→Name→Value→Note | A→a→192.0.2.4→old shop", "a A 192.0.2.4"),
+    ("Delete your MX records. | Add these: | Type→Name→Value | MX→@→10 post.example", "@ MX 10 post.example."),
+    ("Type→Name→Old value→Value | A→@→192.0.2.5→192.0.2.4", "@ A 192.0.2.4"),
+    ("Type→Name→Value→Full name | CNAME→www→site.example→www.example.org", "www CNAME site.example."),
+    ("Name→Type→Value | www→A→192.0.2.4 | →A→192.0.2.4 | _k→TXT→a=1 | →TXT→b=1", r#"www A 192.0.2.4 | @ A 192.0.2.4 | _k TXT "a=1" | @ TXT "b=1""#),
+    ("k._domainkey CNAME k.example | Priority→Server | 10→post.example", "k._domainkey CNAME k.example. | @ MX 10 post.example."),
     // Brackets that are no placeholders.
     (r#"a TXT "env=[prod]" | b TXT "owner=<team-a>" | c TXT "u=https://a.example/{id}""#, r#"a TXT "env=[prod]" | b TXT "owner=<team-a>" | c TXT "u=https://a.example/{id}""#),
     ("Name→Type→Value | a→TXT→site=Oslo (main office) | b→TXT→(unused) | c→TXT→HardCopy", r#"a TXT "site=Oslo (main office)" | b TXT "(unused)" | c TXT "HardCopy""#),
@@ -208,6 +219,28 @@ const REFUSED: &[(&str, &str)] = &[
     ("Point www to 192.0.2.4 | Type→Name→Value | A→@→192.0.2.4", "a known type"),
     ("www A 192.0.2.4 |   A 192.0.2.5 192.0.2.6", "is not valid A data"),
     ("  300 A 192.0.2.4", "has no name"),
+    // Rows that are not to be added.
+    ("¦ Action ¦ Type ¦ Host ¦ Value ¦ TTL ¦ | ¦ Delete ¦ A ¦ @ ¦ 192.0.2.4 ¦ ¦", "'Delete' marks the row"),
+    ("Type→Name→Value→Actions | A→@→192.0.2.4 | A→@→192.0.2.5→Remove", "'Remove' marks the row"),
+    ("Type→Name→Value→Status | A→@→192.0.2.4→Old", "'Old' marks the row"),
+    ("Typ→Name→Wert→Hinweis | A→@→192.0.2.4→bitte löschen", "marks the row"),
+    ("Type→Name→Value→Delete? | A→@→192.0.2.4→yes", "marks the row"),
+    ("Type: A | Host: @ | Value: 192.0.2.4 | Action: Delete", "marks the row"),
+    ("Add these records | Type→Name→Value | A→@→192.0.2.4 | Remove these records | Type→Name→Value | A→@→192.0.2.5", "'Remove these records' marks"),
+    ("Remove these records before you add any other: | @ A 192.0.2.4", "marks the row"),
+    ("## Current records | ### Web | @ A 192.0.2.4", "'Current records' marks"),
+    ("删除以下记录 | 类型→名称→值 | A→@→192.0.2.4", "marks the row"),
+    ("Type→Name→Old value | A→@→192.0.2.4", "'Old value' marks"),
+    // Other data in an ignored column.
+    ("Type→Name→Value→New value | TXT→@→one→two", "'two' may be the data"),
+    ("Type→Name→Value→Should be | A→@→192.0.2.4→192.0.2.5", "may be the data"),
+    ("Type→Name→Value→Change to | CNAME→www→site.example→@", "may be the data"),
+    ("Type→Name→Value→Afterwards | MX→@→10 a.example→10 b.example", "may be the data"),
+    // A missing name beside a subdomain.
+    ("Name→Type→Value | mg→MX→10 a.post.example | →MX→10 b.post.example", "the zone or mg.example.org."),
+    ("Type→Name→Value | TXT→mg.example.org→v=spf1 -all | Priority→Server | 10→post.example", "the zone or mg.example.org."),
+    ("Priority→Server | 10→post.example | Type→Name→Value | CNAME→k._domainkey.mg→k.example", "the zone or mg.example.org."),
+    ("MX records for mg.example.org | Priority→Server | 10→post.example", "the zone or mg.example.org"),
     // Placeholders.
     ("TXT→@→code:<token>", "has a placeholder"),
     (r#"k._domainkey TXT "k=rsa; p=<public-key>""#, "has a placeholder"),
@@ -232,6 +265,44 @@ fn ambiguous_layout_is_refused_with_its_cause() {
     for (lines, cause) in REFUSED {
         let errors = records(lines).expect_err(lines);
         assert!(errors[0].line.is_some() && errors[0].message.contains(cause), "{lines}: {errors:?}");
+    }
+}
+
+#[test]
+fn doubtful_row_is_taken_with_a_warning() {
+    let described = Some("seems to be a description");
+    for (lines, expected) in [
+        ("TXT→@→Site verification token", described),
+        ("TXT→k._domainkey→Find this record in the control panel", described),
+        ("¦ TXT ¦ k._domainkey ¦ *(valor largo del panel)* ¦", described),
+        ("TXT @ YOUR_VERIFICATION_CODE", described),
+        ("TXT @ proof=API_KEY", described),
+        ("TXT @ 4f9a8b\u{2026}e1f2", described),
+        ("TXT @ abc123...xyz789", described),
+        ("MX @ 10 domain.tld", described),
+        ("CNAME www your-site.pages.example", described),
+        ("CNAME www USERNAME.pages.example", described),
+        ("TXT _challenge-USERNAME 4f9a8b", described),
+        ("Type→Name→Value→Actions | A→a→192.0.2.4→Delete | A→b→192.0.2.5→Delete", Some("read as a button")),
+        ("Type→Name→Value→Note | MX→@→10 post.example→Remove any other MX", Some("may ask to delete")),
+        ("Type→Name→Value→Note | A→@→192.0.2.4→Do not delete", Some("may ask to delete")),
+        ("Delete any other records. | Type→Name→Value | A→@→192.0.2.4", Some("may ask to delete")),
+        ("Type→Name→Value→Note | A→@→192.0.2.4→192.0.2.5", Some("may be the data")),
+        ("Name→Type→Value | mg→MX→10 post.example | →TXT→v=spf1 -all", Some("is read as the zone")),
+        ("Type→Name→Value→Current value→Actions | A→@→192.0.2.4→192.0.2.5→Edit Delete", None),
+        (
+            "TXT @ site-verification=Ab_key-4f9 | a TXT \"to be continued...\" | username CNAME yourls.example",
+            None,
+        ),
+    ] {
+        let mut warnings = Findings::default();
+        assert!(read_in(APEX, Input::from(&text(lines)), &mut warnings).is_ok(), "{lines}");
+        let found = Vec::from_iter(warnings.listed().iter().map(|warning| warning.message.as_str()));
+        assert_eq!(found.len(), usize::from(expected.is_some()), "{lines}: {found:?}");
+        assert!(
+            found.iter().zip(expected).all(|(message, part)| message.contains(part)),
+            "{lines}: {found:?}"
+        );
     }
 }
 

@@ -99,6 +99,24 @@ pub(super) fn is_surely_prose(text: &str) -> bool {
         || words.iter().skip(skipped).any(|word| is_among(word, &WORDS_FOR_RECORD))
 }
 
+/// Whether a short text with a type is a heading, as `1) CNAME`, `SPF Setup` and `Tracking CNAME (optional)` are.
+pub(super) fn is_heading_with_type(text: &str) -> bool {
+    let rest = without_bullet(text);
+    match Vec::from_iter(rest.split(' ')).as_slice() {
+        [_] => rest != text,
+        [_, last] | [_, _, last] if is_among(last, &["(optional)", "(required)", "(recommended)"]) => true,
+        [_, last] => is_among(last, &["setup", "settings", "configuration"]),
+        _ => false,
+    }
+}
+
+/// Splits a heading such as `MX records for mail.example.org` into its start and a name below the zone `domain`.
+pub(super) fn heading_for<'a>(text: &'a str, domain: &str) -> Option<(&'a str, &'a str)> {
+    let (start, name) = text.trim_end_matches(':').rsplit_once(" for ")?;
+    let is_below = is_in(name, domain) && !name.contains(' ') && !is_among(bare(name), &[domain, "{zone}"]);
+    (is_below && is_among(start.rsplit(' ').next()?, &WORDS_FOR_RECORD)).then_some((start, name))
+}
+
 /// Whether a further line of a cell explains the first, and is neither more of it nor a second value.
 pub(super) fn is_explanation(line: &str) -> bool {
     let is_word = |word: &str| !word.is_ascii() || word.bytes().all(|byte| byte.is_ascii_lowercase());
