@@ -198,6 +198,7 @@ fn harmful_edits_name_the_dependent_record(wire: &Wire) {
     type Case = (Option<&'static str>, &'static str, &'static [(&'static str, &'static str)]);
     const POLICIES: &[(&str, &str)] =
         &[("OTHER. TXT", "missing_spf_policy"), ("ZONE. TXT", "missing_spf_policy")];
+    const SENDER: Option<&str> = Some(r#"_spf TXT "v=spf1 a:old.ZONE -all""#);
     const MTA_STS: Option<&str> = Some(r#"_mta-sts TXT "v=STSv1; id=1""#);
     #[rustfmt::skip]
     let cases: &[Case] = &[
@@ -218,6 +219,7 @@ fn harmful_edits_name_the_dependent_record(wire: &Wire) {
         (MTA_STS, "merge @ MX 1 mx.example.net.", &[("_mta-sts.ZONE. TXT", "stale_mta_sts")]),
         (MTA_STS, "@ MX 1 mx.example.net.", &[("_mta-sts.ZONE. TXT", "stale_mta_sts")]),
         (None, "dev NS ns1.example.net.", &[("dev.ZONE. NS", "wrong_delegation")]),
+        (SENDER, "old A", &[("_spf.ZONE. TXT", "missing_spf_host")]),
     ];
     wire.run(async {
         let rig = unlimited(wire).await;

@@ -17,6 +17,14 @@ pub(crate) struct Dependency {
     pub(crate) name: Name,
 }
 
+impl Dependency {
+    /// Whether this is an SPF term `a:` or `mx:` for another name than `owner`. The bare terms come from templates, and
+    /// often match nothing in a healthy zone.
+    pub(super) fn is_named_sender(&self, owner: &Name) -> bool {
+        matches!(self.role, Role::Sender | Role::MailSenders) && self.name != *owner
+    }
+}
+
 /// The names in the data of a record at `owner`, and those that its type or its owner implies.
 pub(crate) fn dependencies(owner: &Name, data: &RData) -> Vec<Dependency> {
     let own = |role| Dependency { role, name: owner.clone() };

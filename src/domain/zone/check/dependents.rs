@@ -175,8 +175,10 @@ impl Comparison<'_> {
         let is_kept =
             self.place != Place::Changed || self.before.contents.records(&set.name, set.kind).contains(data);
         let is_mail_server = set.kind == RecordType::Mx && is_kept;
+        let is_target = matches!(role, Role::Canonical | Role::Host | Role::Target | Role::Policy)
+            || dependency.is_named_sender(&set.name);
         let (code, harm, correction) = match role {
-            Role::Canonical | Role::Host | Role::Target | Role::Policy if falls_to_wildcard && is_kept => (
+            _ if is_target && falls_to_wildcard && is_kept => (
                 Code::FallsToWildcard,
                 format!("{name} has no records left, so a wildcard answers for it"),
                 "restore them, or correct this record",

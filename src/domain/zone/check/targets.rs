@@ -72,6 +72,7 @@ pub(super) fn requirements(owner: &Name, data: &RData) -> Vec<Dependency> {
     let mut all = dependencies(owner, data);
     all.retain(|one| {
         matches!(one.role, Role::Canonical | Role::Host | Role::Target | Role::Policy | Role::Delegation)
+            || one.is_named_sender(owner)
     });
     all
 }
@@ -125,6 +126,10 @@ pub(super) enum Lack {
     OwnAddress,
     Glue,
     Policy,
+    /// The name in an SPF term `a:` has no address.
+    Sender,
+    /// The name in an SPF term `mx:` has no MX record.
+    MailSenders,
     /// A delegation leads to the pool, which has no such zone.
     ChildZone,
     /// A delegation names a server that the hosted zone does not.
@@ -240,12 +245,8 @@ impl Zone<'_> {
     }
 
     /// What the zone lacks for one dependency of the record `data`.
-    pub(super) fn lack(
-        &self,
-        set: &Set,
-        data: &RData,
-        Dependency { role, name }: &Dependency,
-    ) -> Option<Lack> {
+    pub(super) fn lack(&self, set: &Set, data: &RData, dependency: &Dependency) -> Option<Lack> {
+        let Dependency { role, name } = dependency;
         let located = self.locate(name)?;
         let delegates = set.kind == RecordType::Ns && !self.is_foreign && set.name != self.site.apex;
         let is_cname = |owner: &Name| self.contents.has(owner, RecordType::Cname);
@@ -273,6 +274,14 @@ impl Zone<'_> {
                 (!has_policy && !is_cname(&owner)).then_some(Lack::Policy)
             }
             (Role::Policy, Located::Nowhere) => Some(Lack::Policy),
+            (Role::Sender, Located::Owner(owner)) if self.resolves(&owner) => None,
+            (Role::MailSenders, Located::Owner(owner))
+                if self.contents.has(&owner, RecordType::Mx) || is_cname(&owner) =>
+            {
+                None
+            }
+            (Role::Sender, _) => dependency.is_named_sender(&set.name).then_some(Lack::Sender),
+            (Role::MailSenders, _) => dependency.is_named_sender(&set.name).then_some(Lack::MailSenders),
             _ => None,
         }
     }
@@ -312,6 +321,11 @@ impl Zone<'_> {
             Lack::Policy => {
                 let harm = format!("{name} has no SPF policy, so receivers fail on this one");
                 set.warning(Code::MissingSpfPolicy, harm, "add a policy there, or remove the term")
+            }
+            Lack::Sender | Lack::MailSenders => {
+                let kind = if lack == Lack::Sender { "A or AAAA" } else { "MX" };
+                let harm = format!("{name} has no {kind} record, so its SPF term allows no server");
+                set.warning(Code::MissingSpfHost, harm, "add one there, or remove the term")
             }
             Lack::ChildZone => {
                 let harm = "the name server is this service's, which has no such zone, so resolvers fail";

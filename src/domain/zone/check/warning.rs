@@ -60,6 +60,7 @@ codes! {
     DsWithoutNs "ds_without_ns",
     WrongDelegation "wrong_delegation",
     MissingSpfPolicy "missing_spf_policy",
+    MissingSpfHost "missing_spf_host",
     FallsToWildcard "falls_to_wildcard",
     StaleHint "stale_hint",
     StaleMtaSts "stale_mta_sts",
