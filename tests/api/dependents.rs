@@ -219,6 +219,9 @@ fn harmful_edits_name_the_dependent_record(wire: &Wire) {
         (MTA_STS, "merge @ MX 1 mx.example.net.", &[("_mta-sts.ZONE. TXT", "stale_mta_sts")]),
         (MTA_STS, "@ MX 1 mx.example.net.", &[("_mta-sts.ZONE. TXT", "stale_mta_sts")]),
         (None, "dev NS ns1.example.net.", &[("dev.ZONE. NS", "wrong_delegation")]),
+        (None, r#"new TXT "v=spf1 include:OTHER a a a a a a a a a -all""#, &[("new.ZONE. TXT", "spf_lookups")]),
+        (None, r#"new TXT "v=spf1 include:OTHER a a a a a a a a -all""#, &[]),
+        (None, r#"_spf TXT "v=spf1 include:OTHER -all""#, &[("_spf.ZONE. TXT", "invalid_spf")]),
         (SENDER, "old A", &[("_spf.ZONE. TXT", "missing_spf_host")]),
     ];
     wire.run(async {

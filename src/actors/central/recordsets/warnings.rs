@@ -14,6 +14,7 @@ use crate::actors::central::api::warnings::{
 use crate::actors::central::policy::authorize::has_direct_access;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
+use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::ns_addresses;
@@ -239,14 +240,51 @@ async fn in_zone(
 ) -> Result<Vec<Vec<Warning>>, StoreError> {
     let judge = |set: &Set, excerpt: &Excerpt| check::in_zone(site, set, excerpt);
     let mut found = with_names(tx, zone.id, sets, excerpt, judge).await?;
-    for other in neighbours::referred(site, sets) {
+    let mut others = neighbours::referred(site, sets);
+    if others.is_empty() {
+        return Ok(found);
+    }
+    for other in &mut others {
         let names = Vec::from_iter(other.names.iter().cloned());
-        let (stored, children) = checked::at_names(tx, other.zone_id, &names).await?;
-        let mut contents = Excerpt::default();
-        contents.add(names, stored, children);
-        other.check(sets, &contents, &mut found);
+        load(tx, other.zone_id, names, &mut other.contents).await?;
+        other.check(sets, &mut found);
+    }
+    for _ in 0..MAX_ROUNDS {
+        let policies = neighbours::check_policies(site, sets, &*excerpt, &others);
+        let mut has_grown = load_missing(tx, zone.id, excerpt).await?;
+        for other in &mut others {
+            has_grown |= load_missing(tx, other.zone_id, &mut other.contents).await?;
+        }
+        if !has_grown {
+            for (index, warnings) in policies {
+                if let Some(list) = found.get_mut(index) {
+                    list.extend(warnings);
+                }
+            }
+            break;
+        }
+        tokio::task::yield_now().await;
     }
     Ok(found)
+}
+
+async fn load(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    names: Vec<Name>,
+    excerpt: &mut Excerpt,
+) -> Result<(), StoreError> {
+    let (stored, children) = checked::at_names(tx, zone, &names).await?;
+    excerpt.add(names, stored, children);
+    Ok(())
+}
+
+/// Loads the names that a check has asked `excerpt` for in vain. Returns whether there were any.
+async fn load_missing(tx: &mut dyn Tx, zone: ZoneId, excerpt: &mut Excerpt) -> Result<bool, StoreError> {
+    let names = excerpt.take_missing();
+    let has_missed = !names.is_empty();
+    load(tx, zone, names, excerpt).await?;
+    Ok(has_missed)
 }
 
 /// Runs `judge` on as many of the first recordsets as the limits allow, which is at least one, and loads the names that
@@ -279,9 +317,7 @@ async fn with_names<T: Sync>(
         }
         room = room.saturating_sub(lookups);
         tokio::task::yield_now().await;
-        let names = Vec::from_iter(wanted);
-        let (stored, children) = checked::at_names(tx, zone, &names).await?;
-        excerpt.add(names, stored, children);
+        load(tx, zone, Vec::from_iter(wanted), excerpt).await?;
     }
     Ok(found.into_iter().map(Option::unwrap_or_default).collect())
 }

@@ -2,15 +2,17 @@
 //!
 //! Invariant: a warning names only a zone of [`Site::neighbours`], so the caller decides what may be revealed.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::dependency::Dependency;
+use super::spf_lookups::{check_across, check_includes};
 use super::targets::{MAX_TARGET_DEPTH, Zone, requirements};
-use super::{Code, Contents, Set, Site, Warning};
+use super::{Code, Contents, Excerpt, Set, Site, Warning};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::lookup;
+use crate::domain::zone::mention::Role;
 
 /// The targets that one request looks at.
 const MAX_TARGETS: usize = 2000;
@@ -18,6 +20,8 @@ const MAX_TARGETS: usize = 2000;
 const MAX_NAMES: usize = 8192;
 /// The neighbours that one request reads.
 const MAX_ZONES: usize = 32;
+/// The SPF policies of one request whose lookups are counted through neighbours.
+const MAX_POLICIES: usize = 32;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Neighbour {
@@ -42,6 +46,8 @@ pub(crate) struct Referred {
     pub(crate) zone_id: ZoneId,
     /// The names that [`Self::check`] looks up.
     pub(crate) names: HashSet<Name>,
+    /// What the caller has loaded of the neighbour.
+    pub(crate) contents: Excerpt,
     site: Site,
     references: Vec<Reference>,
 }
@@ -97,6 +103,7 @@ pub(crate) fn referred(site: &Site, sets: &[Set]) -> Vec<Referred> {
             let zone = zones.entry(apex).or_insert_with(|| Referred {
                 zone_id: neighbour.id,
                 names: HashSet::new(),
+                contents: Excerpt::default(),
                 site: Site::new(apex.clone(), None),
                 references: Vec::new(),
             });
@@ -110,9 +117,13 @@ pub(crate) fn referred(site: &Site, sets: &[Set]) -> Vec<Referred> {
 }
 
 impl Referred {
+    fn zone(&self) -> Zone<'_> {
+        Zone { site: &self.site, contents: &self.contents, is_foreign: true }
+    }
+
     /// Adds each warning to the list in `found` that has the index of its recordset in `sets`.
-    pub(crate) fn check(&self, sets: &[Set], contents: &dyn Contents, found: &mut [Vec<Warning>]) {
-        let zone = Zone { site: &self.site, contents, is_foreign: true };
+    pub(crate) fn check(&self, sets: &[Set], found: &mut [Vec<Warning>]) {
+        let zone = self.zone();
         for Reference { set, record, target } in &self.references {
             if let (Some(set), Some(found)) = (sets.get(*set), found.get_mut(*set))
                 && let Some(data) = set.records.get(*record)
@@ -122,6 +133,30 @@ impl Referred {
             }
         }
     }
+}
+
+/// The warnings for the SPF policies that fail only because of what they include from `others`, each with the index of
+/// its recordset in `sets`.
+pub(crate) fn check_policies(
+    site: &Site,
+    sets: &[Set],
+    contents: &dyn Contents,
+    others: &[Referred],
+) -> Vec<(usize, Vec<Warning>)> {
+    let mut zones = vec![Zone { site, contents, is_foreign: false }];
+    zones.extend(others.iter().map(Referred::zone));
+    let references = others.iter().flat_map(|other| &other.references);
+    let including: BTreeSet<usize> =
+        references.filter(|one| one.target.role == Role::Policy).map(|one| one.set).collect();
+    let mut found = Vec::new();
+    for index in including.into_iter().take(MAX_POLICIES) {
+        if let Some(set) = sets.get(index)
+            && check_includes(site, set, contents).is_empty()
+        {
+            found.push((index, set.unsilenced(check_across(set, &zones))));
+        }
+    }
+    found
 }
 
 /// The warning for a parent's recordset at or below the zone `child`, unless it is that zone's delegation.

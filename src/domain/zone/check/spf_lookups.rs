@@ -1,7 +1,7 @@
-//! Counts the lookups of an SPF policy through the policies of its own zone that it includes or redirects to.
+//! Counts the lookups of an SPF policy through the policies that it includes or redirects to.
 //!
 //! Invariants:
-//! - The count is a lower bound. A policy that is outside the zone, missing or named by a macro adds nothing to the one
+//! - The count is a lower bound. A policy that is outside the given zones, missing or named by a macro adds nothing to the one
 //!   lookup of its term.
 //! - The walk ends at the first lookup beyond the limit, so it reads at most that many policies.
 
@@ -20,14 +20,18 @@ const MAX_OCTETS: usize = 16 * 1024;
 
 /// The warning for a policy that fails only because of the policies that it includes.
 pub(super) fn check_includes(site: &Site, set: &Set, contents: &dyn Contents) -> Vec<Warning> {
+    check_across(set, &[Zone { site, contents, is_foreign: false }])
+}
+
+/// Like [`check_includes`], for included policies in any of `zones`.
+pub(super) fn check_across(set: &Set, zones: &[Zone<'_>]) -> Vec<Warning> {
     let Some((index, data, text)) = only_policy(&set.records).filter(|_| set.kind == RecordType::Txt) else {
         return Vec::new();
     };
     if matches!(spf::flaw(&text, &set.name), Some((Code::InvalidSpf | Code::SpfLookups, ..))) {
         return Vec::new();
     }
-    let zone = Zone { site, contents, is_foreign: false };
-    let mut walk = Walk { zone, path: vec![set.name.clone()], lookups: 0, octets: 0 };
+    let mut walk = Walk { zones, path: vec![set.name.clone()], lookups: 0, octets: 0 };
     let warning = match walk.policy(&text) {
         Ok(()) => return Vec::new(),
         Err(Failure::Loop { from, to }) => set.warning(
@@ -67,35 +71,35 @@ enum Failure {
 
 /// The evaluation for a sender that no term matches.
 struct Walk<'a> {
-    zone: Zone<'a>,
+    zones: &'a [Zone<'a>],
     /// The owners of the policies that are being evaluated, outermost first.
     path: Vec<Name>,
     lookups: usize,
     octets: usize,
 }
 
-impl Walk<'_> {
+impl<'a> Walk<'a> {
     fn policy(&mut self, text: &str) -> Result<(), Failure> {
         for term in spf::lookups(text) {
             self.lookups += 1;
             if self.lookups > MAX_LOOKUPS {
                 return Err(Failure::TooManyLookups);
             }
-            if let Some(owner) = target(term).and_then(|name| self.owner_of(name)) {
-                self.include(owner)?;
+            if let Some((owner, contents)) = target(term).and_then(|name| self.owner_of(name)) {
+                self.include(owner, contents)?;
             }
         }
         Ok(())
     }
 
-    fn include(&mut self, owner: Name) -> Result<(), Failure> {
+    fn include(&mut self, owner: Name, contents: &dyn Contents) -> Result<(), Failure> {
         if let Some(from) = self.path.last().filter(|_| self.path.contains(&owner)) {
             return Err(Failure::Loop { from: from.clone(), to: owner });
         }
         if self.octets > MAX_OCTETS {
             return Ok(());
         }
-        let records = self.zone.contents.records(&owner, RecordType::Txt);
+        let records = contents.records(&owner, RecordType::Txt);
         self.octets += records.iter().filter_map(text_of).map(|text| text.len()).sum::<usize>();
         if let Some((_, _, text)) = only_policy(&records) {
             self.path.push(owner);
@@ -105,13 +109,15 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// The owner in this zone whose TXT records answer for a name, after wildcards and CNAME records.
-    fn owner_of(&self, mut name: Name) -> Option<Name> {
+    /// The owner whose TXT records answer for a name, after wildcards and CNAME records, and the contents of its zone.
+    fn owner_of(&self, mut name: Name) -> Option<(Name, &'a dyn Contents)> {
         for _ in 0..=MAX_CNAMES {
-            let Located::Owner(owner) = self.zone.locate(&name)? else { return None };
-            match self.zone.contents.records(&owner, RecordType::Cname).pop() {
+            let enclosing = self.zones.iter().filter(|zone| name.is_within(&zone.site.apex));
+            let zone = enclosing.max_by_key(|zone| zone.site.apex.label_count())?;
+            let Located::Owner(owner) = zone.locate(&name)? else { return None };
+            match zone.contents.records(&owner, RecordType::Cname).pop() {
                 Some(RData::Cname(next)) => name = next,
-                _ => return Some(owner),
+                _ => return Some((owner, zone.contents)),
             }
         }
         None
