@@ -237,6 +237,28 @@ fn harmful_edits_name_the_dependent_record(wire: &Wire) {
 }
 
 #[test]
+fn notes_name_an_spf_policy_that_an_edit_leaves_behind() {
+    // The terms of the policy, the edit, and the text of its note.
+    let cases = [
+        ("ip4:192.0.2.25", "mail A 192.0.2.50", "the SPF policy still allows 192.0.2.25 instead"),
+        ("ip4:192.0.2.0/24", "mail A 192.0.2.50", "check that the server there accepts it"),
+        ("mx", r#"@ TXT "proof=2""#, "the new texts replace the SPF policy"),
+    ];
+    let wire = &Wire::Typed;
+    wire.run(async {
+        let rig = unlimited(wire).await;
+        for (number, (terms, step, expected)) in cases.into_iter().enumerate() {
+            let pair = Pair::new(rig.member(), rig.member(), number).await;
+            pair.edit(&format!(r#"@ TXT "v=spf1 {terms} -all""#)).await;
+            let change = json!({"changes": [item(&pair.named("ZONE"), step)]});
+            let done = rig.member().in_zone(&pair.id).post("/changesets", change).await.is(202);
+            let notes = messages(&done, "notes");
+            assert!(matches!(&notes[..], [only] if only.contains(expected)), "{step}: {notes:?}");
+        }
+    });
+}
+
+#[test]
 fn check_of_a_zone_finds_what_another_zone_has_lost() {
     let wire = &Wire::Typed;
     wire.run(async {

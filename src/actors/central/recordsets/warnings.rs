@@ -19,7 +19,7 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::ns_addresses;
 use crate::domain::zone::alias::ADDRESS_TYPES;
-use crate::domain::zone::check::changes::{Call, Changed, MAX_CHANGES, MAX_WARNINGS, Reach};
+use crate::domain::zone::check::changes::{Call, Changed, Edit, MAX_CHANGES, MAX_WARNINGS, Reach};
 use crate::domain::zone::check::dependents::Place;
 use crate::domain::zone::check::{self, Code, Excerpt, Set, Site, Warning, neighbours};
 use crate::domain::zone::recordset::Recordset;
@@ -157,6 +157,7 @@ async fn of_write(
         found.extend(check::by_itself(&site, set).into_iter().chain(related.next().unwrap_or_default()));
         found.truncate(MAX_WARNINGS);
     }
+    found.extend(edits.iter().flat_map(Edit::replaced_policy));
     let reach = Reach::of(&zone.name, &edits, write.call);
     if !reach.is_empty() {
         let sets = dependents::find(tx, cx, zone, &edits, &reach).await?;

@@ -9,7 +9,7 @@ use super::excerpt::MAX_RECORDS;
 use super::mail::is_spf_policy;
 use super::records::named_host;
 use super::targets::{ACME_LABEL, has_label};
-use super::{Set, is_reverse, spf, text_of};
+use super::{Code, Set, Warning, is_reverse, spf, text_of};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
@@ -101,6 +101,16 @@ impl Edit {
     pub(crate) fn needs_zone(&self, apex: &Name) -> bool {
         !self.after.records.is_empty() && self.after.needs_zone(apex)
             || !Reach::of(apex, std::slice::from_ref(self), Call::Single).is_empty()
+    }
+
+    /// The note for other texts that replace an SPF policy, as when a text is set that was meant to be added.
+    pub(crate) fn replaced_policy(&self) -> Vec<Warning> {
+        let set = &self.after;
+        if set.kind != RecordType::Txt || set.records.is_empty() || !self.is_removal() {
+            return Vec::new();
+        }
+        let harm = "the new texts replace the SPF policy, so the name has none";
+        set.unsilenced(vec![set.warning(Code::FollowsChange, harm, "add it again if the name sends mail")])
     }
 
     /// Whether these are the addresses or the CNAME of a host, or a text that marks who manages it.

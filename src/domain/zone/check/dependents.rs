@@ -222,6 +222,15 @@ impl Comparison<'_> {
                 format!("through {name}, the SPF policy now allows {}", listed(&new.values)),
                 "check that it still allows every server that sends mail",
             ),
+            Role::Host if is_mail_server && self.policy_stays_behind(&removed, &added) => (
+                Code::FollowsChange,
+                format!(
+                    "incoming mail now goes to {}, but the SPF policy still allows {} instead",
+                    listed(&added),
+                    listed(&removed)
+                ),
+                "correct the policy if that server also sends mail",
+            ),
             Role::Host if is_mail_server => (
                 Code::FollowsChange,
                 format!("incoming mail now goes to {}", listed(&new.values)),
@@ -235,6 +244,13 @@ impl Comparison<'_> {
             _ => return None,
         };
         Some(set.warning(code, harm, correction))
+    }
+
+    /// Whether the SPF policy at the recordset's name allows the `removed` addresses of a server, but not the `added` ones.
+    fn policy_stays_behind(&self, removed: &[Mention], added: &[Mention]) -> bool {
+        let texts = self.after.contents.records(&self.set.name, RecordType::Txt);
+        let policy = texts.iter().find(|text| is_spf_policy(text));
+        policy.is_some_and(|policy| self.allows(policy, removed) && !self.allows(policy, added))
     }
 
     /// Whether the SPF policy `data` still allows all `servers` after the change, as far as this zone tells.
