@@ -179,6 +179,7 @@ fn correct_edits_have_no_warning() {
         &["merge autodiscover CNAME auto.example.net.\n_sip._tls SRV 100 1 443 sip.example.net."],
         &["merge app A 192.0.2.50\napp HTTPS 1 . ipv4hint=192.0.2.50"],
         &["merge mail A 192.0.2.50"],
+        &[r#"@ TXT "v=spf1 a mx ~all""#, "merge @ A 203.0.113.1"],
     ];
     let wire = &Wire::Typed;
     wire.run(async {

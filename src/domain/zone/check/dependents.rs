@@ -10,7 +10,7 @@ use super::dependency::{Dependency, dependencies};
 use super::mail::is_spf_policy;
 use super::spf_lookups::check_includes;
 use super::targets::{Lack, Zone, may_be_absent};
-use super::{Code, Excerpt, Set, Site, Stored, Warning};
+use super::{Code, Excerpt, Set, Site, Stored, Warning, spf};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
@@ -201,7 +201,7 @@ impl Comparison<'_> {
                     "correct the hint",
                 )
             }
-            Role::Sender if self.is_merge && !self.allows(data, &removed) => (
+            Role::Sender if self.is_merge && !is_lenient(data) && !self.allows(data, &removed) => (
                 Code::MovesMail,
                 format!(
                     "the SPF term a follows {name}, so mail from {} is no longer allowed",
@@ -276,6 +276,12 @@ impl Comparison<'_> {
         }
         servers.iter().all(|server| allowed.iter().any(|value| server.matches(value).is_some()))
     }
+}
+
+/// Whether an SPF policy asks receivers not to reject other senders. Without `all`, another policy usually decides that.
+fn is_lenient(policy: &RData) -> bool {
+    let terms = spf::terms_of(policy).unwrap_or_default();
+    terms.iter().any(|term| term.starts_with(['~', '?']) && spf::mechanism(term) == "all")
 }
 
 fn listed(values: &[Mention]) -> String {

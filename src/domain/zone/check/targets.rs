@@ -192,7 +192,7 @@ impl Zone<'_> {
     fn hidden_wildcard(&self, set: &Set) -> Option<Warning> {
         let apex = &self.site.apex;
         let host = set.host_without_address(apex).filter(|host| self.can_judge(host))?;
-        if self.resolves(&host) {
+        if self.resolves(&host) || self.is_mail_domain(&host) {
             return None;
         }
         for parent in host.ancestors().take_while(|parent| parent.is_within(apex)) {
@@ -211,6 +211,12 @@ impl Zone<'_> {
             }
         }
         None
+    }
+
+    /// Whether a name has mail servers and an SPF policy of its own, as a provider's name for bounces does.
+    fn is_mail_domain(&self, name: &Name) -> bool {
+        self.contents.has(name, RecordType::Mx)
+            && self.contents.records(name, RecordType::Txt).iter().any(is_spf_policy)
     }
 
     fn resolves(&self, name: &Name) -> bool {

@@ -107,6 +107,8 @@ fn each_mistake_gets_its_code() {
         ("* A 192.0.2.1 | shop TXT proof", "hides_wildcard"),
         ("* CNAME a.example. | s1._domainkey.shop CNAME s1.a.example.", "hides_wildcard"),
         ("* A 192.0.2.1 | * TXT x | _a TXT x | shop A 192.0.2.1 | _a.shop TXT x | a.shop TXT x", ""),
+        (r#"* A 192.0.2.1 | send MX 10 mx.example.net. | send TXT "v=spf1 -all""#, ""),
+        ("* A 192.0.2.1 | shop MX 10 mx.example.net.", "hides_wildcard"),
         (r"www TYPE65402 \# 2 0001", "private_type"),
         ("www 0 A 192.0.2.1", "low_ttl"),
         ("www 1 A 192.0.2.1", "low_ttl"),
