@@ -25,6 +25,11 @@ pub(super) fn is_dkim_name(owner: &Name) -> bool {
     has_label(owner, "_domainkey")
 }
 
+/// Policies and reports have other names: `_domainkey` itself, and those such as `_adsp._domainkey`.
+fn is_selector(owner: &Name) -> bool {
+    is_dkim_name(owner) && owner.labels().next().is_some_and(|label| !label.starts_with('_'))
+}
+
 /// The tag `v=` is optional in a key, so the name and the tags `p=` and `k=` decide too.
 pub(crate) fn is_dkim_key(owner: &Name, text: &str) -> bool {
     let start = text.trim_start_matches(|c: char| !c.is_ascii_alphanumeric());
@@ -39,8 +44,8 @@ pub(super) fn check(site: &Site, set: &Set, found: &mut Vec<Warning>) {
     let texts: Vec<String> = set.records.iter().filter_map(text_of).collect();
     // The warning quotes no record, and is the only one: the other records may be further lines of the key.
     if let Some(index) = texts.iter().position(|text| private_key::is_in(text)) {
-        let harm = "the text holds a private key, which is now public";
-        let correction = "replace the key wherever it is used, and publish only the new public key";
+        let harm = "the text holds a private key, which anyone can read once it is published";
+        let correction = "publish only the public key, and replace the pair if this was published";
         found.push(Warning { index, ..set.warning(Code::PrivateKey, harm, correction) });
         return;
     }
@@ -59,6 +64,7 @@ pub(super) fn check(site: &Site, set: &Set, found: &mut Vec<Warning>) {
     }
     let is_loose_end = |text: &String| matches!(text.as_str(), "-all" | "~all" | "?all");
     let is_split = texts.iter().any(is_loose_end);
+    let lacks_key = is_selector(&set.name) && !texts.iter().any(|text| is_dkim_key(&set.name, text));
     for (index, (data, text)) in set.records.iter().zip(&texts).enumerate() {
         let start = text.trim_start_matches(|c: char| !c.is_ascii_alphanumeric());
         let flaw = if spf::after_version(start).is_some() {
@@ -80,6 +86,7 @@ pub(super) fn check(site: &Site, set: &Set, found: &mut Vec<Warning>) {
                 .or_else(|| leftover(text))
                 .or_else(|| invisible_character(text))
                 .or_else(|| fragment(&set.name, text).filter(|_| !is_split))
+                .or_else(|| no_key(text).filter(|_| lacks_key))
         };
         found
             .extend(flaw.map(|(code, harm, correction)| set.warning(code, harm, correction).at(index, data)));
@@ -88,13 +95,21 @@ pub(super) fn check(site: &Site, set: &Set, found: &mut Vec<Warning>) {
 
 /// SPF terms or a DKIM key without the rest of their record, which is how some instructions show them.
 fn fragment(owner: &Name, text: &str) -> Option<Flaw> {
-    if ["include:", "ip4:", "ip6:"].into_iter().any(|term| text.starts_with(term)) {
+    let starts = ["include:", "ip4:", "ip6:", "spf1 ", "v=spf 1", "v= spf1", "v = spf1"];
+    if starts.into_iter().any(|start| text.starts_with(start)) {
         let harm = "the text lacks v=spf1, so receivers ignore its senders";
         return Some((Code::InvalidSpf, harm.to_owned(), "put them in the name's one SPF policy"));
     }
     let harm = "the DKIM key has no tag p, so signatures fail";
     (is_dkim_name(owner) && dkim::is_bare_key(text))
         .then(|| (Code::InvalidDkim, harm.to_owned(), "write v=DKIM1; p= and the whole key as one record"))
+}
+
+/// The flaw of a text at a selector that has no key. The exception is the mark that external-dns puts beside its records.
+fn no_key(text: &str) -> Option<Flaw> {
+    let harm = "the text is no DKIM key, so signatures fail";
+    (!text.contains("heritage="))
+        .then(|| (Code::InvalidDkim, harm.to_owned(), "use the provider's value that has the tag p="))
 }
 
 /// An invisible character or a curly quote at either end, with which a verification string no longer matches.
@@ -178,6 +193,13 @@ mod tests {
             ("s._domainkey", "v=dkim1 p=AQEB", "invalid_dkim"),
             ("s._domainkey", "k=rsa p=AQEB", "invalid_dkim"),
             ("_domainkey", "t=y; o=~", ""),
+            ("s._domainkey", "Find this record in the control panel", "invalid_dkim"),
+            ("s._domainkey", "v=DKIM1; p= | revoked in May", ""),
+            ("cname-s._domainkey", "heritage=external-dns,external-dns/owner=a", ""),
+            ("_adsp._domainkey", "dkim=all", ""),
+            ("_report._domainkey", "ra=reports", ""),
+            ("a", "v=spf 1 mx -all", "invalid_spf"),
+            ("a", "spf1 mx -all", "invalid_spf"),
             ("a", "site-verification=ab\u{200b}cd", "copying_leftover"),
             ("a", "site-veri\u{ad}fication=abcd", "copying_leftover"),
             ("a", "code:\u{a0}abcd", "copying_leftover"),
@@ -200,8 +222,8 @@ mod tests {
         ] {
             let found = Vec::from_iter(warnings(label, &texts).iter().map(Warning::to_string));
             let expected = format!(
-                "{label}.example.org. TXT: the text holds a private key, which is now public; replace the key \
-                 wherever it is used, and publish only the new public key [private_key]"
+                "{label}.example.org. TXT: the text holds a private key, which anyone can read once it is \
+                 published; publish only the public key, and replace the pair if this was published [private_key]"
             );
             assert_eq!(found, [expected]);
         }
