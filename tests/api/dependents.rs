@@ -276,6 +276,18 @@ fn check_of_a_zone_finds_what_another_zone_has_lost() {
 }
 
 #[test]
+fn deletion_of_a_delegation_names_its_ds_record() {
+    let wire = &Wire::Typed;
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let pair = Pair::new(rig.member(), rig.member(), 0).await;
+        pair.edit("dev NS ns.example.com.").await;
+        assert_eq!(pair.edit(&format!("dev DS 1 13 2 {}", "ab".repeat(32))).await, [""; 0]);
+        pair.assert_warnings(&pair.edit("dev NS").await, &[("dev.ZONE. DS", "ds_without_ns")]);
+    });
+}
+
+#[test]
 fn delegation_of_a_hosted_zone_must_name_its_servers() {
     let wire = &Wire::Typed;
     wire.run(async {

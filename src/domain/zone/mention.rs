@@ -57,6 +57,8 @@ pub(crate) enum Role {
     MailPolicy,
     /// The zone that an NS record delegates.
     Delegation,
+    /// The delegation that a DS record secures.
+    Secured,
     /// The owner of an address, whose IPv4 and IPv6 addresses usually change together.
     OtherFamily,
 }

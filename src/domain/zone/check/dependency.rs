@@ -30,6 +30,7 @@ pub(crate) fn dependencies(owner: &Name, data: &RData) -> Vec<Dependency> {
     let own = |role| Dependency { role, name: owner.clone() };
     match data.record_type() {
         RecordType::A | RecordType::Aaaa => return vec![own(Role::OtherFamily)],
+        RecordType::DS => return vec![own(Role::Secured)],
         // Receivers do not read this type.
         RecordType::Spf => return Vec::new(),
         _ => {}
@@ -92,6 +93,7 @@ mod tests {
             ("o.test.", "SRV", "1 2 3 a.test.", "Host a.test."),
             ("o.test.", "NS", "a.test.", "Host a.test., Delegation o.test."),
             ("o.test.", "ALIAS", "a.test.", "Target a.test."),
+            ("o.test.", "DS", "1 13 1 0123456789abcdef0123456789abcdef01234567", "Secured o.test."),
             ("o.test.", "DNAME", "a.test.", ""),
             ("o.test.", "PTR", "a.test.", ""),
             ("o.test.", "HTTPS", "1 . ipv4hint=192.0.2.1", "Service o.test."),

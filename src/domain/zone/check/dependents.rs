@@ -100,8 +100,8 @@ fn compare(site: &Site, set: &Set, place: Place, excerpt: &Excerpt, is_merge: bo
         dependencies(&set.name, data).into_iter().map(move |dependency| (index, data, dependency))
     });
     for (index, data, dependency) in all.take(MAX_COMPARED) {
-        // All addresses of a recordset would get the same note.
-        let is_repeat = index > 0 && dependency.role == Role::OtherFamily;
+        // All addresses of a recordset would get the same remark, and so would all DS records.
+        let is_repeat = index > 0 && matches!(dependency.role, Role::OtherFamily | Role::Secured);
         if !is_repeat && !may_be_absent(&site.apex, &set.name, &dependency) {
             found.extend(comparison.remark(data, &dependency).map(|remark| remark.at(index, data)));
         }

@@ -130,6 +130,8 @@ pub(super) enum Lack {
     Sender,
     /// The name in an SPF term `mx:` has no MX record.
     MailSenders,
+    /// A DS record has no NS records beside it.
+    Delegation,
     /// A delegation leads to the pool, which has no such zone.
     ChildZone,
     /// A delegation names a server that the hosted zone does not.
@@ -227,12 +229,7 @@ impl Zone<'_> {
     fn lacks_companion(&self, set: &Set) -> Option<Warning> {
         match set.kind {
             RecordType::DS if !self.contents.has(&set.name, RecordType::Ns) => {
-                let harm = "there are no NS records beside it, so it secures nothing";
-                Some(set.warning(
-                    Code::DsWithoutNs,
-                    harm,
-                    "add the NS records of the child zone, or delete it",
-                ))
+                Some(self.warning(set, &set.name, Lack::Delegation))
             }
             RecordType::Spf => {
                 let texts = self.contents.records(&set.name, RecordType::Txt);
@@ -268,6 +265,7 @@ impl Zone<'_> {
             (Role::Delegation, _) if self.is_foreign && *name == self.site.apex => {
                 (!self.contents.records(name, RecordType::Ns).contains(data)).then_some(Lack::Server)
             }
+            (Role::Secured, _) => (!self.contents.has(name, RecordType::Ns)).then_some(Lack::Delegation),
             (_, Located::Cut(_)) => None,
             (Role::Canonical, Located::Nowhere) => Some(Lack::Name),
             (Role::Host, Located::Owner(owner)) if is_cname(&owner) => Some(Lack::OwnAddress),
@@ -332,6 +330,10 @@ impl Zone<'_> {
                 let kind = if lack == Lack::Sender { "A or AAAA" } else { "MX" };
                 let harm = format!("{name} has no {kind} record, so its SPF term allows no server");
                 set.warning(Code::MissingSpfHost, harm, "add one there, or remove the term")
+            }
+            Lack::Delegation => {
+                let harm = "there are no NS records beside it, so it secures nothing";
+                set.warning(Code::DsWithoutNs, harm, "add the NS records of the child zone, or delete it")
             }
             Lack::ChildZone => {
                 let harm = "the name server is this service's, which has no such zone, so resolvers fail";
