@@ -84,6 +84,17 @@ export function editorTests() {
     });
   });
 
+  test('a wrapped SPF policy is one record, and an added DMARC policy replaces the stored one', async () => {
+    await open(server, await server.zone('policy.example.', [['_dmarc', 'TXT', '"v=DMARC1; p=none"']]), async (page) => {
+      await addRecord(page, '@', 'TXT', 'v=spf1 mx\ninclude:spf.exam\nple.net -all');
+      await addRecord(page, '_dmarc', 'TXT', 'v=DMARC1; p=reject');
+      await shows(page, 'Replaced the DMARC policy');
+      await applyDraft(page, 'Apply 2 changes');
+      await server.resolves('policy.example', 'TXT', '"v=spf1 mx include:spf.example.net -all"');
+      await server.resolves('_dmarc.policy.example', 'TXT', '"v=DMARC1; p=reject"');
+    });
+  });
+
   test('an added SPF policy is joined with the stored or the drafted one', async () => {
     await open(server, await server.zone('spf.example.', [['@', 'TXT', '"proof"', '"v=spf1 mx -all"']]), async (page) => {
       await click(page, 'Add record');

@@ -12,7 +12,7 @@ import { ask, field, input, notice, select, toast } from '../lib/ui.js';
 import { allows, isCoveredByRules, isOfAlias, rulesOf } from './access.js';
 import { ADDRESS_TYPES } from './alias.js';
 import { itemOf, keyOf, listRecordsets, stored } from './draft.js';
-import { unwrapped, withOnePolicy } from './mail.js';
+import { unwrapped, withOneDmarcPolicy, withOnePolicy } from './mail.js';
 import { TYPES, completed } from './record-types.js';
 import { valuesEditor } from './values.js';
 
@@ -217,7 +217,8 @@ export function openEditor(page, draft, start, saved) {
     if (typed.length === 0) throw new Error('Enter at least one value.');
     const earlier = start ?? await present(page, draft, set);
     const kept = start ? null : earlier.new;
-    const records = start ? typed : merged(earlier, typed);
+    const all = start ? typed : merged(earlier, typed);
+    const records = withOneDmarcPolicy(set.type, all, typed);
     const joined = start ? null : await withOnePolicy(page, earlier, records);
     const now = {
       records: joined ?? records,
@@ -240,6 +241,7 @@ export function openEditor(page, draft, start, saved) {
     close();
     draft.putAll(edits);
     if (joined) toast('Joined the SPF policies, because a name can have only one');
+    if (records.length < all.length) toast('Replaced the DMARC policy, because a name can have only one');
   });
   keepOnExpiry(opened, () => ({ start, fields: valuesOf({ name, type, ttl, description }), lines: values.read() }));
 }
