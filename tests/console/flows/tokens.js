@@ -201,13 +201,17 @@ export function tokenTests() {
     await server.api('POST', `${await server.zone('lent.example.')}/shares`, { target_project_id: 'partner' });
     const token = await server.token('partner', 'partner', 'member');
     const partner = Object.assign(Object.create(server), { headers: { 'X-Auth-Token': token } });
-    for (const name of ['first.example.', 'second.example.']) await partner.zone(name);
+    for (const name of ['first.example.', 'second.example.', '113.0.203.in-addr.arpa.']) await partner.zone(name);
     await as(token, '/zones', async (page) => {
       await shows(row(page, 'lent.example.'), 'Other project');
       assert.equal(await page.getByText('Other project', { exact: true }).count(), 1);
       await click(page, 'Select first.example.', 'checkbox');
       await click(page, 'Select all');
-      await shows(page, 'Left out 1 zone of other projects');
+      await shows(page, 'Left out 1 zone of other projects and 1 reverse zone');
+      await page.setViewportSize({ width: 390, height: 800 });
+      const toast = await page.locator('.toast').last().boundingBox();
+      const bar = await page.locator('.bulk').boundingBox();
+      assert.ok(toast.y + toast.height <= bar.y || toast.y >= bar.y + bar.height, 'the toast leaves the buttons free');
       await shows(page, '2 selected');
       await click(page, 'Select lent.example.', 'checkbox');
       await click(page, 'Select all');

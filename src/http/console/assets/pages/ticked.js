@@ -6,6 +6,7 @@ import { fill, h } from '../lib/dom.js';
 import { count, number } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { naturally } from '../lib/order.js';
+import { isReverse } from '../lib/reverse.js';
 import { button, field, iconButton, input, toast } from '../lib/ui.js';
 import { isOfOtherProject, mayCreateZone } from '../zone/access.js';
 import { pasteFields } from './paste.js';
@@ -51,13 +52,18 @@ export function tickedZones(session, { loadAll, allProjects, redraw, reload, clo
     redraw();
     drawBar();
   };
-  // As with the client's patterns, another project's zone is changed only if the user picks it.
+  // As with the client's patterns, another project's zone or a reverse zone is changed only if the user picks it.
+  // A ticked reverse zone shows that reverse zones are meant.
   const selectAll = async () => {
     const unticked = (await loadAll()).filter((zone) => isSelectable(zone) && !ticked.has(zone.id));
     const own = unticked.filter((zone) => !isOfOtherProject(session, zone));
-    set([...ticked.values(), ...own]);
-    const skipped = unticked.length - own.length;
-    if (skipped > 0) toast(`Left out ${count(skipped, 'zone')} of other projects. Tick each one that you mean.`);
+    const takesReverse = [...ticked.values()].some((zone) => isReverse(zone.name));
+    const meant = own.filter((zone) => takesReverse || !isReverse(zone.name));
+    set([...ticked.values(), ...meant]);
+    const skipped = [];
+    if (own.length < unticked.length) skipped.push(`${count(unticked.length - own.length, 'zone')} of other projects`);
+    if (meant.length < own.length) skipped.push(count(own.length - meant.length, 'reverse zone'));
+    if (skipped.length > 0) toast(`Left out ${skipped.join(' and ')}. Tick each one that you mean.`);
   };
   const drawBar = () => {
     const zones = [...ticked.values()].sort((one, other) => naturally(one.name, other.name));
