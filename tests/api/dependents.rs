@@ -11,7 +11,8 @@ use crate::support::{Caller, Rig, on_every_wire};
 on_every_wire!(
     harmful_edits_name_the_dependent_record,
     other_projects_and_guests_see_no_dependent_record,
-    single_calls_have_warnings_and_notes_in_headers
+    single_calls_have_warnings_and_notes_in_headers,
+    zone_lists_the_records_of_other_zones_that_depend_on_it
 );
 
 /// The records of `ZONE`, in the form that [`item`] reads.
@@ -314,6 +315,47 @@ fn other_projects_and_guests_see_no_dependent_record(wire: &Wire) {
         let guest = Pair { caller: stranger, ..own };
         guest.edit("relay A 192.0.2.26").await;
         assert_eq!(guest.edit("relay A").await, [""; 0]);
+    });
+}
+
+fn zone_lists_the_records_of_other_zones_that_depend_on_it(wire: &Wire) {
+    wire.run(async {
+        let rig = unlimited(wire).await;
+        let pair = Pair::new(rig.member(), rig.member(), 0).await;
+        pair.edit("lab NS ns.example.com.").await;
+        rig.member().zone("dev.z0.example.").await;
+        rig.member().zone("test.z0.example.").await;
+        pair.edit("test NS ns1.example.net. | ns2.example.net.").await;
+        let third = rig.member().zone("third.example.").await;
+        let records = [
+            "apex CNAME z0.example.",
+            "delegated CNAME db.lab.z0.example.",
+            "child CNAME www.dev.z0.example.",
+            "delegated-child CNAME www.test.z0.example.",
+            "alike CNAME xz0.example.",
+            r#"text TXT "see z0.example""#,
+        ];
+        let changes = records.map(|text| item("third.example", text));
+        rig.member().in_zone(&third).post("/changesets", json!({"changes": changes})).await.is(202);
+
+        let found = rig.member().in_zone(&pair.id).get("/dependents").await.is(200).has("total", 5);
+        let line = |one: &Value| ["name", "type", "record"].map(|key| one[key].as_str().unwrap()).join(" ");
+        let mut lines = Vec::from_iter(found["dependents"].as_array().unwrap().iter().map(line));
+        lines.sort();
+        let expected = [
+            "apex.third.example. CNAME z0.example.",
+            "delegated.third.example. CNAME db.lab.z0.example.",
+            "mail._domainkey.o0.example. CNAME mail._domainkey.z0.example.",
+            "o0.example. MX 10 relay.z0.example.",
+            r#"o0.example. TXT "v=spf1 include:_sp" "f.z0.example -all""#,
+        ];
+        assert_eq!(lines, expected);
+
+        let stranger = rig.of("p2", "member,reader");
+        let foreign = Pair::new(rig.member(), stranger, 1).await;
+        rig.member().in_zone(&foreign.id).get("/dependents").await.is(200).has("total", 0);
+        rig.member().in_zone(&pair.id).post("/shares", json!({"target_project_id": "p2"})).await.succeeds();
+        stranger.in_zone(&pair.id).get("/dependents").await.is(200).has("total", 0);
     });
 }
 

@@ -228,6 +228,7 @@ pub(super) fn all() -> Vec<Input> {
         input(Heavy, "GET /v2/zones/{zone_id}/delegation", 200, "a heavy zone, without resolvers"),
         input(Heavy, "GET /v2/delegation?name=example.org", 200, "without resolvers"),
         input(Heavy, "GET /v2/zones/{zone_id}/warnings", 200, "a heavy zone"),
+        input(Heavy, "GET /v2/zones/{zone_id}/dependents", 200, "a heavy zone"),
         input(Heavy, "GET /v2/recordsets/{recordset_id}", 301, "the largest record"),
         input(Heavy, "GET /v2/zones/tasks/exports/{complete_export}/export", 200, "a heavy zone"),
         input(Heavy, "GET /admin/zones/export/{zone_id}", 200, "a heavy zone").admin(),

@@ -71,6 +71,7 @@ mod transfer_accepts;
 mod transfer_requests;
 mod tsigkeys;
 mod warnings;
+mod zone_dependents;
 mod zones;
 
 use actix_web::dev::HttpServiceFactory;

@@ -195,6 +195,21 @@ export function zoneTests() {
     });
   });
 
+  test('deleting a zone names the records that depend on it', async () => {
+    const zone = await server.zone('corp.example.', [['mail', 'A', '192.0.2.25']]);
+    await server.zone('brand.example.', [['@', 'MX', '10 mail.corp.example.']]);
+    await open(server, `${zone}/settings`, async (page) => {
+      await click(page, 'Delete…');
+      await shows(page.getByRole('dialog'), 'brand.example. MX 10 mail.corp.example.');
+      await click(page, 'Cancel');
+      await page.route('**/dependents', (route) => route.abort());
+      await click(page, 'Delete…');
+      await shows(page, 'that depend on this zone has failed');
+      await complete(page, { 'Type the zone’s name to confirm': 'corp.example' }, 'Delete zone');
+      await server.resolves('corp.example', 'SOA');
+    });
+  });
+
   test('deleting a zone whose DS record was offered warns, and undeleting brings back its key', async () => {
     const zone = await server.shortLivedZone('back.example.');
     await server.api('PUT', `${zone}/dnssec`, { enabled: true });

@@ -16,6 +16,7 @@ use crate::domain::zone::check::dependents::Place;
 use crate::domain::zone::occlusion::Served;
 use crate::domain::zone::recordset_rules::is_delegation;
 use crate::store::repo::occlusion;
+use crate::store::repo::recordsets::dependents::Candidate;
 use crate::store::repo::recordsets::{self, dependents};
 use crate::store::{StoreError, Tx};
 use crate::transport::Cx;
@@ -57,13 +58,6 @@ pub(super) async fn find(
     edits: &[Edit],
     reach: &Reach,
 ) -> Result<Vec<(Set, Place)>, StoreError> {
-    let mut candidates = vec![(dependents::in_zone(tx, zone.id, reach).await?, Place::SameZone)];
-    // The guest of a share must not learn of the owner's other zones, nor a token of those outside its rules.
-    if reach.crosses_zones && has_direct_access(cx, zone.project_id.as_ref()) {
-        let mut zones = dependents::other_zones(tx, zone).await?;
-        zones.retain(|(id, _)| cx.caller.rules_allow_reading(*id));
-        candidates.push((dependents::in_other_zones(tx, zones, &zone.name, reach).await?, Place::OtherZone));
-    }
     let mut known = HashSet::new();
     let mut found = Vec::new();
     for Edit { after, .. } in edits {
@@ -80,20 +74,45 @@ pub(super) async fn find(
             }
         }
     }
-    for (sets, place) in candidates {
-        for (count, (stored, description)) in (1_usize..).zip(sets) {
-            if count.is_multiple_of(SETS_PER_YIELD) {
-                tokio::task::yield_now().await;
-            }
-            if place == Place::OtherZone || known.insert((stored.name.clone(), stored.kind)) {
-                let set = Set { description, ..Set::read(stored.name, stored.kind, &stored.records) };
-                if reach.concerns(&set) {
-                    found.push((set, place));
-                }
-            }
+    let mut candidates = dependents::in_zone(tx, zone.id, reach).await?;
+    candidates.retain(|(stored, _)| known.insert((stored.name.clone(), stored.kind)));
+    let own = concerned(candidates, reach).await;
+    found.extend(own.into_iter().map(|set| (set, Place::SameZone)));
+    let others = in_other_zones(tx, cx, zone, reach).await?;
+    found.extend(others.into_iter().map(|set| (set, Place::OtherZone)));
+    Ok(found)
+}
+
+/// The recordsets of the project's other zones that are within `reach`.
+pub(super) async fn in_other_zones(
+    tx: &mut dyn Tx,
+    cx: &Cx,
+    zone: &Zone,
+    reach: &Reach,
+) -> Result<Vec<Set>, StoreError> {
+    // The guest of a share must not learn of the owner's other zones, nor a token of those outside its rules.
+    if !reach.crosses_zones || !has_direct_access(cx, zone.project_id.as_ref()) {
+        return Ok(Vec::new());
+    }
+    let mut zones = dependents::other_zones(tx, zone).await?;
+    zones.retain(|(id, _)| cx.caller.rules_allow_reading(*id));
+    let candidates = dependents::in_other_zones(tx, zones, &zone.name, reach).await?;
+    Ok(concerned(candidates, reach).await)
+}
+
+/// Parses `candidates`, and keeps those that are within `reach`.
+async fn concerned(candidates: Vec<Candidate>, reach: &Reach) -> Vec<Set> {
+    let mut found = Vec::new();
+    for (count, (stored, description)) in (1_usize..).zip(candidates) {
+        if count.is_multiple_of(SETS_PER_YIELD) {
+            tokio::task::yield_now().await;
+        }
+        let set = Set { description, ..Set::read(stored.name, stored.kind, &stored.records) };
+        if reach.concerns(&set) {
+            found.push(set);
         }
     }
-    Ok(found)
+    found
 }
 
 /// The first of the users' recordsets at and below `cuts`, apart from the delegations themselves.

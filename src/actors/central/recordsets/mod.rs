@@ -22,3 +22,4 @@ mod sink;
 pub(super) mod targets;
 mod warnings;
 mod writes;
+mod zone_dependents;

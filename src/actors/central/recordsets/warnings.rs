@@ -290,14 +290,14 @@ async fn load_missing(tx: &mut dyn Tx, zone: ZoneId, excerpt: &mut Excerpt) -> R
 
 /// Runs `judge` on as many of the first recordsets as the limits allow, which is at least one, and loads the names that
 /// it asks for. One whose names are not all loaded after the last round gets no warning.
-async fn with_names<T: Sync>(
+pub(super) async fn with_names<T: Sync, R: Clone + Send>(
     tx: &mut dyn Tx,
     zone: ZoneId,
     sets: &[T],
     excerpt: &mut Excerpt,
-    judge: impl Fn(&T, &Excerpt) -> Vec<Warning> + Send,
-) -> Result<Vec<Vec<Warning>>, StoreError> {
-    let (mut found, mut room): (Vec<Option<Vec<Warning>>>, _) = (vec![None; sets.len()], MAX_LOOKUPS);
+    judge: impl Fn(&T, &Excerpt) -> Vec<R> + Send,
+) -> Result<Vec<Vec<R>>, StoreError> {
+    let (mut found, mut room): (Vec<Option<Vec<R>>>, _) = (vec![None; sets.len()], MAX_LOOKUPS);
     for _ in 0..MAX_ROUNDS {
         let (mut wanted, mut lookups, mut end) = (HashSet::new(), 0, found.len());
         for (at, (set, slot)) in

@@ -53,6 +53,21 @@ struct Delegation {
     ds_was_offered: bool,
 }
 
+#[derive(Debug, Deserialize)]
+struct Dependents {
+    dependents: Vec<Dependent>,
+    /// Includes those that the server did not list.
+    total: usize,
+}
+
+#[derive(Debug, Deserialize)]
+struct Dependent {
+    name: String,
+    #[serde(rename = "type")]
+    kind: String,
+    record: String,
+}
+
 pub(in crate::cli::client) async fn list(client: &Client, name: Option<&str>) -> anyhow::Result<()> {
     let zones = client.list::<DeletedZone>(DELETED_ZONES, &[("name", name)], ("zones", "id")).await?;
     client.print(&zones, || table(&COLUMNS, &zones))
@@ -66,6 +81,7 @@ pub(in crate::cli::client) async fn delete(
 ) -> anyhow::Result<()> {
     let zone = client.zone(zone).await?;
     let path = zone.path();
+    warn_of_dependents(client, &zone).await;
     if !yes && io::stdin().is_terminal() && io::stderr().is_terminal() {
         confirm(client, &zone).await?;
     }
@@ -80,6 +96,31 @@ pub(in crate::cli::client) async fn delete(
     }
     let state = if wait { "is deleted" } else { "is being deleted" };
     client.print(&zone, || format!("{} {state}\n", printable(&zone.name)))
+}
+
+/// Names the records of other zones that depend on `zone`. A failure of this check does not stop the deletion.
+async fn warn_of_dependents(client: &Client, zone: &Zone) {
+    let found = match client.get_if_found::<Dependents>(&format!("{}/dependents", zone.path())).await {
+        Ok(Some(found)) if found.total > 0 => found,
+        // Designate and releases up to 0.6.0 do not have the route.
+        Ok(_) => return,
+        Err(error) => {
+            crate::cli::warn(format_args!("failed to look for records that depend on the zone: {error}"));
+            return;
+        }
+    };
+    let mut lines = vec![format!(
+        "these records of other zones depend on names in {} and will fail unless another provider serves those names:",
+        printable(&zone.name)
+    )];
+    for Dependent { name, kind, record } in &found.dependents {
+        lines.push(printable(&format!("{name} {kind} {record}")));
+    }
+    let unlisted = found.total.saturating_sub(found.dependents.len());
+    if unlisted > 0 {
+        lines.push(format!("and {unlisted} more"));
+    }
+    crate::cli::warn(lines.join("\n  "));
 }
 
 /// Finds NS records of the parent's owner that lead to the deleted zone's servers. Ordain removes only those it added.

@@ -245,6 +245,17 @@ impl Reach {
         reach
     }
 
+    /// The reach of the deletion of the whole zone `apex`.
+    pub(crate) fn of_zone(apex: &Name) -> Self {
+        Self {
+            names: HashSet::from([apex.clone()]),
+            subtrees: HashSet::from([apex.clone()]),
+            kinds: DEPENDENT_TYPES.to_vec(),
+            crosses_zones: true,
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.names.is_empty() && self.cuts.is_empty()
     }

@@ -32,6 +32,7 @@ mod targets;
 #[cfg(test)]
 mod tests;
 mod warning;
+pub(crate) mod zone_dependents;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

@@ -97,6 +97,7 @@ pub(super) fn routes(routes: &mut Routes) {
     propagation::routes(routes);
     apex::routes(routes);
     super::warnings::routes(routes);
+    super::zone_dependents::routes(routes);
     dnssec::routes(routes);
     deleted::routes(routes);
     delegation::routes(routes);

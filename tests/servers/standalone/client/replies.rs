@@ -209,6 +209,25 @@ fn deletion_asks_if_a_reply_does_not_say_that_the_zone_is_empty_and_unsigned() {
 }
 
 #[test]
+fn deletion_names_dependent_records_and_goes_on_without_them() {
+    let request = "GET /v2/zones/z1/dependents";
+    let delete = "DELETE /v2/zones/z1";
+    let record = json!({"name": "example.net.", "type": "MX", "record": "10 mail.example.org."});
+    let listed = json!({"dependents": [record], "total": 3});
+    for (reply, expected) in [
+        (listed, "\n  example.net. MX 10 mail.example.org.\n  and 2 more\n"),
+        (json!({}), "failed to look for records that depend on the zone"),
+    ] {
+        let api = MockApi::start([(request, reply), (delete, zone())]);
+        let text = api.run(0, "zone delete example.org --yes");
+        assert!(text.contains(expected), "{text}");
+        assert_eq!(api.writes(), [delete]);
+    }
+    let older = MockApi::start([(delete, zone())]);
+    assert_eq!(older.run(0, "zone delete example.org --yes"), "example.org. is being deleted\n");
+}
+
+#[test]
 fn zone_list_matches_a_part_of_an_international_label() {
     let mut zone = zone();
     zone["name"] = json!("xn--mller-kva.example.");

@@ -8,6 +8,7 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::check::Warning;
 use crate::domain::zone::check::changes::{Call, Changed};
+use crate::domain::zone::check::zone_dependents::DependentRecord;
 use crate::domain::zone::generation::Generation;
 use crate::rpcs;
 use crate::transport::Open;
@@ -17,6 +18,7 @@ rpcs! { @visibility pub(crate), Central;
     "check_zone"        CheckZone       => Open<CheckedPage>, repeatable;
     "check_changes"     CheckChanges    => Open<Vec<Warning>>, repeatable;
     "check_write"       CheckWrite      => Open<Vec<Warning>>, repeatable;
+    "find_zone_dependents" FindZoneDependents => Open<ZoneDependents>, repeatable;
 }
 
 /// Returns a sentence for each of the first 100 recordsets that a DNAME conflict keeps from being served,
@@ -43,6 +45,19 @@ pub(crate) struct CheckedPage {
     pub(crate) warnings: Vec<Warning>,
     /// The last recordset that was checked, unless the zone has no more.
     pub(crate) next: Option<(Name, RecordType)>,
+}
+
+/// Finds the records of the project's other zones that depend on names in a zone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FindZoneDependents {
+    pub(crate) zone_id: ZoneId,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ZoneDependents {
+    /// The first of them.
+    pub(crate) records: Vec<DependentRecord>,
+    pub(crate) total: usize,
 }
 
 /// What releases up to 0.6.0 have instead of [`CheckWrite`]. Its reply has no notes.

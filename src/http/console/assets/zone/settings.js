@@ -2,22 +2,36 @@
 
 /** @import {Dnssec, ZonePage} from '../../types.js' */
 import { h } from '../lib/dom.js';
-import { absolute, words } from '../lib/format.js';
+import { absolute, number, words } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { ask, button, card, field, form, input, notice, submit, toast } from '../lib/ui.js';
 import { nameServersCard, timersCard } from './apex.js';
 import { delegationCard } from './delegation.js';
 
+/** @typedef {{dependents: {name: string, type: string, record: string}[], total: number}} Dependents */
+
+/** @param {Dependents | null} found Null if the check has failed. */
+function dependentsView(found) {
+  if (!found) return h('p', { class: 'hint' }, 'The search for records that depend on this zone has failed.');
+  const { dependents, total } = found;
+  return total > 0 && notice('warn', h('div', {},
+    'These records of other zones depend on names in this zone, and will fail unless another provider serves those names:',
+    h('div', { class: 'dependents', tabindex: 0, role: 'group', 'aria-label': 'Dependent records' },
+      dependents.map(({ name, type, record }) => h('code', { class: 'line' }, `${readable(name)} ${type} ${record}`))),
+    total > dependents.length && `And ${number(total - dependents.length)} more.`));
+}
+
 /** @param {ZonePage} page */
 async function remove({ zone, call }) {
-  // Policy may allow the deletion and not this request.
-  /** @type {Dnssec | null} */
-  const dnssec = await call('GET', '/dnssec').catch(() => null);
+  // Policy may allow the deletion and not these requests.
+  /** @type {[Dnssec | null, Dependents | null]} */
+  const [dnssec, dependents] = await Promise.all([call('GET', '/dnssec').catch(() => null), call('GET', '/dependents').catch(() => null)]);
   const typed = input({ required: true, autofocus: true });
   ask({ title: `Delete ${readable(zone.name)}`, label: 'Delete zone', danger: true }, [
     h('p', {}, 'The zone and all its records are removed from the name servers. You can undelete it until it is purged.'),
     dnssec?.ds_was_offered && notice('warn', 'This zone is signed, and its parent may have its DS record. Until that is removed, '
       + 'any other zone of this name fails validation. The keys are lost when the zone is purged.'),
+    dependentsView(dependents),
     field('Type the zone’s name to confirm', typed),
   ], async () => {
     if (absolute(typed.value).toLowerCase() !== zone.name.toLowerCase()) throw new Error('That is not this zone’s name.');
