@@ -18,7 +18,6 @@ use crate::http::routes::Routes;
 pub(super) fn routes(routes: &mut Routes) {
     routes.at("/zones/{zone_id}/dependents", method_not_allowed).get(list, || {
         Operation::new("listZoneDependents", "Lists the records of other zones that depend on a zone")
-            .within_rules()
             .answers::<DependentsView>(200)
     });
 }

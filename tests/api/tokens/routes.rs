@@ -15,7 +15,7 @@ const NAME: &str = "_acme-challenge.own.example.";
 const PUBLIC: [&str; 4] = ["/console/", "/healthcheck", "/metrics", "/openapi.json"];
 
 /// The statuses for a token that may write one name, a read-only token, and one whose zone is gone.
-const WITHIN_RULES: [(&str, [u16; 3]); 22] = [
+const WITHIN_RULES: [(&str, [u16; 3]); 21] = [
     ("getSession", [200, 200, 200]),
     ("listZones", [200, 200, 200]),
     ("listRecordsets", [200, 200, 200]),
@@ -29,7 +29,6 @@ const WITHIN_RULES: [(&str, [u16; 3]); 22] = [
     ("getZoneNs", [200, 200, 404]),
     ("getZonePropagation", [200, 200, 404]),
     ("listZoneWarnings", [200, 200, 404]),
-    ("listZoneDependents", [200, 200, 404]),
     ("listZoneChanges", [200, 200, 404]),
     ("listZoneRecordsets", [200, 200, 404]),
     ("getRecordset", [200, 200, 404]),

@@ -20,7 +20,7 @@ use super::outbox::EmitFault;
 use super::powerdns::{ChoosePowerdnsZone, FindPowerdnsZones, GetPowerdnsZone, PatchRrsets};
 use super::propagation::GetPropagation;
 use super::recordsets::{CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset};
-use super::warnings::{CheckChanges, CheckWrite, CheckZone, FindZoneDependents, GetZoneWarnings};
+use super::warnings::{CheckChanges, CheckWrite, CheckZone, GetZoneWarnings};
 use super::zone_status::GetZoneStatus;
 use super::zones::{FindZones, GetZone, GetZoneNameservers};
 use crate::domain::auth::identity::CallerFlags;
@@ -42,7 +42,6 @@ const WITHIN_RULES: &[&str] = &[
     CheckZone::NAME,
     CheckChanges::NAME,
     CheckWrite::NAME,
-    FindZoneDependents::NAME,
     GetZoneQuotas::NAME,
     GetPropagation::NAME,
     GetZoneStatus::NAME,
