@@ -12,6 +12,8 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::excerpt;
 
 const MINUTE: u32 = 60;
+/// The titles are read again for each row, so their length bounds that work.
+const MAX_TITLE_CHARS: usize = 100;
 
 pub(super) struct Columns {
     pub(super) roles: Vec<Column>,
@@ -77,7 +79,7 @@ impl Columns {
         let mut columns = Self {
             roles: sample.titles.iter().map(|title| Column::titled(title)).collect(),
             named_type: titles::named_type(sample.titles.iter().map(String::as_str)).or(sample.heading),
-            titles: sample.titles.to_vec(),
+            titles: sample.titles.iter().map(|title| title.chars().take(MAX_TITLE_CHARS).collect()).collect(),
             buttons: None,
             doubt: None,
             notes: Vec::new(),

@@ -193,3 +193,16 @@ fn is_like_value(cell: &str, kind: RecordType, value: &str) -> bool {
         _ => cell.starts_with(|c: char| c.is_ascii_digit()) && words::has_data(cell) && !cell.contains(':'),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::super::columns::{Columns, Sample};
+
+    #[test]
+    fn long_title_is_cut() {
+        let titles = ["Name".to_owned(), "Value".to_owned(), "word ".repeat(10_000)];
+        let columns =
+            Columns::of(&Sample { titles: &titles, rows: &[], heading: None, domain: "example.org" });
+        assert_eq!(columns.titles.iter().map(String::len).max(), Some(100));
+    }
+}
