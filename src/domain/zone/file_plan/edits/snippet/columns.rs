@@ -160,8 +160,10 @@ impl Columns {
         let Some(value) = self.position(Column::Value) else {
             return Err("it is unclear which column holds the value; give it the title Value".into());
         };
-        if let Some(title) =
-            self.titles.get(value).filter(|title| ignored::mark(title) == Some(Mark::Unwanted))
+        if let Some(title) = self
+            .titles
+            .get(value)
+            .filter(|title| matches!(ignored::mark(title), Some(Mark::Unwanted | Mark::Current)))
         {
             return Err(ignored::refusal(title));
         }

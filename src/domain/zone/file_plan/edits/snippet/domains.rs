@@ -63,7 +63,11 @@ pub(super) fn why_not_shared(record: &Completed, zone: &Name) -> Option<String> 
 pub(super) fn check_empty_name(record: &Completed, above: &Completed) -> Option<Objection> {
     let kind = above.data.record_type();
     let is_host = kind != RecordType::Cname && !above.name.labels().any(|label| label.starts_with('_'));
-    if !is_host || above.name == record.name || above.data == record.data {
+    // Mail and proofs of ownership are rarely for `www`.
+    let is_for_zone = above.name.as_str().starts_with("www.")
+        && matches!(kind, RecordType::A | RecordType::Aaaa)
+        && matches!(record.data.record_type(), RecordType::Mx | RecordType::Txt);
+    if !is_host || is_for_zone || above.name == record.name || above.data == record.data {
         return None;
     }
     let doubt = format!("the empty name may mean the zone or {}", above.name);
@@ -77,8 +81,8 @@ pub(super) fn check_empty_name(record: &Completed, above: &Completed) -> Option<
 /// The subdomain whose mail a record sets up.
 pub(super) fn mail_subdomain(record: &Completed, zone: &Name) -> Option<String> {
     let name = record.name.as_str();
-    let is_mail =
-        matches!(record.data.record_type(), RecordType::Mx | RecordType::Txt) && !name.starts_with('_');
+    let is_policy = text_of(&record.data).is_some_and(|text| text.starts_with("v=spf1"));
+    let is_mail = (record.data.record_type() == RecordType::Mx || is_policy) && !name.starts_with('_');
     let of_key = name.split_once("._domainkey.").map(|(_, domain)| domain);
     let domain = of_key.or_else(|| name.strip_prefix("_dmarc.")).or(is_mail.then_some(name))?;
     (!domain.eq_ignore_ascii_case(zone.as_str())).then(|| domain.to_owned())

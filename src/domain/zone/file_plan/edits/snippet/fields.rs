@@ -4,7 +4,7 @@
 
 use super::cells::{self, is_among, is_blank};
 use super::columns::Columns;
-use super::ignored::{self, Objection};
+use super::ignored::{self, Mark, Objection};
 use super::titles::Column;
 use super::words;
 use crate::domain::dns::record_type::RecordType;
@@ -35,6 +35,10 @@ pub(super) struct Found {
     pub(super) warnings: Vec<String>,
     /// The table has no names, and the row is taken to be for the zone itself.
     pub(super) assumes_apex: bool,
+    /// The ignored cell that says `Current`.
+    pub(super) current: Option<String>,
+    /// An ignored cell says `New` or `Add`.
+    pub(super) is_new: bool,
 }
 
 impl Fields {
@@ -88,6 +92,11 @@ impl Found {
         for (at, ((role, title), cell)) in columns.roles.iter().zip(&columns.titles).zip(row).enumerate() {
             if !role.is_ignored() || is_blank(cell) || columns.buttons == Some(at) {
                 continue;
+            }
+            match ignored::mark(cell) {
+                Some(Mark::Current) => self.current = Some(cell.clone()),
+                Some(Mark::Wanted) => self.is_new = true,
+                _ => {}
             }
             match ignored::check(title, cell, self.kind(), &self.fields.value, domain) {
                 Some(Objection::Refusal(why)) => self.doubt(why),

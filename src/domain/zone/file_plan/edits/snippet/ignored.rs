@@ -15,16 +15,20 @@ const REMOVE: [&str; 29] = [
     "rimuovere", "verwijder", "verwijderen", "usuń", "slett", "radera", "bort", "删除", "削除",
 ];
 #[rustfmt::skip]
-const OLD: [&str; 38] = [
-    "old", "current", "existing", "previous", "obsolete", "alt", "alte", "alter", "aktuell", "aktuelle", "aktueller",
-    "ancien", "anciens", "ancienne", "actuel", "actuels", "actuelle", "antiguo", "antiguos", "actual", "actuales",
-    "antigo", "antigos", "atual", "atuais", "vecchio", "vecchi", "attuale", "attuali", "oud", "oude", "huidige", "stare",
-    "gamle", "gamla", "旧", "当前", "現在",
+const OLD: [&str; 21] = [
+    "old", "previous", "obsolete", "alte", "alter", "veraltet", "ancien", "anciens", "ancienne", "antiguo", "antiguos",
+    "antigo", "antigos", "vecchio", "vecchi", "oud", "oude", "stare", "gamle", "gamla", "旧",
+];
+/// `alt` is German for old, and short for alternative in English.
+#[rustfmt::skip]
+const CURRENT: [&str; 18] = [
+    "current", "existing", "alt", "aktuell", "aktuelle", "aktueller", "actuel", "actuels", "actuelle", "actual",
+    "actuales", "atual", "atuais", "attuale", "attuali", "huidige", "当前", "現在",
 ];
 #[rustfmt::skip]
-const ADD: [&str; 17] = [
-    "add", "create", "hinzufügen", "hinzu", "ajouter", "ajoutez", "añadir", "añade", "agregar", "adicionar", "adicione",
-    "aggiungi", "toevoegen", "dodaj", "lägg", "添加", "追加",
+const ADD: [&str; 18] = [
+    "add", "create", "enter", "hinzufügen", "hinzu", "ajouter", "ajoutez", "añadir", "añade", "agregar", "adicionar",
+    "adicione", "aggiungi", "toevoegen", "dodaj", "lägg", "添加", "追加",
 ];
 #[rustfmt::skip]
 const NEW: [&str; 18] = [
@@ -44,6 +48,12 @@ const POINTERS: [&str; 13] = [
 ];
 /// With one of these, a sentence may be about other records.
 const OTHERS: [&str; 2] = ["any", "other"];
+/// With one of these, a record is needed now and may go later.
+const LATER: [&str; 3] = ["after", "later", "once"];
+/// With one of these, a heading ends the old records.
+const REQUIRED: [&str; 3] = ["required", "expected", "correct"];
+/// The titles of columns that name a company, whose name may look like a host's.
+const PROVIDERS: [&str; 3] = ["provider", "vendor", "platform"];
 const NEGATIONS: [&str; 8] = ["not", "don't", "never", "nicht", "pas", "no", "não", "non"];
 /// The starts of the titles above buttons.
 const ACTIONS: [&str; 7] = ["acti", "aktion", "acci", "aç", "azion", "akcj", "操作"];
@@ -56,6 +66,8 @@ const MAX_HEADING_WORDS: usize = 4;
 pub(super) enum Mark {
     Wanted,
     Unwanted,
+    /// They exist today, so they are unwanted only beside new ones.
+    Current,
     Unclear,
 }
 
@@ -81,15 +93,15 @@ fn has(words: &[String], list: &[&str]) -> bool {
     words.iter().any(|word| is_in(word, list))
 }
 
-/// Whether a short text calls a record old. In `old shop`, something else is.
-fn is_old(words: &[String]) -> bool {
+/// Whether a short text says one of `adjectives` about a record. `old shop` is about something else.
+fn calls_record(words: &[String], adjectives: &[&str]) -> bool {
     let is_about_record = |word: &String| {
         is_in(word, &WORDS_FOR_RECORD)
             || is_in(word, &["dns", "settings", "configuration"])
             || cells::kind(word).is_some()
             || Column::titled(word) == Column::Value
     };
-    has(words, &OLD)
+    has(words, adjectives)
         && words.len() <= MAX_HEADING_WORDS
         && (words.len() == 1 || words.iter().any(is_about_record))
 }
@@ -103,18 +115,33 @@ pub(super) fn mark(text: &str) -> Option<Mark> {
         let is_verb = |word: &&String| is_in(word, &REMOVE) || is_in(word, &ADD);
         let verb = words.iter().take(pointer.unwrap_or(0)).rfind(is_verb);
         if verb.is_some_and(|verb| is_in(verb, &ADD)) {
-            return Some(Mark::Wanted);
+            // `Remove these records, and add those below` points at both kinds.
+            let mut of_removal = words.iter().skip(removal).take_while(|word| !is_in(word, &ADD));
+            let has_both = of_removal.any(|word| is_in(word, &POINTERS));
+            return Some(if has_both { Mark::Unclear } else { Mark::Wanted });
         }
         let is_negated = words.iter().take(removal).next_back().is_some_and(|word| is_in(word, &NEGATIONS));
-        let is_vague = pointer.is_none() && (has(&words, &OTHERS) || last(&ADD) > Some(removal));
-        Some(if is_negated || is_vague { Mark::Unclear } else { Mark::Unwanted })
+        // A whole sentence, such as `Delete your MX records.`, is usually the step before the new ones are added.
+        let is_step = text.ends_with('.') && words.len() > 1 || last(&ADD) > Some(removal);
+        let is_vague = pointer.is_none() && (is_step || has(&words, &OTHERS) || has(&words, &LATER));
+        let is_replaced = last(&["with"]) > last(&["replace"]) && last(&["replace"]) > Some(removal);
+        Some(if is_negated || is_vague || is_replaced { Mark::Unclear } else { Mark::Unwanted })
     } else if has(&words, &ADD) {
         Some(Mark::Wanted)
-    } else if is_old(&words) {
+    } else if calls_record(&words, &OLD) {
         Some(Mark::Unwanted)
+    } else if calls_record(&words, &CURRENT) {
+        Some(Mark::Current)
+    } else if words.len() > 1 && calls_record(&words, &REQUIRED) {
+        Some(Mark::Wanted)
     } else {
         (has(&words, &NEW) && words.len() <= MAX_HEADING_WORDS).then_some(Mark::Wanted)
     }
+}
+
+/// Whether a comment asks to delete the lines near it. Most comments that mention a deletion tell of the past.
+pub(super) fn points_at_removal(comment: &str) -> bool {
+    has(&words_of(comment), &POINTERS) && mark(comment) == Some(Mark::Unwanted)
 }
 
 pub(super) fn refusal(text: &str) -> String {
@@ -154,16 +181,18 @@ pub(super) fn check(
         return Some(Objection::Refusal(refusal(title)));
     }
     // `Edit Delete` are buttons, and the column `Current value` describes the zone.
-    if has(&in_cell, &EDIT) && in_cell.len() <= MAX_HEADING_WORDS || has(&in_title, &OLD) {
+    let is_of_zone = (has(&in_title, &OLD) || has(&in_title, &CURRENT)) && !has(&in_title, &["status"]);
+    if has(&in_cell, &EDIT) && in_cell.len() <= MAX_HEADING_WORDS || is_of_zone || has(&in_title, &PROVIDERS)
+    {
         return None;
     }
     // A longer remark, such as `Remove the old MX records first`, may be about other records.
-    let is_order =
-        in_cell.len() < MAX_HEADING_WORDS || starts_with(&in_cell, &REMOVE) && !has(&in_cell, &OLD);
+    let names_others = has(&in_cell, &OLD) || has(&in_cell, &CURRENT);
+    let is_order = in_cell.len() < MAX_HEADING_WORDS || starts_with(&in_cell, &REMOVE) && !names_others;
     match mark(cell) {
         Some(Mark::Unwanted) if is_order => return Some(Objection::Refusal(refusal(cell))),
         Some(Mark::Unwanted | Mark::Unclear) => return Some(Objection::Warning(warning(cell))),
-        Some(Mark::Wanted) | None => {}
+        Some(Mark::Wanted | Mark::Current) | None => {}
     }
     let is_data =
         kind.is_some_and(|kind| is_like_value(cell, kind, value)) && !words::is_surely_name(cell, domain);
@@ -196,7 +225,47 @@ fn is_like_value(cell: &str, kind: RecordType, value: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::HashSet;
+
     use super::super::columns::{Columns, Sample};
+    use super::super::{Input, read};
+    use crate::domain::dns::name::Name;
+    use crate::domain::dns::zonefile::Findings;
+
+    /// A text, and its numbers of errors and warnings. `→` is a tab, and ` | ` separates lines.
+    #[rustfmt::skip]
+    const MARKED: &[(&str, usize, usize)] = &[
+        ("Type→Name→Value→Status | A→@→192.0.2.4→Current | A→a→192.0.2.4→Current", 0, 1),
+        ("Type→Name→Value→Status | A→@→192.0.2.4→Current | A→@→192.0.2.5→New", 1, 0),
+        ("Type→Name→Value→Current status | A→@→192.0.2.4→Delete", 1, 0),
+        ("Type→Name→Value→Note | TXT→@→proof=1→Remove after verification", 0, 1),
+        ("Type→Name→Value→Provider | CNAME→www→site.example→site.io", 0, 0),
+        ("Current DNS records | Type→Name→Value | A→@→192.0.2.4", 0, 1),
+        ("Current records | @ A 192.0.2.4 | Required records | @ A 192.0.2.5", 1, 0),
+        ("Old records | @ A 192.0.2.4 | Required records | @ A 192.0.2.5", 1, 0),
+        ("Delete your existing MX records. | Type→Name→Value | MX→@→10 post.example", 0, 1),
+        ("Remove the old records, then enter the following: | @ A 192.0.2.4", 0, 0),
+        ("Delete the old records and replace them with these: | @ A 192.0.2.4", 0, 1),
+        ("Remove these records and add the ones below: | @ A 192.0.2.4", 0, 1),
+        ("Remove these records | You can add them again. | Type→Name→Value | A→@→192.0.2.4", 0, 1),
+        ("; Remove these records | @ IN A 192.0.2.4", 0, 1),
+        ("; removed the old server | @ IN A 192.0.2.4 ; current", 0, 0),
+        ("# remove after launch | a IN A 192.0.2.4", 0, 1),
+        ("Name→Type→Value | www→A→192.0.2.4 | →MX→10 post.example", 0, 0),
+        ("Type→Name→Value | TXT→www→proof=1 | Priority→Server | 10→post.example", 0, 0),
+    ];
+
+    #[test]
+    fn only_a_clear_mark_refuses_a_row() {
+        let zone = Name::parse("example.org.").unwrap();
+        for (lines, errors, warnings) in MARKED {
+            let text = lines.replace('→', "\t").replace(" | ", "\n");
+            let mut found = Findings::default();
+            let refused =
+                read(Input::from(&text), &zone, &HashSet::new(), &mut found).err().unwrap_or_default();
+            assert_eq!((refused.len(), found.listed().len()), (*errors, *warnings), "{lines}: {refused:?}");
+        }
+    }
 
     #[test]
     fn long_title_is_cut() {

@@ -29,8 +29,16 @@ pub(super) struct Reading<'a> {
     has_table: bool,
     /// The type that the last heading names, until a table takes it.
     heading: Option<RecordType>,
-    /// Why the rows are refused, from a heading such as `Remove these records` up to one that asks to add.
+    /// A heading such as `Remove these records`, up to one that asks to add.
     unwanted: Option<String>,
+    /// A heading such as `Current records`, up to one that asks to add.
+    current_heading: Option<String>,
+    /// The lines of the rows that a heading or a cell calls current, each with that text.
+    current: Vec<(u32, String)>,
+    /// A cell, or a heading below current rows, calls rows new.
+    has_new: bool,
+    /// The number of rows above the heading that `unwanted` is from.
+    unwanted_start: usize,
     /// The subdomain that a heading names.
     subdomain: Option<String>,
     /// The lines of the rows that are taken to be for the zone itself, because their table has no names.
@@ -59,6 +67,10 @@ impl<'a> Reading<'a> {
             has_table: false,
             heading: None,
             unwanted: None,
+            current_heading: None,
+            current: Vec::new(),
+            has_new: false,
+            unwanted_start: 0,
             subdomain: None,
             nameless: Vec::new(),
             table_start: 0,
@@ -83,7 +95,21 @@ impl<'a> Reading<'a> {
             return None;
         }
         reading.check_nameless();
+        reading.check_current();
+        reading.errors.sort_by_key(|error| error.line);
         Some(reading)
+    }
+
+    /// Refuses the current rows beside new ones. Alone, they may be a zone that moves here, and get one warning.
+    fn check_current(&mut self) {
+        if self.has_new {
+            let refusal =
+                |(line, text): &(u32, String)| Finding { line: Some(*line), message: ignored::refusal(text) };
+            self.errors.extend(self.current.iter().map(refusal));
+        } else if let Some((line, text)) = self.current.first() {
+            let warning = format!("'{text}' may mark rows that are to be replaced, but every row is added");
+            self.warnings.push((*line, warning));
+        }
     }
 
     /// Refuses the rows without a name, if the rest of the text sets up the mail of a subdomain.
@@ -100,7 +126,6 @@ impl<'a> Reading<'a> {
             );
             self.errors.push(Finding { line: Some(*line), message });
         }
-        self.errors.sort_by_key(|error| error.line);
     }
 
     const fn is_too_large(&self) -> bool {
@@ -116,6 +141,9 @@ impl<'a> Reading<'a> {
         let has_semicolons = self.header.as_ref().is_some_and(|header| header.separator == ';');
         let is_row = has_semicolons && first.matches(';').count() > 1;
         if cells::is_decoration(first) || line::is_comment(first) && !is_row {
+            if ignored::points_at_removal(first) {
+                self.warnings.push((number, ignored::warning(first)));
+            }
             return 1;
         }
         let below =
@@ -148,7 +176,7 @@ impl<'a> Reading<'a> {
             self.header.as_ref()?.row(lines, domain)?
         };
         self.has_table = true;
-        let Found { fields, doubt, notes, mut warnings, assumes_apex } = found;
+        let Found { fields, doubt, notes, mut warnings, assumes_apex, current, is_new } = found;
         let mut record =
             doubt.map_or_else(|| Row::of(&fields), Err).and_then(|row| row.complete(&self.context));
         let above = self.records.iter().skip(self.table_start).next_back().filter(|_| fields.name.is_empty());
@@ -162,7 +190,10 @@ impl<'a> Reading<'a> {
             self.note_all(number, notes);
             self.warnings.extend(warnings.into_iter().map(|warning| (number, warning)));
             self.nameless.extend((assumes_apex && record.is_ok()).then_some(number));
+            let current = current.filter(|_| record.is_ok() && self.current_heading.is_none());
+            self.current.extend(current.map(|cell| (number, excerpt(&cell))));
         }
+        self.has_new |= is_new;
         self.add(number, fields, record);
         Some(used)
     }
@@ -212,8 +243,20 @@ impl<'a> Reading<'a> {
             self.subdomain = Some(name.to_owned());
         }
         match ignored::mark(prose) {
-            Some(Mark::Wanted) => self.unwanted = None,
-            Some(Mark::Unwanted) => self.unwanted = Some(ignored::refusal(prose)),
+            Some(Mark::Wanted) => {
+                // Before any row, the sentence may only explain the heading, as `You can add them again` does.
+                if let Some(heading) = self.unwanted.take().filter(|_| self.unwanted_start == self.rows.len())
+                {
+                    self.warnings.push((number, ignored::warning(&heading)));
+                }
+                self.current_heading = None;
+                self.has_new |= !self.current.is_empty();
+            }
+            Some(Mark::Unwanted) => {
+                self.unwanted = Some(excerpt(prose));
+                self.unwanted_start = self.rows.len();
+            }
+            Some(Mark::Current) => self.current_heading = Some(excerpt(prose)),
             Some(Mark::Unclear) => self.warnings.push((number, ignored::warning(prose))),
             None => {}
         }
@@ -281,7 +324,12 @@ impl<'a> Reading<'a> {
     /// Adds a row, or what the user has put in its place.
     fn add(&mut self, number: u32, fields: Fields, record: Result<Completed, String>) {
         let (fields, record) = match self.correction(number).map(|correction| &correction.fields) {
-            None => (fields, self.unwanted.clone().map_or(record, Err)),
+            None => {
+                let record = self.unwanted.as_deref().map(ignored::refusal).map_or(record, Err);
+                let heading = self.current_heading.clone().filter(|_| record.is_ok());
+                self.current.extend(heading.map(|heading| (number, heading)));
+                (fields, record)
+            }
             Some(Some(fields)) => {
                 (fields.clone(), Row::of(fields).and_then(|row| row.complete(&self.context)))
             }

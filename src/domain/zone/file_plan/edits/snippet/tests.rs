@@ -228,7 +228,7 @@ const REFUSED: &[(&str, &str)] = &[
     ("Type: A | Host: @ | Value: 192.0.2.4 | Action: Delete", "marks the row"),
     ("Add these records | Type→Name→Value | A→@→192.0.2.4 | Remove these records | Type→Name→Value | A→@→192.0.2.5", "'Remove these records' marks"),
     ("Remove these records before you add any other: | @ A 192.0.2.4", "marks the row"),
-    ("## Current records | ### Web | @ A 192.0.2.4", "'Current records' marks"),
+    ("## Current records | ### Web | @ A 192.0.2.4 | ## New records | @ A 192.0.2.5", "'Current records' marks"),
     ("删除以下记录 | 类型→名称→值 | A→@→192.0.2.4", "marks the row"),
     ("Type→Name→Old value | A→@→192.0.2.4", "'Old value' marks"),
     // Other data in an ignored column.
