@@ -5,7 +5,7 @@
 //! `bind`, `dns`, `large` and `updates` need BIND 9, and `migrate` needs MariaDB (`scripts/lib/install.sh`).
 //! The part `sizing` needs Knot and 10 GB of disk, and `dns` also needs NSD and dnsperf.
 //! `cluster` needs PostgreSQL and RabbitMQ. `baseline` needs PostgreSQL, and runs only if it is named.
-//! [`hosts`] also runs only if it is named, and needs a network namespace.
+//! [`hosts`] and `hosts-brief` also run only if they are named, and need a network namespace.
 //!
 //! To compare two versions of the code, build both with the same profile; `ci` builds incrementally. With
 //! `ORDAIN_MEASURE_BASELINE=BINARY`, every part runs on both binaries in alternating turns, and prints each figure's two
@@ -141,7 +141,8 @@ async fn measure(part: &str, table: &mut Table) {
         "everyday" => everyday::measure(table).await,
         "files" => large::whole_file(table).await,
         "floods" => floods::measure(table).await,
-        "hosts" => hosts::measure(table).await,
+        "hosts" => hosts::measure(table, hosts::Extent::Full).await,
+        "hosts-brief" => hosts::measure(table, hosts::Extent::Brief).await,
         "import" => import::measure(table).await,
         "large" => large::one_change(table).await,
         "lists" => lists::measure(table).await,
@@ -156,6 +157,9 @@ async fn measure(part: &str, table: &mut Table) {
         "tokens" => tokens::measure(table).await,
         "updates" => updates::measure(table).await,
         "writes" => writes::measure(table).await,
-        _ => panic!("there is no part `{part}`; the parts are {}, baseline and hosts", PARTS.join(", ")),
+        _ => panic!(
+            "there is no part `{part}`; the parts are {}, baseline, hosts and hosts-brief",
+            PARTS.join(", ")
+        ),
     }
 }

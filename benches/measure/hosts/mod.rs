@@ -16,6 +16,9 @@
 //!
 //! After a start, the hosts check the serials of all zones, at most 1500 a second. Lone changes are timed during that
 //! round, and the other figures after it. They include the periodic work, except the serial check over RabbitMQ.
+//!
+//! The part `hosts-brief` measures only idle work, a lone change and the rate of changes, at 100 000 zones and without
+//! RabbitMQ. Beside a baseline, leave `ORDAIN_MEASURE_KEEP` unset, because an earlier release refuses a newer schema.
 
 mod database;
 mod parent;
@@ -47,6 +50,7 @@ use crate::table::Table;
 const STARTS: usize = 3;
 /// The time of a request is the median of this many.
 const REQUESTS: usize = 31;
+const LONE_CHANGES: u32 = 100;
 const STATUS_RUNS: usize = 5;
 const CLIENTS: usize = 16;
 const LOAD_SPAN: Duration = Duration::from_secs(5);
@@ -71,7 +75,13 @@ struct Run {
     figures: RefCell<Vec<(String, f64)>>,
 }
 
-pub(crate) async fn measure(table: &mut Table) {
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Extent {
+    Full,
+    Brief,
+}
+
+pub(crate) async fn measure(table: &mut Table, extent: Extent) {
     let mut addresses =
         nix::ifaddrs::getifaddrs().unwrap().filter_map(|one| Some(one.address?.as_sockaddr_in()?.ip()));
     assert!(addresses.all(|ip| ip.is_loopback()), "run the part `hosts` under `unshare --net`, with lo up");
@@ -79,11 +89,16 @@ pub(crate) async fn measure(table: &mut Table) {
     let temporary = tempfile::tempdir().unwrap();
     let root: PathBuf = setting("ORDAIN_MEASURE_KEEP", temporary.path().to_owned());
     let root = std::path::absolute(root).unwrap();
-    let sizes = setting("ORDAIN_MEASURE_SIZES", String::from("100000,1000000"));
+    let sizes = if extent == Extent::Brief { "100000" } else { "100000,1000000" };
+    let sizes = setting("ORDAIN_MEASURE_SIZES", String::from(sizes));
     let sizes = Vec::from_iter(sizes.split(',').map(str::trim));
     let mut columns = Vec::new();
     for size in sizes.iter().map(|size| size.parse().unwrap()) {
-        columns.push(Run::new(Site::open(&root, size).await, size).await.measure().await);
+        let run = Run::new(Site::open(&root, size).await, size).await;
+        columns.push(match extent {
+            Extent::Full => run.measure().await,
+            Extent::Brief => run.measure_briefly().await,
+        });
     }
     table.compare(&[&["Three hosts, zones of 5 recordsets"], &sizes[..], &["Ratio"]].concat());
     for (at, (what, first)) in columns[0].iter().enumerate() {
@@ -128,7 +143,8 @@ impl Run {
         self.first_round(started).await;
         self.changes("").await;
         self.reads().await;
-        self.idle().await;
+        let idle = self.idle().await;
+        self.count_lone_statements(&idle).await;
         self.take_over().await;
         self.site.stop();
 
@@ -148,6 +164,19 @@ impl Run {
         self.figures.take()
     }
 
+    async fn measure_briefly(mut self) -> Vec<(String, f64)> {
+        let started = Instant::now();
+        self.site.start(&[]);
+        self.site.parts.iter_mut().for_each(Part::until_ready);
+        self.until_filled().await;
+        self.first_round(started).await;
+        let idle = self.idle().await;
+        self.count_lone_statements(&idle).await;
+        self.load("").await;
+        self.site.stop();
+        self.figures.take()
+    }
+
     fn add(&self, what: &str, value: f64) {
         eprintln!("{} zones: {what}: {}", self.size, rounded(value));
         self.figures.borrow_mut().push((what.to_owned(), value));
@@ -157,6 +186,7 @@ impl Run {
     fn add_usage(&self, unit: &str, count: f64, usage: &Usage) {
         self.add(&format!("{unit}: CPU of all hosts, ms"), usage.host_millis / count);
         self.add(&format!("{unit}: CPU of PostgreSQL, ms"), usage.postgres_millis / count);
+        self.add(&format!("{unit}: CPU of both, ms"), (usage.host_millis + usage.postgres_millis) / count);
         self.add(&format!("{unit}: statements"), usage.statements / count);
         self.add(&format!("{unit}: buffer accesses"), usage.buffers / count);
     }
@@ -249,6 +279,26 @@ impl Run {
         }
     }
 
+    /// Polls through a connection whose statements are not counted.
+    async fn until_all_active(&self) {
+        until_async("all zones to be ACTIVE", async || self.site.database.number(PENDING).await == 0.0).await;
+    }
+
+    /// Adds the statements of a lone change, without those that idle hosts send in the same time.
+    async fn count_lone_statements(&self, idle: &Usage) {
+        let client = &mut self.site.client(0, "tenant").await;
+        let changes = async {
+            for _ in 0..LONE_CHANGES {
+                let (_, name) = self.change(client).await;
+                self.until_all_active().await;
+                self.until_served(&name, RecordType::A).await;
+            }
+        };
+        let ((), usage) = self.site.usage("Lone changes", changes).await;
+        let background = idle.statements / idle.seconds * usage.seconds;
+        self.add("A lone change: statements", (usage.statements - background) / f64::from(LONE_CHANGES));
+    }
+
     async fn changes(&self, transport: &str) {
         let client = &mut self.site.client(0, "tenant").await;
         let what = format!("A lone change until ACTIVE and answered{transport}");
@@ -260,7 +310,10 @@ impl Run {
             self.until_served(&name, RecordType::SOA).await;
         })
         .await;
+        self.load(transport).await;
+    }
 
+    async fn load(&self, transport: &str) {
         let clients =
             join_all((0..CLIENTS).map(|number| self.site.client(number % HOSTS.len(), "tenant"))).await;
         let names = &RefCell::new(Vec::new());
@@ -271,8 +324,7 @@ impl Run {
                 client
             })
             .await;
-            until_async("all zones to be ACTIVE", async || self.site.database.number(PENDING).await == 0.0)
-                .await;
+            self.until_all_active().await;
         };
         let what = format!("{CLIENTS} clients{transport}");
         let ((), usage) = self.site.usage(&what, load).await;
@@ -306,7 +358,7 @@ impl Run {
         .await;
     }
 
-    async fn idle(&self) {
+    async fn idle(&self) -> Usage {
         let before = self.checked();
         let ((), usage) = self.site.usage("Idle", async { sleep(IDLE_SPAN).await }).await;
         self.add_usage("Idle, per second", usage.seconds, &usage);
@@ -322,6 +374,7 @@ impl Run {
                 );
             }
         }
+        usage
     }
 
     async fn take_over(&mut self) {
