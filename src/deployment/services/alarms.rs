@@ -17,6 +17,7 @@ use crate::deployment::doctor::certificate_findings;
 use crate::deployment::operator::Operator;
 use crate::deployment::{ServiceName, StartError, cluster, raft_findings};
 use crate::domain::error_chain::format_chain;
+use crate::domain::ids::ZoneId;
 use crate::domain::service::alarm::{self, GRACE_HEARTBEATS};
 use crate::domain::service::check::Check;
 use crate::domain::service::finding::{Finding, Streaks};
@@ -51,10 +52,17 @@ impl Assembly {
         }
         let tick = self.check_interval().min(interval);
         let cadence = Cadence::exact(tick);
-        let task = Periodic::new("delegation check", cadence, central.clone(), move |central, _| {
+        let state = (central.clone(), None::<ZoneId>);
+        let task = Periodic::new("delegation check", cadence, state, move |(central, last_start), _| {
             Box::pin(async move {
-                let is_answered = central.check_all_parents(tick).await?;
-                Ok(if is_answered { Next::After(interval) } else { Next::AtTick })
+                // With the same start, each zone is visited once in an interval. After a restart or a failure it is
+                // random, because a fixed one would keep interrupted rounds from the last zones.
+                let start = last_start.take().unwrap_or_else(ZoneId::random);
+                let begun = Instant::now();
+                let is_answered = central.check_all_parents(start, tick).await?;
+                *last_start = Some(start);
+                let rest = interval.saturating_sub(begun.elapsed());
+                Ok(if is_answered { Next::After(rest) } else { Next::AtTick })
             })
         });
         self.repeat_until_drain(task.delayed());

@@ -1,7 +1,7 @@
 //! Compares zones with their parents, on request and periodically, and stores each zone's last verdict.
 //!
 //! With `check_interval`, each central checks the default pool's zones, beginning at a random one a minute after
-//! start-up.
+//! start-up. A round is spread over the interval, but checks at least one zone a second.
 //!
 //! Invariants:
 //! - Without resolvers, nothing is looked up.
@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::alarms::store_result;
 use crate::actors::central::CentralService;
@@ -38,7 +38,7 @@ use crate::domain::service::finding::Finding;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::parent::{self, Child, LastVerdict, Problem, State, Verdict};
 use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::admin::{alarms, statuses};
+use crate::store::repo::admin::{alarms, deployment, statuses};
 use crate::store::repo::zones::parent_verdicts;
 use crate::store::repo::{aliases, dnssec, pools, recordsets, zones};
 use crate::store::{StoreError, Tx};
@@ -48,6 +48,8 @@ use crate::transport::{Cx, Fault, FaultCode, Handle, Open};
 /// With [`PAUSE`], a project gets at most 8 checks a second, and all projects together 64.
 const LIMITS: Limits = Limits { admitted_per_key: 16, running_per_key: 2, running: 16 };
 const PAUSE: Duration = Duration::from_millis(250);
+/// The longest time between two checks of a round, so that a small site is checked soon after a start.
+const MAX_STEP: Duration = Duration::from_secs(1);
 /// The time limit for a check's turn, and again for the worker's reply.
 const MAX_WAIT: Duration = Duration::from_secs(20);
 /// The subject of the alarm for a round without any answer.
@@ -109,12 +111,15 @@ impl Handle<GetZoneHealth> for CentralService {
 }
 
 impl CentralService {
-    /// Checks the zones of the default pool, one at a time. Returns false if parents were asked and none answered.
-    /// The caller then repeats the round after `retry`. That is also the grace of the alarm, so a restart raises none.
-    pub(crate) async fn check_all_parents(&self, retry: Duration) -> Result<bool, Fault> {
+    /// Checks the zones of the default pool, one at a time, from the id `start`. Returns false if parents were asked and
+    /// none answered. The caller then repeats the round after `retry`. That is also the grace of the alarm, so a restart
+    /// raises none.
+    pub(crate) async fn check_all_parents(&self, start: ZoneId, retry: Duration) -> Result<bool, Fault> {
         let pool = self.config.default_pool_id;
-        // A round of a million zones takes over a day. From a fixed start, restarts would keep it from the last ones.
-        let start = ZoneId::random();
+        let interval = self.parents.interval;
+        let count = self.store.read(|tx| Box::pin(deployment::count_zones(tx))).await?;
+        let step = (interval / u32::try_from(count).unwrap_or(u32::MAX).max(1)).min(MAX_STEP);
+        let mut due = Instant::now();
         let mut after = None;
         let mut has_answer = false;
         let mut has_failure = false;
@@ -127,6 +132,8 @@ impl CentralService {
             });
             let (Some(last), page) = page.await? else { return Ok(has_answer || !has_failure) };
             for zone in page.iter().filter(|zone| zone.kind != ZoneKind::Catalog && !awaits_transfer(zone)) {
+                sleep_until(due).await;
+                due += step;
                 let verdict = self.check_parent(&Cx::system(2 * MAX_WAIT), zone).await?;
                 has_answer |= verdict.parent.is_some();
                 // The alarm does not wait for the end of the round, because the timeouts of many zones add up to days.
@@ -141,7 +148,7 @@ impl CentralService {
                 }
             }
             after = Some(last);
-            // Zones without a lookup wait for no turn, so nothing else limits the rate of their pages.
+            // Zones without a lookup wait for no turn, so a short interval would not limit the rate of their pages.
             if page.len() >= PAGE_SIZE as usize {
                 sleep(PAUSE).await;
             }
@@ -366,13 +373,29 @@ mod tests {
         let store = with_private_zones(1).await;
         let sql = "ALTER TABLE recordsets RENAME TO unreadable";
         store.transact(|tx| Box::pin(tx.run(sql, Vec::new()))).await.unwrap();
+        assert!(central(store, Duration::ZERO).check_all_parents(id(0), PAUSE).await.unwrap());
+    }
+
+    #[tokio::test]
+    async fn round_is_spread_over_the_interval_unless_there_are_few_zones() {
+        let store = with_private_zones(40).await;
+        tokio::time::pause();
+        for (interval, expected) in [(0, 0), (20, 19), (86_400, 39)] {
+            let central = central(store.clone(), Duration::from_secs(interval));
+            let begun = Instant::now();
+            assert!(central.check_all_parents(id(7), PAUSE).await.unwrap());
+            assert_eq!(begun.elapsed().as_secs(), expected, "{interval} s");
+        }
+    }
+
+    fn central(store: Store, check_interval: Duration) -> CentralService {
         let mut settings = Settings::default();
+        settings.delegation.check_interval = check_interval;
         settings.delegation.resolvers = vec!["127.0.0.1:9".parse().unwrap()];
         let policy = PolicyInForce::new(Policy::defaults().unwrap());
         let transport: Arc<dyn Transport> = Arc::new(InProcess::typed());
         let worker = transport.service_ref();
         let dependencies = CentralDependencies::new(store, Clock::system(), policy.into(), worker);
-        let central = CentralService::from_settings(&settings, dependencies);
-        assert!(central.check_all_parents(PAUSE).await.unwrap());
+        CentralService::from_settings(&settings, dependencies)
     }
 }

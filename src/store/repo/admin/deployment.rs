@@ -17,6 +17,8 @@ use crate::store::value::args;
 const MAX_DEFINITIONS: i64 = 1000;
 /// A definition of this pool says that pool files are ignored. No real pool has the empty name.
 const NO_FILES: &str = "";
+const ZONE_COUNT: &str =
+    "SELECT CAST(COALESCE(SUM(n), 0) AS BIGINT) AS n FROM list_counts WHERE scope = '*' AND source = 'zones'";
 
 /// Gives the database an id, unless it has one.
 pub(crate) async fn ensure_id(tx: &mut dyn Tx) -> Result<(), StoreError> {
@@ -114,11 +116,15 @@ pub(crate) async fn beacon(tx: &mut dyn Tx) -> Result<(Option<String>, Option<Ti
     Ok((row.text_opt("id")?, row.time_opt("at")?))
 }
 
+/// Returns the number of zones in all pools, without reading them.
+pub(crate) async fn count_zones(tx: &mut dyn Tx) -> Result<u64, StoreError> {
+    tx.count(ZONE_COUNT, args![]).await
+}
+
 /// Reads what identifies the database. `now` is this host's time.
 pub(crate) async fn state(tx: &mut dyn Tx, now: Timestamp) -> Result<DatabaseState, StoreError> {
     let id = tx.row("SELECT database_id FROM deployment WHERE id = 1", args![]).await?;
-    let sql = "SELECT CAST(COALESCE(SUM(n), 0) AS BIGINT) AS n FROM list_counts WHERE scope = '*' AND source = 'zones'";
-    let zones = tx.count(sql, args![]).await?;
+    let zones = count_zones(tx).await?;
     let sql = "SELECT id, heartbeated_at FROM service_statuses WHERE status <> 'STOPPED' \
                ORDER BY heartbeated_at DESC LIMIT 1";
     let heartbeat = match tx.row(sql, args![]).await? {
