@@ -1,7 +1,8 @@
 //! Compares zones with their parents, on request and periodically, and stores each zone's last verdict.
 //!
 //! With `check_interval`, each central checks the default pool's zones, beginning at a random one a minute after
-//! start-up. A round is spread over the interval, but checks at least one zone a second.
+//! start-up. A round is spread over the interval, but visits at least one zone a second. It skips the zones that another
+//! check has just found in order.
 //!
 //! Invariants:
 //! - Without resolvers, nothing is looked up.
@@ -124,16 +125,24 @@ impl CentralService {
         let mut has_answer = false;
         let mut has_failure = false;
         loop {
+            let own_time = self.clock.now();
             let page = self.store.read(move |tx| {
                 Box::pin(async move {
                     let ids = page_of_round(tx, pool, start, after).await?;
-                    Ok::<_, CentralError>((ids.last().copied(), zones::get_all(tx, &ids).await?))
+                    let now = statuses::now(tx, own_time).await?;
+                    let mut fresh = parent_verdicts::get_all(tx, &ids).await?;
+                    fresh.retain(|_, last| last.is_fresh(interval, now));
+                    Ok::<_, CentralError>((ids.last().copied(), zones::get_all(tx, &ids).await?, fresh))
                 })
             });
-            let (Some(last), page) = page.await? else { return Ok(has_answer || !has_failure) };
+            let (Some(last), page, fresh) = page.await? else { return Ok(has_answer || !has_failure) };
             for zone in page.iter().filter(|zone| zone.kind != ZoneKind::Catalog && !awaits_transfer(zone)) {
                 sleep_until(due).await;
                 due += step;
+                // The first answer shows that this central's lookups work, so no zone is skipped before it.
+                if has_answer && fresh.contains_key(&zone.id) {
+                    continue;
+                }
                 let verdict = self.check_parent(&Cx::system(2 * MAX_WAIT), zone).await?;
                 has_answer |= verdict.parent.is_some();
                 // The alarm does not wait for the end of the round, because the timeouts of many zones add up to days.

@@ -1,5 +1,7 @@
 //! What is stored of a verdict, and which verdicts are a problem.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use super::{State, Verdict};
@@ -50,6 +52,36 @@ impl LastVerdict {
             problem: problem.map(|problem| problem.as_str().to_owned()),
             was_here,
             checked_at: now,
+        }
+    }
+
+    /// True if a periodic check with this interval may skip the zone, because another check has just found no problem.
+    pub(crate) fn is_fresh(&self, interval: Duration, now: Timestamp) -> bool {
+        self.problem.is_none() && self.checked_at <= now && now.since(self.checked_at) < interval / 2
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn verdict_without_a_problem_is_fresh_for_half_an_interval() {
+        for (problem, now, expected) in [
+            (None, 100, true),
+            (None, 149, true),
+            (None, 150, false),
+            (None, 99, false),
+            (Some(Problem::WrongDs), 100, false),
+        ] {
+            let last = LastVerdict {
+                state: State::Here.as_str().to_owned(),
+                problem: problem.map(|problem| problem.as_str().to_owned()),
+                was_here: true,
+                checked_at: Timestamp::from_micros(100),
+            };
+            let is_fresh = last.is_fresh(Duration::from_micros(100), Timestamp::from_micros(now));
+            assert_eq!(is_fresh, expected, "{problem:?} at {now}");
         }
     }
 }
