@@ -21,6 +21,7 @@ const MAX_QUERY_ARGS: usize = 8;
 
 impl dyn Tx + '_ {
     /// Like [`Tx::query_all`], but queries with the same text may run as one, in the place of the first.
+    /// A query must not use the alias `v`, which names the list of arguments.
     pub(crate) async fn query_merged(
         &mut self,
         queries: Vec<(Cow<'static, str>, Vec<Value>)>,

@@ -5,8 +5,6 @@
 //! - Unpublished entries are never trimmed.
 //! - Trimming also deletes the versions that depend on the trimmed entries.
 
-use std::borrow::Cow;
-
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
@@ -182,8 +180,9 @@ pub async fn between(
     upto: Generation,
     limit: u64,
 ) -> Result<Vec<JournalEntry>, StoreError> {
-    let (sql, args) = between_query(zone, after, upto, limit);
-    tx.rows(sql, args).await?.into_iter().map(entry).collect()
+    let sql = "SELECT generation, name, kind, before_ttl, before_records, after_ttl, after_records FROM zone_journal \
+               WHERE zone_id = $1 AND generation > $2 AND generation <= $3 ORDER BY generation, seq LIMIT $4";
+    tx.rows(sql, args![zone, after, upto, limit]).await?.into_iter().map(entry).collect()
 }
 
 /// Like [`between`], without the entries of managed recordsets and of the SOA record.
@@ -277,18 +276,6 @@ pub(super) fn first_page(rows: Vec<Row>) -> Result<Vec<Generation>, StoreError> 
         }
     }
     Ok(generations)
-}
-
-/// Builds the query for [`between`]. Decode its rows with [`entry`].
-pub(in crate::store::repo) fn between_query(
-    zone: ZoneId,
-    after: Generation,
-    upto: Generation,
-    limit: u64,
-) -> (Cow<'static, str>, Vec<Value>) {
-    let sql = "SELECT generation, name, kind, before_ttl, before_records, after_ttl, after_records FROM zone_journal \
-               WHERE zone_id = $1 AND generation > $2 AND generation <= $3 ORDER BY generation, seq LIMIT $4";
-    (sql.into(), args![zone, after, upto, limit])
 }
 
 /// Returns all entries after generation `after`, oldest first.

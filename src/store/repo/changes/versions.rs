@@ -13,8 +13,6 @@
 //! - A serial that was used for two generations, as a secondary zone's masters may do, is never found, because a client
 //!   could have either.
 
-use std::borrow::Cow;
-
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
@@ -23,7 +21,7 @@ use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::sql::{Query, insert_many};
 use crate::store::table::statement;
-use crate::store::value::{Value, args};
+use crate::store::value::args;
 
 /// Stored instead of a generation for a serial that was used more than once.
 const AMBIGUOUS: i64 = -1;
@@ -147,8 +145,8 @@ pub(crate) async fn last_before(
 
 /// Returns the generation published under a serial, if the journal still reaches back to it.
 pub async fn find(tx: &mut dyn Tx, zone: ZoneId, serial: Serial) -> Result<Option<Generation>, StoreError> {
-    let (sql, args) = find_query(zone, serial);
-    tx.row(sql, args).await?.map(|mut row| row.generation("generation")).transpose()
+    let sql = "SELECT generation FROM zone_versions WHERE zone_id = $1 AND serial = $2 AND generation >= 0";
+    tx.row(sql, args![zone, serial]).await?.map(|mut row| row.generation("generation")).transpose()
 }
 
 /// Like [`find`], but includes versions that cannot serve as an IXFR base.
@@ -174,10 +172,4 @@ pub async fn reach_back_to(
         "SELECT 1 AS n FROM zone_versions WHERE zone_id = $1 AND {GENERATION} BETWEEN 0 AND $2 LIMIT 1"
     );
     Ok(tx.row(sql, args![zone, generation]).await?.is_some())
-}
-
-/// Builds the query for [`find`].
-pub(in crate::store::repo) fn find_query(zone: ZoneId, serial: Serial) -> (Cow<'static, str>, Vec<Value>) {
-    let sql = "SELECT generation FROM zone_versions WHERE zone_id = $1 AND serial = $2 AND generation >= 0";
-    (sql.into(), args![zone, serial])
 }

@@ -13,7 +13,6 @@ use crate::domain::zone::delta::{JournalEntry, RrSet};
 use crate::domain::zone::generation::Generation;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
-use crate::store::repo::BoundQuery;
 use crate::store::row::Row;
 use crate::store::sql::{Query, insert_into, statement_chunks};
 use crate::store::value::{Value, args};
@@ -210,13 +209,6 @@ async fn insert(
         }
     }
     Ok(())
-}
-
-/// Builds the query for up to `limit` changes after a generation, oldest first. Decode its rows with [`entries`].
-pub(in crate::store::repo) fn changes_query(zone: ZoneId, after: Generation, limit: u64) -> BoundQuery {
-    let sql = "SELECT generation, name, before_sets, after_sets FROM dnssec_journal WHERE zone_id = $1 \
-               AND generation > $2 ORDER BY generation LIMIT $3";
-    (sql.into(), args![zone, after, limit])
 }
 
 /// The served RRsets that one change affects.

@@ -11,7 +11,6 @@
 //! - A primary zone is read without the recordsets that a DNAME conflict hides, for which name servers would refuse it.
 //! - All pages of a transfer must be read in the transaction that opened it.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::domain::dns::name::Name;
@@ -24,11 +23,12 @@ use crate::domain::zone::ZoneKind;
 use crate::domain::zone::delta::{JournalEntry, RrSet};
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::occlusion::Cuts;
-use crate::store::driver::Tx;
+use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;
 use crate::store::repo::dnssec::owners;
+use crate::store::repo::occlusion::HAS_DNAME;
 use crate::store::repo::recordsets::RecordsetKey;
-use crate::store::repo::{BoundQuery, journal, occlusion, versions};
+use crate::store::repo::{BoundQuery, journal, occlusion};
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::{Value, args};
@@ -122,8 +122,8 @@ pub async fn find(tx: &mut dyn Tx, name: &Name) -> Result<Vec<PublishedZone>, St
 }
 
 pub async fn published_zone(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<PublishedZone>, StoreError> {
-    let (sql, args) = published_query(id);
-    tx.row(sql, args).await?.map(read_zone).transpose()
+    let sql = format!("SELECT {} FROM zones WHERE deleted = '0' AND id = $1", columns());
+    tx.row(sql, args![id]).await?.map(read_zone).transpose()
 }
 
 /// Like [`published_zone`], for many zones.
@@ -138,11 +138,6 @@ pub(crate) async fn by_ids(
     query.bind_set(ids.iter().copied().map(Value::from).collect());
     let rows = tx.rows(query.sql, query.args).await?;
     rows.into_iter().map(|row| read_zone(row).map(|zone| (zone.id, zone))).collect()
-}
-
-fn published_query(id: ZoneId) -> (Cow<'static, str>, Vec<Value>) {
-    let sql = format!("SELECT {} FROM zones WHERE deleted = '0' AND id = $1", columns());
-    (sql.into(), args![id])
 }
 
 pub(in crate::store::repo) fn read_zone(mut row: Row) -> Result<PublishedZone, StoreError> {
@@ -198,30 +193,32 @@ pub async fn since(
     (serial, generation): (Serial, Generation),
     limit: u64,
 ) -> Result<Option<Renewal>, StoreError> {
-    let results = tx.query_all(since_queries(id, serial, generation, limit).into()).await?;
-    read_renewal(tx, results, generation, limit, Cost::Any).await
+    let (sql, args) = since_query(id, serial, generation, limit);
+    let rows = tx.rows(sql, args).await?;
+    read_renewal(tx, rows, generation, limit, Cost::Any).await
 }
 
 /// Like [`since`] for several zones, in the same order. A zone with a DNAME gets no entries, because the search for
-/// hidden recordsets could keep the others waiting.
+/// hidden recordsets could keep the others waiting. Each zone is read by one statement, so this needs no snapshot.
 pub(crate) async fn since_all(
     tx: &mut dyn Tx,
     known: &[(ZoneId, Serial, Generation)],
     limit: u64,
 ) -> Result<Vec<Option<Renewal>>, StoreError> {
-    let queries =
-        known.iter().flat_map(|&(id, serial, generation)| since_queries(id, serial, generation, limit));
+    tx.expect_one();
+    // PostgreSQL would plan the statement each time, and most changes have few entries. SQLite would run it inline.
+    if tx.dialect() == Dialect::Postgres {
+        tx.expect_few();
+    }
+    let queries = known.iter().map(|&(id, serial, generation)| since_query(id, serial, generation, limit));
     let queries = queries.collect();
-    let mut results = tx.query_merged(queries).await?.into_iter();
+    let results = tx.query_merged(queries).await?;
     let mut renewals = Vec::with_capacity(known.len());
-    for &(_, _, generation) in known {
-        let own = results.by_ref().take(SINCE_QUERIES).collect();
-        renewals.push(read_renewal(tx, own, generation, limit, Cost::NoFurtherQuery).await?);
+    for (&(_, _, generation), rows) in known.iter().zip(results) {
+        renewals.push(read_renewal(tx, rows, generation, limit, Cost::NoFurtherQuery).await?);
     }
     Ok(renewals)
 }
-
-const SINCE_QUERIES: usize = 6;
 
 /// What [`read_renewal`] may spend on finding out whether the changes affect hidden recordsets.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -230,49 +227,57 @@ enum Cost {
     NoFurtherQuery,
 }
 
-fn since_queries(
-    id: ZoneId,
-    serial: Serial,
-    generation: Generation,
-    limit: u64,
-) -> [BoundQuery; SINCE_QUERIES] {
-    let soa = "SELECT r.name, r.kind, r.ttl, r.records FROM recordsets r WHERE r.zone_id = $1 AND r.kind = 'SOA' \
-               AND r.name_key = (SELECT z.name_key FROM zones z WHERE z.id = $1)";
-    [
-        published_query(id),
-        (soa.into(), args![id]),
-        versions::find_query(id, serial),
-        journal::between_query(id, generation, Generation::new(u64::MAX), limit.saturating_add(1)),
-        owners::changes_query(id, generation, limit.saturating_add(1)),
-        occlusion::has_dname_query(id),
-    ]
+/// Builds one statement for a zone's row, its SOA, and the changes of its recordsets and signatures. The column `part`
+/// tells them apart. The zone's row has the `generation` that was published under `serial`.
+fn since_query(id: ZoneId, serial: Serial, generation: Generation, limit: u64) -> BoundQuery {
+    // The concatenation hides the partial indexes, which a generic plan could read in full.
+    let sql = format!(
+        "SELECT 'zone' AS part, {}, {HAS_DNAME} AS has_dname, (SELECT o.generation FROM zone_versions o \
+         WHERE o.zone_id = $1 AND o.serial = $2 AND o.generation >= 0) AS generation, CAST(NULL AS BIGINT) AS seq, \
+         CAST(NULL AS BIGINT) AS ttl, NULL AS records, CAST(NULL AS BIGINT) AS before_ttl, NULL AS before_records, \
+         CAST(NULL AS BIGINT) AS after_ttl, NULL AS after_records, CAST(NULL AS BYTEA) AS before_sets, \
+         CAST(NULL AS BYTEA) AS after_sets FROM zones WHERE id = $1 AND deleted || '' = '0' \
+         UNION ALL SELECT 'soa', NULL, NULL, name, kind, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, \
+         ttl, records, NULL, NULL, NULL, NULL, NULL, NULL FROM recordsets \
+         WHERE zone_id = $1 AND kind = 'SOA' AND name_key = (SELECT z.name_key FROM zones z WHERE z.id = $1) \
+         UNION ALL SELECT 'entry', NULL, NULL, name, kind, NULL, NULL, NULL, NULL, NULL, NULL, generation, seq, \
+         NULL, NULL, before_ttl, before_records, after_ttl, after_records, NULL, NULL \
+         FROM (SELECT * FROM zone_journal WHERE zone_id = $1 AND generation > $3 ORDER BY generation, seq LIMIT $4) AS j \
+         UNION ALL SELECT 'signatures', NULL, NULL, name, NULL, NULL, NULL, NULL, NULL, NULL, NULL, generation, NULL, \
+         NULL, NULL, NULL, NULL, NULL, NULL, before_sets, after_sets \
+         FROM (SELECT * FROM dnssec_journal WHERE zone_id = $1 AND generation > $3 ORDER BY generation LIMIT $4) AS s \
+         ORDER BY generation, seq",
+        columns()
+    );
+    (sql.into(), args![id, serial, generation, limit.saturating_add(1)])
 }
 
-/// Decodes the results of [`since_queries`].
+/// Decodes the rows of [`since_query`].
 async fn read_renewal(
     tx: &mut dyn Tx,
-    results: Vec<Vec<Row>>,
+    rows: Vec<Row>,
     generation: Generation,
     limit: u64,
     cost: Cost,
 ) -> Result<Option<Renewal>, StoreError> {
-    let mut results = results.into_iter();
-    let mut next_result = || results.next().unwrap_or_default();
-    let zone_row = next_result().into_iter().next();
-    let soa_row = next_result().into_iter().next();
-    let version_row = next_result().into_iter().next();
-    let journal_rows = next_result();
-    let signature_rows = next_result();
-    let has_dname = !next_result().is_empty();
-
-    let Some(zone_row) = zone_row else { return Ok(None) };
+    let mut zone_row = None;
+    let mut soa_row = None;
+    let mut entries = Vec::new();
+    let mut signature_rows = Vec::new();
+    for mut row in rows {
+        match row.text("part")?.as_str() {
+            "zone" => zone_row = Some(row),
+            "soa" => soa_row = Some(row),
+            "entry" => entries.push(journal::entry(row)?),
+            _ => signature_rows.push(row),
+        }
+    }
+    let Some(mut zone_row) = zone_row else { return Ok(None) };
+    let has_dname = zone_row.bool("has_dname")?;
+    let journal_reaches_back =
+        !zone_row.is_null("generation")? && zone_row.generation("generation")? == generation;
     let zone = read_zone(zone_row)?;
-    let entries = journal_rows.into_iter().map(journal::entry).collect::<Result<Vec<_>, _>>()?;
-    let journal_reaches_back = match version_row {
-        Some(mut row) => row.generation("generation")? == generation,
-        None => false,
-    };
-    // Each query asks for one row more than the limit, so a truncated result exceeds the limit.
+    // Each part asks for one row more than the limit, so a truncated result exceeds the limit.
     let is_within_limit =
         u64::try_from(entries.len() + signature_rows.len()).is_ok_and(|count| count <= limit);
     let is_complete = journal_reaches_back && is_within_limit;
