@@ -61,14 +61,16 @@ pub(crate) async fn load(
 ) -> Result<Loaded, StoreError> {
     let lock = if skip_locked { tx.dialect().for_update_if_free() } else { tx.dialect().for_update() };
     tx.expect_few();
+    // Each new connection plans this for each size of the list, and the time for that grows steeply with the number of
+    // joins. So a table that gives only a flag is read by a subquery.
     let mut related = Query::new(&format!(
         "SELECT z.id AS seen_id, c.worker, c.expires_at AS claim_end, z.published_ttl <> z.ttl AS has_new_ttl, \
          p.created_at AS pool_created_at, p.version AS pool_version, \
-         d.zone_id IS NOT NULL AS signed, x.zone_id IS NOT NULL AS has_extra_ns, \
-         e.zone_id IS NOT NULL OR y.zone_id IS NOT NULL AS parent_delegates, {}, {} FROM zones z {} \
-         LEFT JOIN zone_extra_ns x ON x.zone_id = z.id LEFT JOIN zone_extra_ns y ON y.zone_id = z.parent_id \
-         LEFT JOIN dnssec_zones d ON d.zone_id = z.id LEFT JOIN dnssec_zones e ON e.zone_id = z.parent_id \
-         LEFT JOIN zone_claims c ON c.zone_id = z.id",
+         (SELECT 1 FROM dnssec_zones d WHERE d.zone_id = z.id) IS NOT NULL AS signed, \
+         (SELECT 1 FROM zone_extra_ns x WHERE x.zone_id = z.id) IS NOT NULL AS has_extra_ns, \
+         (SELECT 1 FROM dnssec_zones e WHERE e.zone_id = z.parent_id) IS NOT NULL \
+         OR (SELECT 1 FROM zone_extra_ns y WHERE y.zone_id = z.parent_id) IS NOT NULL AS parent_delegates, \
+         {}, {} FROM zones z {} LEFT JOIN zone_claims c ON c.zone_id = z.id",
         recordsets::COLUMNS,
         serial_checks::COLUMNS,
         serial_checks::JOINS,
