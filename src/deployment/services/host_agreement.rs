@@ -24,7 +24,6 @@ use crate::domain::service::host_database::{Announcement, HostDatabase, HostStan
 use crate::domain::service::identity::is_shared_url;
 use crate::domain::service::setup::digest;
 use crate::store::repo::admin::deployment;
-use crate::store::repo::identity;
 use crate::store::{Store, StoreError};
 
 const DATABASES: Group = Group::plain(GroupName::literal("databases"));
@@ -99,7 +98,7 @@ impl HostWatch {
     async fn compare(&mut self, assembly: &Assembly) -> bool {
         // The database is read last. A fail-over that this host has followed then never looks like a mismatch.
         let others = self.read_others().await;
-        let is_read = matches!(timeout(TIMEOUT, self.read_own(assembly)).await, Ok(Ok(())));
+        let is_read = matches!(timeout(TIMEOUT, self.read_own()).await, Ok(Ok(())));
         let has_quorum = others.is_some();
         let others = others.unwrap_or_default();
         if is_read && assembly.peers.is_none() {
@@ -121,16 +120,9 @@ impl HostWatch {
         Some(all.filter(|one| one.database.node != self.own.node).collect())
     }
 
-    async fn read_own(&mut self, assembly: &Assembly) -> Result<(), StoreError> {
-        let now = assembly.dependencies.clock.now();
-        let read = self.store.read(|tx| {
-            Box::pin(async move {
-                Ok::<_, StoreError>((deployment::state(tx, now).await?, identity::get(tx).await?))
-            })
-        });
-        let (state, identity) = read.await?;
-        let found =
-            HostDatabase { deployment: state.id, has_zones: state.zones > Some(0), ..self.own.clone() };
+    async fn read_own(&mut self) -> Result<(), StoreError> {
+        let (id, has_zones, identity) = self.store.read(|tx| Box::pin(deployment::identify(tx))).await?;
+        let found = HostDatabase { deployment: id, has_zones, ..self.own.clone() };
         // The probe reports this within seconds. Announcing it meanwhile would make this host lose against the others.
         let served = self.own.deployment.as_ref().filter(|_| self.own.has_zones);
         if served.is_some_and(|id| found.identity().is_empty_replacement_of(id)) {

@@ -10,6 +10,7 @@ use crate::domain::time::Timestamp;
 use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;
 use crate::store::repo::admin::statuses;
+use crate::store::repo::identity::{self, Identity};
 use crate::store::row::Row;
 use crate::store::value::args;
 
@@ -119,6 +120,19 @@ pub(crate) async fn beacon(tx: &mut dyn Tx) -> Result<(Option<String>, Option<Ti
 /// Returns the number of zones in all pools, without reading them.
 pub(crate) async fn count_zones(tx: &mut dyn Tx) -> Result<u64, StoreError> {
     tx.count(ZONE_COUNT, args![]).await
+}
+
+/// Returns the database's id, whether it has zones, and its identity. This is one statement, because every host asks twice
+/// a second.
+pub(crate) async fn identify(tx: &mut dyn Tx) -> Result<(Option<String>, bool, Identity), StoreError> {
+    tx.expect_one();
+    let (select, args) = identity::query(tx.dialect());
+    let sql =
+        format!("{select}, (SELECT database_id FROM deployment WHERE id = 1) AS id, ({ZONE_COUNT}) AS n");
+    let mut row = tx.row(sql, args).await?.ok_or_else(|| StoreError::corrupt("id", "no row"))?;
+    let id = row.text_opt("id")?;
+    let has_zones = row.int("n")? > 0;
+    Ok((id, has_zones, identity::read(vec![row])?))
 }
 
 /// Reads what identifies the database. `now` is this host's time.

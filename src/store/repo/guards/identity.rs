@@ -64,7 +64,7 @@ pub(crate) async fn get(tx: &mut dyn Tx) -> Result<Identity, StoreError> {
     read(tx.rows(sql, args).await?)
 }
 
-/// Builds the query for [`get`].
+/// Builds the query for [`get`]. It has no FROM clause, so further columns can be appended.
 pub(in crate::store::repo) fn query(dialect: Dialect) -> BoundQuery {
     let actual = match dialect {
         Dialect::Sqlite => format!("'{SQLITE}'"),
