@@ -74,14 +74,17 @@ impl Keys {
             .store
             .read(|tx| {
                 Box::pin(async move {
+                    tx.expect_one();
+                    if known == Some(tsig_keys::mark(tx).await?) {
+                        return Ok(None);
+                    }
+                    // The mark is read again, because it must be of the same snapshot as the keys.
                     let mark = tsig_keys::mark(tx).await?;
-                    let keys =
-                        if known == Some(mark) { None } else { Some(tsig_keys::all(tx, MAX_KEYS).await?) };
-                    Ok::<_, StoreError>((mark, keys))
+                    Ok::<_, StoreError>(Some((mark, tsig_keys::all(tx, MAX_KEYS).await?)))
                 })
             })
             .await?;
-        if let (mark, Some(keys)) = found {
+        if let Some((mark, keys)) = found {
             self.set(keys);
             last_check.mark = Some(mark);
         }

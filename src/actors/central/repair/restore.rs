@@ -15,7 +15,11 @@ pub(super) const MOST_RECENT_ZONES: u32 = 1000;
 
 /// Compares the database's identity with the stored one. Returns when a restore was last noticed.
 pub(crate) async fn notice(store: &Store, now: Timestamp) -> Result<Option<Timestamp>, StoreError> {
-    let mut found = store.read(|tx| Box::pin(identity::get(tx))).await?;
+    let read = store.read(|tx| {
+        tx.expect_one();
+        Box::pin(identity::get(tx))
+    });
+    let mut found = read.await?;
     if !found.is_recorded() {
         if store.transact(|tx| Box::pin(record(tx, now))).await? {
             tracing::warn!(

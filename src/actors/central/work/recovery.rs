@@ -46,7 +46,10 @@ impl Handle<FindLagging> for ZoneWork {
         let restored_at = restore::notice(&self.store, now).await?;
         *self.restored_at.lock() = restored_at;
         let (due_by, latest) = (now.minus(m.overdue_by), now.plus(m.max_ahead));
-        let found = self.store.read(|tx| Box::pin(zones::lagging(tx, ranges, due_by, latest, m.limit)));
+        let found = self.store.read(|tx| {
+            tx.expect_one();
+            Box::pin(zones::lagging(tx, ranges, due_by, latest, m.limit))
+        });
         let found = found.await?.into_iter();
         let zones = found.map(|lagging| (lagging.zone.id, lagging.zone.progress, lagging.attempts)).collect();
         Ok(LaggingZones { due_by, zones })

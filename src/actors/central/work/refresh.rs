@@ -36,7 +36,10 @@ impl Handle<ClaimRefreshes> for ZoneWork {
     async fn handle(&self, _cx: &Cx, m: ClaimRefreshes) -> Result<Vec<ZoneId>, Fault> {
         let ranges = &m.leases.iter().map(ShardLease::range).collect::<Vec<_>>();
         let (m, now) = (&m, self.clock.now());
-        let due = self.store.read(|tx| Box::pin(refreshes::due(tx, ranges, now, m.limit)));
+        let due = self.store.read(|tx| {
+            tx.expect_one();
+            Box::pin(refreshes::due(tx, ranges, now, m.limit))
+        });
         let due = &due.await?;
         if due.is_empty() {
             return Ok(Vec::new());

@@ -86,6 +86,7 @@ pub async fn versions(tx: &mut dyn Tx) -> Result<Vec<(PoolId, u64)>, StoreError>
 
 /// Returns what the built-in name server needs to know of every pool, by name.
 pub(crate) async fn summaries(tx: &mut dyn Tx) -> Result<Vec<PoolSummary>, StoreError> {
+    tx.expect_one();
     let sql = "SELECT p.id, p.name, p.attributes, EXISTS (SELECT 1 FROM pool_targets t WHERE t.pool_id = p.id \
                AND t.driver = 'native') AS has_native FROM pools p ORDER BY p.name";
     let read = |mut row: Row| {

@@ -135,6 +135,7 @@ pub(crate) async fn feed_page(
     zone: ZoneId,
     limit: u32,
 ) -> Result<(Vec<Published>, Vec<Generation>), StoreError> {
+    tx.expect_one();
     let sql = format!(
         "SELECT id, name, pool_id, serial, published_generation, (deleted <> '0' OR {WITHHELD}) AS withdrawn, \
          (deleted = '0' AND action <> 'DELETE' AND {WITHHELD}) AS missing, feed_at \
