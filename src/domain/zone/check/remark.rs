@@ -13,6 +13,8 @@ pub(crate) enum Remark {
     DisplacedAddress,
     /// A merge deletes other records for a CNAME.
     DisplacedData,
+    /// A merge replaces a CNAME or an ALIAS by AAAA records alone.
+    LostIpv4,
     FirstCaa,
     NoMailServer,
     LostDkimKey,
@@ -48,6 +50,7 @@ impl Remark {
             | Self::CopiedProof => true,
             Self::Coded(_)
             | Self::DisplacedData
+            | Self::LostIpv4
             | Self::NoMailServer
             | Self::LostDkimKey
             | Self::UnenforcedDmarc

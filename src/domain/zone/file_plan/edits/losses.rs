@@ -7,8 +7,9 @@ use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::check::{Remark, is_dkim_key, named_host, spf, text_of};
 
-/// The remarks about one difference, each with the end of its sentence.
-pub(super) fn of(difference: &Difference<'_>) -> Vec<(Remark, &'static str)> {
+/// The remarks about one difference, each with the end of its sentence. `gets_ipv4` says that the snippet has A,
+/// ALIAS or CNAME at its name.
+pub(super) fn of(difference: &Difference<'_>, gets_ipv4: bool) -> Vec<(Remark, &'static str)> {
     let name = &difference.name;
     let kind = difference.kind;
     let old: HashSet<RData> = difference.old.iter().flat_map(|old| data_of(kind, &old.records)).collect();
@@ -26,8 +27,14 @@ pub(super) fn of(difference: &Difference<'_>) -> Vec<(Remark, &'static str)> {
     let mut old_terms =
         removed.iter().copied().filter_map(spf::terms_of).flatten().map(|term| spf::mechanism(&term));
     let displaced = if gives_addresses { Remark::DisplacedAddress } else { Remark::DisplacedData };
+    let is_deleted = difference.new.is_none();
     let losses = [
-        (difference.new.is_none(), displaced, "is deleted, because the name gets records of another type"),
+        (is_deleted && gets_ipv4, displaced, "is deleted, because the name gets records of another type"),
+        (
+            is_deleted && !gets_ipv4,
+            Remark::LostIpv4,
+            "is deleted, and the name gets only AAAA, so IPv4 clients cannot reach it; give A records too",
+        ),
         (
             kind == RecordType::Caa && old.is_empty() && !new.is_empty(),
             Remark::FirstCaa,

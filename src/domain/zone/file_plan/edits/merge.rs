@@ -3,7 +3,7 @@
 //! | The snippet has | At that name |
 //! |---|---|
 //! | CNAME | everything else goes |
-//! | A, AAAA or ALIAS | all three are replaced, and a CNAME goes; no other type may remove a CNAME |
+//! | A, AAAA or ALIAS | all three are replaced, but AAAA leaves A; a CNAME goes, and no other type may remove a CNAME |
 //! | a DKIM key | the selector's texts are replaced |
 //! | other TXT, or CAA | it is added; a text replaces one with the same `v=` tag, and SPF policies are joined |
 //! | another type | that type is replaced |
@@ -85,7 +85,11 @@ pub(crate) fn merge<'a, 't>(
                 refusal.explanation()
             )));
         }
-        for (remark, loss) in losses::of(difference) {
+        let may_give_ipv4 = [RecordType::A, RecordType::ALIAS, RecordType::Cname];
+        let gets_ipv4 = snippet
+            .get(&difference.name)
+            .is_some_and(|kinds| may_give_ipv4.iter().any(|kind| kinds.contains_key(&kind.number())));
+        for (remark, loss) in losses::of(difference, gets_ipv4) {
             remarks.push((remark, format!("{subject} {loss}")));
         }
     }
@@ -110,7 +114,12 @@ fn edit_of(Difference { name, kind, old, new }: &Difference<'_>) -> Edit {
 /// Whether a new recordset removes one of another type at its name.
 fn displaces(new: RecordType, old: RecordType) -> bool {
     let gives_addresses = |kind| matches!(kind, RecordType::A | RecordType::Aaaa | RecordType::ALIAS);
-    new == RecordType::Cname || gives_addresses(new) && (old == RecordType::Cname || gives_addresses(old))
+    match (new, old) {
+        (RecordType::Cname, _) => true,
+        // Providers give their IPv6 addresses as a step of its own.
+        (RecordType::Aaaa, RecordType::A) => false,
+        _ => gives_addresses(new) && (old == RecordType::Cname || gives_addresses(old)),
+    }
 }
 
 /// What the zone and the snippet have of one name and type.

@@ -137,6 +137,8 @@ fn snippet_displaces_only_what_conflicts() {
     let cases = [
         ("@ A 192.0.2.1 | @ MX 5 old.example.", "@ MX 1 mx", "@ A 192.0.2.1 | @ MX 1 mx.example.org."),
         ("a TXT x | a A 192.0.2.1 | a AAAA ::1", "a A 192.0.2.2", "a TXT x | a A 192.0.2.2"),
+        ("a A 192.0.2.1 | a AAAA ::1", "a AAAA ::2", "a A 192.0.2.1 | a AAAA ::2"),
+        ("a A 192.0.2.1", "a AAAA ::1", "a A 192.0.2.1 | a AAAA ::1"),
         ("a ALIAS b.example.", "a AAAA ::1", "a AAAA ::1"),
         ("a TXT x | a A 192.0.2.1", "A CNAME b.example.", "A CNAME b.example."),
         ("a CNAME b.example.", "a TXT x\na TXT x\na A 192.0.2.1", r#"a A 192.0.2.1 | a TXT "x""#),
@@ -179,6 +181,9 @@ fn merge_warns_of_what_is_lost() {
         ("", "@ CAA 0 issue a.example", Some("note: only the authorities that it names")),
         ("@ CAA 0 issue b.example", "@ CAA 0 issue a.example", None),
         ("a CNAME b.example.", "a A 192.0.2.1", Some("note: CNAME is deleted")),
+        ("a CNAME b.example.", "a A 192.0.2.1\na AAAA ::1", Some("note: CNAME is deleted")),
+        ("a CNAME b.example.", "a AAAA ::1", Some("warning: IPv4 clients cannot")),
+        ("a ALIAS b.example.", "a AAAA ::1", Some("warning: IPv4 clients cannot")),
         (r#"d TXT "v=DMARC1; p=reject""#, r#"d TXT "v=DMARC1; p=none""#, Some("warning: same v= tag")),
         (r#"d TXT "v=DMARC1; p=none""#, r#"d TXT "v=DMARC1; p=reject""#, Some("note: same v= tag")),
         (r#"d TXT "v=DMARC1; p=reject""#, "d TXT x", None),
