@@ -16,6 +16,8 @@ pub(crate) enum Remark {
     /// A merge replaces a CNAME or an ALIAS by AAAA records alone.
     LostIpv4,
     FirstCaa,
+    /// The first CAA records of a name leave out Let's Encrypt.
+    ExcludingCaa,
     NoMailServer,
     LostDkimKey,
     ReplacedPolicy,
@@ -51,6 +53,7 @@ impl Remark {
             Self::Coded(_)
             | Self::DisplacedData
             | Self::LostIpv4
+            | Self::ExcludingCaa
             | Self::NoMailServer
             | Self::LostDkimKey
             | Self::UnenforcedDmarc

@@ -28,6 +28,7 @@ pub(super) fn of(difference: &Difference<'_>, gets_ipv4: bool) -> Vec<(Remark, &
         removed.iter().copied().filter_map(spf::terms_of).flatten().map(|term| spf::mechanism(&term));
     let displaced = if gives_addresses { Remark::DisplacedAddress } else { Remark::DisplacedData };
     let is_deleted = difference.new.is_none();
+    let (first_caa, caa_effect) = of_first_caa(&new);
     let losses = [
         (is_deleted && gets_ipv4, displaced, "is deleted, because the name gets records of another type"),
         (
@@ -35,11 +36,7 @@ pub(super) fn of(difference: &Difference<'_>, gets_ipv4: bool) -> Vec<(Remark, &
             Remark::LostIpv4,
             "is deleted, and the name gets only AAAA, so IPv4 clients cannot reach it; give A records too",
         ),
-        (
-            kind == RecordType::Caa && old.is_empty() && !new.is_empty(),
-            Remark::FirstCaa,
-            "is new, so only the authorities that it names may issue certificates",
-        ),
+        (kind == RecordType::Caa && old.is_empty() && !new.is_empty(), first_caa, caa_effect),
         (
             kind == RecordType::Mx && is_replaced && new.iter().all(is_invalid),
             Remark::NoMailServer,
@@ -71,6 +68,31 @@ pub(super) fn of(difference: &Difference<'_>, gets_ipv4: bool) -> Vec<(Remark, &
         ),
     ];
     losses.into_iter().filter_map(|(applies, remark, loss)| applies.then_some((remark, loss))).collect()
+}
+
+/// Let's Encrypt is by far the commonest authority, and its renewals run unattended, so a refusal shows weeks later.
+fn of_first_caa(records: &HashSet<RData>) -> (Remark, &'static str) {
+    let mut restrictions = ["issue", "issuewild"].into_iter().map(|tag| issuers(records, tag));
+    match restrictions.find(|names| !names.is_empty()) {
+        None => (Remark::FirstCaa, "is new, and restricts no authority for TLS certificates"),
+        Some(names) if names.contains("letsencrypt.org") => {
+            (Remark::FirstCaa, "is new, so only the authorities that it names may issue certificates")
+        }
+        Some(_) => (
+            Remark::ExcludingCaa,
+            "is new, so only the authorities that it names may issue certificates; if you use Let's Encrypt, \
+             name letsencrypt.org too",
+        ),
+    }
+}
+
+/// The authorities in the CAA records with this tag, without their parameters.
+fn issuers(records: &HashSet<RData>, tag: &str) -> HashSet<String> {
+    let values = records.iter().filter_map(|data| match data {
+        RData::Caa(caa) if caa.tag.eq_ignore_ascii_case(tag) => Some(String::from_utf8_lossy(&caa.value)),
+        _ => None,
+    });
+    values.map(|value| value.split(';').next().unwrap_or_default().trim().to_ascii_lowercase()).collect()
 }
 
 fn enforces_dmarc(data: &RData) -> bool {
