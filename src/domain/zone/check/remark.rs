@@ -18,6 +18,8 @@ pub(crate) enum Remark {
     FirstCaa,
     /// The first CAA records of a name leave out Let's Encrypt.
     ExcludingCaa,
+    /// A merge creates a name such as `send.lab.lab.example.org`.
+    RepeatedSubdomain,
     NoMailServer,
     LostDkimKey,
     ReplacedPolicy,
@@ -54,6 +56,7 @@ impl Remark {
             | Self::DisplacedData
             | Self::LostIpv4
             | Self::ExcludingCaa
+            | Self::RepeatedSubdomain
             | Self::NoMailServer
             | Self::LostDkimKey
             | Self::UnenforcedDmarc

@@ -85,6 +85,13 @@ pub(crate) fn merge<'a, 't>(
                 refusal.explanation()
             )));
         }
+        if difference.old.is_none() && repeats_subdomain(&difference.name, &current.zone.name) {
+            let advice = "if the name is meant relative to a parent domain, write it in full";
+            remarks.push((
+                Remark::RepeatedSubdomain,
+                format!("{subject} has the zone's subdomain twice; {advice}"),
+            ));
+        }
         let may_give_ipv4 = [RecordType::A, RecordType::ALIAS, RecordType::Cname];
         let gets_ipv4 = snippet
             .get(&difference.name)
@@ -109,6 +116,17 @@ fn edit_of(Difference { name, kind, old, new }: &Difference<'_>) -> Edit {
     let after = new.as_ref().map(|new| new.records.as_slice()).unwrap_or_default();
     let description = old.and_then(|old| old.description.clone());
     Edit::new(before, Set { description, ..Set::read(name.clone(), *kind, after) })
+}
+
+/// Whether a name was probably given relative to a domain above the zone, as `send.lab` is for `lab.example.org`.
+fn repeats_subdomain(name: &Name, zone: &Name) -> bool {
+    let dotted = format!(".{}", name.key());
+    let apex = zone.key();
+    let mut parents = zone.ancestors().filter(|parent| parent.label_count() > 1);
+    parents.any(|parent| {
+        apex.strip_suffix(parent.key().as_str())
+            .is_some_and(|labels| dotted.ends_with(&format!(".{labels}{apex}")))
+    })
 }
 
 /// Whether a new recordset removes one of another type at its name.

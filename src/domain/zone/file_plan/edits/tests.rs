@@ -254,6 +254,20 @@ fn hyphenated_name_of_a_zone_with_a_hyphen_is_doubted() {
 }
 
 #[test]
+fn merge_warns_of_a_name_that_is_relative_to_a_parent_domain() {
+    let twice = Some("warning: subdomain twice");
+    for (zone, snippet, expected) in [
+        ("lab.example.org.", "send.lab TXT x", twice),
+        ("lab.example.org.", "lab TXT x", twice),
+        ("a.lab.example.org.", "send.a.lab TXT x", twice),
+        ("lab.example.org.", "send TXT x\nmylab TXT x", None),
+        ("shop.example.", "shop TXT x", None),
+    ] {
+        assert_remark(&merge(&named(zone, ""), None, snippet, false).unwrap(), expected, snippet);
+    }
+}
+
+#[test]
 fn copy_into_a_child_zone_warns_of_what_it_hides() {
     let source = holding("api.dev A 192.0.2.1 | www A 192.0.2.1");
     let said = warnings(&copy(&source, &named("dev.example.org.", "")).unwrap());
