@@ -285,8 +285,11 @@ fn is_lenient(policy: &RData) -> bool {
 }
 
 fn listed(values: &[Mention]) -> String {
-    let first = Vec::from_iter(values.iter().take(MAX_LISTED).map(ToString::to_string)).join(", ");
-    match values.len() {
+    // The target of a null MX record is no server.
+    let servers =
+        Vec::from_iter(values.iter().filter(|value| !matches!(value, Mention::Host(host) if host.is_root())));
+    let first = Vec::from_iter(servers.iter().take(MAX_LISTED).map(ToString::to_string)).join(", ");
+    match servers.len() {
         0 => String::from("no server"),
         1..=MAX_LISTED => first,
         _ => format!("{first} and others"),

@@ -195,6 +195,7 @@ fn merge_warns_of_what_is_lost() {
         ("", r#"a._report._dmarc TXT "v=DMARC1;""#, None),
         (r#"@ TXT "v=spf1 mx""#, r#"@ TXT "v=spf1 a""#, None),
         (r#"@ MX 1 a.example. | @ TXT "v=spf1 +MX -all""#, "@ MX 1 b", Some("note: now allows b.example.org")),
+        (r#"@ MX 1 a.example. | @ TXT "v=spf1 mx -all""#, "@ MX 0 .", Some("note: now allows no server")),
         (r#"@ A 192.0.2.1 | @ TXT "v=spf1 a""#, "@ A 192.0.2.2\n@ TXT x", Some("warning: from 192.0.2.1 is no longer")),
         (r#"@ A 192.0.2.1 | @ TXT "v=spf1 a ip4:192.0.2.0/31""#, "@ A 192.0.2.2", Some("note: now allows 192.0.2.2")),
         (r#"@ A 192.0.2.1 | m A 192.0.2.1 | @ MX 1 m.example.org. | @ TXT "v=spf1 a mx""#, "@ A 192.0.2.2", Some("note: now allows")),
