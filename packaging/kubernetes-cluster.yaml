@@ -43,7 +43,7 @@ data:
     zones = 1000
     zone_recordsets = 100000
     zone_records = 100000
-    recordset_records = 500
+    recordset_records = 100
     api_export_size = 100000
 
     [delegation]

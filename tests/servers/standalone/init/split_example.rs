@@ -7,12 +7,10 @@ use toml::{Table, Value};
 use super::Host;
 
 /// The example sets these too, to its own addresses, paths and limits.
-const OTHER_VALUE: [&str; 15] = [
+const OTHER_VALUE: [&str; 14] = [
     "api.drain_delay",
     "api.listen",
     "central.managed_resource_email",
-    // BIND refuses larger recordsets.
-    "central.quotas.recordset_records",
     "coordinator.state_path",
     "database.url",
     "delegation.resolvers",
