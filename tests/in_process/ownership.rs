@@ -314,6 +314,21 @@ fn refusals_name_the_recordset_its_holder_and_the_remedy() {
 }
 
 #[test]
+fn only_the_owner_adds_an_address_for_a_name_server_of_the_pool() {
+    run(async {
+        let site = Site::start().await?;
+        site.share_with_guest().await;
+        let guest = site.member("guest");
+        let address = json!({"name": NS1, "type": "AAAA", "records": ["2001:db8::20"]});
+        guest.post("/recordsets", &address).await.is(400).mentions("name server of the pool");
+        let changes = json!({"changes": [upsert(NS1, "AAAA", &["2001:db8::20"])]});
+        guest.post("/changesets", changes).await.is(400).mentions("name server of the pool");
+        site.member("shop").post("/recordsets", &address).await.is(202);
+        Ok(())
+    });
+}
+
+#[test]
 fn refusal_names_the_cname_or_the_alias_that_is_in_the_way() {
     run(async {
         let site = Site::start().await?;

@@ -1,4 +1,5 @@
-//! Who holds a recordset, and who may change or replace it. Every way to write asks [`Editor::decide`].
+//! Who holds a recordset, and who may change or replace it. Every way to write asks [`Editor::decide`], and
+//! [`Editor::may_create`] for a new one.
 //!
 //! Invariants:
 //! - What an administrator writes into another project's zone belongs to that project.
@@ -16,6 +17,7 @@ pub(crate) use self::refusal::Refusal;
 use super::recordset::Recordset;
 use super::{Zone, ZoneKind, alias};
 use crate::domain::auth::identity::Identity;
+use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ProjectId, RecordsetId};
 
@@ -135,6 +137,23 @@ impl Editor {
             (NameServerAddress | Delegation | ChildKeys | Alias, Omit) => Verdict::Ignore,
             (_, Update { .. } | Delete | Omit) => Verdict::Refuse(refusal()),
         }
+    }
+
+    /// Whether the caller writes through a share, without privileges.
+    pub(crate) fn is_guest(&self) -> bool {
+        self.is_shared && self.project != self.zone_project && !self.edits_managed
+    }
+
+    /// Decides about a recordset that does not exist yet. A guest may not say where one of the pool's `name_servers` is,
+    /// because resolvers would go there for the zones of every project.
+    pub(crate) fn may_create(&self, set: &Recordset, name_servers: &[Name]) -> bool {
+        let redirects = |server: &Name| match set.kind {
+            RecordType::A | RecordType::Aaaa | RecordType::ALIAS | RecordType::Cname => *server == set.name,
+            RecordType::Ns => server.is_within(&set.name),
+            RecordType::DNAME => server.is_below(&set.name),
+            _ => false,
+        };
+        !self.is_guest() || !name_servers.iter().any(redirects)
     }
 
     /// The holder as the API names it. Of the service's sources, a user interface needs to know only the ALIAS.

@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::domain::auth::identity::CallerFlags;
-use crate::domain::dns::name::Name;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::edit;
 
@@ -98,6 +97,30 @@ fn verdict_depends_on_caller_zone_recordset_and_operation() {
             }
         };
         assert_eq!(String::from_iter(OPERATIONS.map(letter)), expected, "{caller}, {zone_kind}, {existing}");
+    }
+}
+
+#[test]
+fn guest_may_not_redirect_a_name_server_of_the_pool() {
+    let zone = zone("shared");
+    let servers = [Name::parse("ns1.dns.example.org.").unwrap()];
+    for (caller, labels, kind, expected) in [
+        ("guest", "ns1.dns", RecordType::Aaaa, false),
+        ("guest", "NS1.dns", RecordType::A, false),
+        ("guest", "ns1.dns", RecordType::ALIAS, false),
+        ("guest", "ns1.dns", RecordType::Cname, false),
+        ("guest", "ns1.dns", RecordType::Ns, false),
+        ("guest", "dns", RecordType::Ns, false),
+        ("guest", "dns", RecordType::DNAME, false),
+        ("guest", "dns", RecordType::A, true),
+        ("guest", "ns1.dns", RecordType::Txt, true),
+        ("guest", "ns2.dns", RecordType::Aaaa, true),
+        ("owner", "ns1.dns", RecordType::Aaaa, true),
+        ("admin", "ns1.dns", RecordType::Aaaa, true),
+    ] {
+        let name = Name::parse(&format!("{labels}.example.org.")).unwrap();
+        let set = Recordset { name, kind, ..recordset(caller, &zone) };
+        assert_eq!(editor(caller, &zone).may_create(&set, &servers), expected, "{caller}, {labels} {kind}");
     }
 }
 

@@ -36,8 +36,9 @@ use crate::domain::zone::Zone;
 use crate::domain::zone::ownership::Editor;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules::PlacementError;
-use crate::store::Tx;
+use crate::store::repo::pools;
 use crate::store::repo::recordsets::ChangeContext;
+use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault};
 
 /// Checks one write without regard to the zone's other recordsets.
@@ -154,6 +155,7 @@ impl CentralService {
         request: &Request<'_>,
     ) -> Result<Vec<Breach>, CentralError> {
         let editor = Editor::of(&request.cx.caller, writer.zone());
+        let is_guest = editor.is_guest() && request.source != Source::Service;
         let objections = Judge { central: self, zone: writer.zone(), editor, request }.objections();
         if !objections.is_empty() {
             // Boxed, because few writes are refused and the future of each would hold this one.
@@ -161,6 +163,12 @@ impl CentralService {
         }
         // The remaining rules may have to read the database, so they run only for a change that is otherwise valid.
         let Request { cx, prepared, writes, around, .. } = *request;
+        if is_guest {
+            let breaches = Box::pin(redirected_name_servers(tx, cx, writer.zone(), writes)).await?;
+            if !breaches.is_empty() {
+                return Ok(breaches);
+            }
+        }
         let released = around.released.iter().map(|set| (Some(*set), None));
         let sides: Vec<_> = writes.iter().map(Write::sides).chain(released).collect();
         let conflicts = occlusion::conflicts(tx, cx, &prepared.scan, writer, &sides).await?;
@@ -239,6 +247,31 @@ impl Judge<'_> {
         }
         objections
     }
+}
+
+/// The creations that [`Editor::may_create`] refuses.
+async fn redirected_name_servers(
+    tx: &mut dyn Tx,
+    cx: &Cx,
+    zone: &Zone,
+    writes: &[Write<'_>],
+) -> Result<Vec<Breach>, StoreError> {
+    let Some(pool) = pools::get(tx, zone.pool_id).await? else { return Ok(Vec::new()) };
+    let servers: Vec<Name> = pool.ns_records.into_iter().map(|record| record.hostname).collect();
+    let editor = Editor::of(&cx.caller, zone);
+    let mut breaches = Vec::new();
+    for (at, write) in writes.iter().enumerate() {
+        if let (None, Some(set)) = write.sides()
+            && !editor.may_create(set, &servers)
+        {
+            let Recordset { name, kind, .. } = set;
+            let message = format!(
+                "{name} {kind} would redirect a name server of the pool; ask the zone's owner to add it"
+            );
+            breaches.push((Some(at), refusals::bad_request(&message)));
+        }
+    }
+    Ok(breaches)
 }
 
 /// Converts a placement error to an API fault.
