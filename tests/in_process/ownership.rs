@@ -329,6 +329,19 @@ fn only_the_owner_adds_an_address_for_a_name_server_of_the_pool() {
 }
 
 #[test]
+fn plan_of_an_undo_notes_that_a_managed_recordset_returns() {
+    run(async {
+        let site = Site::start().await?;
+        let owner = site.member("shop");
+        for (name, notes) in [(WWW, 0), (NS1, 1)] {
+            change(&owner, upsert(name, "A", &["192.0.2.1"])).await;
+            owner.post("/plans", json!({"undo": {}})).await.has("total_notes", notes);
+        }
+        Ok(())
+    });
+}
+
+#[test]
 fn refusal_names_the_cname_or_the_alias_that_is_in_the_way() {
     run(async {
         let site = Site::start().await?;

@@ -34,6 +34,8 @@ pub(crate) enum Remark {
     LeavesNetwork,
     /// A replacement may not change a recordset.
     NotReplaced,
+    /// An undo deletes a recordset that may have replaced a managed one.
+    ManagedReturns,
     NotCopied,
     CopiedProof,
     /// A copied record cannot work under the new name.
@@ -50,6 +52,7 @@ impl Remark {
             | Self::UncountedLookups
             | Self::NotTaken
             | Self::WithinNetwork
+            | Self::ManagedReturns
             | Self::NotCopied
             | Self::CopiedProof => true,
             Self::Coded(_)

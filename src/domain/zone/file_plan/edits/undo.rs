@@ -11,6 +11,7 @@ use crate::domain::dns::zonefile::Finding;
 use crate::domain::suggestion::suggest;
 use crate::domain::zone::activity::Change;
 use crate::domain::zone::alias;
+use crate::domain::zone::check::Remark;
 use crate::domain::zone::delta::RrSet;
 use crate::domain::zone::edit_id::EditId;
 use crate::domain::zone::history::{Author, ChangedSet};
@@ -99,9 +100,27 @@ fn reverse<'a>(current: &'a Current, change: &Change) -> Result<Plan<'a>, Findin
                 new.get_or_insert_with(|| Content::of(old.ttl, Vec::new())).records.push(text);
             }
         }
+        if new.is_none() && old.is_some_and(|set| may_replace_managed(current, set)) {
+            let message =
+                format!("{name} {kind} is deleted; if it replaced a managed recordset, that returns");
+            plan.remark(Remark::ManagedReturns, message);
+        }
         plan.put(name, *kind, old, new);
     }
     Ok(plan.sorted())
+}
+
+/// Whether a recordset delegates a hosted child zone, or has the addresses of one of the zone's name servers.
+fn may_replace_managed(current: &Current, set: &Recordset) -> bool {
+    match set.kind {
+        RecordType::Ns => current.children.contains(&set.name),
+        RecordType::A | RecordType::Aaaa => {
+            let apex =
+                current.sets.iter().filter(|one| one.kind == RecordType::Ns && one.name == set.zone_name);
+            apex.flat_map(|one| &one.records).any(|server| server.eq_ignore_ascii_case(set.name.as_str()))
+        }
+        _ => false,
+    }
 }
 
 /// For the journal, a recordset without records does not exist.
