@@ -22,6 +22,7 @@ use super::files;
 use super::local::{LocalZone, Reading, Remarks, file_name};
 use super::shared_warnings::SharedWarnings;
 use super::source::{Source, SourceOptions};
+use super::together::{DryRun, Together};
 use crate::cli::client::api::refusal::Refusal;
 use crate::cli::client::api::resources::Applied;
 use crate::cli::client::edits::plan::Plan;
@@ -83,13 +84,14 @@ impl Apply {
         let subjects = source.subjects(&request.files, &request.reading);
         let (mut results, mut statuses) = (Vec::new(), Vec::new());
         api.run(async |client| {
-            let (seen, warnings) = Default::default();
             let shared = (subjects.len() > 1 && !client.json).then(SharedWarnings::default);
-            let mut run = Run { client, request: &request, source, query, wait, seen, warnings, shared };
+            let together = Run::new(client, &request, source, &query).rehearse(&subjects).await;
+            let Together { transient, mut conflicts } = together.unwrap_or_default();
+            let mut run = Run { wait, shared, transient, ..Run::new(client, &request, source, &query) };
             for (index, file) in subjects.iter().enumerate() {
                 source.show_progress(client, index, &subjects);
                 let mut plan = Value::Null;
-                let outcome = run.apply(file, &mut plan).await;
+                let outcome = run.apply(file, conflicts.remove(&index).unwrap_or_default(), &mut plan).await;
                 let (status, message) =
                     outcome.unwrap_or_else(|error| (ERROR, crate::cli::format_error_chain(&error)));
                 statuses.push(status);
@@ -115,6 +117,12 @@ impl Apply {
 }
 
 impl Request {
+    fn rules(&self) -> Rules {
+        let mut rules = Rules::default();
+        rules.is_partial = self.no_delete;
+        rules
+    }
+
     /// The parameters of a plan that are the same for all files.
     fn query(&self) -> anyhow::Result<String> {
         ensure!(self.zone.is_none() || self.files.len() == 1, "--zone needs exactly one file");
@@ -142,8 +150,12 @@ struct Run<'a> {
     client: &'a Client,
     request: &'a Request,
     source: &'a Source,
-    query: String,
+    query: &'a str,
     wait: bool,
+    /// A silent dry run, in which no warning fails a file.
+    is_rehearsal: bool,
+    /// The warnings that a later file settles.
+    transient: HashSet<String>,
     /// The file of each zone so far, by the zone's name.
     seen: HashMap<String, PathBuf>,
     /// The warnings about the file that is being applied.
@@ -152,15 +164,62 @@ struct Run<'a> {
     shared: Option<SharedWarnings>,
 }
 
-impl Run<'_> {
+impl<'a> Run<'a> {
+    fn new(client: &'a Client, request: &'a Request, source: &'a Source, query: &'a str) -> Self {
+        Self {
+            client,
+            request,
+            source,
+            query,
+            wait: false,
+            is_rehearsal: false,
+            transient: HashSet::new(),
+            seen: HashMap::new(),
+            warnings: Vec::new(),
+            shared: None,
+        }
+    }
+
+    /// With `--fail-on-warnings`, judges several files together. `None` if one of them fails by itself, which the run
+    /// that follows reports.
+    async fn rehearse(mut self, paths: &[PathBuf]) -> Option<Together> {
+        let request = self.request;
+        // A pipe can be read only once.
+        let are_files = matches!(self.source, Source::Files) && paths.iter().all(|path| path.is_file());
+        if paths.len() < 2 || !are_files || !request.reading.fails(1) {
+            return None;
+        }
+        self.is_rehearsal = true;
+        self.shared = Some(SharedWarnings::default());
+        let mut files = Vec::new();
+        let mut runs = Vec::new();
+        for path in paths {
+            let local = LocalZone::read(path, None, &request.reading).ok()?;
+            // A file that has a warning is not sent.
+            if !local.check(request.rules(), |_| true).1.warnings.is_empty() {
+                return None;
+            }
+            files.push(local.recordsets(&request.rules())?);
+            let mut plan = Value::Null;
+            self.apply(path, Vec::new(), &mut plan).await.ok()?;
+            runs.push(DryRun { plan, warnings: std::mem::take(&mut self.warnings) });
+        }
+        Some(Together::judge(&files, &runs, &request.reading))
+    }
+
     /// Returns the status and the message of a file. Stores the plan in `plan_json` as soon as it is known, so that
-    /// `--json` shows it also if a later step fails.
-    async fn apply(&mut self, file: &Path, plan_json: &mut Value) -> anyhow::Result<(&'static str, String)> {
+    /// `--json` shows it also if a later step fails. `conflicts` are its warnings about the other files.
+    async fn apply(
+        &mut self,
+        file: &Path,
+        conflicts: Vec<String>,
+        plan_json: &mut Value,
+    ) -> anyhow::Result<(&'static str, String)> {
         let Request { dry_run, force, .. } = *self.request;
+        let dry_run = dry_run || self.is_rehearsal;
         let local =
             self.source.read(self.client, file, self.zone_name().await?, &self.request.reading).await?;
-        let mut rules = Rules::default();
-        rules.is_partial = self.request.no_delete;
+        let rules = self.request.rules();
         local.admit(rules.clone(), &mut self.warnings)?;
         let mut url = format!("/zones/tasks/plan?{}&file_name={}", self.query, encoded(&file_name(file)));
         if let Some(name) = local.name.as_ref().filter(|_| self.request.zone.is_none()) {
@@ -178,6 +237,7 @@ impl Run<'_> {
         }
         self.seen.insert(name.to_ascii_lowercase(), file.to_owned());
         let mut remarks = local.remarks_in(plan.findings(), rules.clone());
+        remarks.warnings.extend(conflicts);
         self.warnings.clone_from(&remarks.warnings);
         if let Some(shared) = &mut self.shared {
             shared.add(file, &std::mem::take(&mut remarks.warnings));
@@ -229,7 +289,7 @@ impl Run<'_> {
                     .await;
                 let done = sent.map_err(|error| locate(error, &plan, &local))?;
                 written.clone_from(&done.changes);
-                for note in &done.notes {
+                for note in done.notes.iter().filter(|_| !self.is_rehearsal) {
                     if self.request.reading.shows(&note.message) && !notes.contains(&note.message) {
                         notes.push(note.message.clone());
                         print_note(note);
@@ -272,7 +332,7 @@ impl Run<'_> {
     fn show_further(&mut self, local: &LocalZone<'_>, mut warnings: Vec<String>) {
         let without_line = self.warnings.iter().filter_map(|text| Some(text.split_once(": ")?.1));
         let shown: HashSet<&str> = self.warnings.iter().map(String::as_str).chain(without_line).collect();
-        warnings.retain(|text| !shown.contains(text.as_str()));
+        warnings.retain(|text| !shown.contains(text.as_str()) && !self.transient.contains(text));
         let further = Remarks { errors: Vec::new(), warnings };
         if let Some(shared) = &mut self.shared {
             shared.add(local.path, &further.warnings);
@@ -285,14 +345,14 @@ impl Run<'_> {
     fn ensure_no_warnings(&self, state: &str) -> anyhow::Result<()> {
         let count = self.warnings.len();
         ensure!(
-            !self.request.reading.fails(count),
+            self.is_rehearsal || !self.request.reading.fails(count),
             "failed because of --fail-on-warnings, and {state}; warnings: {count}"
         );
         Ok(())
     }
 
     fn show(&self, lines: &[String]) -> anyhow::Result<()> {
-        if self.client.json || lines.is_empty() {
+        if self.client.json || self.is_rehearsal || lines.is_empty() {
             return Ok(());
         }
         crate::cli::print_stdout(lines.iter().map(|line| printable(line) + "\n").collect::<String>() + "\n")

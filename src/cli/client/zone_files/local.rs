@@ -12,7 +12,7 @@ use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use ordain::domain::dns::name::Name;
-use ordain::domain::dns::zonefile::import::{Apex, Import, Rules, Size, WARNING_CODES};
+use ordain::domain::dns::zonefile::import::{Apex, Import, ImportedSet, Rules, Size, WARNING_CODES};
 use ordain::domain::dns::zonefile::{Finding, Findings, Joined, Report, decode};
 
 use crate::cli::client::absolute;
@@ -261,6 +261,14 @@ impl<'a> LocalZone<'a> {
         let (text, mut rules) = (self.joined.as_ref().ok()?.text(), Rules::default());
         rules.is_signed = true;
         Some(Import::check(text.to_owned(), &self.apex()?, &rules, &AtomicBool::new(false)).0?.dnskeys())
+    }
+
+    /// The zone's name and its recordsets. `None` if the zone has errors.
+    pub(super) fn recordsets(&self, rules: &Rules) -> Option<(Name, Vec<ImportedSet>)> {
+        let text = self.joined.as_ref().ok()?.text();
+        let apex = self.apex()?;
+        let mut import = Import::check(text.to_owned(), &apex, rules, &AtomicBool::new(false)).0?;
+        Some((apex.name().clone(), import.next_sets(usize::MAX, usize::MAX)))
     }
 
     /// Warnings about the files in which BIND keeps what the zone file lacks.

@@ -8,3 +8,4 @@ pub(super) mod local;
 pub(in crate::cli) mod seed;
 mod shared_warnings;
 mod source;
+mod together;

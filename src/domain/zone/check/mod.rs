@@ -14,6 +14,7 @@
 //! - Nothing is said of names outside the zone and its [`neighbours`].
 //! - No advice is given that most healthy zones would get.
 
+pub(crate) mod across;
 pub(crate) mod changes;
 mod dependency;
 pub(crate) mod dependents;

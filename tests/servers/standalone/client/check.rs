@@ -148,6 +148,37 @@ fn warnings_that_only_the_server_knows_fail_a_job_too() {
 }
 
 #[test]
+fn files_that_are_applied_together_are_judged_together() {
+    let shell = Shell::new();
+    let write = |hosts: &str, target: &str| {
+        shell.write("example.net.zone", &format!("{SOA}@ TXT hosts\n{hosts}\n"));
+        shell.write("example.org.zone", &format!("{SOA}www CNAME {target}\n"));
+    };
+    let apply = |files: &str| format!("zone apply {files} --fail-on-warnings --allow file");
+    let forward = apply("example.net.zone example.org.zone");
+    let backward = apply("example.org.zone example.net.zone");
+    write("lb1 A 192.0.2.1", "lb1.example.net.");
+    shell.run(0, &forward);
+    for (command, host) in [(&forward, "lb2"), (&backward, "lb3")] {
+        write(&format!("{host} A 192.0.2.1\nspare A 192.0.2.2"), &format!("{host}.example.net."));
+        shell.run(0, &format!("{command} --dry-run"));
+        shell.run(0, command);
+    }
+    // A target that never exists, and one that exists until the other file is applied.
+    for (hosts, target) in
+        [("lb4 A 192.0.2.1", "lb5.example.net."), ("lb3 A 192.0.2.1", "spare.example.net.")]
+    {
+        write(hosts, target);
+        for command in [&forward, &backward] {
+            shell.expect(1, &format!("{command} --dry-run"), "[missing_in_other_zone]");
+            shell.expect(1, command, "2 of 2 files failed");
+        }
+    }
+    shell.expect(0, "record list example.org --type CNAME", "lb3.example.net.");
+    shell.expect(0, "record list example.net --type A", "spare.example.net.");
+}
+
+#[test]
 fn no_break_spaces_and_an_empty_pem_file_are_named() {
     let shell = Shell::new();
     shell.write("example.org", &format!("{SOA}www\u{a0}A\u{a0}192.0.2.1\n"));

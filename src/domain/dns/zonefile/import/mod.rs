@@ -38,6 +38,7 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::tenancy::quota::{QuotaRules, Quotas};
 pub use crate::domain::zone::check::CODES as WARNING_CODES;
+pub use crate::domain::zone::check::across::{CrossReference, cross_references};
 
 /// The limits of the deployment and the project that an import must respect.
 #[derive(Debug, Clone)]
