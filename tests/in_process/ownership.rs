@@ -256,6 +256,45 @@ fn replaced_delegation_can_be_taken_back() {
 }
 
 #[test]
+fn managed_delegation_returns_in_the_version_that_deletes_the_owners() {
+    let ways = ["call", "change set", "update", "powerdns"].map(|way| (way, "shop"));
+    for (way, child_project) in ways.into_iter().chain([("call", "other")]) {
+        run(async {
+            let site = Site::start().await?;
+            let api = site.world.member_of("shop");
+            let owner = site.member("shop");
+            owner.put("/dnssec", json!({"enabled": true})).await.succeeds();
+            let child = zones::create(&site.world, &api, CHILD).await?;
+            let is_delegated = async || Ok(site.set(CHILD, "NS").await["records"] == json!([NS1]));
+            site.world.until("the delegation", is_delegated).await?;
+            if child_project != "shop" {
+                zones::transfer(&api, &site.world.member_of(child_project), &child).await.succeeds();
+            }
+            let key = owner.post("/update_keys", json!({"name": "key"})).await.id();
+            change(&owner, upsert(CHILD, "NS", &["ns.elsewhere.example."])).await;
+            settled(&site.world, &site.zone).await?;
+            let own = format!("/recordsets/{}", site.set(CHILD, "NS").await["id"].as_str().unwrap());
+            match way {
+                "call" => drop(owner.delete(&own).await.is(202)),
+                "change set" => change(&owner, delete(CHILD, "NS")).await,
+                "update" => {
+                    let operations = vec![(Name::parse(CHILD)?, Operation::DeleteSet("NS".parse()?))];
+                    assert!(dynamic_update(&site.world, &site.zone, &key, operations).await);
+                }
+                _ => drop(api.patch(POWERDNS, json!({"rrsets": [rrset(CHILD, "NS", &[])]})).await.is(204)),
+            }
+            settled(&site.world, &site.zone).await?;
+            let expected = if child_project == "shop" { json!([NS1]) } else { Value::Null };
+            assert_eq!(site.set(CHILD, "NS").await["records"], expected, "{way}, {child_project}");
+            // The first delegation, its replacement and the deletion. A later return would be a fourth change.
+            let history = owner.read(&format!("/changes?name={CHILD}&type=NS")).await;
+            assert_eq!(history["changes"].as_array().unwrap().len(), 3, "{way}: {history}");
+            Ok(())
+        });
+    }
+}
+
+#[test]
 fn push_of_a_whole_zone_keeps_what_ordain_has_added() {
     run(async {
         let site = Site::start().await?;

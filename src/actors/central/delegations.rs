@@ -14,6 +14,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::actors::central::writer::ZoneWriter;
+pub(crate) use crate::actors::central::writer::children::is_signed;
+use crate::actors::central::writer::children::{has_outside_server, is_live_primary, needs_delegations};
 use crate::clock::Clock;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::ZoneId;
@@ -23,7 +25,7 @@ use crate::domain::zone::generation::Generation;
 use crate::domain::zone::managed::{self, Wanted};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::{delegations, dnssec, zones};
+use crate::store::repo::{delegations, zones};
 use crate::store::{Store, StoreError, Tx};
 
 /// Updates the delegation of the zone `name` in each zone above it. Returns the zones that changed.
@@ -136,23 +138,6 @@ pub(crate) async fn update_all(
     let (stored, wanted) = derive(tx, parent, &names).await?;
     let is_needed = is_signed || has_outside_server(tx, parent).await?;
     write(tx, parent, stored, if is_needed { wanted } else { Vec::new() }, now).await
-}
-
-pub(crate) async fn needs_delegations(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
-    Ok(is_signed(tx, zone).await? || has_outside_server(tx, zone).await?)
-}
-
-async fn has_outside_server(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
-    Ok(is_live_primary(zone) && delegations::has_outside_server(tx, zone).await?)
-}
-
-fn is_live_primary(zone: &Zone) -> bool {
-    zone.kind == ZoneKind::Primary && !zone.progress.is_deleting()
-}
-
-pub(crate) async fn is_signed(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
-    let state = dnssec::get(tx, zone.id).await?;
-    Ok(!zone.progress.is_deleting() && state.is_some_and(|state| !state.lifecycle.keys.is_empty()))
 }
 
 /// The hosted zone, in any pool, in which resolvers find the delegation of `zone`, and what it holds for it.

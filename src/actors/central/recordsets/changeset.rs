@@ -15,7 +15,7 @@ use crate::actors::central::policy::remote;
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::zones::lag::Lag;
-use crate::actors::central::{CentralService, delegations, refusals};
+use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::RecordsetId;
@@ -141,10 +141,7 @@ impl CentralService {
         if let Some(fault) = combine_errors(self.validate(tx, writer, &request).await?, items, source) {
             return Err(fault.into());
         }
-        let vacated = changeset.restored.vacated_delegations(&writes);
-        let restores_delegations = !vacated.is_empty()
-            && !writer.is_dry_run()
-            && Box::pin(delegations::needs_delegations(tx, writer.zone())).await?;
+        writer.note_lost_delegations(changeset.restored.delegations.iter().cloned());
         let mut change = writer.change_by(self, cx, now).with_targets(&prepared.targets);
         let mut effects = Vec::with_capacity(writes.len());
         let mut writes: Vec<_> = writes.into_iter().zip(items).enumerate().collect();
@@ -158,10 +155,6 @@ impl CentralService {
                 (None, None) => continue,
             };
             effects.push((at, ItemOutcome { step: item.step, effect, recordset }));
-        }
-        if restores_delegations {
-            // Boxed, because few change sets need it.
-            Box::pin(change.restore_delegations(tx, &vacated)).await?;
         }
         effects.sort_by_key(|(at, _)| *at);
         Ok(effects.into_iter().map(|(_, effect)| effect).collect())

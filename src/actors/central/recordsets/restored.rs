@@ -4,14 +4,11 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::rules::Write;
 use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::Zone;
 use crate::domain::zone::changeset::{Item, Subject};
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::ownership::FormerSet;
-use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::journal;
 use crate::store::repo::ownership::shares;
 use crate::store::repo::recordsets::RecordsetKey;
@@ -23,21 +20,6 @@ pub(crate) struct Restored {
     pub(super) sets: HashMap<RecordsetKey, FormerSet>,
     /// The names of managed delegations. The service would not add that of another project's child again by itself.
     pub(super) delegations: HashSet<Name>,
-}
-
-impl Restored {
-    /// The names at which `writes` delete a user's NS recordset that has taken the place of a managed one.
-    pub(super) fn vacated_delegations(&self, writes: &[Write<'_>]) -> Vec<Name> {
-        let deleted =
-            writes.iter().filter(|write| write.after.is_none()).filter_map(|write| write.before.as_ref());
-        let is_replacement = |set: &&Recordset| {
-            set.kind == RecordType::Ns
-                && !set.managed
-                && set.name != set.zone_name
-                && self.delegations.contains(&set.name)
-        };
-        deleted.filter(is_replacement).map(|set| set.name.clone()).collect()
-    }
 }
 
 /// What the `items` restore of the change `undone`. The client names that change, so a creation counts only if it has

@@ -9,11 +9,14 @@
 //! - Queries do not see new recordsets before [`ZoneWriter::flush`], nor the journal and the zone row before saving.
 //! - Writing or deleting an ALIAS recordset also writes its managed recordsets, which get no notifications.
 //! - If the writes have left a name server of the pool without an address in the zone, saving restores the addresses
-//!   that the pool has for it.
+//!   that the pool has for it. Likewise, saving delegates a hosted child whose NS records a user has deleted.
 
 mod aliases;
+pub(crate) mod children;
 mod name_servers;
 pub(crate) mod ns_addresses;
+
+use std::collections::BTreeSet;
 
 pub(crate) use self::aliases::FirstAddresses;
 use crate::actors::central::CentralService;
@@ -31,7 +34,7 @@ use crate::domain::zone::ownership::FormerSet;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, alias};
 use crate::store::repo::journal::{self, Line, Marks};
-use crate::store::repo::{delegations, recordsets, zones};
+use crate::store::repo::{recordsets, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::Cx;
 
@@ -50,6 +53,7 @@ pub(crate) struct ZoneWriter {
     may_have_dname: bool,
     new_sets: Vec<Recordset>,
     journal: Vec<(Line, Marks)>,
+    lost_delegations: BTreeSet<Name>,
 }
 
 impl ZoneWriter {
@@ -61,6 +65,7 @@ impl ZoneWriter {
             may_have_dname: true,
             new_sets: Vec::new(),
             journal: Vec::new(),
+            lost_delegations: BTreeSet::new(),
         }
     }
 
@@ -85,6 +90,11 @@ impl ZoneWriter {
 
     pub(crate) const fn may_have_dname(&self) -> bool {
         self.may_have_dname
+    }
+
+    /// Names the managed delegations that the changes which are being undone have replaced.
+    pub(crate) fn note_lost_delegations(&mut self, names: impl IntoIterator<Item = Name>) {
+        self.lost_delegations.extend(names);
     }
 
     pub(crate) const fn zone(&self) -> &Zone {
@@ -138,6 +148,7 @@ impl ZoneWriter {
 
     /// Writes all that is buffered and, if anything changed, the zone's progress and counters.
     pub(crate) async fn save(mut self, tx: &mut dyn Tx, now: Timestamp) -> Result<Zone, StoreError> {
+        children::restore_delegations(tx, std::slice::from_mut(&mut self), now).await?;
         name_servers::restore_addresses(tx, std::slice::from_mut(&mut self), now).await?;
         let is_dirty = self.is_dirty;
         let mut zone = self.save_recordsets(tx).await?;
@@ -162,6 +173,7 @@ impl ZoneWriter {
         mut writers: Vec<Self>,
         now: Timestamp,
     ) -> Result<(), StoreError> {
+        children::restore_delegations(tx, &mut writers, now).await?;
         name_servers::restore_addresses(tx, &mut writers, now).await?;
         let mut new_sets = Vec::new();
         let mut entries = Vec::new();
@@ -267,19 +279,6 @@ impl<'a> ChangeWriter<'a> {
             self.emit(tx, Event::RecordsetUpdated(added, &set)).await?;
         }
         Ok(set)
-    }
-
-    /// Adds the managed NS recordsets of the hosted children `names` again, after this change has deleted the user's that
-    /// replaced them. Their DS records follow when the zone is published.
-    pub(crate) async fn restore_delegations(
-        &mut self,
-        tx: &mut dyn Tx,
-        names: &[Name],
-    ) -> Result<(), StoreError> {
-        self.writer.flush(tx).await?;
-        let found = delegations::load(tx, &self.writer.zone, names).await?;
-        let wanted: Vec<Wanted> = found.iter().filter_map(|one| one.restored(&self.writer.zone)).collect();
-        self.reconcile(tx, Vec::new(), wanted).await.map(drop)
     }
 
     /// Deletes a recordset and returns its last state.

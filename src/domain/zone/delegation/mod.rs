@@ -80,7 +80,16 @@ impl Delegation {
 
     /// The managed recordsets that a parent which delegates its children should have at the name.
     pub(crate) fn wanted(&self, parent: &Zone) -> Vec<Wanted> {
-        let is_managed = self.stored().any(|set| set.managed);
+        self.wanted_after_undo(parent, false)
+    }
+
+    /// Like [`Self::wanted`]. `was_managed` says that the replacement of a managed delegation has just been undone. That
+    /// delegation returns whichever project has the child.
+    pub(crate) fn wanted_after_undo(&self, parent: &Zone, was_managed: bool) -> Vec<Wanted> {
+        let returns = was_managed
+            && self.set(RecordType::Ns).is_none()
+            && self.source(parent, true).is_some_and(|(_, mode)| mode == Mode::Maintain);
+        let is_managed = returns || self.stored().any(|set| set.managed);
         let Some((child, mode)) = self.source(parent, is_managed) else { return Vec::new() };
         // A tenant's NS records may lead to other servers, which do not have the child's keys.
         let leads_here = self.set(RecordType::Ns).is_none_or(|set| {
@@ -91,13 +100,6 @@ impl Delegation {
         let wanted =
             |(kind, records)| Wanted { mode: mode.clone(), ..Wanted::new(child.name.clone(), kind, records) };
         [(RecordType::Ns, child.servers.clone()), (RecordType::DS, digests)].map(wanted).into()
-    }
-
-    /// The NS recordset that returns when the replacement of a managed one is undone, whichever project has the child.
-    pub(crate) fn restored(&self, parent: &Zone) -> Option<Wanted> {
-        let (child, mode) = self.source(parent, true)?;
-        let returns = mode == Mode::Maintain && self.set(RecordType::Ns).is_none();
-        returns.then(|| Wanted::new(child.name.clone(), RecordType::Ns, child.servers.clone()))
     }
 
     /// The zone from which the delegation is derived. `is_managed` says that the service maintains it already.
