@@ -431,7 +431,7 @@ fn undo_of_an_edit_takes_only_its_own_changes() {
 }
 
 #[test]
-fn undeleted_zone_has_its_update_keys() {
+fn undeleted_zone_has_its_update_keys_unless_they_were_deleted_meanwhile() {
     run(async {
         let site = Site::start().await?;
         let api = site.world.member_of("shop");
@@ -445,6 +445,17 @@ fn undeleted_zone_has_its_update_keys() {
         assert_eq!(api.read("/v2/update_keys").await["update_keys"], json!([]));
         zones::try_undelete(&api, &site.zone).await.is(202);
         assert!(update().await);
+
+        zones::remove(&site.world, &api, &site.zone).await?;
+        let kept = "/v2/update_keys?deleted_zones=true";
+        let path = format!("/update_keys/{key}");
+        assert_eq!(api.get(kept).await.column("update_keys", "name"), ["certbot"]);
+        assert_eq!(site.world.member_of("other").read(kept).await["update_keys"], json!([]));
+        site.member("other").delete(&path).await.refused(404, "zone_not_found");
+        site.member("shop").delete(&path).await.is(204);
+        site.member("shop").delete(&path).await.refused(404, "zone_not_found");
+        zones::try_undelete(&api, &site.zone).await.is(202);
+        assert!(!update().await);
         Ok(())
     });
 }

@@ -10,7 +10,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use crate::actors::central::api::creators::{
-    CreateUpdateKeyBy, FindAllUpdateKeys, FindUpdateKeyCreators, ListedUpdateKey, NewUpdateKey,
+    CreateUpdateKeyBy, FindAllUpdateKeys, FindKeptUpdateKeys, FindUpdateKeyCreators, ListedUpdateKey,
+    NewUpdateKey,
 };
 use crate::actors::central::api::update_keys::{CopyUpdateKey, ImportUpdateKey};
 use crate::actors::central::api::updates::{CreateUpdateKey, DeleteUpdateKey, FindUpdateKeys, GetUpdateKey};
@@ -25,11 +26,11 @@ use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name_pattern::may_match_in;
 use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigSecret};
 use crate::domain::ids::{UpdateKeyId, ZoneId};
-use crate::domain::page::Page;
+use crate::domain::page::{NamedSortKey, Page, PageRequest};
 use crate::domain::zone::update::key::{Grant, UpdateKey};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
-use crate::store::repo::zones::{self, update_keys};
+use crate::store::repo::zones::{self, deleted, update_keys};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 const MAX_KEYS_PER_ZONE: u64 = 100;
@@ -137,6 +138,23 @@ impl CentralService {
         .await
     }
 
+    async fn find_all_update_keys(
+        &self,
+        cx: &Cx,
+        with_deleted_zones: bool,
+        page: &PageRequest<NamedSortKey>,
+    ) -> Result<Open<Page<ListedUpdateKey>>, Fault> {
+        self.allow(cx, Rule::FindUpdateKeys, &Target::owned_by(cx.caller.project.as_ref()))?;
+        let scope = &scope(cx);
+        let found = self
+            .store
+            .read(|tx| Box::pin(update_keys::find_all(tx, scope, with_deleted_zones, page)))
+            .await?;
+        let listed = |(key, zone_name, creator)| ListedUpdateKey { key, zone_name, creator };
+        let items = found.into_iter().map(listed).collect();
+        Ok(Open(Page { items, total: None }))
+    }
+
     /// Locks the zone, and checks that the caller may give it one more key with this grant.
     async fn draft_update_key(
         &self,
@@ -226,12 +244,13 @@ impl Handle<FindUpdateKeyCreators> for CentralService {
 
 impl Handle<FindAllUpdateKeys> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindAllUpdateKeys) -> Result<Open<Page<ListedUpdateKey>>, Fault> {
-        self.allow(cx, Rule::FindUpdateKeys, &Target::owned_by(cx.caller.project.as_ref()))?;
-        let scope = &scope(cx);
-        let found = self.store.read(|tx| Box::pin(update_keys::find_all(tx, scope, &m.page))).await?;
-        let listed = |(key, zone_name, creator)| ListedUpdateKey { key, zone_name, creator };
-        let items = found.into_iter().map(listed).collect();
-        Ok(Open(Page { items, total: None }))
+        self.find_all_update_keys(cx, false, &m.page).await
+    }
+}
+
+impl Handle<FindKeptUpdateKeys> for CentralService {
+    async fn handle(&self, cx: &Cx, m: FindKeptUpdateKeys) -> Result<Open<Page<ListedUpdateKey>>, Fault> {
+        self.find_all_update_keys(cx, true, &m.page).await
     }
 }
 
@@ -239,9 +258,14 @@ impl Handle<DeleteUpdateKey> for CentralService {
     async fn handle(&self, cx: &Cx, m: DeleteUpdateKey) -> Result<(), Fault> {
         self.once::<DeleteUpdateKey, _, _>(cx, |tx| {
             Box::pin(async {
-                let zone = lock_visible(tx, cx, m.zone_id).await?;
+                let mut zone = zones::lock(tx, m.zone_id).await?;
+                // A deleted zone is found only for a key that an undelete would bring back.
+                if zone.is_none() && update_keys::get_kept(tx, m.zone_id, m.id).await?.is_some() {
+                    zone = deleted::lock(tx, m.zone_id).await?;
+                }
+                let zone = visible(tx, cx, zone.ok_or_else(refusals::zone_not_found)?).await?;
                 self.allow_zone(cx, Rule::DeleteUpdateKey, &zone)?;
-                let key = update_keys::get_all(tx, zone.id, [m.id]).await?.pop();
+                let key = update_keys::get_kept(tx, zone.id, m.id).await?;
                 let key = key.ok_or_else(refusals::update_key_not_found)?;
                 update_keys::delete(tx, key.id).await?;
                 let event = Event::of_zone("dns.update_key.delete", zone.id, resource::update_key(&key));

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use super::clouds::Cloud;
 use super::creator::Credential;
-use super::{creator, given_access};
+use super::{creator, given_access, update_key};
 use crate::cli::client::api::reply::{Reply, nullable};
 use crate::cli::client::api::resources::{Session, Zone};
 use crate::cli::client::output::{Column, fields, printable, table, text};
@@ -263,7 +263,7 @@ async fn survivors(client: &Client, revoked: &[Token]) -> Vec<String> {
             client.suggest("ordain zone update-key delete {} {}", &[&text(&key.json, "zone_id"), &key.id]);
         Some(format!("the update key {} of {zone} still works; `{command}` deletes it", key.name))
     };
-    match client.list("/update_keys", &[], ("update_keys", "id")).await {
+    match update_key::kept_keys(client, None).await {
         Ok(keys) => keys.iter().filter_map(warning).collect(),
         Err(error) => {
             vec![format!("update keys outlive the token that made them, and could not be listed: {error}")]

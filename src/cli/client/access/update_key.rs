@@ -6,14 +6,16 @@ use std::path::PathBuf;
 use anyhow::{Context as _, ensure};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
-use hyper::Method;
+use hyper::{Method, StatusCode};
 use ordain::domain::ids::UpdateKeyId;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use super::creator;
 use super::creator::Credential;
 use super::tsig_file::TsigFile;
+use crate::cli::client::api::refusal::Refusal;
 use crate::cli::client::api::reply::{Reply, Unread};
 use crate::cli::client::output::{Column, fields, printable, table};
 use crate::cli::client::{Client, Connection, absolute, path};
@@ -145,7 +147,7 @@ impl UpdateKeyRequest {
                 })
             }
             Self::List { zone, selection, api } => api.covering(selection.all_projects).run(async |client| {
-                let mut keys = keys_of(client, zone.as_deref()).await?;
+                let mut keys = keys_of(client, zone.as_deref(), selection.created_by.is_some()).await?;
                 if let Some(user) = &selection.created_by {
                     keys = creator::of_any_user(keys, user);
                 }
@@ -158,22 +160,35 @@ impl UpdateKeyRequest {
                     }
                     let (zone, key) =
                         zone.as_ref().zip(key.as_ref()).context("give a zone and a key, or --created-by")?;
-                    let (collection, key) = find(client, zone, key).await?;
-                    client.delete(&path(&collection, &key.id)).await
+                    delete_one(client, zone, key).await
                 })
             }
         }
     }
 }
 
+/// The key of a deleted zone is found by the two ids, which `token revoke` prints.
+async fn delete_one(client: &Client, zone: &str, key: &str) -> anyhow::Result<()> {
+    match find(client, zone, key).await {
+        Ok((collection, found)) => client.delete(&path(&collection, &found.id)).await,
+        Err(error) if key.parse::<UpdateKeyId>().is_ok() => {
+            let all = keys_of(client, None, true).await.unwrap_or_default();
+            let kept = all.iter().find(|one| one.id == key && one.details.zone_id == zone).ok_or(error)?;
+            client.delete(&location(kept)).await
+        }
+        Err(error) => Err(error),
+    }
+}
+
+fn location(key: &Credential<KeyDetails>) -> String {
+    path(&format!("{}/update_keys", path("/zones", &key.details.zone_id)), &key.id)
+}
+
 /// Deletes and prints the keys that one user made, and warns of those that may have the same secret.
 async fn delete_made_by(client: &Client, zone: Option<&str>, user: &str) -> anyhow::Result<()> {
-    let all = keys_of(client, zone).await?;
+    let all = keys_of(client, zone, true).await?;
     let keys = creator::of_one_user(&all, user)?;
     ensure!(!keys.is_empty(), "there is no update key that this user made");
-    let location = |key: &Credential<KeyDetails>| {
-        path(&format!("{}/update_keys", path("/zones", &key.details.zone_id)), &key.id)
-    };
     creator::revoke(client, &keys, location, |done| key_table(zone, done)).await?;
     // A key that was made with --same-as has the project and the name of its source.
     let family = |key: &UpdateKey| (key.project_id.clone(), absolute(&key.name).to_ascii_lowercase());
@@ -191,10 +206,32 @@ async fn delete_made_by(client: &Client, zone: Option<&str>, user: &str) -> anyh
 }
 
 /// The keys of one zone, or of all.
-async fn keys_of(client: &Client, zone: Option<&str>) -> anyhow::Result<Vec<UpdateKey>> {
+async fn keys_of(
+    client: &Client,
+    zone: Option<&str>,
+    with_deleted_zones: bool,
+) -> anyhow::Result<Vec<UpdateKey>> {
     match zone {
         Some(zone) => list(client, &collection(client, zone).await?).await,
+        None if with_deleted_zones => kept_keys(client, Some("name")).await,
         None => list(client, "/update_keys").await,
+    }
+}
+
+/// The keys of all zones, with those that an undelete would bring back.
+pub(super) async fn kept_keys<T: DeserializeOwned>(
+    client: &Client,
+    sort_key: Option<&str>,
+) -> anyhow::Result<Vec<Reply<T>>> {
+    let sorted = ("sort_key", sort_key);
+    let is_bad_request = |refusal: &Refusal| refusal.status == StatusCode::BAD_REQUEST;
+    match client.list("/update_keys", &[sorted, ("deleted_zones", Some("true"))], ("update_keys", "id")).await
+    {
+        // Releases up to 0.6.0 refuse the parameter, and keep no such keys.
+        Err(error) if error.downcast_ref().is_some_and(is_bad_request) => {
+            client.list("/update_keys", &[sorted], ("update_keys", "id")).await
+        }
+        keys => keys,
     }
 }
 

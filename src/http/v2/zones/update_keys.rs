@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::actors::central::api::creators::{
-    CreateUpdateKeyBy, FindAllUpdateKeys, FindUpdateKeyCreators, NewUpdateKey,
+    CreateUpdateKeyBy, FindAllUpdateKeys, FindKeptUpdateKeys, FindUpdateKeyCreators, NewUpdateKey,
 };
 use crate::actors::central::api::update_keys::{CopyUpdateKey, ImportUpdateKey};
 use crate::actors::central::api::updates::{CreateUpdateKey, DeleteUpdateKey, FindUpdateKeys, GetUpdateKey};
@@ -28,11 +28,12 @@ use crate::http::extract::fields::{FieldSet, Input, field, put};
 use crate::http::extract::path_id::{UpdateKeyPath, ZonePath};
 use crate::http::extract::value::{bad_value, one_of, plain, uuid};
 use crate::http::link::{Link, Links};
-use crate::http::openapi::{Body, Count, Operation, TsigAlgorithmSchema, link_properties};
+use crate::http::openapi::{Body, Count, Operation, Parameter, TsigAlgorithmSchema, link_properties};
 use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 use crate::http::v2::collection::{Collection, filter, page_request};
 use crate::http::v2::grant::{self, MAX_ENTRIES};
+use crate::http::v2::plans::flag;
 use crate::http::v2::{HandlerResult, method_not_allowed};
 
 /// In characters, as for TSIG keys.
@@ -85,6 +86,7 @@ pub(in crate::http::v2) fn routes(routes: &mut Routes) {
         Operation::new("listAllUpdateKeys", "Lists the update keys of all zones of the caller's project")
             .lists::<View<'_>>("update_keys", Count::Never)
             .sorted(&SORT_KEYS)
+            .with(Parameter::Condition("deleted_zones", "With true, adds the keys of deleted zones."))
     });
     routes
         .at("/zones/{zone_id}/update_keys", method_not_allowed)
@@ -191,9 +193,18 @@ async fn find(ctx: Ctx, path: ZonePath) -> HandlerResult {
 }
 
 async fn find_all(ctx: Ctx) -> HandlerResult {
-    let page = page_request(&ctx, &SORT_KEYS, NamedSortKey::CreatedAt, &[])?;
+    let page = page_request(&ctx, &SORT_KEYS, NamedSortKey::CreatedAt, &["deleted_zones"])?;
     let limit = page.limit;
-    let found = ctx.central(FindAllUpdateKeys { page }).await?.into_inner();
+    let reply = if flag(&ctx.query, "deleted_zones", false)? {
+        match ctx.central(FindKeptUpdateKeys { page: page.clone() }).await {
+            // A central of a release up to 0.6.0 deletes the keys with their zone.
+            Err(error) if error.is(UPGRADE_INCOMPLETE) => ctx.central(FindAllUpdateKeys { page }).await,
+            reply => reply,
+        }
+    } else {
+        ctx.central(FindAllUpdateKeys { page }).await
+    };
+    let found = reply?.into_inner();
     let list = Collection { collection: "update_keys", path: &"/v2/update_keys", counted: false };
     Ok(list.page(
         &ctx,

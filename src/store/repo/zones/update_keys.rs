@@ -1,8 +1,9 @@
 //! The update keys of zones.
 //!
 //! Invariants:
-//! - A key is returned only while its project owns the zone and the zone is not being deleted. The rows of a deleted
-//!   zone stay until its purge, for an undelete. A transfer by a central of an earlier release leaves its rows too.
+//! - A key is returned only while its project owns the zone. A transfer by a central of an earlier release leaves its
+//!   rows behind.
+//! - The rows of a deleted zone stay until its purge, for an undelete. They can only be listed on request, and deleted.
 //! - Secrets are stored encrypted, and errors never contain them.
 
 use crate::domain::auth::creator::Creator;
@@ -41,8 +42,9 @@ columns! {
 const COLUMNS: &str = statement!(UpdateKey::COLUMNS, ", k.names, k.types");
 const CREATOR: &str = "k.created_by, k.created_by_name, k.token_created_by";
 const LISTED: &str = statement!(COLUMNS, ", z.name AS zone_name, ", CREATOR);
-const FROM: &str = "update_keys k JOIN zones z ON z.id = k.zone_id AND z.project_id = k.project_id \
-     AND z.deleted = '0' AND z.action <> 'DELETE'";
+/// With the keys of deleted zones.
+const KEPT: &str = "update_keys k JOIN zones z ON z.id = k.zone_id AND z.project_id = k.project_id";
+const FROM: &str = statement!(KEPT, " AND z.deleted = '0' AND z.action <> 'DELETE'");
 /// The unique constraint on zone and key name.
 pub(crate) const TAKEN: &str = "update_keys_zone_id_name_key";
 
@@ -70,6 +72,16 @@ pub(crate) async fn get_all(
     let mut query = Query::new(&format!("SELECT {COLUMNS} FROM {FROM} WHERE k.zone_id = "));
     query.bind(zone).push(" AND k.id IN ").bind_set(ids.into_iter().map(Value::from).collect());
     tx.rows(query.sql, query.args).await?.iter_mut().map(read).collect()
+}
+
+/// Returns a key of the zone, even if that is deleted.
+pub(crate) async fn get_kept(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    id: UpdateKeyId,
+) -> Result<Option<UpdateKey>, StoreError> {
+    let sql = format!("SELECT {COLUMNS} FROM {KEPT} WHERE k.zone_id = $1 AND k.id = $2");
+    tx.row(sql, args![zone, id]).await?.as_mut().map(read).transpose()
 }
 
 /// Returns the creators of those of the keys that belong to the zone.
@@ -168,11 +180,13 @@ pub(crate) async fn find(
 pub(crate) async fn find_all(
     tx: &mut dyn Tx,
     scope: &Scope,
+    with_deleted_zones: bool,
     page: &PageRequest<NamedSortKey>,
 ) -> Result<Vec<(UpdateKey, Name, Creator)>, StoreError> {
     // The tombstone of a key has its zone, but no project.
     let former = owned("(SELECT z.project_id FROM zones z WHERE z.id = k.zone_id)", scope);
-    let list = List { columns: LISTED, from: FROM, id: "k.id", sort: sort_column(page.sort_key), former };
+    let from = if with_deleted_zones { KEPT } else { FROM };
+    let list = List { columns: LISTED, from, id: "k.id", sort: sort_column(page.sort_key), former };
     let visible = owned("k.project_id", scope);
     let mut rows = list.rows(tx, visible.clone(), visible, page).await?;
     rows.iter_mut().map(|row| Ok((read(row)?, row.name("zone_name")?, read_creator(row)?))).collect()

@@ -163,6 +163,22 @@ async fn deletion_of_a_signed_zone_warns_on_a_terminal_and_can_be_undone() {
 }
 
 #[test]
+fn keys_of_a_deleted_zone_can_be_deleted() {
+    let shell = Shell::new();
+    let file = "$ORIGIN example.org.\n$TTL 60\n@ SOA ns.example. a.example.org. 1 3600 600 86400 60\n@ NS ns.example.\n";
+    std::fs::write(shell.folder.path().join("file"), file).unwrap();
+    shell.run(0, "zone import file --wait");
+    let key = shell.json("zone update-key create example.org one");
+    shell.run(0, "zone update-key create example.org two");
+    shell.run(0, "zone delete example.org --wait");
+    let [zone, id, user] = ["zone_id", "id", "created_by"].map(|field| key[field].as_str().unwrap());
+    shell.run(0, &format!("zone update-key delete {zone} {id}"));
+    shell.expect(0, &format!("zone update-key delete --created-by {user}"), "two");
+    shell.run(0, "zone undelete example.org --wait");
+    assert_eq!(shell.json("zone update-key list example.org").to_string(), "[]");
+}
+
+#[test]
 fn many_files_are_imported_and_exported() {
     let shell = Shell::new();
     let records = "$TTL 60\n@ SOA ns.example. a.example.org. 1 2 3 4 5\n@ NS ns.example.\nwww A 192.0.2.1\n";

@@ -21,6 +21,7 @@ rpcs! { @visibility pub(crate), Central;
     "create_update_key_by"     CreateUpdateKeyBy     => Open<NewUpdateKey>,           once, key = zone_id;
     "find_update_key_creators" FindUpdateKeyCreators => Open<Vec<(UpdateKeyId, Creator)>>, repeatable;
     "find_all_update_keys"     FindAllUpdateKeys     => Open<Page<ListedUpdateKey>>,  repeatable;
+    "find_kept_update_keys"    FindKeptUpdateKeys    => Open<Page<ListedUpdateKey>>,  repeatable;
 }
 
 /// Creates a token, and returns it with the name of its creator.
@@ -90,6 +91,12 @@ pub(crate) struct FindUpdateKeyCreators {
 /// Lists the keys of all zones that the caller's project owns.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FindAllUpdateKeys {
+    pub page: PageRequest<NamedSortKey>,
+}
+
+/// Like [`FindAllUpdateKeys`], with the keys that an undelete would bring back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FindKeptUpdateKeys {
     pub page: PageRequest<NamedSortKey>,
 }
 
