@@ -176,7 +176,7 @@ fn correct_edits_have_no_warning() {
         &["merge old CNAME shops.example.net."],
         &["merge old 300 A 192.0.2.50"],
         &["merge _dmarc TXT \"v=DMARC1; p=reject\""],
-        &["merge @ CAA 0 issue \"ca.example\""],
+        &["merge @ CAA 0 issue \"letsencrypt.org\""],
         &["merge autodiscover CNAME auto.example.net.\n_sip._tls SRV 100 1 443 sip.example.net."],
         &["merge app A 192.0.2.50\napp HTTPS 1 . ipv4hint=192.0.2.50"],
         &["merge mail A 192.0.2.50"],
