@@ -72,6 +72,10 @@ struct State {
     zones: BTreeMap<Name, Vec<Record>>,
     notified: Vec<(Name, Option<Serial>)>,
     queries: usize,
+    /// The zones that a reset returns to.
+    seed: BTreeMap<Name, Vec<Record>>,
+    /// A transfer that began before a reset is discarded.
+    resets: u64,
 }
 
 impl FakeNet {
@@ -91,6 +95,24 @@ impl FakeNet {
             runtime: Arc::default(),
         };
         self.servers.lock().entry(at.clone()).or_insert_with(new).clone()
+    }
+
+    /// Keeps each server's zones for [`Self::reset`].
+    pub(crate) fn save_seed(&self) {
+        for server in self.servers.lock().values() {
+            let mut state = server.state.lock();
+            state.seed = state.zones.clone();
+        }
+    }
+
+    /// Makes each server a new one that has its saved zones.
+    pub(crate) fn reset(&self) {
+        for server in self.servers.lock().values() {
+            let mut state = server.state.lock();
+            let seed = std::mem::take(&mut state.seed);
+            let resets = state.resets + 1;
+            *state = State { zones: seed.clone(), seed, resets, ..State::default() };
+        }
     }
 }
 
@@ -230,6 +252,7 @@ impl FakeServer {
 
     fn start_transfer(&self, zone: Name) {
         let server = self.clone();
+        let resets = self.state.lock().resets;
         let runtime = self.runtime.get().cloned().unwrap_or_else(Handle::current);
         runtime.spawn(async move {
             let lag = server.state.lock().lag;
@@ -243,6 +266,9 @@ impl FakeServer {
             let Some(records) = server.source.transfer(&zone).await else { return };
             let records = earlier.filter(|earlier| is_newer(&records, earlier)).unwrap_or(records);
             let mut state = server.state.lock();
+            if state.resets != resets {
+                return;
+            }
             let Some(held) = state.zones.get_mut(&zone) else { return };
             if is_newer(&records, held) {
                 *held = records;

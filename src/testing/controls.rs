@@ -26,11 +26,14 @@ impl World {
         Ok(self.net.controls.skip_time(time).await?)
     }
 
-    /// Keeps the present data for [`Self::reset`].
+    /// Keeps the present data, and the zones of the fake name servers, for [`Self::reset`]. A token outlasts a reset
+    /// only if it was created before this call, so [sign in](Self::sign_in) first.
     ///
     /// # Errors
     /// On PostgreSQL.
     pub async fn save_seed(&self) -> Result<(), Failure> {
-        Ok(self.net.controls.save_seed(self.store()).await?)
+        self.net.controls.save_seed(self.store()).await?;
+        self.net.fakes.save_seed();
+        Ok(())
     }
 }

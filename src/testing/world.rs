@@ -150,7 +150,8 @@ impl World {
     }
 
     /// Restarts the services with the data of [`Self::save_seed`]. That also removes the faults and the recorded
-    /// requests, releases publishing, and takes back [`Self::skip_time`]. Fake name servers keep their state.
+    /// requests, releases publishing, and takes back [`Self::skip_time`]. Fake name servers get their saved zones, and
+    /// behave normally without lag. Fake masters and the fake resolver keep their state.
     ///
     /// # Errors
     /// If no seed is saved, or the restart fails.
@@ -158,6 +159,7 @@ impl World {
         let Self { spec, time, net, store, deployment, worker, cluster, host, .. } = self;
         kill((deployment, worker), cluster.as_ref(), &net, &host).await;
         let store = net.controls.reset(&spec.settings, &store, &std::env::temp_dir()).await?;
+        net.fakes.reset();
         let (store, changes) = idle::watch_store(&spec, store);
         Box::pin(Self::begin(spec, Time { changes, ..time }, net, store, host, cluster)).await
     }

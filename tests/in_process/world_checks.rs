@@ -162,3 +162,31 @@ fn cluster_on_the_paused_clock_holds_skips_and_resets() {
         world.await_zone(&zone.id, Status::Active).await
     });
 }
+
+#[test]
+fn reset_returns_the_fake_name_servers_to_the_seed() {
+    run(async {
+        let world = World::start(Spec::all_in_one().nameservers(2)).await?;
+        let zone = world.api().create_zone("example.org.").await?;
+        world.await_zone(&zone.id, Status::Active).await?;
+        world.save_seed().await?;
+        let server = world.nameserver(1);
+        let seed = server.zones();
+
+        world.skip_time(Duration::from_secs(86_400)).await?;
+        let other = world.api().create_zone("example.net.").await?;
+        world.api().create_recordset(&zone.id, "www.example.org.", "A", &["192.0.2.1"]).await?;
+        world.await_zone(&other.id, Status::Active).await?;
+        world.await_zone(&zone.id, Status::Active).await?;
+        server.lag(Duration::from_secs(86_400));
+        world.nameserver(2).behave(ServerBehaviour::Refusing);
+
+        let world = world.reset().await?;
+        assert_eq!(server.zones(), seed);
+        assert_eq!(world.nameserver(2).behaviour(), ServerBehaviour::Normal);
+        world.api().create_recordset(&zone.id, "www.example.org.", "A", &["192.0.2.2"]).await?;
+        world.await_zone(&zone.id, Status::Active).await?;
+        assert_eq!(server.resolve("www.example.org.", RecordType::A)?, ["192.0.2.2"]);
+        Ok(())
+    });
+}
