@@ -112,10 +112,14 @@ impl Controls {
         Ok(())
     }
 
+    pub(crate) fn seed(&self) -> Result<Snapshot, &'static str> {
+        self.seed.lock().clone().ok_or("there is nothing to reset to; call save_seed first")
+    }
+
     /// Undoes every control of a deployment that has stopped, and returns the database for its next start. That is a
     /// new one below `parent`, so that no late write of the stopped services reaches it.
     pub(crate) async fn reset(&self, config: &Config, old: &Store, parent: &Path) -> Result<Store, String> {
-        let seed = self.seed.lock().clone().ok_or("there is nothing to reset to; call save_seed first")?;
+        let seed = self.seed()?;
         self.interceptor.clear_faults();
         self.interceptor.clear_requests();
         self.publishing.set(Publishing::Normal);

@@ -207,3 +207,12 @@ async fn calls_of_a_world_need_no_closure_and_waits_outlast_a_paused_clock() -> 
     assert!(shop.lookup_recordset(&zone.id, "www.example.org.", "A").await?.is_none());
     Ok(())
 }
+
+#[tokio::test]
+async fn reset_without_a_seed_spares_the_world() -> anyhow::Result<()> {
+    let world = SharedWorld::start(Spec::held()).await?;
+    let error = world.reset().await.unwrap_err().to_string();
+    assert!(error.contains("call save_seed first"), "{error}");
+    world.api().create_zone("example.org.").await?;
+    Ok(())
+}

@@ -262,7 +262,14 @@ impl SharedWorld {
     /// Restarts with the data of [`Self::save_seed`]. See [`World::reset`].
     #[track_caller]
     pub fn reset(&self) -> Call<()> {
-        self.restart(async move |world| world.reset().await)
+        self.thread.call(Location::caller(), async move |slot| {
+            let mut slot = slot.write().await;
+            // A reset that fails ends the world, which other tests may share.
+            slot.as_ref().ok_or(STOPPED)?.net.controls.seed()?;
+            let world = slot.take().ok_or(STOPPED)?;
+            *slot = Some(Box::pin(world.reset()).await?);
+            Ok(())
+        })
     }
 
     /// Restarts with a sink. See [`World::with_sink`].
