@@ -45,6 +45,7 @@ impl Intercept {
     }
 
     /// Answers with this status and a JSON error of the type `injected_fault`. The request is not carried out.
+    /// As with a real error, python-designateclient gets 503 or 400 instead of a 4xx status that it takes for success.
     ///
     /// # Panics
     /// If the status does not have three digits.

@@ -6,7 +6,8 @@ use std::time::Duration;
 use hickory_proto::op::{Message, Query};
 use ordain::domain::dns::host_port::HostPort;
 use ordain::testing::{
-    Failure, Method, RecordType, ResponseCode, ServerBehaviour, SharedWorld, Spec, Status, World, run,
+    Failure, Method, RecordType, ResponseCode, ServerBehaviour, SharedWorld, Spec, Status, World, conforms,
+    run,
 };
 use rlimit::Resource;
 use serde_json::json;
@@ -14,7 +15,7 @@ use tokio::net::UdpSocket;
 use tokio::runtime::Runtime;
 use tokio::time::Instant;
 
-use crate::support::client::Client as _;
+use crate::support::client::{Client as _, Scope as _};
 use crate::support::dns::{answer, ask};
 
 fn api_address(world: &SharedWorld) -> SocketAddr {
@@ -214,5 +215,29 @@ async fn reset_without_a_seed_spares_the_world() -> anyhow::Result<()> {
     let error = world.reset().await.unwrap_err().to_string();
     assert!(error.contains("call save_seed first"), "{error}");
     world.api().create_zone("example.org.").await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn injected_errors_have_the_form_of_real_ones() -> anyhow::Result<()> {
+    let world = SharedWorld::start(Spec::held()).await?;
+    let api = api_address(&world);
+    let document = api.read("/openapi.json");
+    for (path, agent, status, expected) in [
+        ("/v2/zones", "curl", 429, 429),
+        ("/v2/zones", "curl", 500, 500),
+        ("/v2/zones", "python-designateclient", 409, 409),
+        ("/v2/zones", "python-designateclient", 429, 503),
+        ("/api/v1/servers", "lego", 503, 503),
+    ] {
+        world.intercept(Method::GET, path).times(1).respond(status);
+        let reply = api.with_headers(&[("User-Agent", agent)]).get(path).refused(expected, "injected_fault");
+        assert_eq!(reply.header("x-openstack-request-id"), reply["request_id"].as_str());
+        if path.starts_with("/api/") {
+            assert!(reply.body["error"].is_string(), "{reply:?}");
+        } else {
+            conforms(&document, &document["components"]["schemas"]["Error"], &reply.body).unwrap();
+        }
+    }
     Ok(())
 }

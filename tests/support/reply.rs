@@ -15,7 +15,7 @@ pub(crate) struct Reply {
     pub(crate) body: Value,
     /// The server's log file, which a failure shows.
     pub(super) log: Option<PathBuf>,
-    headers: Vec<(String, String)>,
+    pub(crate) headers: Vec<(String, String)>,
     request: String,
     /// Where an error has its message, which differs between Designate's API and PowerDNS's.
     message_field: &'static str,

@@ -13,7 +13,7 @@ use std::time::Duration;
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{Payload, ServiceRequest, ServiceResponse};
 use actix_web::error::ErrorInternalServerError;
-use actix_web::http::header::{CONTENT_TYPE, HeaderMap};
+use actix_web::http::header::HeaderMap;
 use actix_web::http::{Method, StatusCode};
 use actix_web::middleware::Next;
 use actix_web::{HttpMessage as _, HttpResponse, web};
@@ -24,10 +24,13 @@ use serde_json::json;
 
 use super::connections::Connection;
 use super::path_pattern::matches;
+use super::pipeline::{is_designateclient, status_for_designateclient};
 use crate::clock::Clock;
 use crate::domain::auth::identity::Identity;
+use crate::domain::ids::RequestId;
 use crate::domain::time::Timestamp;
 use crate::http::Api;
+use crate::http::error::REQUEST_ID;
 
 const MESSAGE: &str = "A test made this request fail, with an injected fault";
 const MAX_REQUESTS: usize = 100_000;
@@ -106,7 +109,8 @@ pub(crate) struct Selector {
 
 #[derive(Debug, Clone)]
 pub(crate) enum Effect {
-    Respond(StatusCode, HeaderMap, Bytes),
+    /// Without a body, the response is that of [`injected_error`].
+    Respond(StatusCode, HeaderMap, Option<Bytes>),
     Delay(Duration),
     LoseResponse,
 }
@@ -115,15 +119,30 @@ impl Effect {
     /// Answers with a JSON error of the type `injected_fault`, unless there is a `body`.
     pub(crate) fn respond(status: u16, headers: &[(&str, &str)], body: Option<&str>) -> Result<Self, String> {
         let code = StatusCode::from_u16(status).map_err(|_| "an HTTP status has three digits")?;
-        let content_type = body.is_none().then_some((CONTENT_TYPE.as_str(), "application/json"));
         let mut map = HeaderMap::new();
-        for (name, value) in headers.iter().chain(&content_type) {
+        for (name, value) in headers {
             let parsed = name.parse().map_err(|_| format!("invalid header name {name:?}"))?;
             map.append(parsed, value.parse().map_err(|_| format!("invalid header value for {name}"))?);
         }
-        let error = || json!({ "code": status, "type": "injected_fault", "message": MESSAGE }).to_string();
-        Ok(Self::Respond(code, map, body.map_or_else(error, str::to_owned).into()))
+        Ok(Self::Respond(code, map, body.map(|body| Bytes::from(body.to_owned()))))
     }
+}
+
+/// An error that the request's client reads like one of the API's own.
+///
+/// `ApiError` does not render it, because that would add `Retry-After`, hide the type of a 500, and log a failure.
+fn injected_error(request: &ServiceRequest, status: StatusCode) -> HttpResponse {
+    let status = if is_designateclient(request) { status_for_designateclient(status) } else { status };
+    let id = RequestId::random().to_string();
+    let mut body =
+        json!({"code": status.as_u16(), "type": "injected_fault", "message": MESSAGE, "request_id": id});
+    if request.path().starts_with("/api/")
+        && let Some(members) = body.as_object_mut()
+    {
+        // The only member that clients of PowerDNS read.
+        members.insert("error".to_owned(), MESSAGE.into());
+    }
+    HttpResponse::build(status).insert_header((REQUEST_ID, id)).json(body)
 }
 
 impl Interceptor {
@@ -230,12 +249,20 @@ pub(super) async fn run(
     let effect = interceptor.take_effect(request.method(), request.path());
     let response = match &effect {
         Some(Effect::Respond(status, headers, body)) => {
-            let mut response = HttpResponse::with_body(*status, body.clone());
-            response.headers_mut().clone_from(headers);
+            let mut response = match body {
+                Some(body) => HttpResponse::with_body(*status, body.clone()).map_into_boxed_body(),
+                None => injected_error(&request, *status),
+            };
+            for name in headers.keys() {
+                response.headers_mut().remove(name);
+            }
+            for (name, value) in headers {
+                response.headers_mut().append(name.clone(), value.clone());
+            }
             // Reading the body records it, and keeps the connection usable.
             let mut payload = request.take_payload();
             while let Some(Ok(_)) = payload.next().await {}
-            request.into_response(response.map_into_boxed_body())
+            request.into_response(response)
         }
         _ => next.call(request).await?.map_into_boxed_body(),
     };

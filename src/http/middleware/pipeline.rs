@@ -52,9 +52,8 @@ pub(in crate::http) struct Protocol {
 
 impl Protocol {
     fn of(request: &ServiceRequest) -> Self {
-        let agent = request.headers().get(USER_AGENT).and_then(|agent| agent.to_str().ok());
-        let is_designateclient = agent.is_some_and(|agent| agent.contains("python-designateclient"));
-        let respond = if is_designateclient { respond_to_designateclient } else { ApiError::respond };
+        let respond =
+            if is_designateclient(request) { respond_to_designateclient } else { ApiError::respond };
         let designate = Self { token_header: AUTH_TOKEN, respond };
         request.app_data::<Self>().copied().unwrap_or(designate)
     }
@@ -209,14 +208,27 @@ async fn prepare(
     Ok(Step::Serve(Prepared { cx, query, hide_counts, catalogue, token, slot }))
 }
 
+pub(super) fn is_designateclient(request: &ServiceRequest) -> bool {
+    let agent = request.headers().get(USER_AGENT).and_then(|agent| agent.to_str().ok());
+    agent.is_some_and(|agent| agent.contains("python-designateclient"))
+}
+
 /// python-designateclient takes every 4xx status that it does not know for success, so it gets one that it knows.
-fn respond_to_designateclient(error: &ApiError, request: Option<RequestId>) -> HttpResponse {
-    let status = match error.status_code().as_u16() {
-        400 | 401 | 403 | 404 | 409 | 413 | 500.. => return error.respond(request),
+pub(super) fn status_for_designateclient(status: StatusCode) -> StatusCode {
+    match status.as_u16() {
+        0..=401 | 403 | 404 | 409 | 413 | 500.. => status,
         408 | 429 => StatusCode::SERVICE_UNAVAILABLE,
         _ => StatusCode::BAD_REQUEST,
-    };
-    error.respond_with(request, status, None)
+    }
+}
+
+fn respond_to_designateclient(error: &ApiError, request: Option<RequestId>) -> HttpResponse {
+    let status = status_for_designateclient(error.status_code());
+    if status == error.status_code() {
+        error.respond(request)
+    } else {
+        error.respond_with(request, status, None)
+    }
 }
 
 /// Returns the client's address, taking trusted proxies into account.

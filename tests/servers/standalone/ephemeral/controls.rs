@@ -412,3 +412,14 @@ fn no_other_mode_has_controls() {
     }
     assert_eq!(callers, ["ephemeral.rs"; 2]);
 }
+
+#[test]
+fn content_type_of_a_fault_replaces_the_default() {
+    let mut server = Dev::start(&["--ephemeral"]);
+    let (api, ready) = server.ready();
+    let fault = json!({"method": "GET", "path": "/v2/zones", "status": 502, "headers": {"Content-Type": "text/html"}});
+    address(&ready["control_url"]).post("/faults", fault).is(204);
+    let reply = api.get("/v2/zones").is(502);
+    let types = reply.headers.iter().filter(|(name, _)| name.eq_ignore_ascii_case("content-type"));
+    assert_eq!(Vec::from_iter(types.map(|(_, value)| value.as_str())), ["text/html"]);
+}
