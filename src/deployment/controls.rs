@@ -4,6 +4,7 @@
 //! - Only those two give a deployment controls. No setting does.
 //! - The controls outlast a restart of the deployment, which keeps its ports.
 
+use std::collections::HashSet;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::path::Path;
 use std::sync::{Arc, Weak};
@@ -15,16 +16,22 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{Deployment, connect};
 use crate::actors::mdns::Follower;
+use crate::actors::producer::table::DNSSEC;
 use crate::actors::reconcile::TaskWatch;
 use crate::actors::worker::PublishingSwitch;
-use crate::clock::Shift;
+use crate::clock::{Clock, Shift};
 use crate::config::Config;
+use crate::domain::ids::ZoneId;
 use crate::domain::zone::publishing::Publishing;
 use crate::http::Interceptor;
-use crate::store::Store;
+use crate::store::repo::{dnssec, zones};
 use crate::store::snapshot::Snapshot;
+use crate::store::{Store, StoreError};
 
 const TASKS_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long a skip waits for name servers, which the test may have made slow or silent.
+const PUBLISH_TIMEOUT: Duration = Duration::from_secs(3);
+const PUBLISH_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How long a restart waits for the name server's ports to be released.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
@@ -92,17 +99,51 @@ impl Controls {
         Ok(())
     }
 
-    /// Advances the wall clock, and runs each periodic task once. Timers do not advance.
-    pub(crate) async fn skip_time(&self, time: Duration) -> Result<(), String> {
-        self.shift.add(time);
+    /// Advances the wall clock, which `clock` shows, and runs each periodic task. Timers do not advance.
+    pub(crate) async fn skip_time(&self, store: &Store, clock: Clock, time: Duration) -> Result<(), String> {
         let run = async {
+            // The wait for caches begins when a check finds a step on the name servers, so that must precede the skip.
+            self.check_signed_zones(store, clock).await?;
+            let before = pending_zones(store).await?;
+            self.shift.add(time);
             // First, or the other tasks would take every service for dead.
             self.heartbeats.run_once().await;
             self.tasks.run_once().await;
+            self.await_publishing(store, &before).await?;
+            // A step that has become due waits for the signatures that were just renewed.
+            self.check_signed_zones(store, clock).await
         };
-        timeout(TASKS_TIMEOUT, run)
-            .await
-            .map_err(|_| format!("the periodic tasks took over {TASKS_TIMEOUT:?}"))
+        let outcome = timeout(TASKS_TIMEOUT, Box::pin(run)).await;
+        let outcome = outcome.map_err(|_| format!("the periodic tasks took over {TASKS_TIMEOUT:?}"))?;
+        outcome.map_err(|error| error.to_string())
+    }
+
+    /// Checks the signed zones that are waiting for their next check.
+    async fn check_signed_zones(&self, store: &Store, clock: Clock) -> Result<(), StoreError> {
+        let now = clock.now();
+        if store.transact(|tx| Box::pin(dnssec::end_backoffs(tx, now))).await? == 0 {
+            return Ok(());
+        }
+        let before = pending_zones(store).await?;
+        let tasks = self.tasks.running();
+        for task in &tasks {
+            if task.name == DNSSEC {
+                task.settle().await;
+            }
+        }
+        self.await_publishing(store, &before).await
+    }
+
+    /// Waits briefly until no zone is PENDING, except those that were so `before`.
+    async fn await_publishing(&self, store: &Store, before: &HashSet<ZoneId>) -> Result<(), StoreError> {
+        let deadline = Instant::now() + PUBLISH_TIMEOUT;
+        while !self.publishing.is(Publishing::Held)
+            && Instant::now() < deadline
+            && !pending_zones(store).await?.is_subset(before)
+        {
+            sleep(PUBLISH_POLL_INTERVAL).await;
+        }
+        Ok(())
     }
 
     /// Keeps the database's present contents for [`Self::reset`].
@@ -127,6 +168,11 @@ impl Controls {
         self.shift.clear();
         seed.open(old, parent, connect::connections(config)).await.map_err(|error| error.to_string())
     }
+}
+
+async fn pending_zones(store: &Store) -> Result<HashSet<ZoneId>, StoreError> {
+    let zones = store.read(|tx| Box::pin(zones::pending(tx))).await?;
+    Ok(zones.into_iter().collect())
 }
 
 /// Writes the chosen ports into the configuration, for the next start.

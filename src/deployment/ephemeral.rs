@@ -83,7 +83,7 @@ impl EphemeralServer {
             while let Some((command, done)) = self.commands.recv().await {
                 let outcome = match command {
                     Command::SetPublishing(mode) => self.controls.set_publishing(mode).await,
-                    Command::SkipTime(time) => self.controls.skip_time(time).await,
+                    Command::SkipTime(time) => self.controls.skip_time(&self.store, self.clock(), time).await,
                     Command::Reset => self.reset().await,
                 };
                 // The client may have gone.

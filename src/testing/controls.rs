@@ -20,10 +20,13 @@ impl World {
     /// Advances the wall clock at once, and runs each periodic task, so that tokens expire and zones are purged.
     /// Unlike [`Self::advance`], it works in real time, and runs no timers or timeouts.
     ///
+    /// It waits up to three seconds for what the tasks publish, such as new signatures, but not for the refresh of a
+    /// secondary zone. A skip ends one DNSSEC wait, and only if the zone was ACTIVE before it.
+    ///
     /// # Errors
     /// If the tasks do not finish.
     pub async fn skip_time(&self, time: Duration) -> Result<(), Failure> {
-        Ok(self.net.controls.skip_time(time).await?)
+        Ok(self.net.controls.skip_time(self.store(), self.clock(), time).await?)
     }
 
     /// Keeps the present data, and the zones of the fake name servers, for [`Self::reset`]. A token outlasts a reset

@@ -67,7 +67,7 @@ paths:
   /time/skip:
     post:
       operationId: skipTime
-      summary: Advances the server's clock, and runs each periodic task once
+      summary: Advances the server's clock, and runs each periodic task
       requestBody:
         required: true
         content:
@@ -75,7 +75,9 @@ paths:
             schema: { $ref: '#/components/schemas/Skip' }
       responses:
         '200':
-          description: The tasks have run
+          description: >-
+            The tasks have run. What they have changed is served, unless publishing is held or takes over three
+            seconds. Secondary zones are refreshed a little later.
           content:
             application/json:
               schema:

@@ -5,7 +5,7 @@ use std::time::Duration;
 use hickory_proto::rr::RecordType;
 use hickory_proto::serialize::binary::BinEncodable as _;
 use ordain::domain::time::Timestamp;
-use ordain::testing::{Failure, World, run};
+use ordain::testing::{Failure, ServerBehaviour, Spec, Status, World, run};
 use serde_json::{Value, json};
 
 use super::{HOUR, SETTLE, later, status, switch};
@@ -115,4 +115,27 @@ fn signatures_that_cannot_be_renewed_are_a_finding_before_they_expire() {
         assert_eq!(checks(&world).await[0], "signatures");
         Ok(())
     });
+}
+
+#[test]
+fn skip_ends_the_wait_for_caches_and_returns_with_valid_signatures() {
+    for days in [1_u32, 30] {
+        run(async move {
+            let world = World::start(Spec::all_in_one().nameservers(1)).await?;
+            let zone = world.api().create_zone("example.org.").await?.id;
+            world.await_zone(&zone, Status::Active).await?;
+            switch(&world, &zone, true).await.is(200);
+            world.await_zone(&zone, Status::Active).await?;
+            world.skip_time(HOUR * 24 * days).await?;
+            assert!(validity(&world).1 > 0, "expired signatures after {days} days");
+            let shown = status(&world, &zone).await;
+            assert!(shown["ds"][0].is_string(), "after {days} days: {shown}");
+
+            world.nameserver(1).behave(ServerBehaviour::Silent);
+            let begun = tokio::time::Instant::now();
+            world.skip_time(HOUR * 24 * days).await?;
+            assert!(begun.elapsed() < SETTLE, "a silent server has held the skip for {:?}", begun.elapsed());
+            Ok(())
+        });
+    }
 }

@@ -185,6 +185,11 @@ pub(crate) async fn due(
     Ok(found)
 }
 
+/// Makes the checks of the next minutes due now, for a test that skips time. Returns the number of zones.
+pub(crate) async fn end_backoffs(tx: &mut dyn Tx, now: Timestamp) -> Result<u64, StoreError> {
+    tx.run("UPDATE dnssec_zones SET due_at = $1 WHERE due_at <= $2", args![now, now.plus(SOON)]).await
+}
+
 /// The generation that publishes the zone's last step, unless the history no longer has it.
 pub(crate) async fn last_event(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<Generation>, StoreError> {
     let sql = "SELECT generation FROM dnssec_events WHERE zone_id = $1 ORDER BY generation DESC LIMIT 1";

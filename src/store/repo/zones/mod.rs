@@ -373,6 +373,12 @@ fn count_query(project: &ProjectId, max: u32) -> BoundQuery {
     (sql.into(), args![counts::project_scope(project), max])
 }
 
+/// The live zones that are PENDING, for a test that skips time.
+pub(crate) async fn pending(tx: &mut dyn Tx) -> Result<Vec<ZoneId>, StoreError> {
+    let sql = "SELECT id FROM zones WHERE deleted = '0' AND status = 'PENDING'";
+    tx.rows(sql, Vec::new()).await?.into_iter().map(|mut row| row.id("id")).collect()
+}
+
 /// Counts a pool's zones, including those being deleted but not its catalog.
 pub async fn count_in_pool(tx: &mut dyn Tx, pool: PoolId) -> Result<u64, StoreError> {
     let sql =
