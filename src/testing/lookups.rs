@@ -6,10 +6,12 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::client::parse;
+use super::nameserver_socket::answer_resolver;
+use super::net::question;
 use super::queries::NotServed;
 use super::{
-    ApiClient, Failure, FakeServer, Method, Name, RecordType, RecordsetView, Status, World, WorldError,
-    ZoneView,
+    ApiClient, Failure, FakeServer, Method, Name, RecordType, RecordsetView, ResponseCode, Status, World,
+    WorldError, ZoneView,
 };
 use crate::domain::dns::record_type;
 use crate::remote::http::encoded;
@@ -161,12 +163,23 @@ impl FakeServer {
         Ok(data)
     }
 
-    /// Like [`Self::resolve`], with an error that `?` converts to `anyhow::Error`.
+    /// Queries the server as a client of its socket would, and returns the sorted record data. Unlike
+    /// [`Self::resolve`], it follows CNAMEs and wildcards, and counts in [`Self::queries`].
     ///
     /// # Errors
-    /// As for [`Self::resolve`].
+    /// If the name is invalid or in none of the server's zones, or the server fails, refuses or is silent.
     pub fn lookup(&self, name: &str, kind: RecordType) -> Result<Vec<String>, WorldError> {
-        Ok(self.resolve(name, kind)?)
+        let query = question(&absolute(name)?, kind).ok_or_else(|| Failure::from("invalid name"))?;
+        let not_served =
+            |why: &str| Failure::from(NotServed(format!("the name server does not serve {name}: {why}")));
+        let response = answer_resolver(self, &query).ok_or_else(|| not_served("it is silent"))?;
+        let code = response.metadata.response_code;
+        if ![ResponseCode::NoError, ResponseCode::NXDomain].contains(&code) {
+            return Err(not_served(&code.to_string()).into());
+        }
+        let mut data: Vec<String> = response.answers.iter().map(|record| record.data.to_string()).collect();
+        data.sort();
+        Ok(data)
     }
 
     /// Returns the serial of a zone, if the server has transferred it.

@@ -88,7 +88,19 @@ async fn serve_connection(server: FakeServer, mut stream: TcpStream) -> io::Resu
 /// Returns `None` if the server is silent or the query malformed.
 fn respond(server: &FakeServer, query: &[u8], max_size: fn(&Message) -> u16) -> Option<Vec<u8>> {
     let query = Message::from_vec(query).ok()?;
-    let mut response = server.answer(&query)?;
+    let mut response = answer_resolver(server, &query)?;
+    response.edns = query.edns.is_some().then(Edns::new);
+    let octets = response.to_vec().ok()?;
+    if octets.len() <= usize::from(max_size(&query)) {
+        Some(octets)
+    } else {
+        response.truncate().to_vec().ok()
+    }
+}
+
+/// The whole response that a client of the socket gets. `None` if the server is silent.
+pub(super) fn answer_resolver(server: &FakeServer, query: &Message) -> Option<Message> {
+    let mut response = server.answer(query)?;
     if query.metadata.op_code == OpCode::Query
         && response.metadata.authoritative
         && response.answers.is_empty()
@@ -99,13 +111,7 @@ fn respond(server: &FakeServer, query: &[u8], max_size: fn(&Message) -> u16) -> 
         let zone = zones.get(&name).or_else(|| name.ancestors().find_map(|zone| zones.get(&zone)))?;
         search(zone, question.name().clone(), question.query_type(), &mut response);
     }
-    response.edns = query.edns.is_some().then(Edns::new);
-    let octets = response.to_vec().ok()?;
-    if octets.len() <= usize::from(max_size(&query)) {
-        Some(octets)
-    } else {
-        response.truncate().to_vec().ok()
-    }
+    Some(response)
 }
 
 /// Answers a query without an exact match. The worker's polls need only those, but a resolver also expects CNAMEs,

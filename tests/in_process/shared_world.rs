@@ -149,6 +149,9 @@ async fn fake_name_server_answers_a_resolver() -> anyhow::Result<()> {
         ] {
             let found = answer(&at, name, RecordType::A, tcp).await.map(|data| data.join(" "));
             assert_eq!(found, expected.map(str::to_owned), "{name}");
+            let looked_up = server.lookup(name, RecordType::A).ok().map(|data| data.join(" "));
+            let denied = (expected == Err(ResponseCode::NXDomain)).then(String::new);
+            assert_eq!(looked_up, found.ok().or(denied), "{name}");
         }
     }
     let denial = ask(&at, "no.example.org.", RecordType::A, false).await;
@@ -166,7 +169,10 @@ async fn fake_name_server_answers_a_resolver() -> anyhow::Result<()> {
         anyhow::Ok(Message::from_vec(&buffer[..length])?)
     };
     assert!(exchange(Duration::from_secs(60)).await?.metadata.truncation);
-    server.behave(ServerBehaviour::Silent);
+    for behaviour in [ServerBehaviour::Failing, ServerBehaviour::Silent] {
+        server.behave(behaviour);
+        assert!(server.lookup("www.example.org.", RecordType::A).is_err(), "{behaviour:?}");
+    }
     assert!(exchange(Duration::from_millis(200)).await.is_err());
     Ok(())
 }
