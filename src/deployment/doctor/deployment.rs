@@ -76,7 +76,7 @@ async fn read(process: &Process<'_>) -> Result<Option<(Vec<Finding>, Vec<Service
     let Some(store) = &process.store else { return Ok(None) };
     let reader = FindingsReader::new(process.settings);
     let read = async {
-        let found = store.read(|tx| Box::pin(reader.read(tx, Clock::system().now()))).await?;
+        let found = reader.read(store, Clock::system().now()).await?;
         Ok(Some((found, store.read(|tx| Box::pin(statuses::find(tx, &filter, &page))).await?.items)))
     };
     within_time_limit(read).await

@@ -85,8 +85,7 @@ impl Monitor {
         let (reader, now) = (self.reader, self.clock.now());
         let mut stored = None;
         if let Some(store) = self.store.get() {
-            let read =
-                within_time_limit(async { Ok(store.read(|tx| Box::pin(reader.read(tx, now))).await?) });
+            let read = within_time_limit(async { Ok(reader.read(store, now).await?) });
             stored = Some(read.await.unwrap_or_else(|unreadable| vec![unreadable]));
         }
         let mut found =

@@ -29,7 +29,7 @@ use crate::domain::service::{causes, freshness, verdict};
 use crate::store::driver::SqliteDriver;
 use crate::store::repo::admin::{alarms, backups, statuses};
 use crate::store::repo::pools;
-use crate::store::{Store, StoreError, Tx, Vault, replication};
+use crate::store::{Store, StoreError, Tx, Vault};
 
 const DNS_PORT: u16 = 53;
 const TIME_LIMIT: Duration = Duration::from_secs(20);
@@ -106,14 +106,9 @@ pub fn outdated_addresses<'a>(
 async fn gather(settings: &Settings) -> anyhow::Result<(Vec<Finding>, Details)> {
     let (store, reader) = (open(settings).await?, FindingsReader::new(settings));
     store.expect_schema().await.context("cannot read the database")?;
-    let (mut findings, details) =
-        store.read(|tx| Box::pin(read_all(tx, reader))).await.context("cannot read the database")?;
-    // No process can store this problem, because its write would wait too.
-    if store.is_remote()
-        && let Ok(Some(found)) = replication::of(&store).await
-    {
-        findings.extend(causes::missing_standby(&found));
-    }
+    let details =
+        store.read(|tx| Box::pin(read_details(tx, reader))).await.context("cannot read the database")?;
+    let findings = reader.read(&store, Clock::system().now()).await.context("cannot read the database")?;
     Ok((findings, details))
 }
 
@@ -135,7 +130,7 @@ pub(super) async fn open(settings: &Settings) -> anyhow::Result<Store> {
     }
 }
 
-async fn read_all(tx: &mut dyn Tx, reader: FindingsReader) -> Result<(Vec<Finding>, Details), StoreError> {
+async fn read_details(tx: &mut dyn Tx, reader: FindingsReader) -> Result<Details, StoreError> {
     let now = statuses::now(tx, Clock::system().now()).await?;
     let services = verdict::services(&statuses::all(tx).await?, now, reader.heartbeat_interval);
     let pools = pools::list(tx).await?;
@@ -155,8 +150,7 @@ async fn read_all(tx: &mut dyn Tx, reader: FindingsReader) -> Result<(Vec<Findin
     for target in pools.iter().flat_map(|pool| &pool.targets).filter(|target| target.driver != "native") {
         built_in.retain(|at| *at != target.notify_at());
     }
-    let details = Details { built_in, ..details };
-    Ok((reader.read(tx, now).await?, details))
+    Ok(Details { built_in, ..details })
 }
 
 #[cfg(test)]

@@ -131,6 +131,19 @@ async fn request_whose_commit_was_cancelled_is_answered_only_when_the_standby_ha
 }
 
 #[tokio::test]
+async fn api_and_log_name_the_missing_standby() {
+    let (pair, folder) = (Pair::start().await, tempfile::tempdir().unwrap());
+    let server = Server::on_database(folder.path(), &pair.url);
+    let cause = "too few of synchronous_standby_names";
+    pair.standby.stop();
+    let list = server.until("/v2/status/findings", |_, list| list.to_string().contains(cause));
+    assert_eq!(list["findings"][0]["check"], "database", "{list}");
+    until("the cause in the log", || server.log().contains(cause));
+    pair.standby.start_again();
+    server.until("/v2/status/findings", |status, list| status == 200 && !list.to_string().contains(cause));
+}
+
+#[tokio::test]
 async fn abandoned_commits_do_not_pile_up_and_leave_connections_for_reads() {
     let (pair, acquire_timeout) = (Pair::start().await, Duration::from_secs(2));
     let limits = Connections { pool: 4, patience: acquire_timeout, ..Connections::default() };

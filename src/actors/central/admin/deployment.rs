@@ -65,8 +65,7 @@ impl Handle<GetFindings> for CentralService {
         let Some(Membership { findings, health, host, .. }) = self.membership.as_deref() else {
             return Ok(Vec::new());
         };
-        let now = self.clock.now();
-        let stored = self.store.read(|tx| Box::pin(findings.read(tx, now))).await?;
+        let stored = findings.read(&self.store, self.clock.now()).await?;
         Ok(causes::combine(Some(stored), host, &health.failing_for(findings.heartbeat_interval)))
     }
 }

@@ -18,13 +18,13 @@ use crate::domain::service::alarm::{self, BACKUP, GRACE_HEARTBEATS};
 use crate::domain::service::check::Check;
 use crate::domain::service::finding::Finding;
 use crate::domain::service::verdict::{self, MAX_MISSED_HEARTBEATS};
-use crate::domain::service::{lost_hosts, servers, setup};
+use crate::domain::service::{causes, lost_hosts, servers, setup};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::Source;
 use crate::store::repo::admin::trouble::{self, Affected};
 use crate::store::repo::admin::{alarms, deployment, ending_tokens, overview, statuses};
 use crate::store::repo::{key_holds, pools, zones};
-use crate::store::{StoreError, Tx};
+use crate::store::{Dialect, Store, StoreError, Tx, replication};
 
 /// The findings name this many of the zones whose keys a restore has lost. All of them are in ERROR.
 const MAX_HELD_ZONES: u32 = 20;
@@ -46,9 +46,26 @@ impl FindingsReader {
         }
     }
 
-    /// Reads the problems that the database shows, for [`crate::domain::service::causes::combine`]. `own` is this
-    /// host's time.
-    pub(crate) async fn read(self, tx: &mut dyn Tx, own: Timestamp) -> Result<Vec<Finding>, StoreError> {
+    /// Reads the problems that the database shows, for [`causes::combine`]. `own` is this host's time.
+    pub(crate) async fn read(self, store: &Store, own: Timestamp) -> Result<Vec<Finding>, StoreError> {
+        let read = store.read(|tx| {
+            Box::pin(async move {
+                let dialect = tx.dialect();
+                self.read_tables(tx, own).await.map(|found| (found, dialect))
+            })
+        });
+        let (mut found, dialect) = read.await?;
+        // No process can store this problem, because its write would wait too. It has its own transaction, because a
+        // server may deny the views.
+        if dialect == Dialect::Postgres
+            && let Ok(Some(state)) = replication::of(store).await
+        {
+            found.extend(causes::missing_standby(&state));
+        }
+        Ok(found)
+    }
+
+    async fn read_tables(self, tx: &mut dyn Tx, own: Timestamp) -> Result<Vec<Finding>, StoreError> {
         let now = statuses::now(tx, own).await?;
         let heartbeats_ago = |count| now.minus(self.heartbeat_interval.saturating_mul(count));
         let (instances, pools) = (statuses::all(tx).await?, pools::list(tx).await?);
