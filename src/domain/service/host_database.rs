@@ -177,6 +177,10 @@ mod tests {
             ("drill right right", 1, HeldBack::Nothing),
             ("dump right right", 0, HeldBack::Central),
             ("dump right right, dump dump -", 0, HeldBack::Nothing),
+            ("right dump right, right dump dump", 1, HeldBack::Nothing),
+            // Of two hosts, the first to move waits for the second.
+            ("right dump -", 1, HeldBack::Central),
+            ("right dump -, dump dump -", 1, HeldBack::Nothing),
             ("right right right, dump - -", 0, HeldBack::Nothing),
             ("stranger right right", 0, HeldBack::All),
             ("stranger right right, stranger - -", 0, HeldBack::All),
