@@ -96,8 +96,23 @@ async fn open(config: &Config, source: &str) -> Result<(Store, Option<PrivateCop
     let mut config = config.clone();
     config.database.url = DatabaseUrl::Postgres(PostgresUrl::new(source.to_owned()));
     let store = open_store(&config).await?;
-    store.expect_schema().await?;
+    store.expect_schema().await.map_err(schema_error)?;
     Ok((store, None))
+}
+
+/// The store's own advice for an old schema would migrate the configured database, which is not the drill's.
+fn schema_error(error: StoreError) -> BackupError {
+    match error {
+        StoreError::Behind { found: 0, .. } => BackupError::Refused(String::from(
+            "the database is empty: load the dump with `pg_restore`, and do not run `ordain db migrate` before",
+        )),
+        StoreError::Behind { found, wanted } => BackupError::Refused(format!(
+            "the backup has schema version {found}, but this release needs {wanted}: run \
+             `ORDAIN__DATABASE__URL='URL' ordain db migrate` with the drill's URL, and repeat the drill; the older \
+             release cannot use that database afterwards"
+        )),
+        other => other.into(),
+    }
 }
 
 /// Prints how many zones and records there are, and returns the problems.
@@ -140,4 +155,21 @@ async fn read_zone(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Result<usize, S
         page = published::next_page(tx, &mut transfer, BATCH_SIZE).await?;
     }
     Ok(Some(problem.map_or(Ok(count), Err)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn advice_for_another_schema_concerns_the_database_of_the_drill() {
+        for (error, advice) in [
+            (StoreError::Behind { found: 31, wanted: 32 }, "`ORDAIN__DATABASE__URL='URL' ordain db migrate`"),
+            (StoreError::Behind { found: 0, wanted: 32 }, "load the dump"),
+            (StoreError::Migration { reason: "it is newer".into() }, "it is newer"),
+        ] {
+            let text = schema_error(error).to_string();
+            assert!(text.contains(advice), "{text}");
+        }
+    }
 }

@@ -121,7 +121,7 @@ mod postgres {
         let drill = |url: &str| run(&["db", "drill", url, "--config", &config]);
         let report = drill(&url).unwrap();
         assert!(report.contains("1 zone with 3 records loaded\n1 secrets found"), "{report}");
-        assert!(drill(&postgres.database().await).unwrap_err().contains("db migrate"));
+        assert!(drill(&postgres.database().await).unwrap_err().contains("load the dump"));
     }
 
     #[tokio::test]
