@@ -43,6 +43,7 @@ const MAX_POLL_DELAY: Duration = Duration::from_secs(1);
 const ZONE_FILE: HeaderValue = HeaderValue::from_static("text/dns");
 const ALL_PROJECTS: (HeaderName, HeaderValue) =
     (HeaderName::from_static("x-auth-all-projects"), HeaderValue::from_static("true"));
+const SUDO_PROJECT: HeaderName = HeaderName::from_static("x-auth-sudo-project-id");
 
 /// Where the API is, and how to print its answers.
 #[derive(Debug, Args)]
@@ -145,6 +146,7 @@ impl Connection {
 }
 
 /// Sends requests to the API. The paths that its methods take are relative to `/v2`.
+#[derive(Clone)]
 struct Client {
     http: HttpClient,
     base: String,
@@ -157,6 +159,12 @@ struct Client {
 }
 
 impl Client {
+    /// A client that acts as another project, which needs the admin role.
+    fn acting_as(&self, project: &str) -> anyhow::Result<Self> {
+        let id = HeaderValue::try_from(project).context("the project has invalid characters")?;
+        Ok(Self { project_header: Some((SUDO_PROJECT, id)), ..self.clone() })
+    }
+
     /// A command for the user to run next, with the scope of this one.
     fn suggest(&self, template: &'static str, values: &[&dyn std::fmt::Display]) -> String {
         suggest_in_scope(template, values, &self.scope)

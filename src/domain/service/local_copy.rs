@@ -1,12 +1,41 @@
-//! The problems of a name server's local copy of the zones.
+//! What a name server's local copy of the zones keeps for an import, and its problems.
 
 use std::path::Path;
 
 use super::check::Check;
 use super::finding::Finding;
 use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::zonefile::{ALIAS_COMMENT, PROJECT_COMMENT, to_zone_file};
+use crate::domain::ids::ProjectId;
+use crate::domain::zone::delta::RrSet;
 
 const MAX_NAMED_ZONES: usize = 10;
+
+/// What an import needs beside a zone's served records.
+#[derive(Debug, Default)]
+pub(crate) struct Unserved {
+    pub(crate) project: Option<ProjectId>,
+    pub(crate) aliases: Vec<(Name, RrSet)>,
+}
+
+impl Unserved {
+    /// The lines for the zone's file.
+    pub(crate) fn comments(&self) -> String {
+        let mut lines = Vec::new();
+        for (name, set) in &self.aliases {
+            let ttl = set.ttl.map(|ttl| format!(" {ttl}")).unwrap_or_default();
+            for target in &set.records {
+                let target = to_zone_file(RecordType::ALIAS, target);
+                lines.push(format!("{ALIAS_COMMENT}{name}{ttl} IN ALIAS {target}\n"));
+            }
+        }
+        // A line break would end the comment.
+        let project = self.project.as_ref().filter(|id| !id.as_str().contains(char::is_control));
+        lines.extend(project.map(|id| format!("{PROJECT_COMMENT}{id}\n")));
+        lines.concat()
+    }
+}
 
 /// Why importing a zone's file does not bring the zone back as it was.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,7 +99,7 @@ pub(crate) fn lost_finding(folder: &Path, zones: &[(Name, Option<Caveat>)]) -> O
     let folder = folder.display();
     let problem = format!("zones are saved in {folder}, because the database has lost them: {names}");
     let fix = format!(
-        "bring back each zone that you need with `ordain zone import FILE`, as its project, and delete the other files \
+        "bring back each zone that you need with `ordain zone import FILE --keep-projects`, and delete the other files \
          in {folder} on each host"
     );
     let caveats = Caveat::ALL.into_iter().filter(|caveat| zones.iter().any(|(_, has)| *has == Some(*caveat)));

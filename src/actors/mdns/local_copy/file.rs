@@ -21,14 +21,16 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::visibility::PoolSummary;
+use crate::domain::service::local_copy::Unserved;
 use crate::domain::time::Timestamp;
 
 pub(crate) const FILE_NAME: &str = "zones.db";
 /// Raise this with any change of the tables or of their values. A file of another format is rebuilt.
-const FORMAT: i32 = 1;
+const FORMAT: i32 = 2;
 const SCHEMA: &str = "CREATE TABLE parts (name TEXT PRIMARY KEY, value BLOB NOT NULL); \
     CREATE TABLE zones (id BLOB PRIMARY KEY, name_key TEXT NOT NULL, signed_until INTEGER, header BLOB NOT NULL, \
         sets BLOB NOT NULL); \
+    CREATE TABLE comments (id BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID; \
     CREATE TABLE expiries (id BLOB PRIMARY KEY, at INTEGER NOT NULL) WITHOUT ROWID;";
 /// Created after the first fill, which they would slow down severalfold.
 const INDEXES: &str = "CREATE INDEX IF NOT EXISTS zones_name ON zones (name_key); \
@@ -213,6 +215,28 @@ impl CopyFile {
         })
     }
 
+    /// The lines that end a zone's file. Damaged ones are left out, so that the records can still be saved.
+    pub(super) fn comments(&self, id: ZoneId) -> Result<String, CopyError> {
+        let mut statement = self.connection.prepare_cached("SELECT value FROM comments WHERE id = ?1")?;
+        let stored: Option<Vec<u8>> = statement.query_row([key(id)], |row| row.get(0)).optional()?;
+        let text = stored.as_deref().and_then(row::verified).unwrap_or_default();
+        Ok(String::from_utf8_lossy(text).into_owned())
+    }
+
+    /// Writes only those that differ, and whose zones are in the file.
+    pub(super) fn put_comments(&mut self, zones: &BTreeMap<ZoneId, Unserved>) -> Result<(), CopyError> {
+        self.write(|tx| {
+            let mut put = tx.prepare_cached(
+                "INSERT INTO comments SELECT id, ?2 FROM zones WHERE id = ?1 \
+                 ON CONFLICT (id) DO UPDATE SET value = excluded.value WHERE value <> excluded.value",
+            )?;
+            for (id, zone) in zones {
+                put.execute(params![key(*id), row::with_checksum(zone.comments().into_bytes())])?;
+            }
+            Ok(())
+        })
+    }
+
     /// When the first signature of a primary zone expires. Those of secondary zones are their masters' concern.
     pub(super) fn first_signature_expiry(&self) -> Result<Option<i64>, CopyError> {
         let sql = "SELECT signed_until FROM zones WHERE signed_until IS NOT NULL \
@@ -293,8 +317,10 @@ impl CopyFile {
                 }
             }
             let mut delete = tx.prepare_cached("DELETE FROM zones WHERE id = ?1")?;
+            let mut delete_comments = tx.prepare_cached("DELETE FROM comments WHERE id = ?1")?;
             for id in removed {
                 delete.execute([key(*id)])?;
+                delete_comments.execute([key(*id)])?;
             }
             Ok(())
         })

@@ -59,8 +59,19 @@ impl Comparison<'_> {
         let end = ends.into_iter().flatten().min();
         stored.retain(|header| end.is_none_or(|end| header.entry.id <= end));
         found.retain(|zone| end.is_none_or(|end| zone.id <= end));
+        let ids = Vec::from_iter(found.iter().map(|zone| zone.id));
         self.reconcile(stored, found, distrusts).await?;
+        self.write_comments(&ids).await?;
         Ok(end)
+    }
+
+    /// Stores the projects and aliases of these zones, which memory lacks. A lost zone keeps those that it has.
+    pub(super) async fn write_comments(self, ids: &[ZoneId]) -> Result<(), WriteError> {
+        if ids.is_empty() {
+            return Ok(());
+        }
+        let zones = self.read(|tx| Box::pin(zone_states::unserved(tx, ids))).await?;
+        Ok(self.copy.with_file(move |file| file.put_comments(&zones)).await?)
     }
 
     /// Compares these zones. `stored` has those of them that are in the file.

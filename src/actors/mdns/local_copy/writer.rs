@@ -60,6 +60,8 @@ struct Progress {
     keys: Option<Arc<[TsigKey]>>,
     large_zones_due: Option<Instant>,
     expiries_read: Option<Instant>,
+    /// The zones that have changed in this interval. Their comments are read together, so a change costs no statement.
+    comments_due: BTreeSet<ZoneId>,
     confirmed: Option<Instant>,
 }
 
@@ -173,6 +175,7 @@ impl Writer {
         put_state(&copy, &state).await?;
         progress.write_keys(&copy).await?;
         let has_changes = !self.due.zones.is_empty();
+        progress.comments_due.extend(self.due.zones.keys().copied());
         progress.write_changes(&copy, database, &mut self.due.zones).await?;
 
         let is_time = progress.confirmed.is_none_or(|at| at.elapsed() >= self.interval);
@@ -180,6 +183,9 @@ impl Writer {
             progress.sweep(database, &followed, state.confirmed.as_ref()).await?;
             if has_changes || is_time {
                 progress.write_expiries(database).await?;
+            }
+            if is_time {
+                progress.write_comments(database).await?;
             }
         }
         let is_complete = progress.swept.is_some() && self.due.zones.is_empty() && !self.due.has_overflowed;
@@ -325,6 +331,15 @@ impl Progress {
                 break;
             }
         }
+        Ok(())
+    }
+
+    async fn write_comments(&mut self, database: Comparison<'_>) -> Result<(), WriteError> {
+        let due = Vec::from_iter(self.comments_due.iter().copied());
+        for ids in due.chunks(ZONES_PER_WRITE) {
+            database.write_comments(ids).await?;
+        }
+        self.comments_due.clear();
         Ok(())
     }
 

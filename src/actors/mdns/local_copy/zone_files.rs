@@ -21,6 +21,7 @@ use crate::domain::dns::zonefile::{write_header, write_record};
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::service::local_copy::Caveat;
 use crate::domain::time::Timestamp;
+use crate::domain::zone::alias::PLACEHOLDER;
 
 /// The folder of the lost zones, beside the copy.
 pub(super) const LOST_ZONES: &str = "lost-zones";
@@ -63,7 +64,7 @@ pub(crate) fn export(
             match file.zone(header.entry.id, false) {
                 Ok(Some(zone)) => {
                     let caveat = caveat_of(&zone, &secondaries);
-                    save(&zone, caveat, target, default_pool)?;
+                    save(&file, &zone, caveat, target, default_pool)?;
                     export.caveats.extend(caveat.map(|caveat| (header.entry.name, caveat)));
                     export.written += 1;
                 }
@@ -83,7 +84,7 @@ pub(super) fn save_lost(file: &CopyFile, ids: &[ZoneId], default_pool: PoolId) -
     for id in ids {
         let Some(zone) = file.zone(*id, false)? else { continue };
         let path =
-            save(&zone, caveat_of(&zone, &secondaries), &file.folder().join(LOST_ZONES), default_pool)?;
+            save(file, &zone, caveat_of(&zone, &secondaries), &file.folder().join(LOST_ZONES), default_pool)?;
         for synced in path.ancestors().take(2) {
             File::open(synced)?.sync_all()?;
         }
@@ -135,6 +136,7 @@ fn comment(caveat: Caveat) -> String {
 
 /// Writes one zone, and returns its path. Zones of other pools than the default go into a folder for each pool.
 fn save(
+    copy: &CopyFile,
     zone: &ZoneData,
     caveat: Option<Caveat>,
     target: &Path,
@@ -154,6 +156,7 @@ fn save(
     let path = folder.join(format!("{stem}{extension}"));
     let text =
         text_of(zone).ok_or_else(|| CopyError::Invalid(format!("{} has an invalid name", version.origin)))?;
+    let comments = copy.comments(version.id)?;
     let write = || {
         std::fs::create_dir_all(&folder)?;
         let mut file = NamedTempFile::new_in(&folder)?;
@@ -161,6 +164,7 @@ fn save(
             writeln!(file, "{}", comment(caveat))?;
         }
         file.write_all(text.as_bytes())?;
+        file.write_all(comments.as_bytes())?;
         file.persist(&path)?;
         Ok::<_, std::io::Error>(())
     };
@@ -184,6 +188,10 @@ fn text_of(zone: &ZoneData) -> Option<String> {
         let ttl = Some(Ttl::from_wire(set.ttl())).filter(|ttl| *ttl != version.default_ttl);
         for data in set.records() {
             match RData::from_wire(RecordType::from_number(set.kind()), data) {
+                // An import makes a new placeholder for the alias.
+                Ok(data) if data.record_type() == RecordType::Ptr && data.to_string() == PLACEHOLDER => {
+                    Ok(())
+                }
                 Ok(data) => write_record(&mut text, &owner, ttl, &data),
                 // The generic form of RFC 3597, for a record that an earlier release has accepted.
                 Err(_) => writeln!(

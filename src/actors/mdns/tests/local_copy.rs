@@ -14,9 +14,10 @@ use crate::domain::dns::tsig_key::TsigScope;
 use crate::domain::service::check::Check;
 use crate::domain::service::fitness::{Permissions, Reason};
 use crate::domain::service::local_copy::damage_finding;
+use crate::domain::zone::alias::PLACEHOLDER;
 use crate::store::Vault;
 use crate::store::repo::admin::deployment;
-use crate::store::repo::refreshes;
+use crate::store::repo::{aliases, refreshes};
 
 const DEPLOYMENT: &str = "one";
 
@@ -371,6 +372,48 @@ async fn lost_zone_is_saved_and_reported_until_it_exists_again() {
     process.follow().await;
     assert_eq!(process.problems(), []);
     assert_eq!(std::fs::read_to_string(saved.with_extension("old")).unwrap(), TEXT);
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_zone_keeps_its_project_and_aliases() {
+    const END: &str = "w0.example.org. IN A 192.0.2.1\n; ordain-alias: w0.example.org. IN ALIAS app.example.net.\n\
+        ; ordain-alias: w1.example.org. IN ALIAS app.example.net.\n; ordain-project: shop\n";
+    for is_found_by_sweep in [true, false] {
+        let site = Site::new().await;
+        let running = if is_found_by_sweep { None } else { Some(site.start().await) };
+        let id = site.fx.create("example.org.", 1).await;
+        site.run("UPDATE zones SET project_id = 'shop'").await;
+        let now = site.fx.clock.now();
+        let added: Result<(), StoreError> = site
+            .fx
+            .store
+            .transact(|tx| {
+                Box::pin(async move {
+                    let zone = zones::lock(tx, id).await?.unwrap();
+                    let names = ["w0.example.org.", "w1.example.org."].map(|name| Name::parse(name).unwrap());
+                    for name in &names {
+                        let alias = set(&zone, name, RecordType::ALIAS, "app.example.net.");
+                        recordsets::insert(tx, &alias).await?;
+                        aliases::schedule(tx, &alias, now).await?;
+                    }
+                    recordsets::insert(tx, &set(&zone, &names[1], RecordType::Ptr, PLACEHOLDER)).await
+                })
+            })
+            .await;
+        added.unwrap();
+        match running {
+            Some(mut process) => {
+                nudge(&process.mdns, id).await;
+                process.writer.pass().await;
+            }
+            None => drop(site.start().await),
+        }
+
+        site.run("DELETE FROM zones").await;
+        drop(site.start().await);
+        let saved = std::fs::read_to_string(site.folder.path().join("lost-zones/example.org.zone")).unwrap();
+        assert!(saved.ends_with(END), "{saved}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

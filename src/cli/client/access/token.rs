@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use hyper::Method;
-use hyper::header::{HeaderName, HeaderValue};
+use hyper::header::HeaderValue;
 use ordain::clock::Clock;
 use ordain::domain::dns::name::Name;
 use ordain::domain::ids::StaticTokenId;
@@ -20,7 +20,7 @@ use super::{creator, given_access, update_key};
 use crate::cli::client::api::reply::{Reply, nullable};
 use crate::cli::client::api::resources::{Session, Zone};
 use crate::cli::client::output::{Column, fields, printable, table, text};
-use crate::cli::client::{Client, Connection, names, path};
+use crate::cli::client::{Client, Connection, SUDO_PROJECT, names, path};
 
 const COLUMNS: [Column; 9] = [
     ("NAME", "name"),
@@ -131,7 +131,7 @@ impl Connection {
         let types = types.map(|all| Vec::from_iter(all.iter().map(|kind| kind.to_uppercase())));
         let project =
             project.map(HeaderValue::try_from).transpose().context("--project has invalid characters")?;
-        self.project_header = project.map(|id| (HeaderName::from_static("x-auth-sudo-project-id"), id));
+        self.project_header = project.map(|id| (SUDO_PROJECT, id));
         let ca_file = self.ca_file.clone();
         self.run(async |client| {
             let cloud =

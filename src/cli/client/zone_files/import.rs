@@ -54,6 +54,9 @@ struct Request {
     /// Import a zone even if its parent has a DS record that names none of the given keys.
     #[arg(long)]
     force: bool,
+    /// Create each zone in the project that its file from a local copy names. Needs the admin role.
+    #[arg(long, conflicts_with = "from")]
+    keep_projects: bool,
     #[command(flatten)]
     reading: Reading,
 }
@@ -122,6 +125,8 @@ impl Run<'_> {
     ) -> anyhow::Result<(String, String)> {
         let (client, reading) = (self.client, &self.request.reading);
         let local = self.source.read(client, subject, self.name.clone(), reading).await?.with_soa();
+        let owner = self.owner_of(&local)?;
+        let client = owner.as_ref().unwrap_or(client);
         let (dnssec, mut rules) = (self.signing_of(&local)?, Rules::default());
         rules.is_signed = !dnssec.is_empty();
         local.admit(rules.clone(), &mut remarks.warnings)?;
@@ -147,6 +152,21 @@ impl Run<'_> {
             false => local.localized(task.message()),
         };
         Ok((task.status.clone(), message))
+    }
+
+    /// The client for the project that the file names. It takes the option, because anyone may have written the file.
+    fn owner_of(&self, local: &LocalZone<'_>) -> anyhow::Result<Option<Client>> {
+        if !self.request.keep_projects {
+            return Ok(None);
+        }
+        let project = local.project();
+        if project.is_none() {
+            let file = local.path.display();
+            crate::cli::warn(format_args!(
+                "{file} names no project, so it is imported into that of the token"
+            ));
+        }
+        project.map(|id| self.client.acting_as(id)).transpose()
     }
 
     /// The `dnssec` member of a zone's import.

@@ -13,7 +13,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use ordain::domain::dns::name::Name;
 use ordain::domain::dns::zonefile::import::{Apex, Import, ImportedSet, Rules, Size, WARNING_CODES};
-use ordain::domain::dns::zonefile::{Finding, Findings, Joined, Report, decode};
+use ordain::domain::dns::zonefile::{Finding, Findings, Joined, PROJECT_COMMENT, Report, decode};
 
 use crate::cli::client::absolute;
 use crate::cli::client::api::resources::ServerFindings;
@@ -254,6 +254,12 @@ impl<'a> LocalZone<'a> {
     /// The name that an import would give the zone.
     pub(in crate::cli::client) fn zone(&self) -> Option<Name> {
         self.apex().map(|apex| apex.name().clone())
+    }
+
+    /// The project that the file names, if it is from a name server's local copy.
+    pub(super) fn project(&self) -> Option<&str> {
+        let text = self.joined.as_ref().ok()?.text();
+        text.lines().find_map(|line| line.strip_prefix(PROJECT_COMMENT)).filter(|id| !id.trim().is_empty())
     }
 
     /// The data of the DNSKEY records at the apex. `None` if the zone has errors.

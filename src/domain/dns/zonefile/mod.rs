@@ -42,6 +42,9 @@ pub(crate) use self::stored::parse_zone_file_rdata;
 pub use self::stored::{read_stored, to_stored, to_text, to_zone_file};
 pub use self::writer::{write_header, write_record};
 
+/// Starts the line that names the zone's project, in a file from a name server's local copy. The parser ignores it.
+pub const PROJECT_COMMENT: &str = "; ordain-project: ";
+
 /// Maximum octets that [`parse`] accepts, and that `$GENERATE` may produce per file.
 pub const MAX_TEXT: usize = 64 << 20;
 /// Maximum records that [`parse`] accepts, and that `$GENERATE` may produce per file.

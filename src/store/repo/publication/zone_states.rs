@@ -1,6 +1,10 @@
 //! Reads the published state of zones, including the deleted ones that are not purged yet. Those count as withheld.
 
-use crate::domain::ids::ZoneId;
+use std::collections::BTreeMap;
+
+use crate::domain::ids::{ProjectId, ZoneId};
+use crate::domain::service::local_copy::Unserved;
+use crate::domain::zone::delta::RrSet;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::published::{PublishedZone, columns, read_zone};
@@ -26,6 +30,29 @@ pub(crate) async fn page(
     }
     query.push(" ORDER BY id LIMIT ").bind(limit);
     read(tx, query).await
+}
+
+/// Returns the project and the aliases of those of these zones that have a row. There must be at least one id.
+pub(crate) async fn unserved(
+    tx: &mut dyn Tx,
+    ids: &[ZoneId],
+) -> Result<BTreeMap<ZoneId, Unserved>, StoreError> {
+    let mut query = Query::new(
+        "SELECT z.id, z.project_id, r.name, r.ttl, r.records FROM zones z LEFT JOIN aliases a ON a.zone_id = z.id \
+         LEFT JOIN recordsets r ON r.id = a.recordset_id WHERE z.id IN ",
+    );
+    query.bind_set(ids.iter().copied().map(Value::from).collect()).push(" ORDER BY a.name_key");
+    let mut zones = BTreeMap::<ZoneId, Unserved>::new();
+    for mut row in tx.rows(query.sql, query.args).await? {
+        let zone = zones.entry(row.id("id")?).or_default();
+        zone.project = row.text_opt("project_id")?.map(ProjectId::new);
+        // A zone without aliases has NULL here. An unreadable alias must not keep the other zones out.
+        if let (Ok(name), Ok(ttl), Ok(records)) = (row.name("name"), row.ttl_opt("ttl"), row.json("records"))
+        {
+            zone.aliases.push((name, RrSet { ttl, records }));
+        }
+    }
+    Ok(zones)
 }
 
 fn select() -> Query {

@@ -9,7 +9,7 @@ use super::Shell;
 use crate::support::activity;
 use crate::support::client::{Client as _, Scope as _};
 use crate::support::dns::answer;
-use crate::support::server::Server;
+use crate::support::server::{Server, run};
 use crate::support::wait::until;
 
 impl Shell {
@@ -34,6 +34,34 @@ impl Shell {
 /// The arguments of the first command that `output` suggests.
 fn suggested(output: &str) -> &str {
     output.split_once("ordain ").unwrap_or_else(|| panic!("{output}")).1.split(['`', '\n']).next().unwrap()
+}
+
+#[tokio::test]
+async fn import_takes_the_project_from_a_file_only_when_an_admin_asks() {
+    let mut shell = Shell::new();
+    let config = shell.folder.path().join("ordain.toml");
+    let token = |name: &str, project: &str, role: &str| {
+        let config = config.to_str().unwrap();
+        run(&["token", "create", name, "--project", project, "--roles", role, "--config", config]).unwrap()
+    };
+    let admin = token("root", "p0", "admin");
+    let member = token("user", "p3", "member");
+    for (name, owner) in [("a", "p1"), ("b", "p2"), ("c", "p1"), ("d", "")] {
+        let file = format!(
+            "$ORIGIN {name}.example.\n$TTL 60\n@ SOA ns.example. a.example.org. 1 3600 600 86400 60\n\
+             ; ordain-project: {owner}\n"
+        );
+        std::fs::write(shell.folder.path().join(format!("{name}.zone")), file).unwrap();
+    }
+    shell.token = member;
+    shell.run(1, "zone import a.zone --keep-projects");
+    shell.token = admin;
+    shell.expect(0, "zone import a.zone b.zone d.zone --keep-projects --wait", "d.zone names no project");
+    shell.run(0, "zone import c.zone");
+    for (name, owner) in [("a", "p1"), ("b", "p2"), ("c", "p0"), ("d", "p0")] {
+        shell.token = token(name, owner, "member");
+        assert_eq!(shell.json(&format!("zone show {name}.example"))["project_id"], owner);
+    }
 }
 
 #[tokio::test]
