@@ -103,8 +103,9 @@ impl Db {
                 let mut settings = from.settings(Needs::DATABASE)?;
                 super::database_name::print(&settings.database.url);
                 state_folder::find(&mut settings);
+                let pools = super::init::replacement_pools(from.own_file().as_deref(), &settings)?;
                 super::run_in_system(async move {
-                    accept_empty(&settings, &open_store(&settings).await?).await?;
+                    accept_empty(&settings, &open_store(&settings).await?, &pools).await?;
                     super::print_stdout(
                         "accepted; now restart Ordain on each host, which drops the zones in its memory and applies its \
                          pool file. Then make new API tokens with `ordain token create`\n",

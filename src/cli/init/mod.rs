@@ -39,7 +39,7 @@ use ordain::domain::dns::name::Name;
 
 pub(super) use self::add_server::AddServer;
 pub(super) use self::change_address::ChangeAddress;
-pub(super) use self::cluster::HostCommand;
+pub(super) use self::cluster::{HostCommand, replacement_pools};
 use self::files::{Access, NewFiles};
 use self::join_code::JoinCode;
 pub(super) use self::name_server::from_here;

@@ -3,13 +3,19 @@
 use futures::future::LocalBoxFuture;
 
 use super::BackupError;
+use crate::actors::central::pools::apply::{self, Options};
+use crate::clock::Clock;
 use crate::config::Settings;
+use crate::config::files::pool_file::PoolSpec;
 use crate::deployment::served_database::{self, ServedDatabase};
+use crate::deployment::{StartError, stored_pools};
 use crate::store::Store;
 use crate::store::repo::admin::deployment;
 
 /// Migrates an empty database, and gives it the id that this host has recorded. The other hosts have recorded the same
 /// id, so one command is enough for all.
+///
+/// `pools` are for a cluster without pool files. The database gets them, unless it alone keeps pools already.
 ///
 /// # Errors
 /// If the database fails or has zones, or this host has no record.
@@ -17,6 +23,7 @@ use crate::store::repo::admin::deployment;
 pub fn accept_empty<'a>(
     settings: &'a Settings,
     store: &'a Store,
+    pools: &'a [PoolSpec],
 ) -> LocalBoxFuture<'a, Result<(), BackupError>> {
     Box::pin(async move {
         if served_database::read(store).await?.has_zones == Some(true) {
@@ -36,6 +43,12 @@ pub fn accept_empty<'a>(
             return Err(BackupError::Refused(String::from(
                 "this database holds an unfinished restore; finish that, or drop and create the database",
             )));
+        }
+        // Before the id, which admits the hosts. One that finds no pool makes the built-in one.
+        if !pools.is_empty() && !stored_pools::ignores_files(store).await? {
+            let options = Options { default_pool: settings.central.default_pool_id, ..Options::default() };
+            apply::apply(store, Clock::system(), pools, options).await.map_err(StartError::from)?;
+            stored_pools::ignore_files(store).await?;
         }
         Ok(store.transact(|tx| Box::pin(deployment::set_id(tx, &id))).await?)
     })

@@ -1,6 +1,5 @@
 //! `ordain init --cluster`: sets up the first host of a cluster, or turns a server on SQLite into it.
 
-use std::net::SocketAddr;
 use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
@@ -19,7 +18,7 @@ use crate::cli::config_file::ConfigFile;
 use crate::cli::init::files::{self, Access, NewFiles};
 use crate::cli::init::name_server::{LocalAddresses, from_here};
 use crate::cli::init::pool_editor::PoolEditor;
-use crate::cli::init::{Init, edit, prompt_for_secret, summary, systemd, templates};
+use crate::cli::init::{Init, prompt_for_secret, summary, systemd, templates};
 use crate::cli::{read, run_in_system, warn};
 
 /// Fewer hosts have no majority after the loss of one.
@@ -78,9 +77,7 @@ fn create(init: &Init, hosts: &Hosts, own: &Host) -> anyhow::Result<String> {
     let mut config = configure(init, &templates::config(&setup), hosts, own)?;
     config.remove_pool_file();
     let settings = config.settings()?;
-    let port = dns_port(&settings)?;
-    let polled = hosts.all.iter().map(|host| SocketAddr::new(host.raft.ip(), port));
-    let pool = edit::only_pool(&templates::pools(hosts.all.iter().map(|host| &host.server), polled))?;
+    let pool = pool::of_hosts(hosts, dns_port(&settings)?)?;
 
     let token = SecretToken::of(rand::random());
     let mut files = NewFiles::new(&init.data_dir);

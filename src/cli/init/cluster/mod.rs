@@ -18,6 +18,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
+use ordain::config::files::pool_file::PoolSpec;
 use ordain::config::{CoordinatorKind, Settings};
 
 pub(in crate::cli) use self::commands::HostCommand;
@@ -77,6 +78,19 @@ pub(super) fn expect_one_pool(config: &Path, pool: &PoolEditor) -> anyhow::Resul
          use-database` once, while the database is up"
     );
     Ok(())
+}
+
+/// The pool for a cluster that has lost its database. There is none if this is no cluster, or a pool file provides it.
+pub(in crate::cli) fn replacement_pools(
+    config: Option<&Path>,
+    settings: &Settings,
+) -> anyhow::Result<Vec<PoolSpec>> {
+    match config {
+        Some(config) if settings.pools_file.is_none() && Hosts::file_beside(config).exists() => {
+            Ok(vec![pool::of_hosts(&Hosts::read_beside(config)?, dns_port(settings)?)?])
+        }
+        _ => Ok(Vec::new()),
+    }
 }
 
 /// Where an edge reaches each host. Returns `None` if this is no cluster.

@@ -1,4 +1,4 @@
-//! Adds a cluster's host to the pool and to the masters of its edges, or takes it out.
+//! Makes a cluster's first pool. Adds a host to the pool and to the masters of its edges, or takes it out.
 //!
 //! Invariant: the result depends only on the pool and the host, so that all hosts arrive at the same pool file.
 
@@ -7,10 +7,16 @@ use std::net::{IpAddr, SocketAddr};
 use ordain::config::files::pool_file::{PoolSpec, TargetSpec};
 use ordain::domain::dns::host_port::HostPort;
 
-use super::hosts::Host;
+use super::hosts::{Host, Hosts};
 use crate::cli::init::add_server::host_port;
 use crate::cli::init::pool_editor::PoolEditor;
-use crate::cli::init::{edit, remove};
+use crate::cli::init::{edit, remove, templates};
+
+/// A pool whose name servers are these hosts, on `port`.
+pub(super) fn of_hosts(hosts: &Hosts, port: u16) -> anyhow::Result<PoolSpec> {
+    let polled = hosts.all.iter().map(|host| SocketAddr::new(host.raft.ip(), port));
+    edit::only_pool(&templates::pools(hosts.all.iter().map(|host| &host.server), polled))
+}
 
 /// Lists the host as a name server on `port`, and stops polling it at its `former` addresses. If the host has been a
 /// secondary server, its target goes too.

@@ -1,5 +1,6 @@
 //! The database is emptied, a host has a wrong clock, or its process is stopped.
 
+use std::collections::BTreeSet;
 use std::process::Command;
 
 use hickory_proto::rr::RecordType;
@@ -69,6 +70,13 @@ async fn emptied_database_is_left_alone_until_the_operator_accepts_it() {
     let mut processes = start_cluster(&hosts, &url);
     create_first_zone(&hosts);
     assert!(hosts[0].run("db accept-empty").unwrap_err().contains("has zones"));
+    let name_servers = || {
+        let pool = hosts[0].run("pool show").unwrap();
+        let lines = pool.lines().filter(|line| line.contains("hostname") || line.contains("127.0.0."));
+        BTreeSet::from_iter(lines.map(str::to_owned))
+    };
+    let before = name_servers();
+    assert!(before.iter().any(|line| line.contains("ns3.example.org.")), "{before:?}");
 
     processes[0].stop();
     let status = hosts[0].run("status").unwrap_err();
@@ -95,6 +103,8 @@ async fn emptied_database_is_left_alone_until_the_operator_accepts_it() {
     processes[2].start_again();
     processes[2].until_ready();
     assert!(hosts[2].ask("ns1.example.org.", RecordType::A).await.is_err());
+    assert_eq!(name_servers(), before);
+    assert!(hosts[2].run("cluster join-file -").is_ok(), "the database must keep the pool");
 }
 
 #[tokio::test]
