@@ -32,7 +32,7 @@ pub(super) enum Db {
     Drill(backups::Drill),
     /// Make a copy of the database a deployment of its own, so that it runs beside the original.
     Detach(backups::Detach),
-    /// Give up all zones of a lost PostgreSQL database, and let the hosts that served them start on an empty one.
+    /// Give up all zones of a lost PostgreSQL database, which stops their DNS, and let the hosts use an empty one.
     AcceptEmpty(Configured),
     /// Write the zones of this host's local copy as files for `ordain zone import`. It needs no database.
     ExportCopy(ExportCopy),
@@ -107,8 +107,8 @@ impl Db {
                 super::run_in_system(async move {
                     accept_empty(&settings, &open_store(&settings).await?, &pools).await?;
                     super::print_stdout(
-                        "accepted; now restart Ordain on each host, which drops the zones in its memory and applies its \
-                         pool file. Then make new API tokens with `ordain token create`\n",
+                        "accepted; DNS can stop from now until the zones are imported. Restart Ordain on each host, make \
+                         new API tokens with `ordain token create`, and run `ordain zone import`\n",
                     )
                 })
             }

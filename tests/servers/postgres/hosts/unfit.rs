@@ -97,7 +97,7 @@ async fn emptied_database_is_left_alone_until_the_operator_accepts_it() {
         assert!(host.ask("ns1.example.org.", RecordType::A).await.is_ok());
     }
 
-    hosts[1].run("db accept-empty").unwrap();
+    assert!(hosts[1].run("db accept-empty").unwrap().contains("DNS can stop from now"));
     processes.iter_mut().for_each(Part::until_ready);
     processes[2].stop();
     processes[2].start_again();
