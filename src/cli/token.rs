@@ -22,7 +22,7 @@ use ordain::store::repo::admin::static_tokens;
 use serde_json::json;
 
 use super::client::Connection;
-use super::client::access::token::{Restrictions, Selection};
+use super::client::access::token::{Restrictions, Selection, WIDER_TOKEN};
 use super::{Configured, default_files};
 
 const SECONDS_PER_DAY: u64 = 86_400;
@@ -271,6 +271,7 @@ fn create(wanted: Wanted) -> anyhow::Result<()> {
         let (id, project) = (StaticTokenId::random(), project.map(ProjectId::new));
         let token = StaticToken { id, name, user, project, roles, created_at: now, expires_at };
         let (token, hash) = (&token, &TokenHash::of(secret.reveal()));
+        let earlier = store.read(|tx| Box::pin(static_tokens::all(tx))).await?;
         let inserted = store.transact(|tx| Box::pin(static_tokens::insert_or_renew(tx, token, hash))).await;
         if inserted.as_ref().is_err_and(|error: &StoreError| error.is_unique(static_tokens::NAME_TAKEN)) {
             anyhow::bail!(
@@ -280,6 +281,10 @@ fn create(wanted: Wanted) -> anyhow::Result<()> {
             );
         }
         inserted?;
+        let renewed = earlier.iter().find(|old| old.name == token.name);
+        if renewed.is_some_and(|old| token.roles.iter().any(|role| !old.roles.contains(role))) {
+            super::warn(WIDER_TOKEN);
+        }
         if is_implied {
             super::database_name::print_as("note", STATIC_NOTE);
         }

@@ -36,6 +36,9 @@ const COLUMNS: [Column; 9] = [
 
 const WHOLE_NAME: &str = "a pattern covers the whole name, with its final dot";
 
+pub(in crate::cli) const WIDER_TOKEN: &str = "this token may allow more than the one that it renews, whose limits it does not inherit; if that is a mistake, \
+     revoke it";
+
 /// What narrows a new token.
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(in crate::cli) struct Restrictions {
@@ -153,7 +156,13 @@ impl Connection {
             }
             body.insert("rules".into(), json!((!zones.is_empty()).then_some(rules)));
             body.insert("networks".into(), json!(networks));
+            // First, because a renewal deletes an expired token. A caller that may not list tokens can still make one.
+            let mut earlier = Selection::default().list(client).await.unwrap_or_default();
+            earlier.retain(|old| old.json.get("name") == body.get("name"));
             let token = client.call::<NewToken>(Method::POST, "/tokens", Some(body.into())).await?;
+            if earlier.iter().any(|old| is_wider(&token.json, &old.json)) {
+                crate::cli::warn(WIDER_TOKEN);
+            }
             for warning in &token.warnings {
                 crate::cli::warn(printable(warning));
             }
@@ -252,6 +261,25 @@ impl Selection {
         );
         found.pop().with_context(|| format!("the API has no token {name}; a static token needs --config"))
     }
+}
+
+/// True if `new` has a role, network, zone, name or type that `old` lacks. Networks and patterns are compared as text.
+fn is_wider(new: &Value, old: &Value) -> bool {
+    /// True if `old` limits this field, and `new` has no limit or an entry that no old one covers.
+    fn exceeds(new: &Value, old: &Value, field: &str, covers: fn(&Value, &Value) -> bool) -> bool {
+        let Some(limit) = old.get(field).and_then(Value::as_array) else { return false };
+        let Some(wanted) = new.get(field).and_then(Value::as_array) else { return true };
+        !wanted.iter().all(|entry| limit.iter().any(|known| covers(known, entry)))
+    }
+    fn adds(new: &Value, old: &Value, field: &str) -> bool {
+        exceeds(new, old, field, |known, entry| known == entry)
+    }
+    fn rule_covers(old: &Value, new: &Value) -> bool {
+        let is_read_only = new.get("types").and_then(Value::as_array).is_some_and(Vec::is_empty);
+        let changes_more = adds(new, old, "names") || adds(new, old, "types");
+        old.get("zone_id") == new.get("zone_id") && (is_read_only || !changes_more)
+    }
+    adds(new, old, "roles") || adds(new, old, "networks") || exceeds(new, old, "rules", rule_covers)
 }
 
 /// A warning for each update key that was made with one of the `revoked` tokens. Such a token cannot make tokens.

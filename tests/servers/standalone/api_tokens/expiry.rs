@@ -1,6 +1,6 @@
 //! What an operator sees and does when a static token or one of the API expires.
 
-use std::process::Command;
+use std::process::{Command, Output};
 
 use ordain::store::Store;
 
@@ -36,12 +36,17 @@ impl Site {
     /// Returns the standard output.
     #[track_caller]
     fn run(&self, code: i32, arguments: &str) -> String {
+        String::from_utf8(self.output(code, arguments).stdout).unwrap()
+    }
+
+    #[track_caller]
+    fn output(&self, code: i32, arguments: &str) -> Output {
         let mut command = Command::new(program());
         command.args(arguments.split(' ')).current_dir(self.folder.path()).env_clear();
         command.env("ORDAIN_URL", format!("http://{}", self.server.api()));
         let output = command.env("ORDAIN_TOKEN", &self.admin.secret).output().unwrap();
         assert_eq!(output.status.code(), Some(code), "{arguments}: {output:?}");
-        String::from_utf8(output.stdout).unwrap()
+        output
     }
 
     #[track_caller]
@@ -98,6 +103,32 @@ fn name_of_a_renewed_token_is_ambiguous_until_the_old_one_expires() {
     site.age_tokens(30);
     site.run(0, "token revoke ci");
     new.get("/v2/zones").is(401);
+}
+
+#[test]
+fn renewal_warns_if_the_new_token_is_wider() {
+    let site = Site::start();
+    site.run(0, "zone create example.org");
+    site.run(0, "zone create example.com");
+    // Each token renews the last one of its name.
+    for (command, limits, is_wider) in [
+        (OVER_API, " --zone example.org --types TXT", false),
+        (OVER_API, " --zone example.org --types TXT", false),
+        (OVER_API, " --zone example.org --types TXT,A", true),
+        (OVER_API, " --zone example.org --names www.example.org.", true),
+        (OVER_API, " --zone example.org --read-only", false),
+        (OVER_API, " --zone example.com --read-only", true),
+        (OVER_API, "", true),
+        (OVER_API, " --networks 192.0.2.0/24", false),
+        (OVER_API, "", true),
+        (STATIC, "", false),
+        (STATIC, " --roles reader", false),
+        (STATIC, "", true),
+    ] {
+        let stderr = String::from_utf8(site.output(0, &format!("{command}{limits}")).stderr).unwrap();
+        assert_eq!(stderr.contains("may allow more"), is_wider, "{command}{limits}: {stderr}");
+        site.age_tokens(91);
+    }
 }
 
 #[test]
