@@ -10,6 +10,7 @@ use ordain::config::Settings;
 use ordain::deployment::{host_setup, open_store};
 use ordain::domain::dns::name::Name;
 
+use super::first::MIN_HOSTS;
 use super::hosts::{Host, Hosts, PrivateAddress};
 use super::join_file::JoinFile;
 use super::{UNCHANGED, dns_port, host_token, pool, raft, settings_of};
@@ -148,6 +149,11 @@ impl HostFiles {
         }
         for host in self.hosts.all.iter().filter(|host| names.contains(&host.server.name)) {
             self.revoke_token(host)?;
+        }
+        if hosts.all.len() < MIN_HOSTS {
+            print_stdout(format_args!(
+                "Fewer than {MIN_HOSTS} hosts are left, so the loss of one would leave no majority.\n"
+            ))?;
         }
         self.write(&hosts)
     }

@@ -22,7 +22,7 @@ use crate::cli::init::{Init, prompt_for_secret, summary, systemd, templates};
 use crate::cli::{read, run_in_system, warn};
 
 /// Fewer hosts have no majority after the loss of one.
-const MIN_HOSTS: usize = 3;
+pub(super) const MIN_HOSTS: usize = 3;
 
 /// Returns the text for the operator.
 pub(super) fn run(init: &Init) -> anyhow::Result<String> {

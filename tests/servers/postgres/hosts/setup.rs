@@ -169,6 +169,7 @@ async fn server_on_sqlite_becomes_a_cluster_whose_hosts_can_change() {
 
     let printed = first.run("cluster remove-host ns2.example.org ns3.example.org").unwrap();
     assert_eq!(printed.matches("Revoked the admin token").count(), 2, "{printed}");
+    assert!(printed.contains("Fewer than 3 hosts are left"), "{printed}");
     until("the removed host's token to end", || second.as_admin("zone list").is_err());
     first.as_admin("zone list").unwrap();
     assert_eq!(first.read("pools.yaml"), single_pool);
