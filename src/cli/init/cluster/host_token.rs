@@ -35,6 +35,20 @@ pub(super) async fn revoke(store: &Store, host: &Host, hosts: &Hosts) -> anyhow:
     Ok(names)
 }
 
+/// The advice for a host that had no token to revoke, if release 0.6.0 has set the first host up.
+pub(super) async fn advice(store: &Store, hosts: &Hosts) -> anyhow::Result<&'static str> {
+    let tokens = store.read(|tx| Box::pin(static_tokens::all(tx))).await?;
+    Ok(if tokens.iter().any(|token| is_of_unknown_host(token, hosts)) {
+        "If this host replaces the cluster's first one, revoke that one's token: `ordain token revoke admin`\n"
+    } else {
+        ""
+    })
+}
+
+fn is_of_unknown_host(token: &StaticToken, hosts: &Hosts) -> bool {
+    token.name == "admin" && !hosts.all.iter().any(|host| is_of(token, host, hosts))
+}
+
 /// The line for the operator, after [`revoke`].
 pub(super) fn describe(revoked: &[String], host: &Host) -> String {
     format!("Revoked the admin token that {} had: {}\n", host.name(), revoked.join(", "))
@@ -90,6 +104,7 @@ mod tests {
                 expected,
                 "{name} {id_from:?}"
             );
+            assert_eq!(is_of_unknown_host(&token, &hosts), (name, id_from) == ("admin", None), "{name}");
         }
     }
 }

@@ -91,10 +91,12 @@ pub(super) fn run(init: &Init, file: &Path) -> anyhow::Result<String> {
     files.add(Hosts::file_beside(&init.config), join.hosts.to_text()?, Access::ServiceReads);
     files.add(init.config.clone(), config.text(), Access::ServiceReads);
     let mut revoked = Vec::new();
+    let mut advice = "";
     files.create_after(|| {
         run_in_system(async {
             let store = open_store(&settings).await?;
             revoked = host_token::revoke(&store, own, &join.hosts).await?;
+            advice = host_token::advice(&store, &join.hosts).await?;
             host_token::put(&store, &host_token::new_name(own), own, &token).await
         })
     })?;
@@ -106,6 +108,8 @@ pub(super) fn run(init: &Init, file: &Path) -> anyhow::Result<String> {
     );
     if !revoked.is_empty() {
         text += &host_token::describe(&revoked, own);
+    } else if is_in_ns_records {
+        text += advice;
     }
     if !is_in_ns_records {
         text += &format!(
