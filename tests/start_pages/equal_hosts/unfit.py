@@ -314,6 +314,7 @@ def accept_empty_database(site: Site) -> None:
     for host in THREE:
         restart(site, host)
     await_healthy(site)
+    require("ns1.ordain.test." not in site.run("ns2", "ordain pool show"), "the pool has lost the cluster's hosts")
     # The tokens were in the database too.
     script = f"""
         ORDAIN_TOKEN=$(ordain token create new --project admin --roles admin)
