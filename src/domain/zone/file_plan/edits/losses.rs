@@ -72,17 +72,17 @@ pub(super) fn of(difference: &Difference<'_>, gets_ipv4: bool) -> Vec<(Remark, &
 
 /// Let's Encrypt is by far the commonest authority, and its renewals run unattended, so a refusal shows weeks later.
 fn of_first_caa(records: &HashSet<RData>) -> (Remark, &'static str) {
-    let mut restrictions = ["issue", "issuewild"].into_iter().map(|tag| issuers(records, tag));
-    match restrictions.find(|names| !names.is_empty()) {
-        None => (Remark::FirstCaa, "is new, and restricts no authority for TLS certificates"),
-        Some(names) if names.contains("letsencrypt.org") => {
-            (Remark::FirstCaa, "is new, so only the authorities that it names may issue certificates")
-        }
-        Some(_) => (
+    let by_tag = ["issue", "issuewild"].map(|tag| issuers(records, tag));
+    if by_tag.iter().all(HashSet::is_empty) {
+        (Remark::FirstCaa, "is new, and restricts no authority for TLS certificates")
+    } else if by_tag.iter().all(|names| names.is_empty() || names.contains("letsencrypt.org")) {
+        (Remark::FirstCaa, "is new, so only the authorities that it names may issue certificates")
+    } else {
+        (
             Remark::ExcludingCaa,
             "is new, so only the authorities that it names may issue certificates; if you use Let's Encrypt, \
              name letsencrypt.org too",
-        ),
+        )
     }
 }
 

@@ -180,6 +180,7 @@ fn merge_warns_of_what_is_lost() {
         ("a TXT x", "a CNAME b", Some("warning: TXT is deleted")),
         ("", "@ CAA 0 issue a.example", Some("warning: only the authorities that it names")),
         ("", "@ CAA 0 issuewild a.example", Some("warning: name letsencrypt.org too")),
+        ("", "@ CAA 0 issue letsencrypt.org\n@ CAA 0 issuewild a.example", Some("warning: name letsencrypt.org too")),
         ("", "@ CAA 0 issue a.example\n@ CAA 0 issuewild letsencrypt.org", Some("warning: name letsencrypt.org too")),
         ("", "@ CAA 0 issue a.example\n@ CAA 0 issue letsencrypt.org", Some("note: only the authorities that it names")),
         ("", r#"@ CAA 0 issue "letsencrypt.org; validationmethods=dns-01""#, Some("note: only the authorities")),
