@@ -6,7 +6,8 @@
 # shellcheck disable=SC2034 # scripts/test reads it.
 all_suites=(rust rabbitmq4 console api released build package start-pages https api-clients tools status openstack
     tempest power-cut faults patroni operations hosts seeds)
-ordain=$(realpath -m "${CARGO_TARGET_DIR:-target}")/debug/ordain
+debug_build=$(realpath -m "${CARGO_TARGET_DIR:-target}")/debug
+ordain=$(realpath -m "${ORDAIN_BIN:-$debug_build/ordain}")
 
 # Like step_with, but also skipped if RabbitMQ 4 cannot be installed.
 step_with_rabbitmq4() {
@@ -149,7 +150,7 @@ suite_hosts() {
 
 run_example() { # NAME OPTION…
     cargo build --workspace --locked --example "$1" || return
-    timeout --verbose --foreground 30m "${ordain%/*}/examples/$1" "${@:2}"
+    timeout --verbose --foreground 30m "$debug_build/examples/$1" "${@:2}"
 }
 
 dnssec_model() { ORDAIN_MODEL_SEEDS=$1 rust_tests 'binary(in_process) & test(/^dnssec::model::/)'; }
