@@ -232,6 +232,11 @@ class Harmless:
     name: str
     site: type[Site]
     operation: Callable[[Any], None]
+    # A pattern for a true effect of the operation, which only a probe of `doctor` can see.
+    probed_effect: str = ""
+
+    def is_probed(self, reader: str, one: Entry) -> bool:
+        return reader == "doctor" and bool(self.probed_effect and re.search(self.probed_effect, one.problem))
 
     def run(self, site: Site, outcome: Outcome) -> None:
         is_over = threading.Event()
@@ -241,7 +246,7 @@ class Harmless:
             while not is_over.is_set():
                 with site.unwatched:
                     for name, read in READERS.items():
-                        outcome.blames(name, read(site))
+                        outcome.blames(name, (one for one in read(site) if not self.is_probed(name, one)))
                 rounds += 1
                 is_over.wait(1)
             return rounds

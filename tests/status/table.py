@@ -22,6 +22,8 @@ MEMBERS = r"producer|ns[123]|:2001[456]|:20004"
 # The services of a killed host miss their heartbeats at slightly different moments.
 PART_OF_NS3 = r"on ns3\S* is DOWN"
 SILENT = "refused the connection|does not answer"
+# A member that is restarting has closed its Raft port.
+RESTARTING = r"\) refused the connection$"
 CONTROL = {"doctor": "control channel"}
 
 # fmt: off
@@ -126,7 +128,7 @@ TABLE: list[Row] = [
     # These rows run on both layouts.
     Broken("database-dead", Cluster, cluster.database_dead, "database", CRITICAL, "(?i)database|postgres"),
     Broken("stray-process", Cluster, cluster.stray_process, "coordinator", WARNING, "stray", "do not share",
-           also=("health", "instance")),
+           also=("health", "instance"), effects={"task": "stale fencing token"}),
     Broken("task-failing", Cluster, cluster.task_failing, "task", WARNING, "inbox.trim"),
     Broken("auth-missing", Cluster, cluster.auth_missing, "health", WARNING, "api2|ns3", "authentication"),
     Broken("auth-none", Cluster, cluster.auth_none, "open API", CRITICAL, "api2|ns3", is_single=True),
@@ -148,6 +150,6 @@ TABLE: list[Row] = [
     Broken("raft-not-formed", Cluster, raft.not_formed, "coordinator", WARNING, f"not formed|{MEMBERS}", "not formed",
            also=("health",)),
     Broken("raft-certificate", Cluster, raft.certificate, "certificates", WARNING, "raft.cert_file", MEMBER3),
-    Harmless("rolling-restart", Cluster, cluster.rolling_restart),
-    Harmless("rolling-change", Cluster, cluster.rolling_change),
+    Harmless("rolling-restart", Cluster, cluster.rolling_restart, probed_effect=RESTARTING),
+    Harmless("rolling-change", Cluster, cluster.rolling_change, probed_effect=RESTARTING),
 ]
