@@ -102,6 +102,8 @@ impl Controls {
     /// Advances the wall clock, which `clock` shows, and runs each periodic task. Timers do not advance.
     pub(crate) async fn skip_time(&self, store: &Store, clock: Clock, time: Duration) -> Result<(), String> {
         let run = async {
+            // A change that the test has just made must get the time before the skip.
+            self.await_publishing(store, &HashSet::new()).await?;
             // The wait for caches begins when a check finds a step on the name servers, so that must precede the skip.
             self.check_signed_zones(store, clock).await?;
             let before = pending_zones(store).await?;

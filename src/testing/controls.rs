@@ -20,8 +20,8 @@ impl World {
     /// Advances the wall clock at once, and runs each periodic task, so that tokens expire and zones are purged.
     /// Unlike [`Self::advance`], it works in real time, and runs no timers or timeouts.
     ///
-    /// It waits up to three seconds for what the tasks publish, such as new signatures, but not for the refresh of a
-    /// secondary zone. A skip ends one DNSSEC wait, and only if the zone was ACTIVE before it.
+    /// It first waits up to three seconds for pending changes. It then waits as long for what the tasks publish, such
+    /// as new signatures, but not for the refresh of a secondary zone. A skip ends one DNSSEC wait.
     ///
     /// # Errors
     /// If the tasks do not finish.

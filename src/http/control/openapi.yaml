@@ -76,8 +76,8 @@ paths:
       responses:
         '200':
           description: >-
-            The tasks have run. What they have changed is served in the zones that were ACTIVE, unless publishing is
-            held or takes over three seconds. Secondary zones are refreshed a little later.
+            The tasks have run. Earlier changes and theirs are served, unless publishing is held or takes over three
+            seconds. Secondary zones are refreshed a little later.
           content:
             application/json:
               schema:

@@ -125,7 +125,6 @@ fn skip_ends_the_wait_for_caches_and_returns_with_valid_signatures() {
             let zone = world.api().create_zone("example.org.").await?.id;
             world.await_zone(&zone, Status::Active).await?;
             switch(&world, &zone, true).await.is(200);
-            world.await_zone(&zone, Status::Active).await?;
             world.skip_time(HOUR * 24 * days).await?;
             assert!(validity(&world).1 > 0, "expired signatures after {days} days");
             let shown = status(&world, &zone).await;
