@@ -257,8 +257,8 @@ fn replaced_delegation_can_be_taken_back() {
 
 #[test]
 fn managed_delegation_returns_in_the_version_that_deletes_the_owners() {
-    let ways = ["call", "change set", "update", "powerdns"].map(|way| (way, "shop"));
-    for (way, child_project) in ways.into_iter().chain([("call", "other")]) {
+    let ways = ["call", "change set", "update", "powerdns"];
+    for (way, child_project) in ways.into_iter().flat_map(|way| [(way, "shop"), (way, "other")]) {
         run(async {
             let site = Site::start().await?;
             let api = site.world.member_of("shop");
@@ -284,8 +284,7 @@ fn managed_delegation_returns_in_the_version_that_deletes_the_owners() {
                 _ => drop(api.patch(POWERDNS, json!({"rrsets": [rrset(CHILD, "NS", &[])]})).await.is(204)),
             }
             settled(&site.world, &site.zone).await?;
-            let expected = if child_project == "shop" { json!([NS1]) } else { Value::Null };
-            assert_eq!(site.set(CHILD, "NS").await["records"], expected, "{way}, {child_project}");
+            assert_eq!(site.set(CHILD, "NS").await["records"], json!([NS1]), "{way}, {child_project}");
             // The first delegation, its replacement and the deletion. A later return would be a fourth change.
             let history = owner.read(&format!("/changes?name={CHILD}&type=NS")).await;
             assert_eq!(history["changes"].as_array().unwrap().len(), 3, "{way}: {history}");

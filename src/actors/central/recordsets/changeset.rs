@@ -141,7 +141,6 @@ impl CentralService {
         if let Some(fault) = combine_errors(self.validate(tx, writer, &request).await?, items, source) {
             return Err(fault.into());
         }
-        writer.note_lost_delegations(changeset.restored.delegations.iter().cloned());
         let mut change = writer.change_by(self, cx, now).with_targets(&prepared.targets);
         let mut effects = Vec::with_capacity(writes.len());
         let mut writes: Vec<_> = writes.into_iter().zip(items).enumerate().collect();

@@ -4,7 +4,6 @@
 
 use std::collections::{HashMap, HashSet};
 
-use crate::domain::dns::name::Name;
 use crate::domain::zone::Zone;
 use crate::domain::zone::changeset::{Item, Subject};
 use crate::domain::zone::generation::Generation;
@@ -18,8 +17,6 @@ use crate::store::{StoreError, Tx};
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Restored {
     pub(super) sets: HashMap<RecordsetKey, FormerSet>,
-    /// The names of managed delegations. The service would not add that of another project's child again by itself.
-    pub(super) delegations: HashSet<Name>,
 }
 
 /// What the `items` restore of the change `undone`. The client names that change, so a creation counts only if it has
@@ -43,7 +40,6 @@ pub(super) async fn by_undo(
             restored.sets.entry(key).or_insert(former);
         }
     }
-    restored.delegations.extend(journal::lost_delegations(tx, zone.id, previous, undone).await?);
     with_present_owners(tx, zone, restored).await
 }
 

@@ -219,7 +219,6 @@ impl Differences {
             let existed: HashSet<_> =
                 existed.map(|entry| RecordsetKey::of(&entry.name, entry.kind)).collect();
             self.restored.sets.retain(|key, _| existed.contains(key));
-            self.restored.delegations.extend(journal::lost_delegations(tx, zone, self.read_upto, end).await?);
             self.read_upto = end;
         }
         Ok(self)

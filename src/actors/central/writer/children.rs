@@ -33,10 +33,9 @@ pub(super) fn restore_delegations<'a>(
             let found = delegations::load(tx, &writer.zone, &names).await?;
             let mut stored = Vec::new();
             let mut wanted = Vec::new();
-            for (name, delegation) in names.iter().zip(&found) {
-                let was_managed = writer.lost_delegations.contains(name);
+            for delegation in &found {
                 stored.extend(delegation.stored().cloned());
-                wanted.extend(delegation.wanted_after_undo(&writer.zone, was_managed));
+                wanted.extend(delegation.wanted_after_removal(&writer.zone));
             }
             let mut change = writer.change(now);
             // The removal has started one.

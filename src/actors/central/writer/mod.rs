@@ -16,13 +16,10 @@ pub(crate) mod children;
 mod name_servers;
 pub(crate) mod ns_addresses;
 
-use std::collections::BTreeSet;
-
 pub(crate) use self::aliases::FirstAddresses;
 use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
-use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::pool::Pool;
 use crate::domain::time::Timestamp;
@@ -53,7 +50,6 @@ pub(crate) struct ZoneWriter {
     may_have_dname: bool,
     new_sets: Vec<Recordset>,
     journal: Vec<(Line, Marks)>,
-    lost_delegations: BTreeSet<Name>,
 }
 
 impl ZoneWriter {
@@ -65,7 +61,6 @@ impl ZoneWriter {
             may_have_dname: true,
             new_sets: Vec::new(),
             journal: Vec::new(),
-            lost_delegations: BTreeSet::new(),
         }
     }
 
@@ -90,11 +85,6 @@ impl ZoneWriter {
 
     pub(crate) const fn may_have_dname(&self) -> bool {
         self.may_have_dname
-    }
-
-    /// Names the managed delegations that the changes which are being undone have replaced.
-    pub(crate) fn note_lost_delegations(&mut self, names: impl IntoIterator<Item = Name>) {
-        self.lost_delegations.extend(names);
     }
 
     pub(crate) const fn zone(&self) -> &Zone {

@@ -5,8 +5,8 @@
 //!
 //! Invariants:
 //! - The result depends only on the present state of the zones, not on the event that led to it.
-//! - A delegation is added only within one pool and project. It is then maintained while both zones share a pool, and
-//!   handed to the parent's owner once they do not.
+//! - A delegation is added only within one pool and project, or in place of a user's. It is then maintained while both
+//!   zones share a pool, and handed to the parent's owner once they do not.
 //! - The DS records are those that the child offers, which its rollover has made safe.
 
 #[cfg(test)]
@@ -80,16 +80,19 @@ impl Delegation {
 
     /// The managed recordsets that a parent which delegates its children should have at the name.
     pub(crate) fn wanted(&self, parent: &Zone) -> Vec<Wanted> {
-        self.wanted_after_undo(parent, false)
+        self.derive(parent, false)
     }
 
-    /// Like [`Self::wanted`]. `was_managed` says that the replacement of a managed delegation has just been undone. That
-    /// delegation returns whichever project has the child.
-    pub(crate) fn wanted_after_undo(&self, parent: &Zone, was_managed: bool) -> Vec<Wanted> {
-        let returns = was_managed
-            && self.set(RecordType::Ns).is_none()
+    /// Like [`Self::wanted`], when a user's NS records have just been removed. The managed ones take their place,
+    /// whichever project has the child, or that child would fail validation.
+    pub(crate) fn wanted_after_removal(&self, parent: &Zone) -> Vec<Wanted> {
+        let takes_over = self.set(RecordType::Ns).is_none()
             && self.source(parent, true).is_some_and(|(_, mode)| mode == Mode::Maintain);
-        let is_managed = returns || self.stored().any(|set| set.managed);
+        self.derive(parent, takes_over)
+    }
+
+    fn derive(&self, parent: &Zone, takes_over: bool) -> Vec<Wanted> {
+        let is_managed = takes_over || self.stored().any(|set| set.managed);
         let Some((child, mode)) = self.source(parent, is_managed) else { return Vec::new() };
         // A tenant's NS records may lead to other servers, which do not have the child's keys.
         let leads_here = self.set(RecordType::Ns).is_none_or(|set| {

@@ -221,18 +221,6 @@ pub(crate) async fn former_sets(
     Ok(found)
 }
 
-/// The names at which a managed NS recordset was removed or replaced in `after < generation <= upto`.
-pub(crate) async fn lost_delegations(
-    tx: &mut dyn Tx,
-    zone: ZoneId,
-    after: Generation,
-    upto: Generation,
-) -> Result<Vec<Name>, StoreError> {
-    let sql = "SELECT DISTINCT name FROM zone_journal WHERE zone_id = $1 AND generation > $2 AND generation <= $3 \
-               AND kind = 'NS' AND managed AND after_records IS NULL";
-    tx.rows(sql, args![zone, after, upto]).await?.into_iter().map(|mut row| row.name("name")).collect()
-}
-
 /// The generation of a zone's oldest entry, and its position in that generation.
 pub(crate) async fn oldest(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<(u64, u64)>, StoreError> {
     let sql = "SELECT generation, seq FROM zone_journal WHERE zone_id = $1 ORDER BY generation, seq LIMIT 1";
