@@ -134,7 +134,7 @@ fn wrong_method(allowed: &'static str) -> HttpResponse {
 }
 
 async fn not_implemented() -> HttpResponse {
-    let message = "Ordain serves only Keystone's sign-in; the auth URL must end in /identity/v3";
+    let message = "Of Keystone, Ordain serves only the sign-in, whose auth URL ends in /identity/v3";
     respond(Err(Fault::not_found("not_found", message).into()))
 }
 
