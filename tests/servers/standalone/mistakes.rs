@@ -76,6 +76,14 @@ fn pool_update_says_what_changed_and_what_follows() {
     );
     let catalog = "catalog_zone: { catalog_zone_fqdn: catalog.example. }";
     assert_eq!(update(catalog, ""), format!("default: updated (catalog_zone)\n{CHECKED}"));
+
+    update("also_notifies: [{ host: 127.0.0.2 }]", "");
+    let kept = update("also_notifies: null", "");
+    assert!(
+        kept.contains("default: keeps its also_notifies") && kept.contains("`also_notifies: []`"),
+        "{kept}"
+    );
+    assert!(update("also_notifies: []", "").starts_with("default: updated (also_notifies)"));
 }
 
 #[test]
