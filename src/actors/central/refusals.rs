@@ -275,13 +275,6 @@ pub(super) fn illegal_child() -> Fault {
     Fault::forbidden("illegal_child", "Unable to create subzone in another project's zone")
 }
 
-pub(super) fn undelete_needs_admin() -> Fault {
-    Fault::forbidden(
-        "illegal_child",
-        "The parent zone belongs to another project, so only an admin can undelete this zone",
-    )
-}
-
 pub(super) fn illegal_parent() -> Fault {
     Fault::forbidden(
         "illegal_parent",

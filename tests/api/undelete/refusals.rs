@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::{ORIGIN, SETTLE, WWW, create, update_pools};
 use crate::support::client::Client as _;
-use crate::support::zones::{remove, transfer, try_undelete, undelete};
+use crate::support::zones::{remove, try_undelete, undelete};
 
 /// Asserts that the zone's own project is refused, with `cause` in the answer.
 async fn refused(world: &World, zone: &str, status: u16, cause: &str) -> Result<(), Failure> {
@@ -52,27 +52,6 @@ fn name_must_still_be_available() {
         try_undelete(&other, &zone).await.is(404);
         let admin = api.clone().caller("operator", "admin").with("X-Auth-All-Projects", "true");
         assert_eq!(try_undelete(&admin, &zone).await["project_id"], "noauth-project");
-        Ok(())
-    });
-}
-
-#[test]
-fn only_an_admin_returns_a_zone_below_its_former_parent_of_another_project() {
-    run(async {
-        let world = World::start(Spec::all_in_one()).await?;
-        let owner = world.member_of("owner");
-        let team = world.member_of("team");
-        owner.create_zone(ORIGIN).await?;
-        let zone = owner.create_zone("team.example.org.").await?.id;
-        owner.create_recordset(&zone, "team.example.org.", "A", &["192.0.2.1"]).await?;
-        transfer(&owner, &team, &zone).await.succeeds();
-        remove(&world, &team, &zone).await?;
-
-        try_undelete(&team, &zone).await.refused(403, "illegal_child").mentions("only an admin");
-        let admin = world.api().clone().caller("operator", "admin").with("X-Auth-All-Projects", "true");
-        try_undelete(&admin, &zone).await.is(202).has("project_id", "team");
-        world.advance(SETTLE).await;
-        assert_eq!(world.resolve("team.example.org.", RecordType::A).await?, ["192.0.2.1"]);
         Ok(())
     });
 }

@@ -120,7 +120,7 @@ pub(crate) async fn decide(
     check_zone_quota(&context.quotas, context.count, generated(request.kind))?;
     admissible_name(limits, privileges, name, &context)?;
     admissible_ttl(limits.min_ttl, privileges.low_ttl, request.ttl)?;
-    no_conflict(project, &context.around, None)?;
+    no_conflict(project, &context.around)?;
     let pool = choose(context.pools, limits, privileges, &request.attributes)?;
     let (parent, children) = place(tx, limits, &pool, context.around).await?;
     let last = match limits.only_pool() {
@@ -137,7 +137,6 @@ pub(super) async fn readmit(
     privileges: Privileges,
     zone: &Zone,
     contents: Contents,
-    is_admin: bool,
 ) -> Result<Admitted, CentralError> {
     let project = zone.project_id.as_ref().ok_or_else(refusals::missing_project)?;
     let (names, pool) = (&[&zone.name], Some(zone.pool_id));
@@ -148,11 +147,7 @@ pub(super) async fn readmit(
     check_zone_quota(&context.quotas, context.count, generated(zone.kind))?;
     check_contents(&context.quotas, zone, contents)?;
     admissible_name(limits, privileges, &zone.name, &context)?;
-    no_conflict(project, &context.around, zone.parent_id)?;
-    // A transfer can leave a zone below another project's. That project may have used the name since the deletion.
-    if !is_admin && no_conflict(project, &context.around, None).is_err() {
-        return Err(refusals::undelete_needs_admin().into());
-    }
+    no_conflict(project, &context.around)?;
     let pool = context.pools.into_iter().find(|pool| pool.id == zone.pool_id);
     let pool = pool.ok_or_else(refusals::pool_of_zone_deleted)?;
     let (parent, children) = place(tx, limits, &pool, context.around).await?;
@@ -310,8 +305,8 @@ pub(crate) fn admissible_ttl(minimum: u32, may_be_low: bool, ttl: Option<Ttl>) -
 }
 
 /// Fails if another project owns the same name, the closest enclosing zone or a subzone, in any pool.
-fn no_conflict(project: &ProjectId, around: &Around, except: Option<ZoneId>) -> Result<(), CentralError> {
-    let foreign = |zone: &Zone| zone.project_id.as_ref() != Some(project) && Some(zone.id) != except;
+fn no_conflict(project: &ProjectId, around: &Around) -> Result<(), CentralError> {
+    let foreign = |zone: &Zone| zone.project_id.as_ref() != Some(project);
     if around.same.iter().any(foreign) {
         return Err(refusals::zone_of_another_project().into());
     }

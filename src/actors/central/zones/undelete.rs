@@ -80,9 +80,8 @@ impl CentralService {
         // A new zone's TTL is checked only if the client chose it.
         let is_chosen = old.kind == ZoneKind::Primary && old.ttl.seconds() != self.config.default_ttl;
         admission::admissible_ttl(limits.min_ttl, privileges.low_ttl, is_chosen.then_some(old.ttl))?;
-        let is_admin = self.may(cx, Rule::AllTenants)?;
         let Admitted { pool, parent, children, .. } =
-            admission::readmit(tx, &limits, privileges, &old, contents, is_admin).await?;
+            admission::readmit(tx, &limits, privileges, &old, contents).await?;
         if let Some(project) = &old.project_id {
             self.admit_aliases(tx, project, old.id, 0).await?;
         }
