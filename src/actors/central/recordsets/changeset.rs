@@ -176,7 +176,7 @@ impl<'a> Changeset<'a> {
             // A user's recordset that was created in the place of a deleted one keeps its identity, because a tool may
             // know that by now.
             let is_creation = before.is_none() || item.step == Step::Create;
-            let former = key.as_ref().and_then(|key| self.restored.sets.get(key));
+            let former = key.as_ref().and_then(|key| self.restored.get(key));
             let is_first = key.is_none_or(|key| seen.insert(key));
             let is_second_creation = is_first && item.step == Step::Create && before.is_some();
             let result = if is_first {

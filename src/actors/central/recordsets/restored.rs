@@ -14,10 +14,7 @@ use crate::store::repo::recordsets::RecordsetKey;
 use crate::store::{StoreError, Tx};
 
 /// What the undone changes have lost.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Restored {
-    pub(super) sets: HashMap<RecordsetKey, FormerSet>,
-}
+pub(crate) type Restored = HashMap<RecordsetKey, FormerSet>;
 
 /// What the `items` restore of the change `undone`. The client names that change, so a creation counts only if it has
 /// the very data that was deleted. Otherwise a guest could write anything in another project's name.
@@ -37,7 +34,7 @@ pub(super) async fn by_undo(
     let mut restored = Restored::default();
     for (key, data, former) in journal::former_sets(tx, zone.id, previous, undone).await? {
         if named.get(&key).is_none_or(|item| item.ttl == data.ttl && item.records == data.records) {
-            restored.sets.entry(key).or_insert(former);
+            restored.entry(key).or_insert(former);
         }
     }
     with_present_owners(tx, zone, restored).await
@@ -50,14 +47,14 @@ pub(super) async fn with_present_owners(
     mut restored: Restored,
 ) -> Result<Restored, StoreError> {
     let Some(owner) = &zone.project_id else { return Ok(restored) };
-    let projects: HashSet<_> = restored.sets.values().filter_map(|set| set.project_id.clone()).collect();
+    let projects: HashSet<_> = restored.values().filter_map(|set| set.project_id.clone()).collect();
     let mut guests = HashSet::new();
     for project in projects.into_iter().filter(|project| project != owner) {
         if shares::is_shared_with(tx, zone.id, &project).await? {
             guests.insert(project);
         }
     }
-    for set in restored.sets.values_mut() {
+    for set in restored.values_mut() {
         if set.project_id.as_ref().is_none_or(|project| !guests.contains(project)) {
             set.project_id = Some(owner.clone());
         }

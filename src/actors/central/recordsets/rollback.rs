@@ -209,16 +209,12 @@ impl Differences {
             // Folding drops a set that was created and deleted; a later entry can add it again.
             self.entries = delta::fold(self.entries.into_iter().chain(page));
             for (key, _, former) in journal::former_sets(tx, zone, self.read_upto, end).await? {
-                self.restored
-                    .sets
-                    .entry(key)
-                    .and_modify(|first| first.followed_by(&former))
-                    .or_insert(former);
+                self.restored.entry(key).and_modify(|first| first.followed_by(&former)).or_insert(former);
             }
             let existed = self.entries.iter().filter(|entry| entry.before.is_some());
             let existed: HashSet<_> =
                 existed.map(|entry| RecordsetKey::of(&entry.name, entry.kind)).collect();
-            self.restored.sets.retain(|key, _| existed.contains(key));
+            self.restored.retain(|key, _| existed.contains(key));
             self.read_upto = end;
         }
         Ok(self)
