@@ -228,22 +228,13 @@ impl Update {
         if changes.is_empty() {
             super::print_stdout("the pools already match the file\n")?;
         }
-        name_kept_secondaries(&store, &specs).await
-    }
-}
-
-/// Names the pools whose stored `also_notifies` the file leaves out. Deleting a list's last entry has that effect.
-async fn name_kept_secondaries(store: &Store, specs: &[PoolSpec]) -> anyhow::Result<()> {
-    for pool in store.read(|tx| Box::pin(repo::pools::list(tx))).await? {
-        let is_left_out = specs.iter().any(|spec| spec.name == pool.name && spec.also_notifies.is_none());
-        if is_left_out && !pool.also_notifies.is_empty() {
+        for pool in before.pools_that_keep_secondaries(&specs) {
             super::print_stdout(format_args!(
-                "{}: keeps its also_notifies, which the file leaves out; `also_notifies: []` removes them\n",
-                pool.name
+                "{pool}: keeps its also_notifies, which the file leaves out; `also_notifies: []` removes them\n"
             ))?;
         }
+        Ok(())
     }
-    Ok(())
 }
 
 /// Moves the files that the stored pools name into the database, and has every host ignore its pool file.

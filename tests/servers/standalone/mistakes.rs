@@ -83,6 +83,10 @@ fn pool_update_says_what_changed_and_what_follows() {
         kept.contains("default: keeps its also_notifies") && kept.contains("`also_notifies: []`"),
         "{kept}"
     );
+    let renamed = "[{ id: 794ccc2c-d751-44fe-b57f-8894c9f5c842, name: renamed }]";
+    std::fs::write(folder.path().join("pools.yaml"), renamed).unwrap();
+    let kept = run(folder.path(), "pool update --dry-run").0;
+    assert!(kept.contains("renamed: keeps its also_notifies"), "{kept}");
     assert!(update("also_notifies: []", "").starts_with("default: updated (also_notifies)"));
 }
 

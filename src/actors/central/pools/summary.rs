@@ -57,6 +57,15 @@ impl Before {
         })
     }
 
+    /// The names of the pools whose stored `also_notifies` `specs` leave out. Deleting a list's last entry has that
+    /// effect.
+    #[must_use]
+    pub fn pools_that_keep_secondaries<'s>(&self, specs: &'s [PoolSpec]) -> Vec<&'s str> {
+        let notifying = self.pools.iter().filter(|pool| !pool.also_notifies.is_empty());
+        let wanted = notifying.filter_map(|pool| spec_of(pool, specs));
+        wanted.filter(|spec| spec.also_notifies.is_none()).map(|spec| spec.name.as_str()).collect()
+    }
+
     /// Returns one line for the change, and an indented one for each consequence.
     #[must_use]
     pub fn describe(&self, change: &Change, dry_run: bool) -> String {
