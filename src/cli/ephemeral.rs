@@ -21,6 +21,7 @@ use serde_json::json;
 
 use super::client::zone_files::seed;
 use super::init::database::put_token;
+use super::init::from_here;
 use super::stop::Signals;
 
 /// The beginnings of the variables that do not apply.
@@ -89,8 +90,8 @@ impl Ephemeral {
     /// Creates the token, imports the zone files, and prints the line of JSON.
     async fn prepare(&self, settings: &Settings, server: &EphemeralServer) -> anyhow::Result<()> {
         let deployment = server.deployment().context("the server has stopped")?;
-        let api = deployment.api_address().context("the API has no listen address")?;
-        let dns = deployment.dns_address().context("the name server has no listen address")?;
+        let api = from_here(deployment.api_address().context("the API has no listen address")?);
+        let dns = from_here(deployment.dns_address().context("the name server has no listen address")?);
         let secret = (settings.auth.strategy == AuthStrategy::Token).then(|| SecretToken::of(rand::random()));
         if let Some(secret) = &secret {
             put_token(&open_store(settings).await?, TOKEN_OWNER, TOKEN_OWNER, secret).await?;
