@@ -246,6 +246,9 @@ impl Deployment {
         let Some(starting) = &mut self.starting else { return Ok(()) };
         let result = starting.await;
         self.starting = None;
+        if let Some((api, address)) = self.api.as_ref().zip(self.dns_address()) {
+            api.set_dns_address(address);
+        }
         result.unwrap_or_else(|error: JoinError| Err(StartError::Interrupted { reason: error.to_string() }))
     }
 

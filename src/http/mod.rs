@@ -35,6 +35,7 @@ mod timestamp;
 mod tls_server;
 mod v2;
 
+use std::net::SocketAddr;
 use std::sync::{Arc, Once};
 
 use actix_web::dev::RequestHead;
@@ -155,6 +156,11 @@ impl Api {
             large_bodies: FairLimit::new(Limits { running: MAX_LARGE_BODIES, ..Limits::NONE }),
             interceptor: std::sync::OnceLock::new(),
         }
+    }
+
+    /// Records where this process's name server listens, which the console shows for dynamic updates.
+    pub(crate) fn set_dns_address(&self, address: SocketAddr) {
+        self.console.bound_mdns.get_or_init(|| address);
     }
 
     /// The client of a request and the URL that it used, as far as trusted proxies report them.

@@ -13,6 +13,7 @@ pub(super) mod session;
 mod single_sign_on;
 
 use std::net::SocketAddr;
+use std::sync::OnceLock;
 
 use actix_web::http::header::LOCATION;
 use actix_web::{HttpRequest, HttpResponse, web};
@@ -28,6 +29,8 @@ pub(crate) struct Console {
     config: ConsoleConfig,
     /// Where mdns accepts dynamic updates, as far as this process's configuration says.
     mdns: Option<SocketAddr>,
+    /// Where this process's own mdns listens. It differs from `mdns` if the configured port is 0.
+    pub(super) bound_mdns: OnceLock<SocketAddr>,
     logins: login::Limits,
     oidc: Option<Provider>,
 }
@@ -35,7 +38,7 @@ pub(crate) struct Console {
 impl Console {
     pub(crate) fn new(settings: &Settings, oidc: Option<Provider>) -> Self {
         let (config, mdns) = (settings.console.clone(), settings.mdns.listen.first().copied());
-        Self { config, mdns, logins: login::Limits::default(), oidc }
+        Self { config, mdns, bound_mdns: OnceLock::new(), logins: login::Limits::default(), oidc }
     }
 
     /// The response to a browser that opens `/`. `Accept` alone does not show one, because Java's default prefers HTML.

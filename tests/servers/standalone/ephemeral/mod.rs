@@ -108,6 +108,13 @@ async fn two_servers_run_side_by_side_and_keep_nothing() {
 }
 
 #[test]
+fn session_names_the_chosen_dns_port() {
+    let mut server = Dev::start(&["--ephemeral"]);
+    let (api, ready) = server.ready();
+    assert_eq!(api.get("/v2/session").is(200)["update_port"], ready["dns_port"]);
+}
+
+#[test]
 fn mistakes_end_the_process_before_it_reports_ready() {
     for (arguments, message) in [
         ("--ephemeral --zone-file ../example.com.zone", "failed to import ../example.com.zone"),
