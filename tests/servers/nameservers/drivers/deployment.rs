@@ -67,6 +67,11 @@ impl Deployment {
             .until(&path, |status, found| if gone { status == 404 } else { found["status"] == "ACTIVE" });
     }
 
+    /// Whether every server transfers the zone.
+    pub(crate) fn is_on_every_server(&self, name: &str) -> bool {
+        self.servers.iter().all(|server| !transferred(server, name).is_empty())
+    }
+
     /// Asserts that an AXFR from each server equals the API's recordsets, or fails if the zone is deleted.
     pub(crate) fn assert_equal_to_api(&self, zone: &str, name: &str) {
         let list = self.ordain.get(&format!("{zone}/recordsets?limit=1000"));

@@ -105,6 +105,8 @@ fn audit_brings_back_a_zone_that_was_removed_by_hand() {
     }
     let removed = Instant::now();
     cloud.ordain.until(&zone, |_, _| cloud.ordain.log().contains("audit: a name server differs"));
+    // An audit between two of the removals repairs only the earlier ones.
+    cloud.ordain.until(&zone, |_, _| cloud.is_on_every_server("example.org."));
     cloud.settle(&zone, false);
     cloud.assert_equal_to_api(&zone, "example.org.");
     println!("the zone was back after {:?}", removed.elapsed());
