@@ -3,7 +3,7 @@
 //! The directory knows a zone only by its id and a keyed 64-bit hash of its name. A hash collision costs one needless
 //! load, because a loaded zone's name is compared.
 //!
-//! The cache evicts by the clock algorithm. A lookup skips the zones outside the request's TSIG scope or, if the
+//! `eviction` keeps the cache within its limit. A lookup skips the zones outside the request's TSIG scope or, if the
 //! request is unsigned, outside the visible pools (`domain::pool::visibility`).
 //!
 //! Invariants:
@@ -12,7 +12,7 @@
 //! - The last version put is served, so callers must order their updates.
 //! - Among the zones of one name that a request sees, the best ranked pool's is served, or else the one with the
 //!   lowest id.
-//! - Only pinned zones and the one stored last can take the cache over its limit.
+//! - Only large zones, pinned ones and the one stored last can take the cache over its limit.
 //! - Lock order: the index, then one shard. Queries take only a shard.
 //!
 //! A zone counts 96 bytes in the directory. A loaded zone of up to 64 names and 512 records counts about 200 bytes,
@@ -20,16 +20,19 @@
 //! recordset and 2 per record. Names and record data come on top. Loaded zones always get at least a quarter of
 //! `max_memory`.
 
+mod eviction;
+
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::{BuildHasher as _, Hasher as _, RandomState};
-use std::ops::{Bound, Deref};
+use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use uuid::Uuid;
 
+use self::eviction::LargeZone;
 use super::pool_filter::PoolFilter;
 use super::unavailable::Missing;
 #[doc(hidden)]
@@ -71,6 +74,7 @@ struct Index {
     loaded: BTreeSet<ZoneId>,
     /// Of the loaded zones.
     memory: usize,
+    large: BTreeMap<ZoneId, LargeZone>,
     pins: HashMap<ZoneId, usize>,
     newest: Option<ZoneId>,
     /// The zone that eviction examined last.
@@ -373,6 +377,7 @@ impl ZoneTable {
         let Some(hash) = index.hashes.remove(&id) else { return false };
         let old = self.shard(hash).and_then(|shard| shard.write().remove(&(hash, id))).flatten();
         self.filter.forget(id);
+        index.large.remove(&id);
         index.loaded.remove(&id);
         index.memory = index.memory.saturating_sub(memory_of(old.as_ref()));
         drop(index);
@@ -396,6 +401,7 @@ impl ZoneTable {
         new: Option<Arc<Cached>>,
     ) -> Option<Arc<Cached>> {
         index.memory += memory_of(new.as_ref());
+        self.classify(index, id, memory_of(new.as_ref()));
         if new.is_some() {
             index.loaded.insert(id);
         } else {
@@ -407,38 +413,6 @@ impl ZoneTable {
         }
         index.memory = index.memory.saturating_sub(memory_of(old.as_ref()));
         old
-    }
-
-    /// The bytes for loaded zones: what the directory leaves, but at least a quarter of the limit.
-    fn budget(&self, index: &Index) -> usize {
-        self.max_memory.saturating_sub(self.directory_memory(index)).max(self.max_memory / 4)
-    }
-
-    fn directory_memory(&self, index: &Index) -> usize {
-        index.hashes.len() * LISTED_MEMORY + self.filter.memory()
-    }
-
-    /// Evicts zones until the rest fit, by the clock algorithm: a zone that was queried is spared for one round.
-    fn evict(&self, mut index: MutexGuard<'_, Index>) {
-        let mut evicted = Vec::new();
-        for _ in 0..2 * index.loaded.len() {
-            if index.memory <= self.budget(&index) {
-                break;
-            }
-            let after = (index.hand.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
-            index.hand = index.loaded.range(after).next().or_else(|| index.loaded.first()).copied();
-            let Some((id, hash)) = index.hand.and_then(|id| Some((id, *index.hashes.get(&id)?))) else {
-                break;
-            };
-            let zone = self.shard(hash).and_then(|shard| shard.read().get(&(hash, id))?.clone());
-            let is_used = zone.is_some_and(|zone| zone.is_used.swap(false, Ordering::Relaxed));
-            if !is_used && index.newest != Some(id) && !index.pins.contains_key(&id) {
-                evicted.push(self.replace(&mut index, id, hash, None));
-            }
-        }
-        // Freeing a large zone takes a while.
-        drop(index);
-        drop(evicted);
     }
 
     fn hash(&self, key: &[u8]) -> u64 {

@@ -140,7 +140,61 @@ async fn zones_larger_than_the_cache_are_served() {
     assert_eq!(both[0].metadata.response_code, ResponseCode::NoError);
     let transfer = send_query(&mdns, "example.org.", HickoryType::AXFR, TransportProtocol::Tcp).await;
     assert_eq!(transfer.iter().map(|message| message.answers.len()).sum::<usize>(), 1002);
-    assert_eq!(mdns.loader.zone_table().len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_zone_stays_in_memory_while_it_is_queried() {
+    let fx = Fixture::new().await;
+    let large = fx.create("example.org.", 1000).await;
+    for n in 0..100 {
+        fx.create(&format!("z{n}.example."), 8).await;
+    }
+    fx.create("last.example.", 8).await;
+    fx.create("later.example.", 8).await;
+    let unlimited = fx.mdns(true);
+    unlimited.begin().await.unwrap();
+    addresses(&unlimited, "w9.example.org.").await;
+    let size = unlimited.loader.zone_table().memory();
+    // The zone is larger than the cache, or leaves almost nothing of it.
+    for limit in [size / 2, size + 1000] {
+        let mdns = fx.mdns_within(limit);
+        let zone_table = mdns.loader.zone_table();
+        mdns.begin().await.unwrap();
+        let query_small_zones = async || {
+            for n in 0..100 {
+                assert_eq!(addresses(&mdns, &format!("w7.z{n}.example.")).await, "192.0.2.1");
+                assert!(zone_table.memory() <= size + limit / 4);
+            }
+            tokio::time::advance(Duration::from_secs(40)).await;
+        };
+        assert_eq!(addresses(&mdns, "w9.example.org.").await, "192.0.2.1");
+        for _ in 0..3 {
+            query_small_zones().await;
+            assert_eq!(from_memory(&mdns, "w9.example.org.", HickoryType::A), Some(ResponseCode::NoError));
+            assert!(zone_table.len() > 10, "small zones keep a part of the cache");
+        }
+        // Only a load evicts. The first one sees the large zone's last query, and the second one its idleness.
+        for name in ["w7.last.example.", "w7.later.example."] {
+            addresses(&mdns, name).await;
+            tokio::time::advance(Duration::from_secs(80)).await;
+        }
+        assert!(!zone_table.is_loaded(large), "within {limit}");
+        assert!(zone_table.memory() <= limit, "{} of {limit}", zone_table.memory());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_zones_in_memory_are_bounded() {
+    let fx = Fixture::new().await;
+    for n in 0..7 {
+        fx.create(&format!("z{n}.example."), 500).await;
+    }
+    let mdns = fx.mdns_within(1 << 16);
+    mdns.begin().await.unwrap();
+    for n in 0..7 {
+        assert_eq!(addresses(&mdns, &format!("w9.z{n}.example.")).await, "192.0.2.1");
+    }
+    assert_eq!(mdns.loader.zone_table().len(), 5, "four stay, beside the one that was loaded last");
 }
 
 #[tokio::test(start_paused = true)]
