@@ -341,7 +341,7 @@ impl Authority {
             return Err(Rcode::NotAuth.into());
         }
         match question.kind {
-            0 | kind::OPT => return Err(Rcode::FormErr.into()),
+            0 | kind::OPT | kind::NXNAME => return Err(Rcode::FormErr.into()),
             kind::AXFR | kind::IXFR | kind::ANY => {}
             kind::FIRST_META..=kind::ANY => return Err(Rcode::NotImp.into()),
             _ => {}

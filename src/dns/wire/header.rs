@@ -56,6 +56,8 @@ pub mod kind {
     pub const NSEC3PARAM: u16 = 51;
     /// The first query type or meta-type (RFC 6895, section 3.1).
     pub const FIRST_META: u16 = 128;
+    /// Marks a name that does not exist, in the bitmap of an NSEC record. It cannot be queried (RFC 9824).
+    pub(crate) const NXNAME: u16 = 128;
     /// Signature of a message (RFC 8945).
     pub const TSIG: u16 = 250;
     /// Incremental transfer (RFC 1995).

@@ -48,9 +48,14 @@ fn section_4_1_1_unknown_operations() {
         let answer = octets(&example(), &message.to_vec().unwrap(), &UDP);
         assert_eq!(rcode(answer), Some(ResponseCode::NotImp));
     }
-    for qtype in ["TYPE249", "TYPE253", "TYPE254", "TYPE128"] {
+    for qtype in ["TYPE249", "TYPE253", "TYPE254", "TYPE129"] {
         assert_eq!(ask(&example(), "www.example.org.", qtype), "NotImp", "{qtype}");
     }
+}
+
+#[test]
+fn rfc9824_query_for_nxname_is_a_format_error() {
+    assert_eq!(ask(&example(), "www.example.org.", "TYPE128"), "FormErr");
 }
 
 /// RFC 9619, section 4: «a DNS message with OPCODE = 0 ... and QDCOUNT > 1 MUST be treated as incorrectly formatted».
