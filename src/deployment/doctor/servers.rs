@@ -56,7 +56,7 @@ pub(super) async fn check_targets(process: &Process<'_>, survey: &PoolSurvey) ->
     Report::from_iter([controls, refreshes])
 }
 
-/// A server's copy of a zone expires sooner than its master's by the time since it last reached a master.
+/// Compares how long a target and its master would still serve a zone.
 async fn last_refresh(process: &Process<'_>, survey: &PoolSurvey, target: &Target) -> Report {
     let is_polled = survey.pool.nameservers.iter().any(|server| server.at == target.notify_at());
     let Some(zone) = survey.samples.first().filter(|_| is_polled && !target.masters.is_empty()) else {
@@ -69,8 +69,7 @@ async fn last_refresh(process: &Process<'_>, survey: &PoolSurvey, target: &Targe
     let Some(own) = ask(&target.notify_at()).await else { return Report::default() };
     for master in &target.masters {
         let Some(of_master) = ask(master).await else { continue };
-        let age = of_master.until_expiry.saturating_sub(own.until_expiry);
-        if age <= own.refresh_and_retry.saturating_mul(2) {
+        if !own.has_missed_two_refreshes(of_master) {
             break;
         }
         let problem = format!("{} has missed two refreshes of {}", describe(survey, target), zone.name);
