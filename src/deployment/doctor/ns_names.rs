@@ -1,11 +1,16 @@
-//! Checks that the names in each pool's NS records have addresses: in Ordain's own zones, or else for the resolver. Those
+//! Checks that the names in each pool's NS records have addresses: in Ordain's own zones, or else for a resolver. Those
 //! in its own zones must be among the addresses that the pool lists.
+//!
+//! Invariant: the system's resolver is asked only if the configuration names none.
 
 use std::net::IpAddr;
 
 use super::{Process, Report, all, limited, resolve};
 use crate::actors::central::ns_addresses::in_own_zones;
+use crate::config::Settings;
 use crate::deployment::native_pool;
+use crate::dns::client::{AddressClient, SocketExchange};
+use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::pool::survey::PoolSurvey;
@@ -64,8 +69,8 @@ async fn check_name(process: &Process<'_>, pool: &Pool, name: &Name) -> Report {
             format!("{place} has no A or AAAA record in the zone {zone}"),
             format!("run `{}`, or {rename}", ns_addresses::adding_address(&zone, name)),
         ),
-        Ok(None) => match resolve(name.as_str()).await {
-            Ok(_) => Report::passed(CHECK, format!("{place} has an address")),
+        Ok(None) => match look_up(process.settings, name).await {
+            Ok(()) => Report::passed(CHECK, format!("{place} has an address")),
             Err(error) => Report::problem(
                 CHECK,
                 format!("{place} is in no zone of this deployment, and does not resolve: {error}"),
@@ -74,4 +79,24 @@ async fn check_name(process: &Process<'_>, pool: &Pool, name: &Name) -> Report {
         },
         Err(error) => Report::unanswered(CHECK, format!("{place}: {error}")),
     }
+}
+
+/// Fails with the cause if `name` has no address.
+async fn look_up(settings: &Settings, name: &Name) -> Result<(), String> {
+    let lists = [&settings.delegation.resolvers, &settings.dnssec.resolvers, &settings.alias.resolvers];
+    let Some(configured) = lists.into_iter().find(|list| !list.is_empty()) else {
+        return resolve(name.as_str()).await.map(drop);
+    };
+    let resolvers = Vec::from_iter(configured.iter().map(|at| HostPort::new(at.ip().to_string(), at.port())));
+    let lookup = AddressClient::default().look_up(&SocketExchange::default(), &resolvers, name).await;
+    let lookup = lookup.ok_or("no socket is available for the query")?;
+    let mut cause = String::from("it has no A or AAAA record");
+    for answer in [lookup.a, lookup.aaaa] {
+        match answer {
+            Ok(answer) if answer.addresses.is_empty() => {}
+            Ok(_) => return Ok(()),
+            Err(error) => cause = error,
+        }
+    }
+    Err(format!("{cause} (asked {})", Vec::from_iter(configured.iter().map(ToString::to_string)).join(", ")))
 }

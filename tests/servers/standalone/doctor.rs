@@ -1,9 +1,12 @@
 //! `ordain doctor` and `ordain config check --services` on a single process.
 
 use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use hickory_proto::op::Message;
+use hickory_proto::rr::{RData, Record, RecordType};
 use serde_json::json;
 
 use crate::support::client::Client as _;
@@ -11,6 +14,7 @@ use crate::support::doctor::Diagnosis;
 use crate::support::part::program;
 use crate::support::ports::free_port;
 use crate::support::server::{Server, configure};
+use crate::support::wait::LIMIT;
 
 fn ordain(folder: &Path, arguments: &str) -> Command {
     let mut command = Command::new(program());
@@ -143,6 +147,48 @@ fn ns_names_need_addresses_and_a_native_pool_the_port_of_mdns() {
 
     server.kill();
     doctor(folder, "--config ordain.toml").expect_clean().skips("name server", "not running");
+}
+
+/// Starts a resolver that knows only the address of `known`.
+fn resolver(known: &'static str) -> SocketAddr {
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let (at, mut buffer) = (socket.local_addr().unwrap(), [0; 512]);
+    socket.set_read_timeout(Some(LIMIT)).unwrap();
+    std::thread::spawn(move || {
+        while let Ok((length, from)) = socket.recv_from(&mut buffer) {
+            let query = Message::from_vec(&buffer[..length]).unwrap();
+            let (mut response, question) =
+                (Message::response(query.metadata.id, query.metadata.op_code), &query.queries[0]);
+            response.metadata.recursion_available = true;
+            response.add_query(question.clone());
+            if question.name().to_ascii().eq_ignore_ascii_case(known)
+                && question.query_type() == RecordType::A
+            {
+                let address = RData::A(Ipv4Addr::new(192, 0, 2, 1).into());
+                response.add_answer(Record::from_rdata(question.name().clone(), 60, address));
+            }
+            socket.send_to(&response.to_vec().unwrap(), from).unwrap();
+        }
+    });
+    at
+}
+
+#[test]
+fn ns_names_elsewhere_are_looked_up_only_through_the_configured_resolvers() {
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, names) = (folder.path(), ["ns1.elsewhere.test.", "ns2.elsewhere.test."]);
+    let _server = Server::serve(folder, "", |port| native_pool(&names, port));
+    let resolver = resolver(names[0]).to_string();
+    for section in ["DELEGATION", "DNSSEC", "ALIAS"] {
+        let mut command = ordain(folder, "doctor --config ordain.toml");
+        Diagnosis::of(command.env(format!("ORDAIN__{section}__RESOLVERS"), &resolver))
+            .passes("NS names", "ns1.elsewhere.test. has an address")
+            .finds(
+                "NS names",
+                &format!("it has no A or AAAA record (asked {resolver})"),
+                "where its zone is hosted",
+            );
+    }
 }
 
 #[test]
