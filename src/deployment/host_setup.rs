@@ -16,6 +16,7 @@ use crate::store::Store;
 use crate::store::driver::postgres_url;
 use crate::store::key_check::{self, Role};
 use crate::store::repo::admin::deployment;
+use crate::store::rights::ServerVersion;
 
 /// The file of certificates against which a PostgreSQL URL verifies its server.
 #[must_use]
@@ -140,5 +141,8 @@ async fn connect(settings: &Settings) -> anyhow::Result<(Store, Option<u32>)> {
     let failed = || format!("cannot use the database {}", own_user(settings).location);
     let store = open_store(settings).await.with_context(failed)?;
     let schema = store.schema_version().await.with_context(failed)?;
+    if let Some((problem, fix)) = ServerVersion::of(&store).await.with_context(failed)?.refusal() {
+        bail!("{}: {problem}; {fix}", failed());
+    }
     Ok((store, schema))
 }

@@ -1,4 +1,4 @@
-//! What the role may do in a PostgreSQL database, read from the system catalogs.
+//! What a PostgreSQL database allows, by the server's version and by the role's privileges in the system catalogs.
 
 use super::{Store, StoreError};
 
@@ -50,5 +50,37 @@ impl Rights {
             }
         }
         Ok(rights)
+    }
+}
+
+/// Lists set `client_connection_check_interval`, which earlier versions lack.
+const OLDEST_USABLE: i64 = 14;
+const OLDEST_TESTED: i64 = 15;
+
+/// A major version, such as 15.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ServerVersion(i64);
+
+impl ServerVersion {
+    /// Fails on SQLite.
+    pub(crate) async fn of(store: &Store) -> Result<Self, StoreError> {
+        const SQL: &str = "SELECT current_setting('server_version_num')::bigint / 10000 AS major";
+        let row = store.read(|tx| Box::pin(tx.row(SQL, Vec::new()))).await?;
+        Ok(Self(row.ok_or_else(|| StoreError::corrupt("major", "no row"))?.int("major")?))
+    }
+
+    /// The problem and its remedy, if Ordain cannot run on this version.
+    pub(crate) fn refusal(self) -> Option<(String, String)> {
+        (self.0 < OLDEST_USABLE).then(|| {
+            let problem = format!("PostgreSQL {} is too old for Ordain", self.0);
+            (problem, format!("upgrade it to version {OLDEST_TESTED} or later"))
+        })
+    }
+
+    /// A remark on a version that is older than those on which Ordain is tested.
+    pub(crate) fn remark(self) -> Option<String> {
+        (self.0 < OLDEST_TESTED).then(|| {
+            format!("PostgreSQL {} is not tested; Ordain supports version {OLDEST_TESTED} and later", self.0)
+        })
     }
 }

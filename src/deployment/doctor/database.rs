@@ -1,4 +1,4 @@
-//! Checks the database: the login, the schema version, the rights, and the keys of its secrets.
+//! Checks the database: the login, the server's version, the schema version, the rights, and the keys of its secrets.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -9,7 +9,7 @@ use crate::deployment::served_database::{self, ServedDatabase};
 use crate::deployment::{ServiceName, connect};
 use crate::domain::service::check::Check;
 use crate::store::driver::SqliteDriver;
-use crate::store::rights::Rights;
+use crate::store::rights::{Rights, ServerVersion};
 use crate::store::{Store, Vault, key_check};
 
 const CHECK: Check = Check::Database;
@@ -65,6 +65,11 @@ async fn postgres(settings: &Settings, url: &PostgresUrl, writes: bool) -> Resul
     let failed = |error: String| Report::problem(CHECK, format!("{url}: {error}"), fix_for(&error));
     let store = connect::open_database(settings, !writes).await.map_err(with_causes).map_err(failed)?;
     let version = limited(store.schema_version()).await.map_err(failed)?;
+    let server = limited(ServerVersion::of(&store)).await.map_err(failed)?;
+    if let Some((problem, fix)) = server.refusal() {
+        return Err(Report::problem(CHECK, format!("{url}: {problem}"), fix));
+    }
+    let remark = server.remark().map(|remark| Report::skipped(CHECK, remark)).unwrap_or_default();
     let rights = limited(Rights::of(&store)).await.map_err(failed)?;
     let contents = limited(served_database::read(&store)).await.ok();
     if let Some(finding) = contents.and_then(|found| ServedDatabase::load(settings).compare(&found)) {
@@ -72,8 +77,8 @@ async fn postgres(settings: &Settings, url: &PostgresUrl, writes: bool) -> Resul
     }
     let fail_over = fail_over::check(&store, &rights.role).await;
     match expect_usable(settings, url, writes, version, &rights) {
-        Ok(report) => Ok((Report::from_iter([report, fail_over]), store)),
-        Err(report) => Err(Report::from_iter([report, fail_over])),
+        Ok(report) => Ok((Report::from_iter([report, remark, fail_over]), store)),
+        Err(report) => Err(Report::from_iter([report, remark, fail_over])),
     }
 }
 

@@ -249,3 +249,32 @@ fn join_file_that_others_can_read_gets_a_warning() {
         assert_eq!(text.contains("other users can read cluster.join"), is_exposed, "{text}");
     }
 }
+
+#[tokio::test]
+async fn init_and_doctor_refuse_an_old_postgresql() {
+    let hosts = empty_hosts::<3>();
+    let (first, url) = (&hosts[0], Postgres::shared().database().await);
+    let name = url.split(['/', '?']).nth(3).unwrap();
+    let client = Postgres::shared().client(name).await;
+    // A function that comes first in the search path makes the server report another version.
+    let pretend = async |version: u32| {
+        let sql = format!(
+            "ALTER DATABASE {name} SET search_path = public, pg_catalog; \
+             CREATE OR REPLACE FUNCTION public.current_setting(text) RETURNS text LANGUAGE sql AS \
+             $$SELECT CASE $1 WHEN 'server_version_num' THEN '{version}' ELSE pg_catalog.current_setting($1) END$$"
+        );
+        client.batch_execute(&sql).await.unwrap();
+    };
+    pretend(130_016).await;
+    assert_refused(first.init(&cluster_of(&hosts), &url), "PostgreSQL 13 is too old");
+    let tables = client.query("SELECT FROM pg_tables WHERE schemaname = 'public'", &[]).await.unwrap();
+    assert!(tables.is_empty() && !first.has_files());
+
+    pretend(140_000).await;
+    first.init(&cluster_of(&hosts), &url).unwrap();
+    let doctor = || first.run("doctor --services mdns");
+    let report = doctor().unwrap_or_else(|report| report);
+    assert!(report.contains("PostgreSQL 14 is not tested"), "{report}");
+    pretend(130_016).await;
+    assert_refused(doctor(), "PostgreSQL 13 is too old");
+}
