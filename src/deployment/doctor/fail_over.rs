@@ -29,6 +29,11 @@ pub(super) async fn check(store: &Store, role: &str) -> Report {
 fn verdict(found: &Replication) -> Report {
     let Replication { standby_names: names, synchronous_commit: level, .. } = found;
     match found.protection() {
+        Protection::SingleServer if level == "off" => Report::problem(
+            CHECK,
+            "a crash of PostgreSQL can lose acknowledged changes, because synchronous_commit is off",
+            "set it to on, for the server and for Ordain's database and role",
+        ),
         Protection::SingleServer => Report::skipped(
             CHECK,
             "no standby is connected, so the loss of this server can lose all changes since the last backup",

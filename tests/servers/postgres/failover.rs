@@ -372,6 +372,9 @@ async fn doctor_says_what_a_fail_over_loses_to_a_plain_role_behind_pgbouncer() {
         Diagnosis::of(&mut command)
     };
     doctor().skips("fail-over", "no standby is connected");
+    primary.set("synchronous_commit", "off").await;
+    doctor().finds("fail-over", "a crash of PostgreSQL can lose acknowledged changes", "set it to on");
+    primary.set("synchronous_commit", "on").await;
 
     let standby = primary.replica();
     primary.until("EXISTS (SELECT FROM pg_stat_replication WHERE state = 'streaming')").await;
@@ -393,6 +396,17 @@ async fn doctor_says_what_a_fail_over_loses_to_a_plain_role_behind_pgbouncer() {
     doctor().finds("fail-over", "writes wait", "start a standby");
     primary.set("synchronous_commit", "local").await;
     doctor().finds("fail-over", "synchronous_commit is local", "set it to on");
+}
+
+#[tokio::test]
+async fn backslash_is_no_escape_whatever_the_database_says() {
+    let url = Postgres::shared().database().await;
+    let name = url.split(['/', '?']).nth(3).unwrap();
+    let setting = format!("ALTER DATABASE {name} SET standard_conforming_strings = off");
+    Postgres::shared().client(name).await.batch_execute(&setting).await.unwrap();
+    let store = Store::open(&url).await.unwrap();
+    let mut rows = store.read(|tx| tx.query(r"SELECT '\n' AS text".into(), Vec::new())).await.unwrap();
+    assert_eq!(rows[0].text("text").unwrap(), r"\n");
 }
 
 /// A healthy host that takes over a second to accept a connection is avoided too, so this test must run alone.

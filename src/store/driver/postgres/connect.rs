@@ -343,14 +343,14 @@ impl Connect for Connector {
 /// SQL that initializes a session. It enables server-side keepalives to match the client's. Bitmap scans are disabled
 /// so that lists are read in index order: if statistics underestimate a zone or project, a bitmap scan would read and
 /// sort all its rows for every page. JIT is disabled because the planner cannot see the keys and limits of a merged
-/// query, and would spend longer on compiling it than it runs.
+/// query, and would spend longer on compiling it than it runs. Statements expect a backslash in a literal to be no escape.
 fn session_sql(limits: &Connections) -> String {
     let millis = |duration: Duration| duration.as_millis().clamp(1, i32::MAX as u128);
     format!(
         "SET statement_timeout = {}; SET lock_timeout = {}; SET idle_in_transaction_session_timeout = {}; \
          SET tcp_keepalives_idle = {alive}; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3; \
          SET tcp_user_timeout = '{alive}s'; SET client_min_messages = warning; \
-         SET enable_bitmapscan = off; SET jit = off",
+         SET enable_bitmapscan = off; SET jit = off; SET standard_conforming_strings = on",
         millis(limits.statement),
         millis(limits.lock),
         millis(limits.idle_in_transaction),
