@@ -3,8 +3,6 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use tokio::net::TcpSocket;
-
 use super::StartError;
 use super::services::Assembly;
 use crate::actors::lifecycle::Tier;
@@ -17,6 +15,7 @@ use crate::http::{
 };
 use crate::remote::neutron::Neutron;
 use crate::remote::oidc::Provider;
+use crate::sync::listen::bind_http;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Fault, TransportExt as _};
 
@@ -30,17 +29,9 @@ impl RevocationWatch {
 
 /// Fails if a health check address cannot be bound. Runs before anything is started that would need stopping.
 pub(super) fn check_addresses_free(listen: &[SocketAddr]) -> Result<(), StartError> {
-    let bound = listen.iter().try_for_each(|at| bind_without_listening(*at).map(drop));
+    // A listener would accept connections, so a TCP probe would see the port open before the process has started.
+    let bound = listen.iter().try_for_each(|at| bind_http(*at).map(drop));
     bound.map_err(|source| StartError::Health { addresses: join_addresses(listen), source })
-}
-
-/// A listener would accept connections, so a TCP probe would see the port open before the process has started.
-fn bind_without_listening(at: SocketAddr) -> std::io::Result<TcpSocket> {
-    let socket = if at.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    // As the real listener does: connections of the last process may still be in TIME_WAIT.
-    socket.set_reuseaddr(true)?;
-    socket.bind(at)?;
-    Ok(socket)
 }
 
 /// Loads the API's certificate, if it has one.
@@ -188,8 +179,8 @@ mod tests {
 
     #[test]
     fn checked_address_accepts_no_connection() {
-        let socket = bind_without_listening("127.0.0.1:0".parse().unwrap()).unwrap();
-        let error = TcpStream::connect(socket.local_addr().unwrap()).unwrap_err();
+        let socket = bind_http("127.0.0.1:0".parse().unwrap()).unwrap();
+        let error = TcpStream::connect(socket.local_addr().unwrap().as_socket().unwrap()).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::ConnectionRefused);
     }
 

@@ -4,14 +4,18 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix_web::dev::Server;
+use actix_web::middleware::from_fn;
 use actix_web::{App, HttpServer, web};
 
 use super::health::{self, HealthCheck};
+use super::middleware::connections::{Connections, in_use};
 use super::root::not_found_page;
-use super::server::ServerHandle;
+use super::server::{DISCONNECT_TIMEOUT, ServerHandle};
+use crate::sync::listen::listen_http;
 use crate::telemetry::metrics::Metrics;
 
 /// Timeout for the request head, also used as the keep-alive timeout.
@@ -21,6 +25,7 @@ const MAX_CONNECTIONS: usize = 256;
 /// A bound health check server. Call [`Self::run`] to serve.
 pub struct HealthServer {
     server: Server,
+    connections: Arc<Connections>,
     addresses: Vec<SocketAddr>,
 }
 
@@ -52,19 +57,24 @@ impl HealthServer {
                 .configure(health::configure)
                 .configure(|config| super::metrics::configure(&metrics, config))
                 .default_service(web::to(not_found_page))
+                .wrap(from_fn(in_use))
         };
+        let connections = Arc::new(Connections::new(2 * CLIENT_TIMEOUT, Arc::default()));
+        let opened = Arc::clone(&connections);
         let mut server = HttpServer::new(app)
+            .on_connect(move |io, data| opened.opened(io, data))
             .workers(1)
             .max_connections(MAX_CONNECTIONS)
             .keep_alive(CLIENT_TIMEOUT)
             .client_request_timeout(CLIENT_TIMEOUT)
+            .client_disconnect_timeout(DISCONNECT_TIMEOUT)
             .shutdown_timeout(1)
             .disable_signals();
         for address in addresses {
-            server = server.bind(address)?;
+            server = server.listen(listen_http(*address)?)?;
         }
         let addresses = server.addrs();
-        Ok(Self { server: server.run(), addresses })
+        Ok(Self { server: server.run(), connections, addresses })
     }
 
     /// The bound addresses.
@@ -76,7 +86,7 @@ impl HealthServer {
     /// Returns a handle that stops the server.
     #[must_use]
     pub fn handle(&self) -> ServerHandle {
-        ServerHandle { server: self.server.handle(), connections: None }
+        ServerHandle { server: self.server.handle(), connections: Arc::clone(&self.connections) }
     }
 
     /// Serves until stopped.
@@ -84,6 +94,6 @@ impl HealthServer {
     /// # Errors
     /// If a listener fails.
     pub async fn run(self) -> io::Result<()> {
-        self.server.await
+        self.connections.guard(self.server).await
     }
 }

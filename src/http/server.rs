@@ -17,8 +17,8 @@ use actix_web::{App, HttpServer};
 use super::middleware::connections::{Connections, in_use};
 use super::middleware::{cors, slashes};
 use super::{Api, configure};
+use crate::sync::listen::listen_http;
 
-pub(super) const BACKLOG: u32 = 4096;
 /// Time allowed for a client to acknowledge connection shutdown.
 pub(super) const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -39,7 +39,7 @@ impl std::fmt::Debug for ApiServer {
 #[derive(Clone)]
 pub struct ServerHandle {
     pub(super) server: actix_web::dev::ServerHandle,
-    pub(super) connections: Option<Arc<Connections>>,
+    pub(super) connections: Arc<Connections>,
 }
 
 impl std::fmt::Debug for ServerHandle {
@@ -75,7 +75,6 @@ impl ApiServer {
         let mut server = HttpServer::new(app)
             .on_connect(move |io, data| opened.opened(io, data))
             .workers(workers.max(1))
-            .backlog(BACKLOG)
             .tcp_nodelay(true)
             .max_connections(max_connections)
             .keep_alive(keep_alive)
@@ -84,7 +83,7 @@ impl ApiServer {
             .shutdown_timeout(drain.as_secs())
             .disable_signals();
         for address in addresses {
-            server = server.bind(address)?;
+            server = server.listen(listen_http(*address)?)?;
         }
         let addresses = server.addrs();
         Ok(Self { server: server.run(), connections, addresses })
@@ -99,7 +98,7 @@ impl ApiServer {
     /// Returns a handle that stops the server.
     #[must_use]
     pub fn handle(&self) -> ServerHandle {
-        ServerHandle { server: self.server.handle(), connections: Some(Arc::clone(&self.connections)) }
+        ServerHandle { server: self.server.handle(), connections: Arc::clone(&self.connections) }
     }
 
     /// Serves until stopped.
@@ -107,23 +106,16 @@ impl ApiServer {
     /// # Errors
     /// If a listener fails.
     pub async fn run(self) -> io::Result<()> {
-        tokio::select! {
-            ended = self.server => ended,
-            () = self.connections.watch() => Ok(()),
-        }
+        self.connections.guard(self.server).await
     }
 }
 
 impl ServerHandle {
     /// Stops accepting connections and closes idle ones. If `graceful`, waits for requests in flight.
     pub async fn stop(&self, graceful: bool) {
-        let stopped = self.server.stop(graceful);
-        match &self.connections {
-            Some(connections) => tokio::select! {
-                () = stopped => {}
-                () = connections.close_idle() => {}
-            },
-            None => stopped.await,
+        tokio::select! {
+            () = self.server.stop(graceful) => {}
+            () = self.connections.close_idle() => {}
         }
     }
 }

@@ -25,8 +25,9 @@ use tokio_rustls::server::TlsStream;
 use super::links::ServedOverTls;
 use super::middleware::connections::{Connections, in_use};
 use super::middleware::{cors, slashes};
-use super::server::{ApiServer, BACKLOG, DISCONNECT_TIMEOUT};
+use super::server::{ApiServer, DISCONNECT_TIMEOUT};
 use super::{Api, configure};
+use crate::sync::listen::listen_http;
 
 impl ApiServer {
     /// Like [`Self::bind`], for listeners that accept only TLS 1.2 and 1.3.
@@ -47,7 +48,7 @@ impl ApiServer {
             .disable_signals();
         let mut bound = Vec::new();
         for address in addresses {
-            let listener = listen(*address)?;
+            let listener = listen_http(*address)?;
             bound.push(listener.local_addr()?);
             let (api, connections, acceptor) = (Arc::clone(api), Arc::clone(&connections), acceptor.clone());
             server = server.listen("api", listener, move || {
@@ -73,14 +74,6 @@ impl ApiServer {
         }
         Ok(Self { server: server.run(), connections, addresses: bound })
     }
-}
-
-fn listen(address: SocketAddr) -> io::Result<std::net::TcpListener> {
-    let socket = socket2::Socket::new(socket2::Domain::for_address(address), socket2::Type::STREAM, None)?;
-    socket.set_reuse_address(true)?;
-    socket.bind(&address.into())?;
-    socket.listen(BACKLOG.cast_signed())?;
-    Ok(socket.into())
 }
 
 async fn handshake(

@@ -1,4 +1,4 @@
-//! The REST API on a real listener: slow clients, malformed and oversized requests, connection counts and graceful
+//! The REST API and the health port on real listeners: slow clients, malformed and oversized requests, connection counts and graceful
 //! shutdown.
 
 use std::net::SocketAddr;
@@ -12,11 +12,11 @@ use ordain::actors::central::api::zones::FindZones;
 use ordain::config::Config;
 use ordain::domain::auth::policy::{Policy, PolicyInForce};
 use ordain::domain::page::Page;
-use ordain::http::{Api, ApiServer, ApiSettings, Authentication, HealthCheck, ServerHandle};
+use ordain::http::{Api, ApiServer, ApiSettings, Authentication, HealthCheck, HealthServer, ServerHandle};
 use ordain::remote::neutron::Neutron;
 use ordain::transport::{Fake, Faked, InProcess, run_threaded};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 
 /// Timeout for each step of a test.
@@ -154,6 +154,81 @@ fn stalled_keep_alive_connection_is_closed() {
         stream.write_all(b"GET /v2/zones HTTP/1.1\r\nHost:").await.unwrap();
         // The server sends the rest of the first response, then closes.
         everything(&mut stream).await;
+    });
+}
+
+fn listen_for_health_checks() -> SocketAddr {
+    let server = HealthServer::bind(&HealthCheck::default(), &[([127, 0, 0, 1], 0).into()]).unwrap();
+    let at = server.addresses()[0];
+    tokio::task::spawn_local(server.run());
+    at
+}
+
+/// Repeats `request` on one connection and reads nothing, until the server closes it.
+async fn assert_unread_responses_end_the_connection(at: SocketAddr, request: &str) {
+    // Far more than the buffers of both sockets hold.
+    const MAX_BYTES: usize = 64 << 20;
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.set_recv_buffer_size(4096).unwrap();
+    let (mut stream, batch) = (socket.connect(at).await.unwrap(), request.repeat(100));
+    for _ in 0..MAX_BYTES / batch.len() {
+        let written = timeout(3 * STEP_TIMEOUT, stream.write_all(batch.as_bytes())).await;
+        if written.expect("the server keeps a stalled connection").is_err() {
+            return;
+        }
+    }
+    panic!("the server keeps reading from a client that reads nothing");
+}
+
+#[test]
+fn api_closes_a_connection_whose_empty_responses_are_not_read() {
+    run_threaded(async {
+        let (keep_alive, client_timeout) = (Duration::from_secs(2), Duration::from_secs(2));
+        let server = listen(ApiSettings { keep_alive, client_timeout, ..ApiSettings::default() }).await;
+        assert_unread_responses_end_the_connection(
+            server.at,
+            "OPTIONS /v2/zones HTTP/1.1\r\nHost: a\r\n\r\n",
+        )
+        .await;
+        assert_eq!(status(&exchange(server.at, PLAIN).await), "200");
+    });
+}
+
+#[test]
+fn health_port_closes_a_connection_whose_responses_are_not_read() {
+    run_threaded(async {
+        let request = "GET /healthcheck HTTP/1.1\r\nHost: a\r\n\r\n";
+        assert_unread_responses_end_the_connection(listen_for_health_checks(), request).await;
+    });
+}
+
+#[test]
+fn unfinished_requests_do_not_fill_the_health_port() {
+    run_threaded(async {
+        let (at, mut stalled) = (listen_for_health_checks(), Vec::new());
+        // As many as the port serves concurrently.
+        for _ in 0..256 {
+            let mut stream = TcpStream::connect(at).await.unwrap();
+            stream.write_all(b"GET /healthcheck HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
+            timeout(STEP_TIMEOUT, stream.read_exact(&mut [0; 12])).await.unwrap().unwrap();
+            stream.write_all(b"GET /hea").await.unwrap();
+            stalled.push(stream);
+        }
+        let request = b"GET /healthcheck HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
+        assert_eq!(status(&exchange(at, request).await), "200");
+    });
+}
+
+/// A panic in the connection's task would close it without a response.
+#[test]
+fn huge_header_name_gets_an_error_response() {
+    run_threaded(async {
+        let server = listen(ApiSettings::default()).await;
+        let request = format!("GET /v2/zones HTTP/1.1\r\nHost: a\r\n{}: b\r\n\r\n", "a".repeat(70_000));
+        for at in [server.at, listen_for_health_checks()] {
+            let answer = exchange(at, request.as_bytes()).await;
+            assert!(status(&answer).starts_with('4'), "{answer}");
+        }
     });
 }
 

@@ -8,15 +8,20 @@ mod bodies;
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix_web::http::StatusCode;
 use actix_web::http::header::{HOST, HeaderMap, ORIGIN};
+use actix_web::middleware::from_fn;
 use actix_web::{App, HttpRequest, HttpResponse, HttpServer, web};
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::timeout;
 
 use super::Interceptor;
+use super::middleware::connections::{Connections, in_use};
+use super::server::DISCONNECT_TIMEOUT;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::publishing::Publishing;
 
@@ -26,6 +31,8 @@ const MAX_FAULTS: usize = 1000;
 const MAX_QUEUED_COMMANDS: usize = 16;
 /// A test may pause in a debugger, and its client should not meet a closed connection afterwards.
 const KEEP_ALIVE: Duration = Duration::from_secs(3600);
+/// For the head of a request, and again for its body.
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What only the owner of the deployment can do.
 #[derive(Debug, Clone, Copy)]
@@ -54,9 +61,21 @@ pub(crate) fn serve(interceptor: Interceptor) -> io::Result<(SocketAddr, Command
     let port = web::Data::new(Port { interceptor, commands });
     let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     let address = listener.local_addr()?;
-    let app = move || App::new().app_data(port.clone()).default_service(web::to(answer));
-    let server = HttpServer::new(app).workers(1).keep_alive(KEEP_ALIVE).tcp_nodelay(true).disable_signals();
-    actix_rt::spawn(server.listen(listener)?.run());
+    let app =
+        move || App::new().app_data(port.clone()).default_service(web::to(answer)).wrap(from_fn(in_use));
+    let connections = Arc::new(Connections::new(KEEP_ALIVE + CLIENT_TIMEOUT, Arc::default()));
+    let opened = Arc::clone(&connections);
+    let server = HttpServer::new(app)
+        .on_connect(move |io, data| opened.opened(io, data))
+        .workers(1)
+        .keep_alive(KEEP_ALIVE)
+        .client_request_timeout(CLIENT_TIMEOUT)
+        .client_disconnect_timeout(DISCONNECT_TIMEOUT)
+        .tcp_nodelay(true)
+        .disable_signals()
+        .listen(listener)?
+        .run();
+    actix_rt::spawn(async move { connections.guard(server).await });
     Ok((address, receiver))
 }
 
@@ -76,7 +95,9 @@ impl Port {
             let rule = "send no Origin or Sec-Fetch-Site, and use the host 127.0.0.1 or localhost";
             return Err(Refusal(StatusCode::FORBIDDEN, format!("web pages cannot use the controls; {rule}")));
         }
-        let body = match payload.to_bytes_limited(MAX_BODY_BYTES).await {
+        let read = timeout(CLIENT_TIMEOUT, payload.to_bytes_limited(MAX_BODY_BYTES)).await;
+        let late = |_| Refusal(StatusCode::REQUEST_TIMEOUT, "the body has not arrived in time".into());
+        let body = match read.map_err(late)? {
             Ok(read) => read.map_err(|error| bad_request(error.to_string()))?,
             Err(_) => return Err(bad_request(format!("the body has more than {MAX_BODY_BYTES} bytes"))),
         };
@@ -152,6 +173,18 @@ fn may_be_from_web_page(headers: &HeaderMap) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[actix_rt::test]
+    async fn unfinished_body_times_out() {
+        use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+        let (address, _commands) = serve(Interceptor::default()).unwrap();
+        let mut stream = tokio::net::TcpStream::connect(address).await.unwrap();
+        let request = b"POST /faults HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n{";
+        stream.write_all(request).await.unwrap();
+        let mut start = [0; 12];
+        timeout(Duration::from_secs(60), stream.read_exact(&mut start)).await.unwrap().unwrap();
+        assert_eq!(&start, b"HTTP/1.1 408");
+    }
 
     #[test]
     fn only_programs_and_the_address_bar_pass() {

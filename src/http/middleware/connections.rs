@@ -1,5 +1,5 @@
-//! Closes stalled connections: a follow-up request that never completes, or a response that is never read. actix-web
-//! only times out the first request head and idle connections.
+//! Closes the stalled connections of every HTTP listener. actix-web times out request heads and idle connections, but
+//! not a response that is never read.
 //!
 //! Invariants:
 //! - A connection is never closed while a request is being handled or the client keeps reading the response.
@@ -16,7 +16,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use actix_web::body::{BodySize, BoxBody, MessageBody};
-use actix_web::dev::{Extensions, ServiceRequest, ServiceResponse};
+use actix_web::dev::{Extensions, Server, ServiceRequest, ServiceResponse};
 use actix_web::http::ConnectionType;
 use actix_web::middleware::Next;
 use actix_web::web;
@@ -87,8 +87,16 @@ impl Connections {
         data.insert(connection);
     }
 
+    /// Runs `server`, which registers its connections here, until it stops.
+    pub(crate) async fn guard(&self, server: Server) -> std::io::Result<()> {
+        tokio::select! {
+            ended = server => ended,
+            () = self.watch() => Ok(()),
+        }
+    }
+
     /// Periodically closes connections that exceed the idle timeout. Never returns.
-    pub(crate) async fn watch(&self) {
+    async fn watch(&self) {
         let mut ticker =
             interval((self.idle_timeout / 4).clamp(Duration::from_millis(50), Duration::from_secs(5)));
         ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
