@@ -110,9 +110,9 @@ pub fn check(directives: &str) -> Result<(), TelemetryError> {
 }
 
 fn filter(directives: &str) -> Result<EnvFilter, TelemetryError> {
-    // openraft logs every step, hickory every query and failed handshake, and lapin logs whole returned messages; their callers log what matters. Later directives
-    // take precedence.
-    let quiet = "openraft=off,hickory_server=error,lapin::returned_messages=off";
+    // openraft logs every step, and lapin whole returned messages; their callers log what matters. Later directives take
+    // precedence.
+    let quiet = "openraft=off,lapin::returned_messages=off";
     EnvFilter::builder().parse(format!("{quiet},{directives}")).map_err(|error| TelemetryError::Level {
         directives: directives.to_owned(),
         reason: error.to_string(),

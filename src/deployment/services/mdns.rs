@@ -18,7 +18,7 @@ use crate::config::Settings;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::deployment::{StartError, served_database};
 use crate::dns::server::certificate::{Certificate, RELOAD_INTERVAL};
-use crate::dns::server::encrypted::{EncryptedAddresses, EncryptedServer};
+use crate::dns::server::encrypted::EncryptedAddresses;
 use crate::dns::server::{Limits, Responder, Server};
 use crate::health::Condition;
 use crate::store::Store;
@@ -137,13 +137,10 @@ impl Assembly {
 
     fn listen_encrypted(&self, responder: &Arc<Responder>) -> Result<(), StartError> {
         let Some(certificate) = load_certificate(&self.config)?.map(Arc::new) else { return Ok(()) };
-        let (tls, idle) = (&self.config.mdns_tls, self.config.mdns.tcp_recv_timeout);
-        let resolver = Arc::clone(&certificate) as _;
-        let over_tls =
-            Server::bind_tls(&tls.listen_tls, &resolver, responder, Limits::from(&self.config.mdns))?;
-        tracing::info!(addresses = ?over_tls.addresses(), "answering DNS over TLS");
-        let listen = EncryptedAddresses { https: &tls.listen_https, quic: &tls.listen_quic };
-        let server = EncryptedServer::bind(listen, &resolver, Arc::clone(responder), idle)?;
+        let (tls, limits) = (&self.config.mdns_tls, Limits::from(&self.config.mdns));
+        let listen =
+            EncryptedAddresses { tls: &tls.listen_tls, https: &tls.listen_https, quic: &tls.listen_quic };
+        let server = Server::bind_encrypted(listen, &(Arc::clone(&certificate) as _), responder, limits)?;
         let grace = self.config.node.graceful_shutdown_timeout;
         let (cadence, state) =
             (Cadence::exact(RELOAD_INTERVAL), (certificate, Condition::alone("mdns certificate")));
@@ -155,7 +152,7 @@ impl Assembly {
         });
         self.repeat(Tier::Mdns, following.delayed());
         self.on_shutdown(Tier::Mdns, "encrypted dns listeners", async move {
-            tokio::join!(server.close(), over_tls.drain(Instant::now() + grace));
+            server.drain(Instant::now() + grace).await;
         });
         Ok(())
     }

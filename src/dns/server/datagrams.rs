@@ -21,6 +21,8 @@ use nix::sys::socket::{
 };
 use socket2::{Domain, Socket, Type};
 
+use crate::sync::listen::allow_missing_address;
+
 /// Datagrams per system call.
 const BATCH: usize = 32;
 /// Holds the largest datagram, which only an update needs. Small requests touch just the first page of each buffer,
@@ -198,6 +200,8 @@ fn unbound(address: SocketAddr, only_v6: bool) -> io::Result<Socket> {
     if only_v6 {
         socket.set_only_v6(true)?;
     }
+    // A wildcard socket needs this too, to respond from an IPv6 address that only a `local` route gives the host.
+    allow_missing_address(&socket);
     let is_wildcard = address.ip().is_unspecified();
     match address {
         SocketAddr::V4(_) if is_wildcard => setsockopt(&socket, sockopt::Ipv4PacketInfo, &true)?,
@@ -228,5 +232,6 @@ fn sender_of(message: &RecvMsg<'_, '_, SockaddrStorage>) -> Option<Sender> {
         ControlMessageOwned::Ipv6PacketInfo(info) => Some(Ipv6Addr::from(info.ipi6_addr.s6_addr).into()),
         _ => None,
     });
-    Some(Sender { address, destination })
+    // With IP_FREEBIND, the kernel would send a response from a multicast address.
+    (!destination.as_ref().is_some_and(IpAddr::is_multicast)).then_some(Sender { address, destination })
 }

@@ -1,4 +1,4 @@
-//! The UDP, TCP and TLS listeners in front of a [`Responder`].
+//! The listeners in front of a [`Responder`].
 //!
 //! UDP queries that memory can answer are answered on threads of their own (`threads`), each with its own counters and
 //! sockets. The threads share the cookie secrets, the rate limit and the waiting room. They hand the requests that need
@@ -44,7 +44,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustls::server::ResolvesServerCert;
+use nix::errno::Errno;
 use socket2::SockRef;
 use thiserror::Error;
 use tokio::net::{TcpListener, TcpSocket};
@@ -67,7 +67,7 @@ pub use responder::{Reply, Responder};
 pub(crate) use signed::{Updates, ZoneKey};
 
 use crate::config::MdnsConfig;
-use crate::dns::client::ALPN_DOT;
+use crate::sync::listen::{allow_missing_address, is_missing, lacks_ip_version};
 use crate::sync::spawn::spawn_boxed;
 
 /// Connections that may wait to be accepted.
@@ -159,19 +159,25 @@ impl Server {
     /// queries from memory. Everything else runs on the current runtime.
     ///
     /// # Errors
-    /// If any address cannot be bound. No listener stays open.
+    /// If the host has none of the addresses, or one cannot be bound for another reason. No listener stays open. An
+    /// address that is merely missing gets answers once the host has it.
     pub async fn bind(
         listen: &[SocketAddr],
         responder: Arc<Responder>,
         limits: Limits,
     ) -> Result<Self, BindError> {
         let mut server = Self::new();
-        let mut sockets = Vec::with_capacity(listen.len());
-        for address in listen {
-            sockets.push(bind_both(*address, only_v6(*address, listen), Threads::receivers_per_address())?);
+        let missing = Vec::from_iter(listen.iter().copied().filter(|address| is_missing(*address)));
+        if let Some(&address) = missing.first() {
+            if missing.len() == listen.len() {
+                return Err(BindError { address, protocol: "TCP", source: Errno::EADDRNOTAVAIL.into() });
+            }
+            tracing::warn!(addresses = ?missing, "this host lacks DNS addresses; answering on the others");
         }
+        let receivers = Threads::receivers_per_address();
+        let sockets = bind_each(listen, |address, only_v6| bind_both(address, only_v6, receivers))?;
         let room = WaitingRoom::new(limits.udp_waiting);
-        let [admission, listed] = [limits.connections; 2].map(tcp::Admission::new);
+        let admissions = tcp::Admissions::new(limits.connections);
         for (address, udp, tcp) in sockets {
             server.addresses.push(address);
             for (thread, socket) in udp.into_iter().map(Arc::new).enumerate() {
@@ -187,44 +193,15 @@ impl Server {
             }
             let acceptor = tcp::Acceptor {
                 listener: tcp,
-                tls: None,
+                protocol: tcp::Protocol::Tcp,
                 responder: Arc::clone(&responder),
-                admission: Arc::clone(&admission),
-                listed: Arc::clone(&listed),
+                admissions: admissions.clone(),
                 limits,
                 tasks: server.tasks.clone(),
             };
             server.acceptors.push(AbortOnDropHandle::new(spawn_boxed(acceptor.run(server.stop.clone()))));
         }
         tracing::info!(addresses = ?server.addresses, "answering DNS");
-        Ok(server)
-    }
-
-    /// Listens for DNS over TLS (RFC 7858, RFC 9103), which serves everything that TCP does.
-    pub(crate) fn bind_tls(
-        listen: &[SocketAddr],
-        certificate: &Arc<dyn ResolvesServerCert>,
-        responder: &Arc<Responder>,
-        limits: Limits,
-    ) -> Result<Self, BindError> {
-        let mut server = Self::new();
-        let [admission, listed] = [limits.connections; 2].map(tcp::Admission::new);
-        for &address in listen {
-            let failed = |source| BindError { address, protocol: "TLS", source };
-            let config = crate::tls::server(Arc::clone(certificate), &[ALPN_DOT]).map_err(failed)?;
-            let listener = listen_tcp(address, only_v6(address, listen)).map_err(failed)?;
-            server.addresses.push(listener.local_addr().map_err(failed)?);
-            let acceptor = tcp::Acceptor {
-                listener,
-                tls: Some(config.into()),
-                responder: Arc::clone(responder),
-                admission: Arc::clone(&admission),
-                listed: Arc::clone(&listed),
-                limits,
-                tasks: server.tasks.clone(),
-            };
-            server.acceptors.push(AbortOnDropHandle::new(spawn_boxed(acceptor.run(server.stop.clone()))));
-        }
         Ok(server)
     }
 
@@ -258,6 +235,15 @@ impl Drop for Server {
     }
 }
 
+/// Calls `bind` with each address and its [`only_v6`]. Leaves out the addresses of an IP version that the kernel lacks.
+fn bind_each<T>(
+    listen: &[SocketAddr],
+    bind: impl Fn(SocketAddr, bool) -> Result<T, BindError>,
+) -> Result<Vec<T>, BindError> {
+    let bound = listen.iter().map(|address| bind(*address, only_v6(*address, listen)));
+    bound.filter(|bound| !bound.as_ref().is_err_and(|error| lacks_ip_version(&error.source))).collect()
+}
+
 /// The IPv6 wildcard includes IPv4 unless an IPv4 address with that port is listed too.
 fn only_v6(address: SocketAddr, all: &[SocketAddr]) -> bool {
     address.is_ipv6() && all.iter().any(|other| other.is_ipv4() && other.port() == address.port())
@@ -288,6 +274,7 @@ fn listen_tcp(address: SocketAddr, only_v6: bool) -> io::Result<TcpListener> {
     if only_v6 {
         SockRef::from(&socket).set_only_v6(true)?;
     }
+    allow_missing_address(&socket);
     socket.bind(address)?;
     socket.listen(BACKLOG)
 }

@@ -1,4 +1,4 @@
-//! Accepts TCP connections, with or without TLS.
+//! Accepts TCP connections: plain ones, and those for DNS over TLS and HTTPS.
 //!
 //! Invariants: connections are bounded, and one IPv4 address or IPv6 /64 (one subscriber) gets at most half of those
 //! that the others leave. Listed addresses have connections of their own. Excess connections are closed immediately.
@@ -13,11 +13,13 @@ use rustls::ProtocolVersion;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::Limits;
 use super::connection::{serve, serve_connection};
+use super::encrypted::https;
 use super::responder::Responder;
 use super::shares::subscriber;
 use crate::dns::authority::{Peer, TransportProtocol};
@@ -30,9 +32,33 @@ const QUIET_TIME: Duration = Duration::from_millis(300);
 /// Keeps a steady stream of clients from delaying the stop further.
 const MAX_LINGER: Duration = Duration::from_secs(2);
 
+/// The connection limits of a group of listeners.
+#[derive(Debug, Clone)]
+pub(super) struct Admissions {
+    public: Arc<Admission>,
+    /// For the addresses of workers and secondaries.
+    listed: Arc<Admission>,
+}
+
+impl Admissions {
+    pub(super) fn new(max_connections: usize) -> Self {
+        Self { public: Admission::new(max_connections), listed: Admission::new(max_connections) }
+    }
+
+    /// `None` if the client gets no further connection.
+    pub(super) fn admit(&self, responder: &Responder, from: SocketAddr) -> Option<Admitted> {
+        let admission = if responder.is_listed(from.ip()) { &self.listed } else { &self.public };
+        let admitted = admission.admit(from.ip());
+        if admitted.is_none() {
+            tracing::debug!(%from, "connection closed: connection limit reached");
+        }
+        admitted
+    }
+}
+
 /// Counts connections.
 #[derive(Debug)]
-pub(super) struct Admission {
+struct Admission {
     max_connections: usize,
     open: Mutex<Open>,
 }
@@ -51,11 +77,11 @@ pub(super) struct Admitted {
 }
 
 impl Admission {
-    pub(super) fn new(max_connections: usize) -> Arc<Self> {
+    fn new(max_connections: usize) -> Arc<Self> {
         Arc::new(Self { max_connections: max_connections.max(1), open: Mutex::default() })
     }
 
-    pub(super) fn admit(self: &Arc<Self>, address: IpAddr) -> Option<Admitted> {
+    fn admit(self: &Arc<Self>, address: IpAddr) -> Option<Admitted> {
         let address = subscriber(address);
         let mut open = self.open.lock();
         let of_address = open.by_address.get(&address).copied().unwrap_or(0);
@@ -83,14 +109,20 @@ impl Drop for Admitted {
     }
 }
 
+/// What the connections of a listener carry.
+#[derive(Clone)]
+pub(super) enum Protocol {
+    Tcp,
+    Tls(TlsAcceptor),
+    Https(TlsAcceptor),
+}
+
 /// The task that accepts on one address.
 pub(super) struct Acceptor {
     pub(super) listener: TcpListener,
-    pub(super) tls: Option<TlsAcceptor>,
+    pub(super) protocol: Protocol,
     pub(super) responder: Arc<Responder>,
-    pub(super) admission: Arc<Admission>,
-    /// For the addresses of workers and secondaries.
-    pub(super) listed: Arc<Admission>,
+    pub(super) admissions: Admissions,
     pub(super) limits: Limits,
     pub(super) tasks: TaskTracker,
 }
@@ -139,22 +171,22 @@ impl Acceptor {
     }
 
     fn serve(&self, stream: TcpStream, from: SocketAddr, stop: &CancellationToken) {
-        let admission = if self.responder.is_listed(from.ip()) { &self.listed } else { &self.admission };
-        let Some(admitted) = admission.admit(from.ip()) else {
-            tracing::debug!(%from, "TCP connection closed: connection limit reached");
-            return;
-        };
+        let Some(admitted) = self.admissions.admit(&self.responder, from) else { return };
         if stream.set_nodelay(true).is_err() {
             return;
         }
         let peer = Peer { address: from, carrier: TransportProtocol::Tcp };
-        let (tls, responder, limits, stop) =
-            (self.tls.clone(), Arc::clone(&self.responder), self.limits, stop.clone());
+        let (protocol, responder, limits, stop) =
+            (self.protocol.clone(), Arc::clone(&self.responder), self.limits, stop.clone());
         self.tasks.spawn_boxed(async move {
-            match tls {
+            match protocol {
+                Protocol::Tcp => serve_connection(stream, peer, responder, limits, stop).await,
                 // Boxed to keep the tasks of plain connections small.
-                Some(tls) => Box::pin(serve_tls(tls, stream, peer, responder, limits, stop)).await,
-                None => serve_connection(stream, peer, responder, limits, stop).await,
+                Protocol::Tls(tls) => Box::pin(serve_tls(tls, stream, peer, responder, limits, stop)).await,
+                Protocol::Https(tls) => {
+                    stop.run_until_cancelled(Box::pin(serve_https(tls, stream, peer, responder, limits)))
+                        .await;
+                }
             }
             drop(admitted);
         });
@@ -169,15 +201,33 @@ async fn serve_tls(
     limits: Limits,
     stop: CancellationToken,
 ) {
-    match stop.run_until_cancelled(timeout(limits.receive, tls.accept(stream))).await {
-        Some(Ok(Ok(stream))) => {
-            // RFC 9103, section 7.2: queries may use TLS 1.2, transfers may not.
-            let may_transfer = stream.get_ref().1.protocol_version() == Some(ProtocolVersion::TLSv1_3);
-            serve(stream, peer, responder, limits, stop, may_transfer).await;
-        }
-        Some(Ok(Err(error))) => tracing::debug!(from = %peer.address, %error, "TLS handshake failed"),
-        Some(Err(_)) | None => {}
+    if let Some(Some(stream)) = stop.run_until_cancelled(handshake(tls, stream, &peer, limits)).await {
+        // RFC 9103, section 7.2: queries may use TLS 1.2, transfers may not.
+        let may_transfer = stream.get_ref().1.protocol_version() == Some(ProtocolVersion::TLSv1_3);
+        serve(stream, peer, responder, limits, stop, may_transfer).await;
     }
+}
+
+async fn serve_https(
+    tls: TlsAcceptor,
+    stream: TcpStream,
+    peer: Peer,
+    responder: Arc<Responder>,
+    limits: Limits,
+) {
+    if let Some(stream) = handshake(tls, stream, &peer, limits).await {
+        https::serve(stream, &peer, &responder, limits).await;
+    }
+}
+
+async fn handshake(
+    tls: TlsAcceptor,
+    stream: TcpStream,
+    peer: &Peer,
+    limits: Limits,
+) -> Option<TlsStream<TcpStream>> {
+    let accepted = timeout(limits.receive, tls.accept(stream)).await.ok()?;
+    accepted.inspect_err(|error| tracing::debug!(from = %peer.address, %error, "TLS handshake failed")).ok()
 }
 
 #[cfg(test)]

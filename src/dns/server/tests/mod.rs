@@ -24,6 +24,8 @@ use crate::domain::dns::tsig_key::TsigAlgorithm;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::time::Timestamp;
 
+mod addresses;
+mod encrypted;
 mod extended_errors;
 mod floods;
 mod large_datagrams;
