@@ -13,6 +13,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::pool::Pool;
 use crate::store::repo::pools;
 use crate::store::{Store, StoreError};
+use crate::sync::listen::is_missing;
 
 const POOL_NAME: &str = "default";
 /// NS record of the pool's zones, under a reserved TLD (RFC 6761).
@@ -33,8 +34,9 @@ pub(super) async fn desired_specs(
     if listening.is_empty() || !known.iter().all(is_default_pool) {
         return Ok(Vec::new());
     }
-    let nameservers =
-        listening.iter().map(|at| NameserverSpec { at: reachable(*at), tsigkey_id: None }).collect();
+    // No change would become ACTIVE while it waits for an address that the host lacks.
+    let present = listening.iter().filter(|at| !is_missing(**at));
+    let nameservers = present.map(|at| NameserverSpec { at: reachable(*at), tsigkey_id: None }).collect();
     let ns_records = match known.first() {
         // Keep the existing NS records: the operator may have changed them.
         Some(_) => None,

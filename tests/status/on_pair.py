@@ -112,6 +112,19 @@ def reload_failed(site: Pair) -> Steps:
     apply_as_told(site, "ns1", fix)
 
 
+def address_missing(site: Pair) -> Steps:
+    address = "2001:db8::53"
+    site.restart("ns1", {"mdns.listen": f"{site.FIRST}:53,[{address}]:53"})
+    serves(site.FIRST, f"{ZONE} NS", "ns1")
+    fix = yield
+    fix.says("give this host the address")
+    run(f"ip address add {address} dev lo")
+    serves(address, f"{ZONE} NS", "ns1")
+    yield
+    site.restart("ns1", {"mdns.listen": None})
+    run(f"ip address delete {address}/128 dev lo")
+
+
 def second_stale(site: Pair) -> Steps:
     site.restart("ns1", {"mdns.allow_transfer": "127.0.0.0/8"})
     site.change()

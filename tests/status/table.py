@@ -51,6 +51,7 @@ TABLE: list[Row] = [
     Broken("outside-dead", Pair, outside.dead, "outside secondary", WARNING, OUTSIDE, "answers neither", is_single=True),
     Broken("master-dead", Pair, pair.master_dead, "secondary zones", WARNING, r"secondary\.example", "5300"),
     Broken("master-went-back", Pair, pair.master_went_back, "secondary zones", WARNING, r"secondary\.example", "serial"),
+    Broken("address-missing", Pair, pair.address_missing, "listeners", WARNING, "2001:db8::53"),
     Broken("api-certificate", Pair, pair.api_certificate, "certificates", WARNING, "api.tls_cert_file", "about to expire"),
     Broken("dns-certificate", Pair, pair.dns_certificate, "certificates", WARNING, "mdns.tls.cert_file", "expired"),
     Broken("masters-authority", Pair, pair.masters_authority, "certificates", WARNING, "xfr.tls_ca_file", "expired"),

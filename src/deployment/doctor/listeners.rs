@@ -4,6 +4,7 @@
 //! - No configured port is bound, which could make a service fail that starts meanwhile.
 //! - A socket of the service's user counts as the running service's, which a restart frees.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::os::unix::fs::MetadataExt as _;
 
@@ -11,7 +12,9 @@ use super::{Report, user};
 use crate::config::Settings;
 use crate::deployment::ServiceName;
 use crate::domain::service::check::Check;
+use crate::domain::service::finding::Finding;
 use crate::domain::suggestion::suggest;
+use crate::sync::listen::is_missing;
 
 const CHECK: Check = Check::Listeners;
 
@@ -64,6 +67,30 @@ pub(super) fn check(settings: &Settings, services: &[ServiceName]) -> Report {
     judged.collect()
 }
 
+/// A finding for each listen address that the host lacks. A running process answers there once the address is back.
+pub(in crate::deployment) fn missing_addresses(
+    settings: &Settings,
+    services: &[ServiceName],
+) -> Vec<Finding> {
+    let mut missing = BTreeMap::new();
+    for listener in configured(settings, services).iter().filter(|listener| is_missing(listener.at)) {
+        let (ip, key) = (listener.at.ip(), listener.key);
+        let problem = format!("the address {ip} of {key} is missing, so nothing answers there");
+        missing
+            .entry(ip)
+            .or_insert_with(|| Finding::new(CHECK, problem, address_fix(listener)).about(ip.to_string()));
+    }
+    missing.into_values().collect()
+}
+
+fn address_fix(Listener { key, at, .. }: &Listener) -> String {
+    format!(
+        "give this host the address, which needs no restart, or correct {key}; if the address has changed since \
+         `ordain init`, `{}` corrects every place",
+        suggest("ordain pool change-address {} NEW", &[&at.ip()])
+    )
+}
+
 fn configured(settings: &Settings, services: &[ServiceName]) -> Vec<Listener> {
     let (api, mdns) = (services.contains(&ServiceName::Api), services.contains(&ServiceName::Mdns));
     let tls = &settings.mdns_tls;
@@ -92,12 +119,7 @@ fn judge(listener: &Listener, own: u32, service: Option<u32>) -> Report {
     let mut any_port = at;
     any_port.set_port(0);
     if let Err(error) = UdpSocket::bind(any_port) {
-        let fix = format!(
-            "set {key} to an address of this host; if that has changed since `ordain init`, `{}` corrects \
-             every place",
-            suggest("ordain pool change-address {} NEW", &[&at.ip()])
-        );
-        return Report::problem(CHECK, format!("{key} {at} cannot be bound: {error}"), fix);
+        return Report::problem(CHECK, format!("{key} {at} cannot be bound: {error}"), address_fix(listener));
     }
     let place = format!("{key} {at}/{}", protocol.name);
     let mut holders = match sockets(protocol) {

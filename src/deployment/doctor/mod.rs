@@ -44,6 +44,7 @@ pub(super) use self::broker::login_findings as broker_login_findings;
 pub(super) use self::certificates::findings as certificate_findings;
 pub use self::configuration::warnings;
 pub use self::file_access::{UnreadableFiles, check_file_access};
+pub(super) use self::listeners::missing_addresses;
 pub use self::report::Report;
 pub use self::user::become_service_user;
 use super::ServiceName;
@@ -123,7 +124,8 @@ async fn limited<T, E: ToString>(probe: impl Future<Output = Result<T, E>>) -> R
     }
 }
 
-/// Resolves an address or a host name. Only a name without its final dot is looked up in the hosts file.
+/// Resolves an address or a host name with the system's resolver, as a connection to it would. Only a name without its
+/// final dot is looked up in the hosts file.
 async fn resolve(host: &str) -> Result<Vec<IpAddr>, String> {
     let found = limited(tokio::net::lookup_host((host.trim_end_matches('.'), 0))).await?;
     Ok(found.map(|address| address.ip()).collect())

@@ -1,4 +1,4 @@
-//! A process's checks of backups, delegations, certificates, disks, reloads and the Raft cluster.
+//! A process's checks of backups, delegations, certificates, disks, addresses, reloads and the Raft cluster.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::{Arc, Weak};
@@ -13,7 +13,7 @@ use super::heartbeat::CoordinatorName;
 use crate::actors::central::{CentralService, check_backup};
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::config::{DatabaseUrl, Settings};
-use crate::deployment::doctor::certificate_findings;
+use crate::deployment::doctor::{certificate_findings, missing_addresses};
 use crate::deployment::operator::Operator;
 use crate::deployment::{ServiceName, StartError, cluster, raft_findings};
 use crate::domain::error_chain::format_chain;
@@ -68,7 +68,7 @@ impl Assembly {
         self.repeat_until_drain(task.delayed());
     }
 
-    /// Checks the certificates and disks of this process. Its heartbeats carry the result.
+    /// Checks the certificates, disks and listen addresses of this process. Its heartbeats carry the result.
     pub(super) fn watch_files(&self, services: Vec<ServiceName>) {
         let cadence = Cadence::exact(self.check_interval());
         let state = (self.config.clone(), services, Arc::clone(&self.setup));
@@ -76,7 +76,8 @@ impl Assembly {
             Box::pin(async move {
                 let found = certificate_findings(settings, services)
                     .into_iter()
-                    .chain(full_disks(settings, services));
+                    .chain(full_disks(settings, services))
+                    .chain(missing_addresses(settings, services));
                 setup.lock().file_findings = found.map(|one| on_host(one, &settings.node.host)).collect();
                 Ok(Next::AtTick)
             })

@@ -109,6 +109,7 @@ checks! {
              has stayed behind.";
         NsNames "NS names" Warning
             "A name server in the NS records has not joined the pool, or its zone gives it no address or an unlisted one.";
+        Listeners "listeners" Warning "The host lacks an address that Ordain listens on.";
         Disk "disk" Warning
             "The disk of the SQLite database or of the coordinator has less than 10 % and less than 200 MiB free.";
         LocalCopy "local copy" Warning
@@ -147,7 +148,6 @@ checks! {
         Deployment "deployment";
         FailOver "fail-over";
         Layout "layout";
-        Listeners "listeners";
         Masters "masters";
         Pools "pools";
         Secrets "secrets";

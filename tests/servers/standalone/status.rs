@@ -11,7 +11,7 @@ use crate::standalone::doctor::native_pool;
 use crate::support::client::Client as _;
 use crate::support::part::program;
 use crate::support::ports::free_port;
-use crate::support::server::{Server, run};
+use crate::support::server::{Server, configure, run};
 use crate::support::wait::{until, until_some};
 
 const FAST: &str = "heartbeat.interval = \"500ms\"\nworker.poll_timeout = \"300ms\"\n";
@@ -56,6 +56,20 @@ fn crashed_server_is_critical_immediately() {
     assert!(code == 2 && text.starts_with("CRITICAL: Ordain is not running"), "{code} {text}");
     server.start_again();
     until_status(folder.path(), 0, "OK: no problems\n");
+}
+
+#[test]
+fn missing_listen_address_is_a_warning_and_stops_no_answer() {
+    let folder = tempfile::tempdir().unwrap();
+    let (api, dns) = (free_port(), free_port());
+    let file = configure(folder.path(), api, dns, FAST);
+    let both = format!("\"{dns}\", \"[2001:db8::53]:{}\"", dns.port());
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace(&format!("\"{dns}\""), &both))
+        .unwrap();
+    let server = Server::configured(folder.path(), api, dns);
+    let zone = server.post("/v2/zones", json!({"name": "example.org.", "email": "a@example.org"})).is(202);
+    server.until_status(&format!("/v2/zones/{}", zone.id()), "ACTIVE");
+    until_status(folder.path(), 1, "the address 2001:db8::53 of [mdns] listen is missing");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Tests that only `scripts/test --full` runs.
 
+mod addresses;
 mod as_root;
 mod cut_over;
 mod designate_target;
