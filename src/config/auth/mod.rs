@@ -36,6 +36,7 @@ section! {
     pub struct AuthConfig using (options: &mut KeystoneOptions) {
         /// Authentication strategy. none: trust the project, user and roles in request headers; keystone:
         /// validate Keystone tokens; token: accept the tokens that Ordain itself issues (`ordain token create`).
+        /// If this is unset, it is none, and the API serves only clients on loopback that use no proxy.
         pub strategy: AuthStrategy = get(AuthStrategy::None);
         /// How long a valid token is cached before it is validated again. A revoked token may be accepted for
         /// this long. At most 1h.
@@ -47,7 +48,7 @@ section! {
         /// How long after its last validation a cached Keystone token is accepted while Keystone is
         /// unavailable. Expired tokens are never accepted, and requests with other tokens get 503. Ordain's own
         /// tokens get no such grace.
-        pub outage_grace: Duration = get(Duration::from_secs(86_400));
+        pub outage_grace: Duration = get(Duration::from_secs(300));
         /// Keystone client settings, used by the keystone strategy.
         pub keystone: KeystoneConfig = subsection(|s| read_keystone(s, strategy, options));
         check("cache_ttl", cache_ttl <= Duration::from_secs(3600), "must be at most 1h");
