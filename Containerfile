@@ -22,8 +22,8 @@ RUN apt-get update \
     && install -d -m 700 -o ordain -g ordain /var/lib/ordain /var/lib/designate
 COPY --from=binary --chmod=755 /ordain /usr/bin/ordain
 COPY --chmod=644 packaging/ordain.toml /etc/ordain/ordain.toml
-# Published ports do not reach a container's loopback.
-RUN sed -i 's/"127\.0\.0\.1:/"0.0.0.0:/' /etc/ordain/ordain.toml \
+# Published ports do not reach a container's loopback, but an engine's proxy may forward anyone's requests from there.
+RUN sed -i -e 's/"127\.0\.0\.1:/"0.0.0.0:/' -e '/^\[mdns\]$/a allow_transfer = []' /etc/ordain/ordain.toml \
     && chmod 755 /etc/ordain \
     && for name in api central mdns worker producer sink manage; do ln -s ordain /usr/bin/designate-$name; done \
     && ln -s ordain /usr/bin/uwsgi \

@@ -20,7 +20,7 @@ data:
     [mdns]
     listen = ["0.0.0.0:5354"]
     # The pods read zones from the database, and need no transfers from each other.
-    allow_transfer = ["127.0.0.0/8", "::1/128"]
+    allow_transfer = []
 
     [mdns.rate_limit]
     # Keeps forged queries from turning the servers into amplifiers.

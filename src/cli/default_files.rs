@@ -29,10 +29,15 @@ pub(super) fn of_image() -> Option<PathBuf> {
     Some(variable(INIT_VARIABLE).filter(|file| may_exist(file)).unwrap_or(own))
 }
 
+/// Whether this is the container image.
+pub(super) fn is_image() -> bool {
+    variable(IMAGE_VARIABLE).is_some()
+}
+
 /// Whether this is the container image, and its commands will read the file at this absolute path once it exists.
 pub(super) fn is_read_by_image(file: &Path) -> bool {
     let of_init = variable(INIT_VARIABLE).and_then(|path| std::path::absolute(path).ok());
-    variable(IMAGE_VARIABLE).is_some() && of_init.as_deref() == Some(file)
+    is_image() && of_init.as_deref() == Some(file)
 }
 
 /// Whether a file is in the directory from which the systemd units read their configuration.

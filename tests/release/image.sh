@@ -68,6 +68,7 @@ serves_a_zone() {
     inside env ORDAIN_TOKEN="$token" ordain record set example.org. www A 192.0.2.1 --wait
     expect 192.0.2.1 "$(dig @127.0.0.2 -p 5354 www.example.org +short)"
     expect 192.0.2.1 "$(dig @127.0.0.2 -p 5354 www.example.org +short +tcp)"
+    dig @127.0.0.2 -p 5354 example.org AXFR | grep 'Transfer failed'
 }
 
 # Beside the server of the first volume, on other ports.
@@ -84,6 +85,7 @@ init_makes_a_real_server() {
     answers_at http://127.0.0.2:9022/healthcheck
     "${run[@]}" ordain zone create example.org --wait "${admin[@]}"
     expect ns1.example.org. "$(dig @127.0.0.2 -p 5355 example.org NS +short)"
+    dig @127.0.0.2 -p 5355 example.org AXFR | grep 'Transfer failed'
     "${run[@]}" ordain doctor
 }
 

@@ -11,6 +11,7 @@ use ipnet::IpNet;
 use super::Setup;
 use super::edit::NS_ADDRESSES;
 use super::name_server::{NameServer, from_here};
+use crate::cli::default_files;
 
 const MAX_NSID_LENGTH: usize = 128;
 const SECONDARY: &str = "[central.quotas]
@@ -49,10 +50,19 @@ pub(super) fn config(setup: &Setup) -> String {
     let trusted: BTreeSet<IpAddr> = servers.chain(listeners).chain(setup.primary.map(|at| at.ip())).collect();
     let public = trusted.iter().filter(|ip| !ip.is_loopback()).map(|ip| IpNet::from(*ip).to_string());
     let exempt = list(["127.0.0.0/8", "::1/128"].map(String::from).into_iter().chain(public.clone()));
-    let allowed = if has_proxy(setup) { list(public) } else { exempt.clone() };
+    let allowed = if default_files::is_image() {
+        // The container's engine may forward anyone's requests from loopback, or from the host's own address.
+        let others = setup.others.iter().flat_map(|server| server.addresses.iter().copied());
+        let others: BTreeSet<IpAddr> = others.chain(setup.primary.map(|at| at.ip())).collect();
+        list(others.into_iter().filter(|ip| !ip.is_loopback()).map(IpNet::from))
+    } else if has_proxy(setup) {
+        list(public)
+    } else {
+        exempt.clone()
+    };
     let (console, role) = match setup.primary {
         None => (true, first(setup)),
-        Some(_) => (false, String::from(SECONDARY)),
+        Some(primary) => (false, secondary(setup, primary.ip())),
     };
     let key = quoted(format_args!(
         "key-{:08x}:{}",
@@ -119,6 +129,19 @@ file = {pools}
 listen = {health}
 "#
     )
+}
+
+fn secondary(setup: &Setup, primary: IpAddr) -> String {
+    if !setup.local.has(primary) {
+        return String::from(SECONDARY);
+    }
+    let own = if primary.is_loopback() {
+        vec!["127.0.0.0/8".into(), "::1/128".into()]
+    } else {
+        vec![IpNet::from(primary).to_string()]
+    };
+    let masters = list(["0.0.0.0/0", "::/0"].map(String::from).into_iter().chain(own));
+    format!("{SECONDARY}\n[worker.xfr]\n# The first server is on this host.\nallow_masters = {masters}\n")
 }
 
 fn first(setup: &Setup) -> String {

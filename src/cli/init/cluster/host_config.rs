@@ -131,9 +131,10 @@ impl ConfigFile {
         let network = |ip: &IpAddr| IpNet::from(*ip).to_string();
         let retired = Vec::from_iter(old.addresses().difference(&new.addresses()).map(network));
         let added = Vec::from_iter(new.addresses().difference(&old.addresses()).map(network));
-        for key in ["mdns.allow_transfer", "mdns.rate_limit.exempt"] {
-            self.change_list(key, &retired, &added)?;
-        }
+        self.change_list("mdns.rate_limit.exempt", &retired, &added)?;
+        // A container's engine may forward anyone's requests from its host's address.
+        let may_transfer = if crate::cli::default_files::is_image() { &[] } else { added.as_slice() };
+        self.change_list("mdns.allow_transfer", &retired, may_transfer)?;
         Ok(())
     }
 
