@@ -80,7 +80,7 @@ pub(crate) async fn whole_file(table: &mut Table) {
 fn download(api: SocketAddr, path: &str) -> String {
     let mut connection = TcpStream::connect(api).unwrap();
     connection.set_read_timeout(Some(LIMIT)).unwrap();
-    write!(connection, "GET {path} HTTP/1.1\r\nHost: measured\r\nConnection: close\r\n\r\n").unwrap();
+    write!(connection, "GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").unwrap();
     let (mut response, mut body) = (BufReader::new(connection), Vec::new());
     loop {
         // A chunk's size follows an empty line: the end of the headers, or that of the previous chunk.

@@ -56,6 +56,7 @@ pub mod central;
 pub mod heartbeat;
 #[doc(hidden)]
 pub mod lifecycle;
+pub(crate) mod master_guard;
 pub mod mdns;
 pub mod producer;
 #[doc(hidden)]

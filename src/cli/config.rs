@@ -4,6 +4,7 @@ use clap::Subcommand;
 use ordain::actors::sink::Handlers;
 use ordain::config::designate::Needs;
 use ordain::config::{Config, Settings};
+use ordain::deployment::former_defaults::{self, Checked};
 use ordain::deployment::{ServiceName, SinkOptions, check_certificate, check_files, doctor};
 
 use super::serve::service_name;
@@ -11,7 +12,8 @@ use super::{Configured, InvalidConfigFile, default_files};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ConfigCommand {
-    /// Validate the configuration, the policy files and the pool file, and report all errors and warnings.
+    /// Validate the configuration, the policy files and the pool file, and report all errors and warnings. Before
+    /// an upgrade, it also reads the database for zones that need a further line.
     Check {
         #[command(flatten)]
         from: Configured,
@@ -50,6 +52,20 @@ impl ConfigCommand {
     }
 }
 
+/// Returns what the site relies on that an upgrade would close. A file may be checked far from its database.
+fn check_database(settings: &Settings, services: Option<&[ServiceName]>) -> anyhow::Result<Vec<String>> {
+    let checked = super::run_in_system(async {
+        Ok(former_defaults::check_database(settings, services).await.map_err(InvalidConfigFile)?)
+    })?;
+    match checked {
+        Checked::Warnings(warnings) => Ok(warnings),
+        Checked::Unread(reason) => {
+            super::database_name::print_as("database not compared with the configuration", reason);
+            Ok(Vec::new())
+        }
+    }
+}
+
 /// Returns the warnings. Without `services`, it checks what any service would use.
 fn check(from: &Configured, services: Option<&[ServiceName]>) -> anyhow::Result<Vec<String>> {
     let (mut settings, ignored_options) = match services {
@@ -58,6 +74,7 @@ fn check(from: &Configured, services: Option<&[ServiceName]>) -> anyhow::Result<
     };
     ignored_options.iter().for_each(super::warn);
     check_files(&settings).map_err(InvalidConfigFile)?;
+    let upgrade = check_database(&settings, services);
     // The host need not have the certificates of other services.
     let (lacks, unset) = (|one| services.is_some_and(|all| !all.contains(&one)), Settings::default());
     if lacks(ServiceName::Api) {
@@ -74,6 +91,9 @@ fn check(from: &Configured, services: Option<&[ServiceName]>) -> anyhow::Result<
         SinkOptions::new(Handlers::standard()).planner(&settings).map_err(InvalidConfigFile)?;
     }
     let mut warnings = doctor::warnings(&settings, services).map_err(InvalidConfigFile)?;
+    // One run must name all lines, also if it ends with an error.
+    let upgrade = upgrade.inspect_err(|_| warnings.iter().for_each(super::warn))?;
+    warnings.extend(upgrade);
     // A pipe cannot be opened again.
     let file = from.own_file().filter(|file| file.is_file());
     let installed = file.as_deref().filter(|file| default_files::is_installed(file));

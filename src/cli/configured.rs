@@ -97,10 +97,15 @@ impl Configured {
 
     /// Loads the configuration for a command that opens the database, and prints which database that is.
     pub(super) fn load(&self) -> Result<Config, ConfigError> {
+        Ok(self.load_settings()?.config)
+    }
+
+    /// Like [`Self::load`], with all keys.
+    pub(super) fn load_settings(&self) -> Result<Settings, ConfigError> {
         let (settings, warnings) = self.read(Needs::DATABASE, true)?;
         super::database_name::print(&settings.database.url);
         warnings.iter().for_each(super::warn);
-        Ok(settings.config)
+        Ok(settings)
     }
 
     /// Loads the configuration and prints its warnings.
@@ -127,6 +132,7 @@ impl Configured {
             None if with_database => (self.sources().settings(needs)?, Vec::new()),
             None => (self.sources().settings(needs.ignoring_database())?, Vec::new()),
         };
+        settings.is_for_testing = self.data_dir.is_some();
         if !with_database {
             settings.database = Config::default().database;
         }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use ordain::config::Config;
+use ordain::config::Settings;
 use ordain::config::designate::Needs;
 use ordain::deployment::backups::{accept_empty, export_copy};
 use ordain::deployment::{ServiceName, open_store};
@@ -71,7 +71,7 @@ pub(super) struct CopyTo {
 impl Db {
     pub(super) fn run(self) -> anyhow::Result<()> {
         match self {
-            Self::Migrate(from) => with_store(&from.load()?, print_schema),
+            Self::Migrate(from) => with_store(&from.load_settings()?, print_schema),
             Self::Status(from) => {
                 let config = from.load()?;
                 super::run_in_system(async {
@@ -79,7 +79,7 @@ impl Db {
                 })
             }
             Self::Seal(from) => {
-                let config = from.load()?;
+                let config = from.load_settings()?;
                 anyhow::ensure!(
                     !config.secrets.keys.is_empty(),
                     "no encryption key is configured in [secrets] keys; if the services get theirs from \
@@ -87,7 +87,7 @@ impl Db {
                 );
                 with_store(&config, seal)
             }
-            Self::ForgetKey(key) => with_store(&key.from.load()?, |store| key.forget(store)),
+            Self::ForgetKey(key) => with_store(&key.from.load_settings()?, |store| key.forget(store)),
             Self::Backup(backup) => backup.run(),
             Self::Restore(restore) => restore.run(),
             Self::Drill(drill) => drill.run(),
@@ -132,12 +132,12 @@ impl Db {
 
 /// Opens the database, migrates its schema, and runs `work`.
 fn with_store<F: Future<Output = anyhow::Result<()>>>(
-    config: &Config,
+    config: &Settings,
     work: impl FnOnce(Store) -> F,
 ) -> anyhow::Result<()> {
     super::run_in_system(async move {
         let store = open_store(config).await?;
-        super::migrate(config, &store).await?;
+        super::upgrade(config, &store).await?;
         work(store).await
     })
 }

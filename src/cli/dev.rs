@@ -64,6 +64,7 @@ impl Dev {
 
     fn settings(&self, sources: &Sources) -> anyhow::Result<Settings> {
         let mut config = sources.settings(Needs::EVERYTHING)?;
+        config.is_for_testing = true;
         if let Some(address) = self.api {
             config.api.listen = vec![address];
         }

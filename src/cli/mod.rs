@@ -48,10 +48,10 @@ use actix_rt::System;
 use anyhow::Context;
 use clap::{Parser, Subcommand};
 use futures::future::LocalBoxFuture;
-use ordain::config::Config;
 use ordain::config::load::ConfigError;
+use ordain::config::{Config, Settings};
 use ordain::deployment::doctor::UnreadableFiles;
-use ordain::deployment::{StartError, singleton};
+use ordain::deployment::{StartError, former_defaults, singleton};
 use ordain::domain::dns::zonefile::decode;
 use ordain::store::Store;
 use ordain::telemetry::print_stderr;
@@ -202,6 +202,12 @@ async fn prepare(config: &Config, store: &Store) -> Result<(), StartError> {
     } else {
         Ok(store.expect_schema().await?)
     }
+}
+
+/// Like [`migrate`], unless zones would go offline after it.
+async fn upgrade(settings: &Settings, store: &Store) -> Result<(), StartError> {
+    former_defaults::check_before_migration(settings, None, store).await?.iter().for_each(warn);
+    migrate(settings, store).await
 }
 
 /// Migrates an outdated schema under the cluster's schema lock.

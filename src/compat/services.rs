@@ -164,6 +164,8 @@ impl Api {
         };
         let mut api = Self::from_settings(&whole, dependencies);
         api.settings = settings;
+        // The caller has chosen `auth`, which counts as a written strategy.
+        api.serves_only_local_clients = false;
         Arc::new(api)
     }
 }

@@ -83,6 +83,8 @@ pub(crate) struct Written {
     values: Option<BTreeMap<String, String>>,
     /// The text leaves `[auth] strategy` at its default.
     pub(crate) lacks_strategy: bool,
+    /// The text is Designate's.
+    pub(super) is_designate: bool,
 }
 
 /// Settings with the same values are equal, however they were written.
@@ -107,7 +109,12 @@ impl Written {
                 values.insert(path.clone(), value);
             }
         }
-        Self { values: Some(values), lacks_strategy }
+        Self { values: Some(values), lacks_strategy, is_designate: false }
+    }
+
+    /// False also for settings that a program has built without a text.
+    pub(super) const fn has_strategy(&self) -> bool {
+        self.values.is_some() && !self.lacks_strategy
     }
 
     /// The values that the instances of `service` must agree on.

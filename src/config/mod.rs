@@ -3,6 +3,7 @@
 //! Invariants: the result of [`Settings::from_tree`] is complete and consistent, so consumers do not validate it
 //! again. Every key has a default, so an empty configuration is valid.
 
+mod access;
 mod api;
 mod auth;
 mod central;

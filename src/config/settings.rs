@@ -41,6 +41,9 @@ pub struct Settings {
     pub console: ConsoleConfig,
     /// Key lifetimes, and the checks of parent zones.
     pub dnssec: DnssecConfig,
+    /// Set by `ordain dev` and test worlds, and by no key. While the API listens only on loopback, the defaults then
+    /// admit every client, every master and every native pool.
+    pub is_for_testing: bool,
     /// The further keys of `[auth.keystone]`.
     pub keystone: KeystoneOptions,
     /// The further keys of `[log]`.
@@ -199,6 +202,7 @@ impl Settings {
             api_tls,
             audit,
             console,
+            is_for_testing: false,
             keystone,
             log_file,
             masters,

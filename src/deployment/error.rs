@@ -130,6 +130,12 @@ pub enum StartError {
         /// The cause.
         fault: Fault,
     },
+    /// The site relies on a default of an earlier release, without which zones would go offline.
+    #[error("the database was not upgraded, because zones would go offline:\n  {}", messages.join("\n  "))]
+    FormerDefaults {
+        /// What would stop working, with the line of configuration to add.
+        messages: Vec<String>,
+    },
     /// The start-up task panicked or was cancelled.
     #[error("start-up was interrupted: {reason}")]
     Interrupted {

@@ -109,9 +109,6 @@ impl Assembly {
             unbound.remove();
             return Ok(Vec::new());
         }
-        if let Some(warning) = super::open_api_warning(&self.config) {
-            tracing::warn!("{warning}");
-        }
         let drain = self.config.node.graceful_shutdown_timeout;
         let threads = std::thread::available_parallelism().map_or(1, usize::from);
         // Each thread holds file descriptors, and a test process may run a world on every core.

@@ -20,6 +20,8 @@ pub mod doctor;
 pub mod ephemeral;
 mod error;
 #[doc(hidden)]
+pub mod former_defaults;
+#[doc(hidden)]
 pub mod host_setup;
 mod http;
 mod instances;
@@ -194,6 +196,10 @@ impl Deployment {
         }
         check_files_with(&config, &dependencies.backends)?;
         log_policy_warnings(&config)?;
+        let access = open_api_warning(&config).filter(|_| services.contains(&ServiceName::Api));
+        for warning in access.into_iter().chain(former_defaults::of_configuration(&config, Some(services))) {
+            tracing::warn!("{warning}");
+        }
         http::check_addresses_free(&config.health.listen)?;
         let health = Health::new();
         let (telemetry, export) = telemetry::create(&config, dependencies.clock)?;
@@ -366,12 +372,21 @@ pub fn file_warnings(config: &Config) -> Result<Vec<String>, StartError> {
 
 /// Returns a warning if other machines could use the API without authentication.
 #[must_use]
-pub fn open_api_warning(config: &Config) -> Option<String> {
+fn open_api_warning(config: &Settings) -> Option<String> {
     open_api_finding(config).as_ref().map(Finding::to_string)
 }
 
-fn open_api_finding(config: &Config) -> Option<Finding> {
+fn open_api_finding(config: &Settings) -> Option<Finding> {
     let exposed = config.api.listen.iter().find(|at| !at.ip().to_canonical().is_loopback())?;
+    if config.serves_only_local_clients() {
+        return Some(Finding::new(
+            Check::Authentication,
+            format!(
+                "the API listens on {exposed}, but serves only clients on loopback, because it has no [auth] strategy"
+            ),
+            "add [auth] strategy = \"token\", or strategy = \"none\" to make every client an admin",
+        ));
+    }
     (config.auth.strategy == AuthStrategy::None).then(|| {
         Finding::new(
             Check::Authentication,

@@ -60,7 +60,7 @@ use self::middleware::traffic::Counters;
 use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::producer::api::Producer;
-use crate::config::{ProxyHeader, Settings};
+use crate::config::{Network, ProxyConfig, Settings};
 use crate::remote::neutron::Neutron;
 use crate::remote::oidc::Provider;
 use crate::remote::policy::PolicyEnforcer;
@@ -91,8 +91,9 @@ pub struct Api {
     serves_powerdns: bool,
     /// Limits the warning about a sign-in through an untrusted proxy to one.
     proxy_warning: Once,
-    /// The header that the trusted proxies write, if the operator has named it.
-    proxy_header: Option<ProxyHeader>,
+    proxies: ProxyConfig,
+    /// See [`Settings::serves_only_local_clients`].
+    pub(crate) serves_only_local_clients: bool,
     /// Reports the state of the coordinator.
     producer: Option<ServiceRef<Producer>>,
     /// Reports the counts of DNS responses.
@@ -148,7 +149,8 @@ impl Api {
             console: Console::new(settings, oidc),
             serves_powerdns: settings.powerdns.enabled,
             proxy_warning: Once::new(),
-            proxy_header: settings.proxies.trusted_proxy_header,
+            proxies: settings.proxies,
+            serves_only_local_clients: settings.serves_only_local_clients(),
             producer,
             mdns,
             shares: Arc::new(Shares::new(settings.transport.permits)),
@@ -165,7 +167,14 @@ impl Api {
 
     /// The client of a request and the URL that it used, as far as trusted proxies report them.
     fn origin<'h>(&self, request: &'h RequestHead) -> Origin<'h> {
-        Origin::of(request.headers(), request.peer_addr, &self.settings.trusted_proxies, self.proxy_header)
+        let through = |proxies: &[Network]| {
+            Origin::of(request.headers(), request.peer_addr, proxies, self.proxies.trusted_proxy_header)
+        };
+        let trusted = through(&self.settings.trusted_proxies);
+        if self.proxies.links_from_any_address {
+            return Origin { client: trusted.client, ..through(&Network::everywhere()) };
+        }
+        trusted
     }
 
     /// The base URL for the links in the response to `request`.

@@ -34,8 +34,9 @@ use self::target::{Output, Target};
 pub use self::tld_file::import_tlds;
 pub use self::to_postgres::to_postgres;
 use self::zones::ZoneIndex;
+use crate::actors::master_guard::MasterGuard;
 use crate::clock::Clock;
-use crate::config::Config;
+use crate::config::Settings;
 use crate::deployment::StartError;
 use crate::domain::dns::host_port::HostPort;
 use crate::store::StoreError;
@@ -92,7 +93,7 @@ pub enum MigrationError {
 /// # Errors
 /// If a database fails, the source is not a supported one, or the target has zones that would be lost.
 pub async fn from_designate(
-    config: &Config,
+    config: &Settings,
     options: &Options,
     observer: &dyn Observer,
 ) -> Result<Summary, MigrationError> {
@@ -102,7 +103,7 @@ pub async fn from_designate(
 /// Boxed, so that a calling crate does not compile it again.
 #[inline(never)]
 fn from_designate_boxed<'a>(
-    config: &'a Config,
+    config: &'a Settings,
     options: &'a Options,
     observer: &'a dyn Observer,
 ) -> LocalBoxFuture<'a, Result<Summary, MigrationError>> {
@@ -110,7 +111,7 @@ fn from_designate_boxed<'a>(
 }
 
 async fn copy_designate(
-    config: &Config,
+    config: &Settings,
     options: &Options,
     observer: &dyn Observer,
 ) -> Result<Summary, MigrationError> {
@@ -132,6 +133,7 @@ async fn copy_designate(
             pools: &pools,
             keys: &keys,
             index: &index,
+            masters: &MasterGuard::new(config),
             default_pool,
             verify,
             clock,

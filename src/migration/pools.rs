@@ -212,9 +212,17 @@ fn check_config(pools: &[Pool], config: &Config, keys: &Keys, findings: &Finding
         let polled = pool.nameservers.iter().map(|server| &server.at.host);
         let hosts = notified.chain(polled).chain(pool.also_notifies.iter().map(|server| &server.at.host));
         for address in hosts.filter_map(|host| host.parse().ok()).collect::<BTreeSet<IpAddr>>() {
-            if !config.mdns.allow_transfer.iter().any(|network| network.contains(address)) {
+            let is_listed = config.mdns.allow_transfer.iter().any(|network| network.contains(address));
+            if !is_listed && !config.mdns.allow_pool_servers {
                 findings
                     .warn(&subject, format!("[mdns] allow_transfer does not include its server {address}"));
+            }
+        }
+        if config.mdns.allow_pool_servers && config.mdns.allow_transfer.is_empty() {
+            for target in pool.targets.iter().filter(|target| target.has_unknown_sources()) {
+                let problem =
+                    "transfers from addresses that the pool does not name; list them in allow_transfer";
+                findings.warn(&subject, format!("its {} target {problem}", target.driver));
             }
         }
         let masters = pool.targets.iter().flat_map(|target| &target.masters);

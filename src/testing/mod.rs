@@ -73,6 +73,7 @@ mod conformance;
 mod controls;
 pub mod driver_suite;
 mod error;
+mod foreign_zones;
 mod held;
 mod host;
 mod idle;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::client::ApiClient;
 use super::cluster::{Cluster, Ending, Environment};
+use super::foreign_zones::{FOREIGN_ZONES, has_foreign_zones};
 use super::host::Host;
 use super::masters::FakeMaster;
 use super::net::{MDNS_HOST, WorldNet};
@@ -82,7 +83,8 @@ impl World {
     /// [`super::Wire::run`] or another actix system.
     ///
     /// # Errors
-    /// If start-up fails, or the clock is paused in a world that has real time, a broker or PostgreSQL.
+    /// If start-up fails, the database has zones that no world has made, or the clock is paused in a world that has
+    /// real time, a broker or PostgreSQL.
     pub async fn start(mut spec: Spec) -> Result<Self, Failure> {
         real_time::raise_file_limit();
         let in_real_time = is_in_real_time(&spec);
@@ -100,11 +102,14 @@ impl World {
         let config = spec.settings.config.clone();
         let store = host.run(move || async move {
             let store = open_store(&config).await?;
+            if has_foreign_zones(&store).await? {
+                return Ok(None);
+            }
             // An API-only deployment does not migrate the database, but the pool is written to it below.
             store.migrate().await?;
-            Ok::<_, StartError>(store)
+            Ok::<_, StartError>(Some(store))
         });
-        let (store, changes) = idle::watch_store(&spec, store.await??);
+        let (store, changes) = idle::watch_store(&spec, store.await??.ok_or(FOREIGN_ZONES)?);
         if spec.real_time && spec.beginning == DEFAULT_START_TIME {
             spec.beginning = Clock::system().now();
         }

@@ -122,6 +122,11 @@ SCRIPT
     chmod +x /usr/local/sbin/systemctl
     PATH=/usr/local/sbin:$PATH timeout 100 dpkg --install "$package" 2>"$work/upgrade.log" || fail "$(cat "$work/upgrade.log")"
     grep 'has not restarted yet' "$work/upgrade.log"
+    cp -p /etc/ordain/ordain.toml "$work/valid.toml"
+    echo 'unknown = 1' >>/etc/ordain/ordain.toml
+    PATH=/usr/local/sbin:$PATH timeout 100 dpkg --install "$package" 2>"$work/upgrade.log" || fail "$(cat "$work/upgrade.log")"
+    grep 'was not restarted' "$work/upgrade.log"
+    cat "$work/valid.toml" >/etc/ordain/ordain.toml
     rm -r /run/systemd/system /usr/local/sbin/systemctl
 }
 

@@ -154,6 +154,10 @@ def share_a_tsig_key(host: Host) -> None:
     host.run(f"ip address add {master}/32 dev lo && ip address add {moved}/32 dev lo")
     host.run(f"named -n 1 -c {folder}/conf -L {folder}/log")
     host.serves("www.c.example", "192.0.2.1", at=f"@{master}")
+    # The masters have addresses of this host.
+    host.run(f"ordain zone create a.example --master {master}", "allow_masters", status=1)
+    allowed = f'[worker.xfr]\\nallow_masters = ["{master}", "{moved}", "127.0.0.1"]\\n'
+    host.run(f"printf '{allowed}' >>/etc/ordain/ordain.toml && systemctl restart ordain")
 
     for zone in "ab":
         host.run(f"ordain zone create {zone}.example --master {master} --tsig-key /etc/bind/xfr.key --wait")

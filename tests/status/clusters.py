@@ -41,6 +41,7 @@ class Cluster(Site):
     def set_up(self) -> None:
         self.create()
         own = {"auth.strategy": "token", "producer.inbox_trim.interval": self.one_heartbeat()}
+        own |= {"worker.xfr.allow_masters": ["127.0.0.1"]}
         for name in self.processes:
             self.configure(name, self.common_settings() | own)
         self.token = self.admin("ordain token create rows --project admin --roles admin").strip()

@@ -183,6 +183,7 @@ class Pair(Site):
         run(f"ordain init --ns ns1.{ZONE}={self.FIRST} --tls-cert {self.ETC}/api.pem --tls-key {self.ETC}/api.key")
         self.token = (self.ETC / "admin.token").read_text().strip()
         self.add("ns1", Process(self.ETC / "ordain.toml", self.work / "log", "127.0.0.1:9002", "https://127.0.0.1:9001"))
+        self.configure("ns1", {"worker.xfr.allow_masters": "127.0.0.1"})
         self.start("ns1")
         self.client(f"ordain zone create {ZONE} --wait")
         self.admin("ordain pool add-server", stdin=self.new_server("ns2", self.SECOND))

@@ -20,6 +20,8 @@ use super::reply::Reply;
 use super::wait::{LIMIT, pause_since};
 use super::zones::IMPORTS;
 
+/// The setting that lets a secondary zone have a master of the test's own.
+pub(crate) const LOOPBACK_MASTERS: &str = "worker.xfr.allow_masters = ['127.0.0.1']\n";
 /// Poll interval while the server starts.
 const PAUSE: Duration = Duration::from_millis(2);
 

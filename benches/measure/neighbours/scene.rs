@@ -28,6 +28,7 @@ api.console = true
 api.enable_api_admin = true
 api.enabled_extensions_admin = ["reports", "quotas", "zones"]
 metrics.on_api = true
+worker.xfr.allow_masters = ["127.0.0.0/8"]
 "#;
 /// The quotas that `ordain init` sets.
 const INIT_QUOTAS: &str = "central.quotas = { zones = 1000, zone_recordsets = 100000, zone_records = 100000, \

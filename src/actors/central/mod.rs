@@ -59,15 +59,14 @@ use self::searches::Searches;
 pub(crate) use self::work::ZoneWork;
 pub(crate) use self::writer::ns_addresses;
 use self::zones::lag::Lag;
+use crate::actors::master_guard::MasterGuard;
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
 #[doc(hidden)]
 pub use crate::compat::central::WithRemotePolicy;
 #[doc(hidden)]
 pub use crate::compat::names::Inquiring;
-use crate::config::{
-    AliasConfig, CentralConfig, DnssecConfig, MastersConfig, Settings, TokenConfig, ZonesConfig,
-};
+use crate::config::{AliasConfig, CentralConfig, DnssecConfig, Settings, TokenConfig, ZonesConfig};
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::remote::policy::PolicyEnforcer;
 use crate::store::Store;
@@ -82,7 +81,7 @@ pub struct CentralService {
     clock: Clock,
     pub(crate) policy: PolicyEnforcer,
     config: Arc<CentralConfig>,
-    masters: Arc<MastersConfig>,
+    masters: Arc<MasterGuard>,
     host_lookups: Arc<HostLookups>,
     dnssec: Arc<DnssecConfig>,
     alias: Arc<AliasConfig>,
@@ -143,7 +142,7 @@ impl CentralService {
             clock,
             policy,
             config: Arc::new(settings.central.clone()),
-            masters: Arc::new(settings.masters.clone()),
+            masters: Arc::new(MasterGuard::new(settings)),
             host_lookups: Arc::default(),
             dnssec: Arc::new(settings.dnssec.clone()),
             alias: Arc::new(settings.alias.clone()),

@@ -318,8 +318,8 @@ pub(super) fn not_a_secondary() -> Fault {
     Fault::invalid("bad_request", "Only SECONDARY zones are transferred from masters")
 }
 
-pub(super) fn master_not_allowed(master: &HostPort) -> Fault {
-    let message = format!("The master {master} has no address that the operator allows (allow_masters)");
+pub(super) fn master_not_allowed(master: &HostPort, remedy: &str) -> Fault {
+    let message = format!("The master {master} has no allowed address; {remedy}");
     Fault::invalid("master_not_allowed", message)
 }
 

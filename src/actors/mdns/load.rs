@@ -20,7 +20,7 @@ use super::batched_loads::{InitialLoads, UpdateLoads};
 use super::build::{build_zone, by_journal, read_zone};
 use super::changed_zones::{Change, ChangedZones};
 use super::ixfr_cache::{IxfrCache, is_small};
-use super::pools::PoolWatcher;
+use super::pools::{PoolRule, PoolWatcher};
 use super::read;
 use crate::dns::authority::zone_table::ZoneTable;
 use crate::dns::wire::QName;
@@ -106,7 +106,7 @@ pub(super) struct Stale {
 }
 
 impl Loader {
-    pub(super) fn new(store: Store, zone_table: Arc<ZoneTable>, whole: bool) -> Self {
+    pub(super) fn new(store: Store, zone_table: Arc<ZoneTable>, whole: bool, pools: PoolRule) -> Self {
         Self {
             store,
             zone_table,
@@ -118,7 +118,7 @@ impl Loader {
             initial_loads: InitialLoads::default(),
             update_loads: UpdateLoads::default(),
             distrusted: Mutex::default(),
-            pools: PoolWatcher::default(),
+            pools: PoolWatcher::new(pools),
             changed: ChangedZones::default(),
         }
     }

@@ -38,6 +38,7 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+pub(crate) use self::pools::PoolRule;
 use crate::actors::central::api::Central;
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
@@ -111,7 +112,12 @@ impl MdnsService {
         limiter.set(settings.api.update_limits());
         let visibility = Visibility::new(settings.central.default_pool_id, options.pools.clone(), Vec::new());
         let zone_table = Arc::new(ZoneTable::bounded(options.max_memory, visibility));
-        let loader = Arc::new(Loader::new(store, Arc::clone(&zone_table), config.answer_queries));
+        let loader = Arc::new(Loader::new(
+            store,
+            Arc::clone(&zone_table),
+            config.answer_queries,
+            PoolRule::new(settings),
+        ));
         let updates = central.map(|central| {
             let catch_up = CatchUp::new(Arc::clone(&loader), options.update_wait);
             Arc::new(UpdateForwarder::new(

@@ -1,26 +1,113 @@
-//! Follows the pools, whose names and targets decide what unsigned requests see.
+//! Follows the pools, whose names and servers decide what unsigned requests see, and who may transfer.
 //!
 //! Invariants: reads are serialized, so an older one never replaces a newer one. A pool is logged once each time it
 //! becomes hidden.
 
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use tokio::sync::Mutex;
 
+use crate::config::Settings;
 use crate::dns::authority::zone_table::ZoneTable;
-use crate::domain::pool::visibility::{PoolSummary, Visibility};
+use crate::dns::client::server_addresses::{self, Addresses, ServerAddresses};
+use crate::domain::ids::PoolId;
+use crate::domain::pool::Pool;
+use crate::domain::pool::visibility::{self, PoolSummary, Visibility};
 use crate::store::repo::admin::tsig_keys;
-use crate::store::repo::pools;
+use crate::store::repo::pools::{self, Stamp};
 use crate::store::{Store, StoreError};
 
-#[derive(Debug, Default)]
-pub(super) struct PoolWatcher(Mutex<()>);
+/// What the pools' servers mean to one mdns.
+#[derive(Debug)]
+pub(crate) struct PoolRule {
+    listen: Vec<SocketAddr>,
+    default: PoolId,
+    /// `[mdns] pools` decides which pools are visible.
+    has_list: bool,
+    shows_every_native_pool: bool,
+    allows_pool_servers: bool,
+    addresses: ServerAddresses,
+}
+
+impl PoolRule {
+    pub(crate) fn new(settings: &Settings) -> Self {
+        Self {
+            listen: settings.mdns.listen.clone(),
+            default: settings.central.default_pool_id,
+            has_list: settings.mdns_options.pools.is_some(),
+            shows_every_native_pool: settings.has_open_defaults(),
+            allows_pool_servers: settings.mdns.allow_pool_servers,
+            addresses: ServerAddresses::default(),
+        }
+    }
+
+    /// Returns one summary for each pool, in their order. It resolves only the names that a decision depends on.
+    pub(crate) async fn summaries(&self, pools: &[Pool]) -> Vec<PoolSummary> {
+        let mut hosts = BTreeSet::new();
+        for pool in pools {
+            hosts.extend(self.transferring_hosts(pool));
+            if self.depends_on_nameservers(pool) {
+                hosts.extend(pool.nameservers.iter().map(|server| server.at.host.clone()));
+            }
+        }
+        let addresses = self.addresses.of(hosts).await;
+        pools.iter().map(|pool| self.summary(pool, &addresses)).collect()
+    }
+
+    fn summary(&self, pool: &Pool, addresses: &Addresses) -> PoolSummary {
+        let mut secondaries = visibility::secondaries(&pool.attributes);
+        secondaries
+            .extend(self.transferring_hosts(pool).iter().filter_map(|host| addresses.get(host)).flatten());
+        let names_this_mdns = match self.depends_on_nameservers(pool) {
+            true => self.is_among_nameservers(pool, addresses),
+            false => pool.has_native_target(),
+        };
+        PoolSummary { id: pool.id, name: pool.name.clone(), names_this_mdns, secondaries }
+    }
+
+    fn transferring_hosts(&self, pool: &Pool) -> Vec<String> {
+        if self.allows_pool_servers { pool.transferring_hosts() } else { Vec::new() }
+    }
+
+    fn depends_on_nameservers(&self, pool: &Pool) -> bool {
+        !self.has_list && !self.shows_every_native_pool && pool.id != self.default && pool.has_native_target()
+    }
+
+    fn is_among_nameservers(&self, pool: &Pool, addresses: &Addresses) -> bool {
+        let own = server_addresses::of_interfaces();
+        let is_this_mdns =
+            |server| self.listen.iter().any(|listener| visibility::reaches(server, *listener, &own));
+        pool.nameservers.iter().any(|server| {
+            let mut of_server = addresses.get(&server.at.host).into_iter().flatten();
+            of_server.any(|address| is_this_mdns(SocketAddr::new(*address, server.at.port)))
+        })
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct PoolWatcher {
+    rule: PoolRule,
+    /// The pools as they were last read.
+    last: Mutex<(Vec<Stamp>, Vec<Pool>)>,
+}
 
 impl PoolWatcher {
-    /// Reads the pools, and updates the table's filter if they changed.
+    pub(super) fn new(rule: PoolRule) -> Self {
+        Self { rule, last: Mutex::default() }
+    }
+
+    /// Reads the pools, and updates the table's filter if they or their servers' addresses changed.
     pub(super) async fn refresh(&self, store: &Store, zone_table: &ZoneTable) -> Result<(), StoreError> {
-        let _serialized = self.0.lock().await;
-        let found = store.read(|tx| Box::pin(pools::summaries(tx))).await?;
+        let mut last = self.last.lock().await;
+        let stamps = store.read(|tx| Box::pin(pools::stamps(tx))).await?;
+        if stamps != last.0 {
+            let mut pools = store.read(|tx| Box::pin(pools::list(tx))).await?;
+            pools.sort_by(|one, other| one.name.cmp(&other.name));
+            *last = (stamps, pools);
+        }
+        let found = self.rule.summaries(&last.1).await;
         let old = zone_table.filter().visibility();
         if old.pools() == found.as_slice() {
             return Ok(());

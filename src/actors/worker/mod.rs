@@ -96,7 +96,7 @@ impl WorkerService {
     /// Creates an idle worker. Fails if `worker.xfr.tls_ca_file` is unusable.
     pub(crate) fn from_settings(settings: &Settings, dependencies: WorkerDependencies) -> io::Result<Self> {
         let config = &settings.worker;
-        let master_access = MasterAccess::new(&settings.masters)?;
+        let master_access = MasterAccess::new(settings)?;
         let limit = config.max_propagations.clamp(1, Semaphore::MAX_PERMITS);
         let throttle = Throttle::new(config.batch_window_max);
         let secondaries = Secondaries::new(dependencies.transfers, master_access, config.xfr.max_running);

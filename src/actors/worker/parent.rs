@@ -11,7 +11,7 @@ use crate::transport::{Cx, Fault, Handle, Open};
 
 impl Handle<AskParent> for WorkerService {
     async fn handle(&self, _cx: &Cx, m: AskParent) -> Result<Open<Result<Parent, String>>, Fault> {
-        let is_allowed = |address| self.core.secondaries.access.config.allows(address);
+        let is_allowed = |address| self.core.secondaries.access.config.lists(address);
         let asked = ask_parent(self.core.ctx.exchange.as_ref(), &m.resolvers, &m.zone, is_allowed);
         Ok(Open(timeout(PARENT_TIMEOUT, asked).await.unwrap_or_else(|_| Err("the lookups timed out".into()))))
     }

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::{Parser, Subcommand};
 use ordain::actors::central::pools::apply::Change;
-use ordain::config::Config;
 use ordain::config::files::pool_file::PoolSpec;
+use ordain::config::{Config, Settings};
 use ordain::deployment::{open_store, read_pools};
 use ordain::domain::ids::PoolId;
 use ordain::migration::import_tlds;
@@ -141,7 +141,7 @@ impl Manage {
             }
             Category::Service(ServiceAction::Clean) => service::list_or_clean(&from, true),
             Category::Database(action) => {
-                let config = from.load()?;
+                let config = from.load_settings()?;
                 cli::run_in_system(action.run(&config))
             }
             Category::Pool(action) => {
@@ -153,7 +153,7 @@ impl Manage {
 }
 
 impl Database {
-    async fn run(self, config: &Config) -> anyhow::Result<()> {
+    async fn run(self, config: &Settings) -> anyhow::Result<()> {
         let store = match self {
             Self::Sync | Self::Upgrade { .. } => open_store(config).await?,
             _ => cli::inspect::open_unchecked(config).await?,
@@ -162,13 +162,13 @@ impl Database {
         let shown =
             |version| if version == latest { format!("{version} (head)") } else { format!("{version}") };
         match self {
-            Self::Sync => Ok(cli::migrate(config, &store).await?),
+            Self::Sync => Ok(cli::upgrade(config, &store).await?),
             Self::Upgrade { revision } => {
                 anyhow::ensure!(
                     matches!(revision.as_str(), "head" | "heads") || revision == latest.to_string(),
                     "cannot upgrade to {revision}: the only possible revision is head, which is {latest}"
                 );
-                Ok(cli::migrate(config, &store).await?)
+                Ok(cli::upgrade(config, &store).await?)
             }
             Self::Version => {
                 let current = store.schema_version().await?.map(|version| shown(version) + " ");

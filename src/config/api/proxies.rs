@@ -1,4 +1,4 @@
-//! The key of `[api]` that says which forwarding header the proxies write.
+//! The keys of `[api]` that say which forwarding headers are used.
 
 use serde_json::Value;
 
@@ -38,12 +38,15 @@ impl Setting for ProxyHeader {
 }
 
 section! {
-    /// `[api] trusted_proxy_header`
+    /// Further keys of `[api]`.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub(crate) struct ProxyConfig {
         /// The header in which trusted_proxies name the client: X-Forwarded-For or Forwarded. The other one is
         /// then never trusted. If this is unset, either is read, and a request in which they disagree has an
         /// unknown client.
         pub(crate) trusted_proxy_header: Option<ProxyHeader> = optional(ProxyHeader::XForwardedFor);
+        /// Let the forwarding headers of any address shape the links in the response, as Designate does. A client's
+        /// address still counts only from trusted_proxies.
+        pub(crate) links_from_any_address: bool = get(false);
     }
 }

@@ -22,6 +22,7 @@ use serde_json::Value;
 
 use self::mapper::{Mapper, Problem};
 use self::options::Options;
+pub(super) use self::services::own_option;
 use super::load::{ConfigError, Sources, host_name};
 use super::parse::reader::read_tree;
 use super::{Config, Settings, ValidationError};
@@ -189,7 +190,8 @@ impl Files {
         let is_overridden = |key: &str| has(&overridden, key);
         problems.retain(|problem| !is_overridden(&problem.key));
         merge(&mut tree, overridden.clone());
-        let (settings, findings) = read_tree(with_host(tree.clone()), Settings::read);
+        let (mut settings, findings) = read_tree(with_host(tree.clone()), Settings::read);
+        settings.written.is_designate = true;
         for ValidationError { path: key, problem } in findings.errors {
             if problems.iter().all(|known| known.key != key) {
                 let origin = origins.get(&key).filter(|_| !is_overridden(&key));

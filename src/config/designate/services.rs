@@ -10,7 +10,13 @@ use crate::config::{AdminExtension, TaskName};
 
 const API: &str = "service:api";
 const WORKER: &str = "service:worker";
-const ANYWHERE: [&str; 2] = ["0.0.0.0/0", "::/0"];
+/// The lists that Designate lacks, because it admits everyone, with the options that set them.
+const OWN_OPTIONS: [(&str, (&str, &str)); 4] = [
+    ("api.trusted_proxies", ("oslo_middleware", "trusted_proxies")),
+    ("mdns.allow_transfer", ("service:mdns", "allow_transfer")),
+    ("mdns.pools", ("service:mdns", "pools")),
+    ("worker.xfr.allow_masters", (WORKER, "allow_masters")),
+];
 /// The periodic tasks that `enabled_tasks` can turn off. Ordain cannot work without its others.
 const OPTIONAL_TASKS: [(&str, TaskName); 5] = [
     ("zone_purge", TaskName::ZonePurge),
@@ -32,20 +38,30 @@ pub(super) fn map(m: &mut Mapper) {
     api(m);
     policy(m);
     m.copy(("service:mdns", "listen"), "mdns.listen", |text| addresses(text, 5354));
-    // Designate's mdns has no address filter, and its file does not list the name servers.
-    m.set("mdns.allow_transfer", ANYWHERE.to_vec());
+    // Designate's file does not list the name servers, but its pools do.
+    m.set("mdns.allow_transfer", Vec::<String>::new());
+    m.set("mdns.allow_pool_servers", true);
+    for (key, option) in OWN_OPTIONS {
+        m.copy(option, key, list);
+    }
     soa_refresh(m);
     propagation_timeout(m);
     tasks(m);
     sink(m);
 }
 
+/// The section and the name of the option for one of Ordain's own keys.
+pub(in crate::config) fn own_option(key: &str) -> Option<(&'static str, &'static str)> {
+    OWN_OPTIONS.into_iter().find(|(own, _)| *own == key).map(|(_, option)| option)
+}
+
 fn api(m: &mut Mapper) {
     m.copy((API, "listen"), "api.listen", |text| addresses(text, 9001));
     if m.is_on(("oslo_middleware", "enable_proxy_headers_parsing"), "api.enable_proxy_headers_parsing") {
         m.set("api.enable_proxy_headers_parsing", true);
-        // oslo.middleware accepts the headers from any client.
-        m.set("api.trusted_proxies", ANYWHERE.to_vec());
+        // oslo.middleware accepts the headers from any client, and Designate uses them only for links.
+        m.set("api.links_from_any_address", true);
+        m.set("api.trusted_proxies", Vec::<String>::new());
     }
     if let Some(Found { place, value: false }) = m.get((API, "enable_api_v2"), "api.listen", boolean) {
         m.warn(&place, "has no effect: the v2 API is always served");

@@ -168,6 +168,7 @@ pub(super) fn hint(section: &str, key: &str) -> Option<&'static str> {
         }
         (DEFAULT, "root_helper" | "root-helper") => "Ordain speaks the rndc protocol itself",
         ("default", _) => "the section is spelled [DEFAULT]",
+        ("mdns", _) => "the section is spelled [service:mdns]",
         ("database", _) => "Designate's database is set in [storage:sqlalchemy]",
         ("keystone_authtoken", key) if key.starts_with("memcache") => "each API process caches tokens itself",
         (_, "insecure") => "certificates are always verified, so set the CA file",

@@ -75,7 +75,7 @@ fn maps_a_shared_file() {
     let api = &settings.api;
     assert_eq!(api.listen, ["127.0.0.1:9011".parse().unwrap(), "[::1]:9001".parse().unwrap()]);
     assert_eq!((api.api_base_uri.as_str(), api.enable_host_header), ("https://dns.example.net/", false));
-    assert!(api.trusted_proxies.iter().any(|network| network.contains([192, 0, 2, 1].into())));
+    assert!(api.trusted_proxies.is_empty() && settings.proxies.links_from_any_address);
     assert_eq!(settings.auth.strategy, AuthStrategy::Keystone);
     assert_eq!(settings.auth.keystone.password.secret(), "s3$cret # kept");
     assert_eq!(settings.keystone.user_domain_id.as_deref(), Some("default"));

@@ -24,8 +24,10 @@ section! {
         /// Answer all authoritative queries. If false, only SOA queries, zone transfers and NOTIFY are
         /// handled.
         pub answer_queries: bool = get(true);
-        /// CIDR blocks allowed to transfer zones. Must include the name servers of the pools.
+        /// CIDR blocks allowed to transfer zones without a TSIG key.
         pub allow_transfer: Vec<Network> = get(Network::loopback());
+        /// Also allow transfers to the hosts in the nameservers, targets and also_notifies of the visible pools.
+        pub allow_pool_servers: bool = get(false);
         /// Refuse queries and zone transfers that are not TSIG-signed. Does not apply to NOTIFY.
         pub query_enforce_tsig: bool = get(false);
         /// Maximum recordset changes in an IXFR response. Beyond it the full zone is sent.

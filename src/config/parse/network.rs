@@ -26,10 +26,22 @@ impl Network {
         ]
     }
 
+    /// The blocks of all IPv4 and all IPv6 addresses.
+    pub(crate) const fn everywhere() -> [Self; 2] {
+        [
+            Self(IpNet::new_assert(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0)),
+            Self(IpNet::new_assert(IpAddr::V6(Ipv6Addr::UNSPECIFIED), 0)),
+        ]
+    }
+
     /// Returns true if the block contains the address. IPv4-mapped IPv6 addresses are treated as IPv4.
     #[must_use]
     pub fn contains(&self, address: IpAddr) -> bool {
         self.0.contains(&address.to_canonical())
+    }
+
+    pub(crate) fn has_every_address(&self) -> bool {
+        self.0.prefix_len() == 0
     }
 
     /// Returns true if the block can belong to one organisation: at most an IPv4 /8, an IPv6 /32, or private.

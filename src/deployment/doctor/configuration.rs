@@ -7,7 +7,8 @@ use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
 use crate::config::{AuthStrategy, CoordinatorKind, DatabaseUrl, Settings, TransportKind};
 use crate::deployment::{
-    ServiceName, SinkOptions, StartError, file_warnings, open_api_finding, open_api_warning, pools,
+    ServiceName, SinkOptions, StartError, file_warnings, former_defaults, open_api_finding, open_api_warning,
+    pools,
 };
 use crate::domain::service::check::Check;
 use crate::domain::service::setup::on_host;
@@ -37,6 +38,7 @@ pub fn warnings(settings: &Settings, services: Option<&[ServiceName]>) -> Result
     let may_run = |service| services.is_none_or(|services| services.contains(&service));
     let mut warnings = file_warnings(settings)?;
     warnings.extend(open_api_warning(settings).filter(|_| may_run(ServiceName::Api)));
+    warnings.extend(former_defaults::of_configuration(settings, services));
     let tasks = recovery_warning(&settings.producer).filter(|_| may_run(ServiceName::Producer));
     warnings.extend(tasks.map(|warning| warning.to_string()));
     let mut report = services.map(|services| layout(settings, services)).unwrap_or_default();

@@ -4,19 +4,18 @@ use std::io::ErrorKind;
 use std::net::{SocketAddr, UdpSocket};
 
 use super::{Process, Report, all, resolve, servers};
+use crate::actors::mdns::PoolRule;
 use crate::config::Settings;
 use crate::deployment::ServiceName;
 use crate::dns::client::ExchangeError;
 use crate::domain::dns::host_port::HostPort;
-use crate::domain::pool::Target;
 use crate::domain::pool::options::CA_PEM;
 use crate::domain::pool::survey::PoolSurvey;
-use crate::domain::pool::visibility::{self, PoolSummary, Visibility};
+use crate::domain::pool::visibility::Visibility;
+use crate::domain::pool::{Pool, Target};
 use crate::domain::service::check::Check;
 
 const CHECK: Check = Check::Transfers;
-/// The drivers of servers that normally transfer from the address at which they get NOTIFY.
-const OWN_SERVERS: [&str; 4] = ["bind9", "catalog", "nsd4", "pdns4"];
 
 pub(super) async fn check(process: &Process<'_>, surveys: &[PoolSurvey]) -> Report {
     let (allowed, native) = tokio::join!(
@@ -28,7 +27,7 @@ pub(super) async fn check(process: &Process<'_>, surveys: &[PoolSurvey]) -> Repo
 
 pub(super) async fn check_targets(settings: &Settings, surveys: &[PoolSurvey]) -> Report {
     let targets = surveys.iter().flat_map(|survey| survey.pool.targets.iter().map(move |one| (survey, one)));
-    let targets = targets.filter(|(_, target)| !["native", "fake"].contains(&target.driver.as_str()));
+    let targets = targets.filter(|(_, target)| target.is_transferring());
     all(targets.map(|(survey, target)| may_transfer(settings, survey, target))).await
 }
 
@@ -55,16 +54,10 @@ async fn may_transfer(settings: &Settings, survey: &PoolSurvey, target: &Target)
             sign,
         );
     }
-    let has_native_target = pool.targets.iter().any(|target| target.driver == "native");
     let name = pool.name.trim_end_matches(super::pools::UNAPPLIED).to_owned();
-    let summary = PoolSummary {
-        id: pool.id,
-        name,
-        has_native_target,
-        secondaries: visibility::secondaries(&pool.attributes),
-    };
+    let summaries = PoolRule::new(settings).summaries(&[Pool { name, ..pool.clone() }]).await;
     let visibility =
-        Visibility::new(settings.central.default_pool_id, settings.mdns_options.pools.clone(), vec![summary]);
+        Visibility::new(settings.central.default_pool_id, settings.mdns_options.pools.clone(), summaries);
     if visibility.rank(pool.id).is_none() {
         for master in &target.masters {
             if is_own_address(settings, master).await {
@@ -74,7 +67,7 @@ async fn may_transfer(settings: &Settings, survey: &PoolSurvey, target: &Target)
         }
         return skipped("this mdns does not show the pool, and is none of its masters");
     }
-    if !is_joined && !OWN_SERVERS.contains(&target.driver.as_str()) {
+    if !is_joined && target.has_unknown_sources() {
         return skipped("the addresses from which this kind of target transfers are unknown");
     }
     let host = target.notify_at().host;
@@ -86,7 +79,7 @@ async fn may_transfer(settings: &Settings, survey: &PoolSurvey, target: &Target)
         return Report::passed(CHECK, format!("{place} is in [mdns] allow_transfer"));
     }
     if addresses.iter().any(|ip| visibility.is_secondary(*ip)) {
-        return Report::passed(CHECK, format!("{place} is in an attribute allow_transfer of the pool"));
+        return Report::passed(CHECK, format!("{place} may transfer as a server of the pool"));
     }
     let addresses = addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let fix = format!("add {addresses} to [mdns] allow_transfer and restart mdns, or {sign}");

@@ -46,7 +46,9 @@ use self::heartbeat::{CoordinatorName, Setup};
 use super::controls::Controls;
 use super::peers::Peers;
 use super::startup_retry::retry_with_backoff;
-use super::{Dependencies, StartError, connect, pools, singleton, telemetry, token_floor};
+use super::{
+    Dependencies, ServiceName, StartError, connect, former_defaults, pools, singleton, telemetry, token_floor,
+};
 use crate::actors::lifecycle::{Ended, Lifecycle, Tier};
 use crate::config::Settings;
 use crate::dns::server::Responder;
@@ -253,7 +255,8 @@ impl Assembly {
     }
 
     /// Waits for the database, migrates or checks its schema, and starts the health probe.
-    async fn await_store(&self, store: Store, only_reads: bool) -> Result<Store, StartError> {
+    async fn await_store(&self, store: Store, services: &[ServiceName]) -> Result<Store, StartError> {
+        let only_reads = !services.contains(&ServiceName::Central);
         let condition = self.health.condition(DATABASE);
         let mut probe =
             DatabaseProbe::new(&self.config, store.clone(), self.fitness.clone(), self.dependencies.clock);
@@ -263,6 +266,11 @@ impl Assembly {
         retry_with_backoff(&condition, || async {
             if !migrate || store.schema_version().await? >= Some(Store::latest_version()) {
                 return Ok(store.expect_schema().await?);
+            }
+            for warning in
+                former_defaults::check_before_migration(&self.config, Some(services), &store).await?
+            {
+                tracing::warn!("{warning}");
             }
             let migrated =
                 self.with_lock(&singleton::SCHEMA, |token| singleton::migrate(&store, token)).await;

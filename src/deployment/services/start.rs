@@ -21,6 +21,7 @@ use crate::store::Store;
 /// One start. A service has a health condition if this process runs it.
 struct Start {
     assembly: Arc<Assembly>,
+    services: Vec<ServiceName>,
     central: Option<Condition>,
     mdns: Option<Condition>,
     worker: Option<Condition>,
@@ -82,6 +83,7 @@ impl Start {
             worker: condition(ServiceName::Worker),
             producer: condition(ServiceName::Producer),
             api: condition(ServiceName::Api),
+            services: services.to_vec(),
             findings_store,
             mounted: CancellationToken::new(),
             pools_applied: CancellationToken::new(),
@@ -123,7 +125,7 @@ impl Start {
     async fn admit_database(&self, store: Store) -> Result<Admitted, StartError> {
         let assembly = &self.assembly;
         let has_central = self.central.is_some();
-        let store = assembly.await_store(store, !has_central).await?;
+        let store = assembly.await_store(store, &self.services).await?;
         let agreement = assembly.await_same_database(&store, has_central, self.mdns.is_some()).await;
         let Some(condition) = &self.central else { return Ok(Admitted { store, agreement, hosts: None }) };
         let hosts = Box::pin(assembly.await_database_of_hosts(&store)).await?;

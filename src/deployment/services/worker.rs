@@ -45,7 +45,7 @@ impl Assembly {
 
 /// Checks the CA file of `[worker.xfr]` without starting a worker.
 pub(super) fn check_ca_file(settings: &Settings) -> Result<(), StartError> {
-    MasterAccess::new(&settings.masters).map(drop).map_err(|error| invalid_ca_file(&error))
+    MasterAccess::new(settings).map(drop).map_err(|error| invalid_ca_file(&error))
 }
 
 fn invalid_ca_file(error: &std::io::Error) -> StartError {

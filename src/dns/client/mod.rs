@@ -11,6 +11,7 @@ mod notify;
 mod parent;
 mod poll;
 mod referral;
+pub(crate) mod server_addresses;
 mod signatures;
 mod socket;
 mod transfer;

@@ -20,7 +20,6 @@ use std::time::Duration;
 use async_trait::async_trait;
 use hickory_proto::op::{Message, OpCode, ResponseCode};
 use nix::libc;
-use nix::sys::socket::SockaddrStorage;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, UdpSocket};
@@ -110,7 +109,7 @@ impl Exchange for SocketExchange {
     }
 
     fn add_notify_sources(&self, addresses: Vec<IpAddr>) {
-        let own = own_addresses();
+        let own = super::server_addresses::of_interfaces();
         let mut sources = self.notify_sources.lock();
         for address in addresses.into_iter().filter(|address| own.contains(address)) {
             if !sources.contains(&address) {
@@ -220,18 +219,6 @@ async fn in_order(server: SocketAddr, sources: &[IpAddr]) -> Vec<Option<IpAddr>>
     ordered.retain(|source| *source != chosen);
     ordered.insert(if is_expected { 0 } else { ordered.len() }, None);
     ordered
-}
-
-/// The addresses of this host's interfaces. That an address can be bound proves nothing, because hosts with a floating
-/// address often allow any.
-fn own_addresses() -> Vec<IpAddr> {
-    let addresses =
-        nix::ifaddrs::getifaddrs().into_iter().flatten().filter_map(|interface| interface.address);
-    let ip = |address: SockaddrStorage| {
-        let v4 = address.as_sockaddr_in().map(|at| IpAddr::V4(at.ip()));
-        v4.or_else(|| address.as_sockaddr_in6().map(|at| IpAddr::V6(at.ip())))
-    };
-    addresses.filter_map(ip).collect()
 }
 
 async fn udp_socket(server: SocketAddr, source: Option<IpAddr>) -> io::Result<UdpSocket> {

@@ -78,7 +78,8 @@ impl Responder {
             } else if is_allowed {
                 "no zone of this name is served"
             } else {
-                "it is not signed, and the client is not in [mdns] allow_transfer"
+                "it is not signed, and the client is not in [mdns] allow_transfer, or in designate.conf \
+                 [service:mdns] allow_transfer"
             };
             return self.transfer_refused(request, peer, reason);
         };

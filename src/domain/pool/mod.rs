@@ -111,6 +111,34 @@ impl Pool {
         self.nameservers.iter().find(|server| is_ordain && server.at == target.notify_at())
     }
 
+    pub(crate) fn has_native_target(&self) -> bool {
+        self.targets.iter().any(|target| target.driver == "native")
+    }
+
+    /// The hosts that the pool names as servers of its zones, and that may therefore transfer them.
+    pub(crate) fn transferring_hosts(&self) -> Vec<String> {
+        let mut hosts = Vec::from_iter(self.nameservers.iter().map(|server| server.at.host.clone()));
+        hosts.extend(self.also_notifies.iter().map(|server| server.at.host.clone()));
+        for target in self.targets.iter().filter(|target| target.is_transferring()) {
+            hosts.extend(target.options.get("host").cloned());
+            if target.is_own_server() {
+                hosts.push(target.notify_at().host);
+                hosts.extend(target.options.get("rndc_host").cloned());
+            }
+        }
+        hosts
+    }
+
+    /// The hosts of the pool's name servers and of its mdns instances, which often trust Ordain's addresses.
+    pub(crate) fn own_hosts(&self) -> Vec<String> {
+        let mut hosts = Vec::from_iter(self.nameservers.iter().map(|server| server.at.host.clone()));
+        for target in &self.targets {
+            hosts.extend(target.masters.iter().map(|master| master.host.clone()));
+            hosts.extend(target.is_own_server().then(|| target.notify_at().host));
+        }
+        hosts
+    }
+
     /// A new pool without servers, which belongs to no project.
     pub(crate) const fn empty(id: PoolId, name: String, now: Timestamp) -> Self {
         Self {
@@ -147,6 +175,21 @@ impl Target {
         // Designate's nsd4 targets use `port` for the control connection.
         let port = port.filter(|port| self.driver != "nsd4" || *port != NSD_CONTROL_PORT);
         HostPort::new(host, port.unwrap_or(HostPort::DNS))
+    }
+
+    /// True if the target's server gets its zones by transfers from mdns.
+    pub(crate) fn is_transferring(&self) -> bool {
+        !["native", "fake"].contains(&self.driver.as_str())
+    }
+
+    /// True for a server that normally transfers from the address at which it gets NOTIFY, unlike a hosted service.
+    pub(crate) fn is_own_server(&self) -> bool {
+        ["bind9", "catalog", "nsd4", "pdns4"].contains(&self.driver.as_str())
+    }
+
+    /// True for a hosted service, whose addresses no pool can know.
+    pub(crate) fn has_unknown_sources(&self) -> bool {
+        self.is_transferring() && !self.is_own_server()
     }
 
     /// The value of an option that is true or false.

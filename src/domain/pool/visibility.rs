@@ -3,12 +3,13 @@
 //! A change of a pool's name or targets applies within `[mdns] follow_interval`.
 //!
 //! Invariants:
-//! - Without a list, these are the default pool and the pools with a `native` target. A list replaces that rule.
+//! - Without a list, these are the default pool and the native pools whose `nameservers` name this mdns. A list
+//!   replaces that rule.
 //! - For a name in several visible pools the default pool wins, and then the pool that is listed first.
 //!   Among the rest, the zone with the lowest id wins.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
@@ -30,13 +31,23 @@ pub(crate) fn secondaries(attributes: &BTreeMap<String, String>) -> BTreeSet<IpA
     values.filter_map(|(_, value)| ns_addresses::parse(value)).flat_map(|(_, addresses)| addresses).collect()
 }
 
+/// True if a query to `server` arrives at `listener`, on a host with the addresses `own`.
+pub(crate) fn reaches(server: SocketAddr, listener: SocketAddr, own: &[IpAddr]) -> bool {
+    let has_family = listener.is_ipv6() || server.is_ipv4();
+    let is_own = server.ip().is_loopback() || own.contains(&server.ip());
+    let is_covered = listener.ip().is_unspecified() && has_family && is_own;
+    server.port() == listener.port() && (server.ip() == listener.ip() || is_covered)
+}
+
 /// What decides whether a pool is visible, and to whom it is transferred.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PoolSummary {
     pub(crate) id: PoolId,
     pub(crate) name: String,
-    pub(crate) has_native_target: bool,
-    /// See [`secondaries`].
+    /// The pool has a `native` target, and asks this mdns to serve it. Local copies store this under its former name.
+    #[serde(rename = "has_native_target")]
+    pub(crate) names_this_mdns: bool,
+    /// The addresses that the pool allows to transfer zones.
     #[serde(default)]
     pub(crate) secondaries: BTreeSet<IpAddr>,
 }
@@ -64,7 +75,7 @@ impl Visibility {
         };
         let rank = |pool: &PoolSummary| match list {
             Some(_) => listed(&|entry| pool.is_named_by(entry)),
-            None => pool.has_native_target.then_some(1),
+            None => pool.names_this_mdns.then_some(1),
         };
         let ranks: HashMap<_, _> = pools.iter().map(|pool| (pool.id, rank(pool))).collect();
         let shows_default = list.is_none()
@@ -140,7 +151,7 @@ mod tests {
         let pool = |id, name: &str| PoolSummary {
             id,
             name: name.into(),
-            has_native_target: name == "own",
+            names_this_mdns: name == "own",
             secondaries: BTreeSet::new(),
         };
         let pools =
@@ -165,13 +176,31 @@ mod tests {
     }
 
     #[test]
+    fn wildcard_listener_is_reached_only_at_the_hosts_own_addresses() {
+        let own = [IpAddr::from([192, 0, 2, 1])];
+        for (server, listener, expected) in [
+            ("192.0.2.1:53", "192.0.2.1:53", true),
+            ("192.0.2.1:53", "0.0.0.0:53", true),
+            ("192.0.2.1:53", "[::]:53", true),
+            ("127.0.0.1:53", "0.0.0.0:53", true),
+            ("[::1]:53", "0.0.0.0:53", false),
+            ("192.0.2.2:53", "0.0.0.0:53", false),
+            ("192.0.2.1:5354", "192.0.2.1:53", false),
+            ("127.0.0.2:53", "127.0.0.1:53", false),
+        ] {
+            let found = reaches(server.parse().unwrap(), listener.parse().unwrap(), &own);
+            assert_eq!(found, expected, "{server} at {listener}");
+        }
+    }
+
+    #[test]
     fn only_a_visible_pool_allows_its_secondaries() {
         let pool = |id, address: &str| {
             let attributes = [(String::from("allow_transfer_1"), format!("ns.example. {address}"))].into();
             PoolSummary {
                 id,
                 name: String::new(),
-                has_native_target: false,
+                names_this_mdns: false,
                 secondaries: secondaries(&attributes),
             }
         };

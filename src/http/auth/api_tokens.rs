@@ -47,8 +47,15 @@ pub(super) fn check_networks(api: &Api, caller: &Identity, request: &RequestHead
         return Ok(());
     }
     let mut networks = caller.networks().filter_map(|network| network.parse::<Network>().ok());
+    let is_forwarded =
+        ["forwarded", "x-forwarded-for"].iter().any(|name| request.headers().contains_key(*name));
+    let is_unlisted_proxy =
+        |client| is_forwarded && request.peer_addr.is_some_and(|peer| peer.ip().to_canonical() == client);
     let from = match api.origin(request).client {
         Some(client) if networks.any(|network| network.contains(client)) => return Ok(()),
+        Some(client) if is_unlisted_proxy(client) => {
+            format!("{client}; if that is a proxy, the operator can add it to trusted_proxies")
+        }
         Some(client) => client.to_string(),
         None => String::from("an unknown address: check the Forwarded and X-Forwarded-For headers"),
     };

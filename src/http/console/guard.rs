@@ -1,4 +1,4 @@
-//! Keeps the pages of other sites from using an API that has no authentication.
+//! Keeps strangers, and the pages of other sites, from using an API that has no authentication.
 //!
 //! A read after DNS rebinding is recognised only by `User-Agent`, which some browsers let a page replace.
 //!
@@ -6,17 +6,22 @@
 //! opens could send a request to this address, either directly or after pointing its own host name here (DNS
 //! rebinding). The checks rest on `Origin` and `Sec-Fetch-Site`, which a page can neither set nor remove.
 //!
-//! Invariants: requests of other clients than browsers, and of origins in `[cors] allowed_origin`, always pass.
+//! Invariants:
+//! - Without a written strategy, only a client on loopback passes, and only if nothing shows a proxy.
+//! - Otherwise, requests of other clients than browsers, and of origins in `[cors] allowed_origin`, always pass.
 
 use std::net::IpAddr;
 
 use actix_web::dev::RequestHead;
-use actix_web::http::Uri;
+use actix_web::http::{Uri, Version};
 
 use crate::http::Api;
 use crate::http::auth::noauth::header;
 use crate::http::error::ApiError;
 use crate::transport::Fault;
+
+const NO_STRATEGY: &str = "This API has no authentication, so it serves only clients on loopback that use no proxy; \
+    add [auth] strategy = \"token\" to its configuration, or strategy = \"none\" to make every client an admin";
 
 #[derive(Debug, PartialEq, Eq)]
 enum Refusal {
@@ -24,10 +29,13 @@ enum Refusal {
     UnknownHost,
 }
 
-/// Refuses a request that a page of another site may have caused.
-pub(crate) fn check(api: &Api, request: &RequestHead) -> Result<(), ApiError> {
+/// Refuses a request that a stranger, or a page of another site, may have caused.
+pub(crate) fn check(api: &Api, request: &RequestHead, is_over_network: bool) -> Result<(), ApiError> {
     if api.auth.is_by_token() {
         return Ok(());
+    }
+    if api.serves_only_local_clients && is_over_network && !is_local(request) {
+        return Err(Fault::forbidden("forbidden", NO_STRATEGY).into());
     }
     let is_own_name = |name: &str| {
         api.console.config.browser_hosts.iter().any(|own| own.eq_ignore_ascii_case(name))
@@ -45,6 +53,23 @@ pub(crate) fn check(api: &Api, request: &RequestHead) -> Result<(), ApiError> {
         ),
     };
     Err(fault.into())
+}
+
+/// Without any options, nginx adds no header but speaks HTTP/1.0, and HAProxy passes on the public host name.
+fn is_local(request: &RequestHead) -> bool {
+    // The peer is unknown if it has already reset the connection. Its request can still be read.
+    let Some(peer) = request.peer_addr else { return false };
+    let is_of_proxy =
+        |name: &str| ["forwarded", "via", "x-real-ip"].contains(&name) || name.starts_with("x-forwarded-");
+    let is_local_host = |name: String| match name.trim_matches(['[', ']']).parse::<IpAddr>() {
+        Ok(address) => address.to_canonical().is_loopback() || address.is_unspecified(),
+        Err(_) => name == "localhost",
+    };
+    let host = header(request.headers(), "host").and_then(|host| host_of(&format!("http://{host}")));
+    peer.ip().to_canonical().is_loopback()
+        && request.version != Version::HTTP_10
+        && !request.headers().keys().any(|name| is_of_proxy(name.as_str()))
+        && host.is_some_and(is_local_host)
 }
 
 fn refusal(request: &RequestHead, allowed: &[String], is_own_name: impl Fn(&str) -> bool) -> Option<Refusal> {
@@ -92,6 +117,32 @@ mod tests {
         let request = headers.iter().fold(request, |request, header| request.insert_header(*header));
         let allowed = [String::from("https://dashboard.example")];
         refusal(request.to_http_request().head(), &allowed, |name| name == "dns.example")
+    }
+
+    #[test]
+    fn only_a_direct_request_on_loopback_is_local() {
+        let from = |peer: &str| {
+            TestRequest::default().peer_addr(peer.parse().unwrap()).insert_header(("host", "localhost:9001"))
+        };
+        let local = || from("127.0.0.1:1");
+        for (request, expected) in [
+            (local(), true),
+            (from("[::1]:1").insert_header(("host", "[::1]:9001")), true),
+            (from("[::ffff:127.0.0.1]:1").insert_header(("host", "0.0.0.0:9001")), true),
+            (from("192.0.2.1:1"), false),
+            (TestRequest::default().insert_header(("host", "localhost:9001")), false),
+            (local().version(Version::HTTP_10), false),
+            (local().insert_header(("host", "dns.example")), false),
+            (local().insert_header(("host", "192.0.2.53:9001")), false),
+            (local().insert_header(("forwarded", "for=127.0.0.1")), false),
+            (local().insert_header(("x-forwarded-for", "127.0.0.1")), false),
+            (local().insert_header(("x-forwarded-proto", "https")), false),
+            (local().insert_header(("x-real-ip", "192.0.2.1")), false),
+            (local().insert_header(("via", "1.1 proxy")), false),
+        ] {
+            let request = request.to_http_request();
+            assert_eq!(is_local(request.head()), expected, "{request:?}");
+        }
     }
 
     #[test]

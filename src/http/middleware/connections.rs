@@ -42,6 +42,11 @@ pub(crate) struct Connections {
     counters: Arc<Counters>,
 }
 
+/// Marks every connection, unlike a call from the same process. The peer's address does not tell them apart, because it
+/// is unknown if the client resets the connection before that is accepted.
+#[derive(Debug)]
+pub(super) struct OverNetwork;
+
 /// A duplicate handle of the socket, and when it became idle (`None` while a request is being handled).
 #[derive(Debug)]
 pub(crate) struct Connection {
@@ -79,6 +84,7 @@ impl Connections {
 
     /// Registers a new connection. If the process is out of file descriptors, the connection is not monitored.
     pub(crate) fn opened(&self, io: &dyn Any, data: &mut Extensions) {
+        data.insert(OverNetwork);
         data.insert(self.counters.connection());
         let Some(io) = io.downcast_ref::<actix_web::rt::net::TcpStream>() else { return };
         let Ok(handle) = io.as_fd().try_clone_to_owned() else { return };

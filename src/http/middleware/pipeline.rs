@@ -19,6 +19,7 @@ use actix_web::middleware::Next;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, ResponseError as _, web};
 use tokio::time::Instant;
 
+use super::connections::OverNetwork;
 use super::kind::Kind;
 use super::observe::Observation;
 use super::sending::hold_until_sent;
@@ -166,7 +167,7 @@ async fn prepare(
     if request.method() == Method::OPTIONS {
         return Ok(Step::Answer(HttpResponse::Ok().finish()));
     }
-    console::guard::check(&api, request.head())?;
+    console::guard::check(&api, request.head(), request.conn_data::<OverNetwork>().is_some())?;
     let length = request.headers().get(CONTENT_LENGTH).and_then(|value| value.to_str().ok());
     let length = length.and_then(|digits| digits.parse::<u64>().ok());
     let max_bytes = api.settings.body_limit(request.path()) as u64;

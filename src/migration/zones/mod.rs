@@ -24,8 +24,10 @@ use super::keys::Keys;
 use super::pools::Pools;
 use super::source::Source;
 use super::target::{Batch, Output, TableRows};
+use crate::actors::master_guard::MasterGuard;
 use crate::clock::Clock;
 use crate::dns::client::SocketExchange;
+use crate::dns::client::server_addresses::ServerAddresses;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::{PoolId, RecordsetId, ZoneId};
 use crate::domain::zone::ZoneKind;
@@ -44,6 +46,7 @@ pub(super) struct Context<'a> {
     pub(super) pools: &'a Pools,
     pub(super) keys: &'a Keys,
     pub(super) index: &'a ZoneIndex,
+    pub(super) masters: &'a MasterGuard,
     pub(super) default_pool: PoolId,
     /// Designate's mdns.
     pub(super) verify: Option<&'a HostPort>,
@@ -66,6 +69,7 @@ pub(super) async fn copy(
     let mut after = String::new();
     cx.findings.observer.progress(0, cx.index.len());
     while let Some((last, mut drafts)) = page::read(source, cx, &after, size).await? {
+        check_masters(cx, &drafts).await;
         poller.poll_all(&mut drafts).await;
         if let Some(mdns) = cx.verify {
             verify::transfer_all(&exchange, mdns, cx, &mut drafts).await;
@@ -81,6 +85,28 @@ pub(super) async fn copy(
     writer.flush().await;
     poller.report(cx.findings);
     Ok(())
+}
+
+/// Warns of each secondary zone that no worker would refresh.
+async fn check_masters(cx: &Context<'_>, drafts: &[Draft]) {
+    let zones = Vec::from_iter(
+        drafts.iter().map(|draft| &draft.zone).filter(|zone| zone.kind == ZoneKind::Secondary),
+    );
+    if zones.is_empty() {
+        return;
+    }
+    let rule = cx.masters.rule(cx.pools.all()).await;
+    let hosts = zones.iter().flat_map(|zone| &zone.masters).map(|master| master.host.clone());
+    let addresses = ServerAddresses::default().of(hosts.collect()).await;
+    for zone in zones {
+        let of_zone = zone.masters.iter().filter_map(|master| addresses.get(&master.host)).flatten();
+        let of_zone = Vec::from_iter(of_zone.copied());
+        if rule.refuses_all(&of_zone) {
+            let problem =
+                format!("would expire, because none of {of_zone:?} may be a master; {}", cx.masters.remedy());
+            cx.findings.warn(format!("zone {}", zone.name), problem);
+        }
+    }
 }
 
 /// Collects rows into batches.

@@ -85,7 +85,7 @@ async fn rolling_api_restart_behind_haproxy_fails_no_request() {
     let api = |at| {
         format!(
             "{common}api.listen = [\"{at}\"]\napi.drain_delay = \"4s\"\napi.enable_proxy_headers_parsing = true\n\
-             log.level = \"info,ordain::http=debug\"\n"
+             auth.strategy = \"none\"\nlog.level = \"info,ordain::http=debug\"\n"
         )
     };
     let mut apis = [("first", first), ("second", second)].map(|(name, at)| {

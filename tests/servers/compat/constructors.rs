@@ -97,7 +97,7 @@ fn local_central_has_the_newer_keys_only_if_it_gets_the_settings() {
     let tree = json!({"worker": {"xfr": {"allow_masters": ["127.0.0.1/32"]}}});
     let mut settings = Settings::from_tree(tree).unwrap();
     settings.database.url = DatabaseUrl::SqliteFile(file.clone());
-    let masters = vec![HostPort::new("127.0.0.2", 53)];
+    let masters = vec![HostPort::new("198.51.100.2", 53)];
     let secondary =
         CreateZone { kind: ZoneKind::Secondary, email: None, masters, ..new_zone("example.org.") };
     run_threaded(async {

@@ -21,6 +21,9 @@ pub(crate) const V0_3: Release = Release("0.3.0");
 pub(crate) const V0_4: Release = Release("0.4.0");
 pub(crate) const V0_5: Release = Release("0.5.0");
 
+/// The lines that the fixtures need today: their masters are on loopback, and their pools name another port.
+pub(crate) const FORMER_DEFAULTS: &str = "worker.xfr.allow_masters = ['127.0.0.1']\nmdns.pools = ['*']\n";
+
 /// Every release, oldest first.
 pub(crate) fn releases() -> impl Iterator<Item = Release> {
     crate::support::releases::versions().map(Release)

@@ -8,7 +8,7 @@ use ordain::store::Store;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
-use crate::compat::fixture::{V0_1, ordain, output};
+use crate::compat::fixture::{self, V0_1, ordain, output};
 use crate::support::migrations;
 use crate::support::part::{Part, program};
 use crate::support::ports::free_port;
@@ -21,6 +21,10 @@ const SIGXFSZ: i32 = 25;
 
 /// A SQLite database in a temporary folder.
 pub(crate) struct Database(tempfile::TempDir);
+
+/// [`fixture::FORMER_DEFAULTS`] as variables.
+const FORMER_DEFAULTS: [(&str, &str); 2] =
+    [("ORDAIN__WORKER__XFR__ALLOW_MASTERS", "127.0.0.1"), ("ORDAIN__MDNS__POOLS", "*")];
 
 impl Database {
     /// The fixture, migrated to `version`.
@@ -97,7 +101,7 @@ impl Database {
     /// `ordain db` with these arguments.
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
         let mut command = ordain(&["db"]);
-        command.args(arguments).env("ORDAIN__DATABASE__URL", self.url());
+        command.args(arguments).env("ORDAIN__DATABASE__URL", self.url()).envs(FORMER_DEFAULTS);
         command
     }
 
@@ -111,15 +115,16 @@ impl Database {
         let mut command = Command::new("env");
         command.args([&format!("--{action}-signal=XFSZ"), "prlimit", "--core=0", &format!("--fsize={size}")]);
         command.args([&program(), "db", "migrate"]).env_remove("ORDAIN_CONFIG");
-        command.env("ORDAIN__DATABASE__URL", self.url()).output().unwrap()
+        command.env("ORDAIN__DATABASE__URL", self.url()).envs(FORMER_DEFAULTS).output().unwrap()
     }
 
     /// Starts the services that need no name server, and waits until they are healthy.
     pub(crate) fn start(&self) {
         let (folder, api, url) = (self.0.path(), free_port(), self.url());
         let settings = format!(
-            "api.listen = [\"{api}\"]\ndatabase.url = \"{url}\"\ncoordinator.state_path = \"{}/coordinator\"\n{}",
+            "api.listen = [\"{api}\"]\ndatabase.url = \"{url}\"\ncoordinator.state_path = \"{}/coordinator\"\n{}{}",
             folder.display(),
+            fixture::FORMER_DEFAULTS,
             V0_1.text("ordain.toml")
         );
         Part::start(folder, "ordain", "api,central", &settings).until_ready();

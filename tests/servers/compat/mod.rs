@@ -5,6 +5,7 @@
 
 mod constructors;
 mod fixture;
+mod former_defaults;
 mod interface;
 mod interrupted;
 mod raft_folder;

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::compat::fixture::{self, Release, V0_1, differences, dig, ordain, output};
+use crate::compat::fixture::{self, FORMER_DEFAULTS, Release, V0_1, differences, dig, ordain, output};
 use crate::support::client::Client as _;
 use crate::support::events::instance_deleted;
 use crate::support::neutron::Neutron;
@@ -53,7 +53,7 @@ impl Upgraded {
         let dns = free_port();
         let mut settings = format!(
             "api.listen = [\"{api}\"]\nmdns.listen = [\"{dns}\"]\ndatabase.url = \"{database}\"\n\
-             coordinator.state_path = \"{}/coordinator\"\nneutron.endpoints = [\"R1|{}\"]\n{}",
+             coordinator.state_path = \"{}/coordinator\"\nneutron.endpoints = [\"R1|{}\"]\n{FORMER_DEFAULTS}{}",
             folder.display(),
             neutron.url("R1"),
             release.text("ordain.toml")

@@ -180,7 +180,7 @@ fn secondary_zone_keeps_its_conflict() {
     std::fs::write(bind.folder().join("theirs.zone"), file).unwrap();
     bind.control(&["addzone", "example.org", "{ type primary; file \"theirs.zone\"; };"]).unwrap();
     let folder = tempfile::tempdir().unwrap();
-    let server = Server::serve_natively(folder.path(), "");
+    let server = Server::serve_natively(folder.path(), crate::support::server::LOOPBACK_MASTERS);
     let zone = crate::nameservers::secondary::create(&server, &[bind.dns().to_string()]);
     crate::nameservers::secondary::until_serial(&server, &zone, 1);
     until("the hidden name to be transferred", || {

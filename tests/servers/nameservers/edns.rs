@@ -144,7 +144,7 @@ fn nsid_and_expire_come_with_answers_and_transfers() {
 #[test]
 fn expire_of_a_secondary_zone_counts_down_from_the_last_refresh() {
     let (master, folder) = (Bind::start(), tempfile::tempdir().unwrap());
-    let server = Server::serve_natively(folder.path(), "");
+    let server = Server::serve_natively(folder.path(), crate::support::server::LOOPBACK_MASTERS);
     let text = "$TTL 300\n@ SOA ns.example.net. admin.example.org. 1 600 60 5000 60\n@ NS ns.example.net.\n";
     std::fs::write(master.folder().join("theirs.zone"), text).unwrap();
     master

@@ -13,7 +13,7 @@ use crate::support::client::Client as _;
 use crate::support::nameserver::{NameServer, Product};
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::certificates;
-use crate::support::server::{Server, run};
+use crate::support::server::{LOOPBACK_MASTERS, Server, run};
 use crate::support::update::create_zone;
 use crate::support::wait::until;
 
@@ -112,7 +112,7 @@ fn changes_arrive_by_ixfr_and_otherwise_by_axfr() {
     let folder = tempfile::tempdir().unwrap();
     let settings =
         "worker.xfr.max_records = 2000\n[central.quotas]\nzone_recordsets = -1\nzone_records = -1\n";
-    let server = serve_without_timer(folder.path(), settings);
+    let server = serve_without_timer(folder.path(), &format!("{LOOPBACK_MASTERS}{settings}"));
     let zone = create_signed(&server, &primary, &primary.address());
 
     // Two versions in one response, which spans several messages.
@@ -153,7 +153,7 @@ fn changes_arrive_by_ixfr_and_otherwise_by_axfr() {
 fn differences_from_another_history_lead_to_axfr() {
     let primary = Primary::start("www A 192.0.2.1");
     let folder = tempfile::tempdir().unwrap();
-    let server = serve_without_timer(folder.path(), "");
+    let server = serve_without_timer(folder.path(), LOOPBACK_MASTERS);
     let zone = create_signed(&server, &primary, &primary.address());
     primary.0.control(&["delzone", "example.org"]).unwrap();
     primary.add_zone("www A 192.0.2.2");
@@ -166,7 +166,7 @@ fn differences_from_another_history_lead_to_axfr() {
 fn xfr_task_takes_a_lower_serial_in_full() {
     let primary = Primary::start("www A 192.0.2.1");
     let folder = tempfile::tempdir().unwrap();
-    let server = serve_without_timer(folder.path(), "");
+    let server = serve_without_timer(folder.path(), LOOPBACK_MASTERS);
     let zone = create_signed(&server, &primary, &primary.address());
     primary.publish(9, "www A 192.0.2.9");
     primary.expect_followed(&server, &zone, 9);
@@ -178,7 +178,10 @@ fn xfr_task_takes_a_lower_serial_in_full() {
 }
 
 fn trusting(authority: &Path, port: SocketAddr) -> String {
-    format!("[worker.xfr]\ntls_ports = [{}]\ntls_ca_file = \"{}/ca.pem\"\n", port.port(), authority.display())
+    let (port, authority) = (port.port(), authority.display());
+    format!(
+        "{LOOPBACK_MASTERS}worker.xfr.tls_ports = [{port}]\nworker.xfr.tls_ca_file = \"{authority}/ca.pem\"\n"
+    )
 }
 
 #[test]
@@ -192,8 +195,7 @@ fn master_is_followed_over_tls_only_with_a_trusted_certificate() {
     reconfigure(&primary.0, &tls, &format!("listen-on port {} tls xot {{ 127.0.0.1; }};", port.port()));
 
     // The certificate is checked against the name, not the address that `allow_masters` lets through.
-    let settings = format!("{}allow_masters = [\"127.0.0.1\"]\n", trusting(&trusted, port));
-    let server = serve_without_timer(folders[0].path(), &settings);
+    let server = serve_without_timer(folders[0].path(), &trusting(&trusted, port));
     let zone = create_signed(&server, &primary, &format!("localhost:{}", port.port()));
     primary.publish(2, "www A 192.0.2.2");
     primary.expect_followed(&server, &zone, 2);
@@ -285,7 +287,7 @@ fn masters_outside_allow_masters_are_refused_and_not_contacted() {
     server.patch(&zone, json!({"masters": [named], "description": "same masters"})).is(202);
     primary.publish(2, "www A 192.0.2.2");
     server.post_empty(&format!("{zone}/tasks/xfr")).is(202);
-    until("the master to be skipped", || server.log().contains("none of its addresses is in"));
+    until("the master to be skipped", || server.log().contains("it has no allowed address"));
     assert_eq!(server.read(&zone)["serial"], 1);
     assert_eq!(primary.0.log().matches("XFR started").count(), 1);
 }
@@ -293,7 +295,8 @@ fn masters_outside_allow_masters_are_refused_and_not_contacted() {
 #[test]
 fn pool_follows_a_forced_transfer_with_a_lower_or_equal_serial() {
     let products = [Product::Bind, Product::PowerDns, Product::Nsd];
-    let cloud = Deployment::start(|mdns| products.map(|product| NameServer::start(product, mdns)).into());
+    let start = |mdns| products.map(|product| NameServer::start(product, mdns)).into();
+    let cloud = Deployment::start_with(None, "[worker.xfr]\nallow_masters = ['127.0.0.1']\n", start);
     let mut primary = Primary(Bind::start());
     primary.write(2_026_122_601, "www A 192.0.2.1");
     primary.0.control(&["addzone", "example.org", "{ type primary; file \"theirs.zone\"; };"]).unwrap();

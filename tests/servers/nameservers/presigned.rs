@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::nameservers::secondary::{create, until_serial};
 use crate::support::bind::Bind;
 use crate::support::client::Client as _;
-use crate::support::server::Server;
+use crate::support::server::{LOOPBACK_MASTERS, Server};
 
 const ZONE: &str = r#"
 @ NS ns1
@@ -130,7 +130,8 @@ fn check(master: &Bind, port: u16) {
 fn follow(versions: [&str; 2]) {
     let master = Bind::start();
     let folder = tempfile::tempdir().unwrap();
-    let server = Server::serve_natively(folder.path(), "[worker.xfr]\nmin_interval = \"1s\"\n");
+    let timers = "worker.xfr.min_interval = \"1s\"\n";
+    let server = Server::serve_natively(folder.path(), &format!("{LOOPBACK_MASTERS}{timers}"));
     let key = run(&master, "dnssec-keygen", "-q -a ECDSAP256SHA256 -f KSK example.org");
     let ds = run(&master, "dnssec-dsfromkey", &format!("-2 {}.key", key.trim()));
     let [.., tag, algorithm, digest_type, digest] = ds.split_whitespace().collect::<Vec<_>>()[..] else {

@@ -9,7 +9,7 @@ use hickory_proto::rr::RecordType;
 use ordain::domain::dns::host_port::HostPort;
 use serde_json::{Value, json};
 
-const SETTINGS: &str = "[worker.xfr]\nmin_interval = \"1s\"\ntimeout = \"3s\"\nsoa_timeout = \"1s\"\n";
+const SETTINGS: &str = "[worker.xfr]\nallow_masters = [\"127.0.0.1\"]\nmin_interval = \"1s\"\ntimeout = \"3s\"\nsoa_timeout = \"1s\"\n";
 
 fn at(bind: &Bind) -> HostPort {
     HostPort::new("127.0.0.1", bind.dns().port())

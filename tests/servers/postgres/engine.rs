@@ -149,10 +149,10 @@ async fn searches_are_limited_per_project_and_end_with_their_client() {
 
     locker.batch_execute("BEGIN; LOCK TABLE recordsets").await.unwrap();
     let mut client = TcpStream::connect(api).unwrap();
-    write!(client, "GET {search} HTTP/1.1\r\nHost: test\r\nX-Auth-Project-ID: busy\r\n\r\n").unwrap();
+    write!(client, "GET {search} HTTP/1.1\r\nHost: {api}\r\nX-Auth-Project-ID: busy\r\n\r\n").unwrap();
     until_running(1).await;
     let mut queued = TcpStream::connect(api).unwrap();
-    write!(queued, "GET {search} HTTP/1.1\r\nHost: test\r\nX-Auth-Project-ID: busy\r\n\r\n").unwrap();
+    write!(queued, "GET {search} HTTP/1.1\r\nHost: {api}\r\nX-Auth-Project-ID: busy\r\n\r\n").unwrap();
     queued.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
     assert!(queued.peek(&mut [0]).is_err(), "the second search must wait");
     until_running(1).await;

@@ -75,8 +75,10 @@ fn config_check_validates_referenced_files() {
 fn config_check_warns_of_an_open_api() {
     let file = tempfile::NamedTempFile::new().unwrap();
     for (settings, exposed) in [
-        ("", Some("0.0.0.0:9001")),
-        ("api.listen = ['127.0.0.1:1', '[::]:2']", Some("[::]:2")),
+        ("", Some(["0.0.0.0:9001", "only clients on loopback"])),
+        ("auth.strategy = 'none'", Some(["0.0.0.0:9001", "admin rights"])),
+        ("auth.strategy = 'none'\napi.listen = ['127.0.0.1:1', '[::]:2']", Some(["[::]:2", "admin rights"])),
+        ("auth.strategy = 'none'\napi.listen = ['127.0.0.1:1', '[::1]:1']", None),
         ("api.listen = ['127.0.0.1:1', '[::1]:1']", None),
         ("auth.strategy = 'token'", None),
     ] {
@@ -84,7 +86,7 @@ fn config_check_warns_of_an_open_api() {
         let (code, told) =
             run(&["config", "check", "--config", file.path().to_str().unwrap()], Stdio::null());
         assert_eq!((code, told.is_empty()), (Some(0), exposed.is_none()), "{settings}: {told}");
-        assert!(exposed.is_none_or(|at| told.contains(at) && told.contains("admin rights")), "{told}");
+        assert!(exposed.is_none_or(|parts| parts.iter().all(|part| told.contains(*part))), "{told}");
     }
 }
 

@@ -297,7 +297,12 @@ fn certificates_and_open_authentication_are_checked() {
     assert_eq!(check(folder, "--config ordain.toml").0, 2);
     assert_eq!(check(folder, "--config ordain.toml --services central,mdns,worker,producer").0, 0);
 
-    configure(folder, "0.0.0.0:9001".parse().unwrap(), free_port(), "traces.ca_file = 'old'\n");
+    configure(
+        folder,
+        "0.0.0.0:9001".parse().unwrap(),
+        free_port(),
+        "auth.strategy = 'none'\ntraces.ca_file = 'old'\n",
+    );
     doctor(folder, "--config ordain.toml").finds("authentication", "has admin rights", "\"token\"").finds(
         "certificates",
         "traces.ca_file old expired",
@@ -309,17 +314,23 @@ fn certificates_and_open_authentication_are_checked() {
 fn config_check_heeds_only_the_given_services() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    let split = "database.url = 'postgresql://ordain@127.0.0.1/ordain'\ntransport.kind = 'amqp'\n";
-    let designate = "[DEFAULT]\ntransport_url = rabbit://u:p@127.0.0.1:5672/\n[service:api]\nauth_strategy = keystone\n\
-                     [storage:sqlalchemy]\nconnection = postgresql://ordain@127.0.0.1/ordain\n";
-    std::fs::write(folder.join("open.toml"), split).unwrap();
+    // The command tries to read the database, at whose port nothing listens.
+    let url = format!("postgresql://ordain@{}/ordain", free_port());
+    let split = format!("database.url = '{url}'\ntransport.kind = 'amqp'\n");
+    let designate = format!(
+        "[DEFAULT]\ntransport_url = rabbit://u:p@127.0.0.1:5672/\n[service:api]\nauth_strategy = keystone\n\
+         [storage:sqlalchemy]\nconnection = {url}\n"
+    );
+    std::fs::write(folder.join("open.toml"), format!("{split}auth.strategy = 'none'\n")).unwrap();
     std::fs::write(folder.join("keystone.toml"), format!("{split}auth.strategy = 'keystone'\n")).unwrap();
     std::fs::write(folder.join("designate.conf"), designate).unwrap();
     std::fs::write(folder.join("sqlite.toml"), "transport.kind = 'amqp'\n").unwrap();
     for file in ["--config open.toml", "--config keystone.toml", "--config-file designate.conf"] {
         for services in ["central", "mdns,worker"] {
-            let checked = check(folder, &format!("{file} --services {services}"));
-            assert_eq!(checked, (0, "the configuration is valid\n".to_owned()), "{file} {services}");
+            let (code, text) = check(folder, &format!("{file} --services {services}"));
+            let (notice, rest) = text.split_once('\n').unwrap();
+            assert!(notice.contains("database not compared"), "{file} {services}: {text}");
+            assert_eq!((code, rest), (0, "the configuration is valid\n"), "{file} {services}");
         }
     }
     for (options, code, text) in [

@@ -14,7 +14,7 @@ use crate::support::metrics::{Scrape, shipped_names};
 use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
-use crate::support::server::Server;
+use crate::support::server::{LOOPBACK_MASTERS, Server};
 use crate::support::update::create_zone;
 
 #[tokio::test]
@@ -213,7 +213,7 @@ fn rules_and_dashboard_name_existing_metrics_and_the_manual_names_all() {
     let settings = format!(
         "api.listen = [\"{api}\"]\nmdns.listen = [\"{dns}\"]\ndatabase.url = \"sqlite:{place}/ordain.db\"\n\
          metrics.database_interval = \"100ms\"\ncoordinator.kind = \"raft\"\n\
-         coordinator.state_path = \"{place}/raft\"\nalias.resolvers = [\"{dns}\"]\n\
+         coordinator.state_path = \"{place}/raft\"\nalias.resolvers = [\"{dns}\"]\n{LOOPBACK_MASTERS}\
          coordinator.raft.listen = \"{raft}\"\ncoordinator.raft.peers = [\"{raft}\"]\n\
          coordinator.raft.secret = \"the secret of these tests\"\n{}",
         collector.setting()

@@ -10,13 +10,13 @@ use crate::actors::central::api::zones::XfrZone;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::zone_access::lock_visible;
 use crate::actors::central::{CentralService, refusals, wakeups};
+use crate::actors::master_guard::MasterRule;
 use crate::actors::worker::api::RefreshZone;
-use crate::config::MastersConfig;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::{Zone, ZoneChanges, ZoneKind};
-use crate::store::repo::refreshes;
+use crate::store::repo::{pools, refreshes};
 use crate::store::{StoreError, Tx};
 use crate::sync::host_lookups::{HostLookupError, HostLookups};
 use crate::transport::{Cx, Fault, Handle};
@@ -46,13 +46,18 @@ impl Handle<XfrZone> for CentralService {
 }
 
 impl CentralService {
-    /// Refuses a master without an address in `allow_masters`. A name that does not resolve now passes, because workers
-    /// check again whenever they connect.
+    /// Refuses a master without an allowed address. A name that does not resolve now passes, because workers check
+    /// again whenever they connect.
     pub(crate) async fn check_masters(&self, cx: &Cx, masters: &[HostPort]) -> Result<(), Fault> {
-        if self.masters.allow_masters.is_none() {
+        if masters.is_empty() || self.masters.allows_all() {
             return Ok(());
         }
-        let checks = masters.iter().map(|master| check_master(&self.host_lookups, &self.masters, cx, master));
+        let pools = self.store.read(|tx| Box::pin(pools::list(tx))).await.map_err(CentralError::from)?;
+        let rule = self.masters.rule(&pools).await;
+        let checks = masters.iter().map(|master| async {
+            let is_allowed = may_be_allowed(&self.host_lookups, &rule, cx, master).await?;
+            if is_allowed { Ok(()) } else { Err(refusals::master_not_allowed(master, self.masters.remedy())) }
+        });
         try_join_all(checks).await.map(drop)
     }
 
@@ -63,7 +68,9 @@ impl CentralService {
         id: ZoneId,
         changes: &ZoneChanges,
     ) -> Result<(), Fault> {
-        let (Some(masters), Some(_)) = (&changes.masters, &self.masters.allow_masters) else { return Ok(()) };
+        let Some(masters) = changes.masters.as_ref().filter(|_| !self.masters.allows_all()) else {
+            return Ok(());
+        };
         let zone = self.visible_zone(cx, id).await?;
         self.allow_zone(cx, Rule::UpdateZone, &zone)?;
         let added: Vec<_> = masters.iter().filter(|master| !zone.masters.contains(master)).cloned().collect();
@@ -111,30 +118,33 @@ impl CentralService {
     }
 }
 
-async fn check_master(
+async fn may_be_allowed(
     lookups: &HostLookups,
-    config: &MastersConfig,
+    rule: &MasterRule,
     cx: &Cx,
     master: &HostPort,
-) -> Result<(), Fault> {
+) -> Result<bool, Fault> {
     match lookups.addresses(&cx.caller.project, &master.host, RESOLVE_TIMEOUT).await {
-        Ok(addresses) if addresses.iter().any(|address| config.allows(*address)) => Ok(()),
-        Ok(_) => Err(refusals::master_not_allowed(master)),
+        Ok(addresses) => Ok(addresses.iter().any(|address| rule.allows(*address))),
         Err(HostLookupError::Busy) => Err(refusals::too_many_host_lookups()),
-        Err(HostLookupError::TimedOut | HostLookupError::Failed(_)) => Ok(()),
+        Err(HostLookupError::TimedOut | HostLookupError::Failed(_)) => Ok(true),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::actors::master_guard::MasterGuard;
+    use crate::config::Settings;
     use crate::domain::auth::identity::Identity;
     use crate::domain::ids::ProjectId;
 
     #[tokio::test]
     async fn name_that_gets_no_lookup_is_refused() {
         let (lookups, _silence) = HostLookups::fake();
-        let config = MastersConfig { allow_masters: Some(Vec::new()), ..MastersConfig::default() };
+        let mut settings = Settings::default();
+        settings.masters.allow_masters = Some(Vec::new());
+        let rule = MasterGuard::new(&settings).rule(&[]).await;
         let of = |project: &str| {
             Cx::new(
                 Identity { project: Some(ProjectId::new(project)), ..Identity::system() },
@@ -144,13 +154,10 @@ mod tests {
         let (live, dead) = (HostPort::new("live.test", 53), HostPort::new("dead.test", 53));
         lookups.exhaust(&Some(ProjectId::new("a"))).await;
         assert_eq!(
-            check_master(&lookups, &config, &of("a"), &live).await,
+            may_be_allowed(&lookups, &rule, &of("a"), &live).await,
             Err(refusals::too_many_host_lookups())
         );
-        assert_eq!(
-            check_master(&lookups, &config, &of("b"), &live).await,
-            Err(refusals::master_not_allowed(&live))
-        );
-        assert_eq!(check_master(&lookups, &config, &of("b"), &dead).await, Ok(()));
+        assert_eq!(may_be_allowed(&lookups, &rule, &of("b"), &live).await, Ok(false));
+        assert_eq!(may_be_allowed(&lookups, &rule, &of("b"), &dead).await, Ok(true));
     }
 }

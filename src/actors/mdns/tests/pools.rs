@@ -4,13 +4,14 @@ use hickory_proto::op::ResponseCode;
 
 use super::transfers::signed_query;
 use super::*;
+use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::tsig_key::TsigScope;
-use crate::domain::ids::TargetId;
-use crate::domain::pool::{Pool, Target};
+use crate::domain::ids::{NameserverId, TargetId};
+use crate::domain::pool::{Nameserver, Pool, Target};
 use crate::store::repo::pools;
 
 impl Fixture {
-    /// Creates or updates a pool with one target.
+    /// Creates or updates a pool with one target. Its name server is an mdns with the default listener.
     pub(super) async fn pool(&self, id: PoolId, name: &str, driver: &str) -> PoolId {
         let target = Target {
             id: TargetId::random(),
@@ -27,7 +28,11 @@ impl Fixture {
             description: None,
             attributes: BTreeMap::new(),
             ns_records: vec![],
-            nameservers: vec![],
+            nameservers: vec![Nameserver {
+                id: NameserverId::random(),
+                at: HostPort::new("127.0.0.1", 5354),
+                tsigkey_id: None,
+            }],
             targets: vec![target],
             also_notifies: vec![],
             version: 1,

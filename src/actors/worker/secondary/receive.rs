@@ -112,9 +112,15 @@ pub(super) async fn receive(
         errors: Vec::new(),
     };
     let (access, mut not_newer) = (&core.secondaries.access, Vec::new());
+    let rule = access.rule(&core.central).await?;
     for named in &masters {
-        let found =
-            access.endpoints(&*core.secondaries.transfers, project, named, core.ctx.config.xfr.timeout);
+        let found = access.endpoints(
+            &*core.secondaries.transfers,
+            &rule,
+            project,
+            named,
+            core.ctx.config.xfr.timeout,
+        );
         let addresses = found.await.unwrap_or_else(|error| {
             tracing::warn!(zone = %zone.name, master = %named, %error, "master skipped");
             receiver.errors.push(format!("{named}: {error}"));

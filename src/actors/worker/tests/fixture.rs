@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
 use crate::actors::central::ZoneWork;
+use crate::actors::central::api::pools::FindPools;
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::mdns::api::ZonePublished;
 use crate::actors::worker::api::{self, RecoverShards};
@@ -22,6 +23,7 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::{NameserverId, NsRecordId, PoolId, TargetId};
+use crate::domain::page::Page;
 use crate::domain::pool::{Nameserver, NsRecord, Pool, Target};
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
@@ -127,7 +129,8 @@ impl Fixture {
         let central = Fake::<Central>::on(move |m: ReportZone| {
             seen.lock().push(m);
             Ok(())
-        });
+        })
+        .and(|_: FindPools| Ok(Page { items: vec![pool()], total: None }));
         let mdns = Fake::<Mdns>::on(|_: ZonePublished| Ok(()));
         let fx = Self {
             net: FakeNet::new(Arc::new(Published(store.clone()))),

@@ -10,6 +10,8 @@ use std::ops::RangeInclusive;
 
 #[doc(hidden)]
 pub use crate::compat::store::refreshes::*;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
 use crate::domain::service::shard::Shard;
@@ -162,4 +164,14 @@ pub async fn put(tx: &mut dyn Tx, zone: ZoneId, refresh: &Refresh) -> Result<(),
     let Refresh { due_at, forced, attempts, checked_at, expired } = *refresh;
     tx.run(sql, args![zone, due_at, forced, attempts, checked_at, expired]).await?;
     Ok(())
+}
+
+/// Returns the name and the masters of each secondary zone that has data. It works on the schema of every release.
+pub(crate) async fn masters_of_transferred_zones(
+    tx: &mut dyn Tx,
+) -> Result<Vec<(Name, Vec<HostPort>)>, StoreError> {
+    let sql = "SELECT name, masters FROM zones WHERE deleted = '0' AND kind = 'SECONDARY' \
+               AND transferred_at IS NOT NULL AND action <> 'DELETE' ORDER BY name";
+    let rows = tx.rows(sql, args![]).await?;
+    rows.into_iter().map(|mut row| Ok((row.name("name")?, row.json("masters")?))).collect()
 }

@@ -11,7 +11,6 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::soa;
 use crate::domain::ids::{PoolId, TargetId};
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::pool::visibility::{self, PoolSummary};
 use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool, Target, ns_addresses, outside};
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
@@ -84,20 +83,21 @@ pub async fn versions(tx: &mut dyn Tx) -> Result<Vec<(PoolId, u64)>, StoreError>
     rows.into_iter().map(|mut row| Ok((row.id("id")?, row.number("version")?))).collect()
 }
 
-/// Returns what the built-in name server needs to know of every pool, by name.
-pub(crate) async fn summaries(tx: &mut dyn Tx) -> Result<Vec<PoolSummary>, StoreError> {
+/// What differs after any change of a pool, also if a deleted pool's id is reused or a backup is restored.
+pub(crate) type Stamp = (PoolId, u64, Timestamp);
+
+/// Returns the stamp of every pool, for cache validation.
+pub(crate) async fn stamps(tx: &mut dyn Tx) -> Result<Vec<Stamp>, StoreError> {
     tx.expect_one();
-    let sql = "SELECT p.id, p.name, p.attributes, EXISTS (SELECT 1 FROM pool_targets t WHERE t.pool_id = p.id \
-               AND t.driver = 'native') AS has_native FROM pools p ORDER BY p.name";
-    let read = |mut row: Row| {
-        Ok(PoolSummary {
-            id: row.id("id")?,
-            name: row.text("name")?,
-            has_native_target: row.bool("has_native")?,
-            secondaries: visibility::secondaries(&row.json("attributes")?),
-        })
-    };
+    let sql = "SELECT id, version, COALESCE(updated_at, created_at) AS changed_at FROM pools ORDER BY id";
+    let read = |mut row: Row| Ok((row.id("id")?, row.number("version")?, row.time("changed_at")?));
     tx.rows(sql, args![]).await?.into_iter().map(read).collect()
+}
+
+/// Returns the pools that have a zone. It works on the schema of every release.
+pub(crate) async fn with_zones(tx: &mut dyn Tx) -> Result<Vec<PoolId>, StoreError> {
+    let rows = tx.rows("SELECT DISTINCT pool_id FROM zones WHERE deleted = '0'", args![]).await?;
+    rows.into_iter().map(|mut row| row.id("pool_id")).collect()
 }
 
 /// Returns a pool's creation time and version, for cache validation. The version alone is not enough, because it

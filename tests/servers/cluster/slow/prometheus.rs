@@ -93,6 +93,9 @@ async fn prometheus_scrapes_a_cluster() {
     };
     let mut processes = vec![("api,mdns", String::new()), ("worker,sink", String::new())];
     processes.extend(peers.iter().map(|listen| ("central,producer", raft(listen))));
+    for (_, settings) in &mut processes {
+        settings.push_str(crate::support::server::LOOPBACK_MASTERS);
+    }
     let mut cluster = Observed::start(&processes).await;
     let prometheus = Prometheus::scraping(&cluster);
     let zone = cluster.create_zone(&json!({"name": "example.org.", "email": "admin@example.org"}));

@@ -32,7 +32,7 @@ impl Shell {
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let settings = "auth.strategy = \"token\"\napi.max_limit_v2 = 2\napi.default_limit_v2 = 2\n\
-                        dnssec.margin = \"0s\"\n";
+                        dnssec.margin = \"0s\"\nworker.xfr.allow_masters = [\"127.0.0.1\"]\n";
         let server = Server::serve_natively(folder.path(), settings);
         let config = folder.path().join("ordain.toml");
         let token =

@@ -342,7 +342,10 @@ fn invalid_configuration_is_located_but_not_quoted() {
 
 #[test]
 fn transfer_key_belongs_to_one_zone() {
-    let (host, _server) = first_server();
+    let (host, mut server) = first_server();
+    server.kill();
+    server.set("ORDAIN__WORKER__XFR__ALLOW_MASTERS", "127.0.0.1".into());
+    server.start_again();
     let fails = |arguments: &str| {
         host.run(1, &format!("zone transfer-key {arguments} --token-file etc/admin.token"), "")
     };

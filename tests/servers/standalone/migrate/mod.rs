@@ -18,7 +18,8 @@ use crate::support::server::{Server, configure_on};
 
 /// The serial of the primary zones in the dump.
 const SERIAL: u64 = 1_700_000_000;
-const SETTINGS: &str = "secrets.keys = [\"one:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\"]\n";
+const SETTINGS: &str = "worker.xfr.allow_masters = ['127.0.0.1']\n\
+                        secrets.keys = [\"one:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\"]\n";
 
 /// A Designate database, and the configuration of an Ordain whose mdns is the name server of Designate's pool.
 struct Move {

@@ -78,6 +78,15 @@ async fn errors_are_listed_and_stop_the_migration_unless_forced() {
 }
 
 #[tokio::test]
+async fn internal_master_is_a_warning() {
+    let moved = Move::new().await;
+    let config = std::fs::read_to_string(&moved.config).unwrap();
+    std::fs::write(&moved.config, config.replace("worker.xfr.allow_masters", "#")).unwrap();
+    let expected = ["warning: zone secondary.example.: would expire", "[worker.xfr] allow_masters = "];
+    assert_lines(&moved.migrate(0, &["--dry-run"]), &expected);
+}
+
+#[tokio::test]
 async fn key_of_a_secondary_zone_is_a_warning() {
     let moved = Move::new().await;
     let rows = "INSERT INTO tsigkeys (name, algorithm, secret, scope, resource_id) VALUES
