@@ -127,7 +127,8 @@ impl World {
     /// Lists the requests to [`Self::api_url`] in their order of arrival. Those of [`Self::api`] are not among them.
     ///
     /// # Panics
-    /// If the list has reached 100 000 requests, or the world is not in [real time](super::Spec::real_time).
+    /// If the list has reached 100 000 requests or 64 MiB, or the world is not in
+    /// [real time](super::Spec::real_time).
     #[must_use]
     #[track_caller]
     pub fn requests(&self) -> Vec<ReceivedRequest> {

@@ -38,7 +38,7 @@ paths:
   /requests:
     get:
       operationId: listRequests
-      summary: Lists the requests to the API. It fails once 100 000 have arrived
+      summary: Lists the requests to the API. It fails once 100 000 or 64 MiB have arrived
       responses:
         '200':
           description: The requests, in their order of arrival

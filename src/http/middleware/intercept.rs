@@ -8,6 +8,7 @@
 use std::fmt;
 use std::net::Shutdown;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use actix_web::body::{BoxBody, MessageBody};
@@ -34,6 +35,8 @@ use crate::http::error::REQUEST_ID;
 
 const MESSAGE: &str = "A test made this request fail, with an injected fault";
 const MAX_REQUESTS: usize = 100_000;
+/// Of the URLs, headers and bodies of all recorded requests.
+const MAX_RECORDED_BYTES: usize = 64 << 20;
 const MAX_RECORDED_BODY: usize = 64 * 1024;
 
 /// A request that a test world's API has received on its socket.
@@ -86,6 +89,14 @@ pub(crate) struct Interceptor(Arc<Mutex<State>>);
 struct State {
     rules: Vec<Rule>,
     requests: Vec<Entry>,
+    /// The size of `requests`. It is shared with those whose bodies are still arriving.
+    bytes: Arc<AtomicUsize>,
+}
+
+impl State {
+    fn is_full(&self) -> bool {
+        self.requests.len() >= MAX_REQUESTS || self.bytes.load(Ordering::Relaxed) >= MAX_RECORDED_BYTES
+    }
 }
 
 type Entry = Arc<Mutex<ReceivedRequest>>;
@@ -167,16 +178,19 @@ impl Interceptor {
     /// Fails instead of returning an incomplete list.
     pub(crate) fn requests(&self) -> Result<Vec<ReceivedRequest>, String> {
         let state = self.0.lock();
-        if state.requests.len() >= MAX_REQUESTS {
+        if state.is_full() {
             return Err(format!(
-                "recording has stopped after {MAX_REQUESTS} requests; clear the list earlier"
+                "recording has stopped after {MAX_REQUESTS} requests or {} MiB; clear the list earlier",
+                MAX_RECORDED_BYTES >> 20
             ));
         }
         Ok(state.requests.iter().map(|request| request.lock().clone()).collect())
     }
 
     pub(crate) fn clear_requests(&self) {
-        self.0.lock().requests.clear();
+        let mut state = self.0.lock();
+        state.requests.clear();
+        state.bytes = Arc::default();
     }
 
     /// Lists the request. Its body is copied as the API reads it, so that the API's limits and timeouts still apply.
@@ -192,18 +206,24 @@ impl Interceptor {
             project: None,
             user: None,
         }));
-        let copy = Arc::clone(&entry);
+        let mut state = self.0.lock();
+        if state.is_full() {
+            return entry;
+        }
+        let headers = request.headers().iter().map(|(name, value)| name.as_str().len() + value.len());
+        let head = request.path().len() + request.query_string().len() + headers.sum::<usize>();
+        state.bytes.fetch_add(head, Ordering::Relaxed);
+        state.requests.push(Arc::clone(&entry));
+        let (copy, bytes) = (Arc::clone(&entry), Arc::clone(&state.bytes));
+        drop(state);
         let payload = request.take_payload().inspect_ok(move |chunk| {
             let body = &mut copy.lock().body;
             let room = MAX_RECORDED_BODY - body.len();
+            bytes.fetch_add(chunk.len().min(room), Ordering::Relaxed);
             body.extend(chunk.iter().take(room));
         });
         request.set_payload(Payload::Stream { payload: payload.boxed_local() });
         request.extensions_mut().insert(Arc::clone(&entry));
-        let requests = &mut self.0.lock().requests;
-        if requests.len() < MAX_REQUESTS {
-            requests.push(Arc::clone(&entry));
-        }
         entry
     }
 
@@ -277,4 +297,30 @@ pub(super) async fn run(
     }
     entry.lock().status = Some(response.status().as_u16());
     Ok(response)
+}
+
+#[cfg(test)]
+mod tests {
+    use actix_web::test::TestRequest;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn recording_stops_at_its_limit_in_bytes_until_the_list_is_cleared() {
+        let interceptor = Interceptor::default();
+        let body = Bytes::from(vec![b'x'; 100_000]);
+        let send = async || {
+            let mut request = TestRequest::post().set_payload(body.clone()).to_srv_request();
+            interceptor.record(&mut request);
+            request.take_payload().count().await
+        };
+        for _ in 0..3000 {
+            send().await;
+        }
+        assert!(interceptor.0.lock().requests.len() <= MAX_RECORDED_BYTES / MAX_RECORDED_BODY);
+        assert!(interceptor.requests().unwrap_err().contains("64 MiB"));
+        interceptor.clear_requests();
+        send().await;
+        assert_eq!(interceptor.requests().unwrap()[0].body.len(), MAX_RECORDED_BODY);
+    }
 }
