@@ -2,28 +2,32 @@
 //!
 //! Invariants:
 //! - No more than the configured number of bytes is buffered, and slow clients time out.
+//! - A JSON body whose parsed form is large waits as bytes, and is parsed only with a [permit](Slot::before_parsing).
 //! - Any input yields either a value or a typed error.
 
 use std::fmt;
 use std::future::{Ready, ready};
 use std::pin::Pin;
+use std::sync::Weak;
 use std::time::Duration;
 
 use actix_web::dev::Payload;
 use actix_web::http::Method;
 use actix_web::http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderMap};
-use actix_web::{FromRequest, HttpRequest, web};
+use actix_web::{FromRequest, HttpMessage as _, HttpRequest, web};
 use bytes::{Bytes, BytesMut};
-use futures::StreamExt;
+use futures::{FutureExt as _, StreamExt};
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 use tokio::time::Instant;
 
 use super::bounded_json::BoundedJson;
+use super::json_size;
 use crate::domain::auth::policy::rules::Rule;
 use crate::http::Api;
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;
+use crate::http::middleware::slot::Slot;
 use crate::sync::fair_limit::Permit;
 use crate::transport::{Fault, FaultCode};
 
@@ -55,6 +59,11 @@ impl Object {
         Self { members: members.iter().map(|(name, value)| (name.clone(), value.clone())).collect() }
     }
 
+    /// Keeps only the last value of each name.
+    pub(crate) fn into_value(self) -> Value {
+        self.members.into_iter().collect()
+    }
+
     /// The last value of the member `name`.
     pub(crate) fn get(&self, name: &str) -> Option<&Value> {
         self.members.iter().rfind(|(known, _)| known == name).map(|(_, value)| value)
@@ -62,6 +71,12 @@ impl Object {
 
     pub(crate) fn members(&self) -> impl Iterator<Item = (&str, &Value)> {
         self.members.iter().map(|(name, value)| (name.as_str(), value))
+    }
+}
+
+impl From<serde_json::Map<String, Value>> for Object {
+    fn from(members: serde_json::Map<String, Value>) -> Self {
+        Self { members: members.into_iter().collect() }
     }
 }
 
@@ -133,6 +148,8 @@ pub(crate) struct Streamed {
     bytes_left: usize,
     /// Only time spent waiting for the client counts.
     time_left: Duration,
+    /// The request's permits. A sign-in has none, because it does not pass the pipeline.
+    slot: Weak<Slot>,
 }
 
 impl Streamed {
@@ -149,17 +166,30 @@ impl Streamed {
             // The router's path, in which escapes are decoded.
             bytes_left: api.settings.body_limit(request.match_info().as_str()),
             time_left: api.settings.client_timeout,
+            slot: request.extensions().get().cloned().unwrap_or_default(),
         })
     }
 
     /// Returns the next chunk, or `None` at the end.
     pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, ApiError> {
-        let start = Instant::now();
-        let chunk = tokio::time::timeout(self.time_left, self.payload.next()).await;
-        self.time_left = self.time_left.saturating_sub(start.elapsed());
-        let chunk = chunk.map_err(|_| Fault::new(FaultCode::Other(408), "request_timeout"))?.transpose();
-        let chunk =
-            chunk.map_err(|error| ApiError::bad_request(format!("failed to read request body: {error}")))?;
+        let slot = self.slot.upgrade();
+        let chunk = if let Some(chunk) = self.payload.next().now_or_never() {
+            chunk
+        } else {
+            if let Some(slot) = &slot {
+                slot.pause_for_client();
+            }
+            let start = Instant::now();
+            let chunk = tokio::time::timeout(self.time_left, self.payload.next()).await;
+            self.time_left = self.time_left.saturating_sub(start.elapsed());
+            chunk.map_err(|_| Fault::new(FaultCode::Other(408), "request_timeout"))?
+        };
+        let chunk = chunk
+            .transpose()
+            .map_err(|error| ApiError::bad_request(format!("failed to read request body: {error}")))?;
+        if let (None, Some(slot)) = (&chunk, slot) {
+            slot.end_upload();
+        }
         let length = chunk.as_ref().map_or(0, Bytes::len);
         self.bytes_left = self.bytes_left.checked_sub(length).ok_or(ApiError::BodyTooLarge)?;
         Ok(chunk)
@@ -194,9 +224,14 @@ impl Streamed {
         Ok((self.rest(start).await?, Some(permit)))
     }
 
-    /// Reads the whole body of a route that does not take zone files.
+    /// Reads the whole JSON body of a route that does not take zone files, and waits until it may be parsed.
     pub(crate) async fn all(&mut self) -> Result<Bytes, ApiError> {
-        self.rest(BytesMut::new()).await
+        let text = self.rest(BytesMut::new()).await?;
+        let is_large = json_size::is_large(&text)?;
+        if let Some(slot) = self.slot.upgrade() {
+            slot.before_parsing(is_large).await?;
+        }
+        Ok(text)
     }
 
     async fn rest(&mut self, mut body: BytesMut) -> Result<Bytes, ApiError> {

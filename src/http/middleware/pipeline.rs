@@ -80,7 +80,10 @@ pub(crate) async fn run(
             });
             let slot = Arc::clone(&prepared.slot);
             request.extensions_mut().insert(prepared);
+            // For the extractors of the body, which run after the handler's context has been taken out.
+            request.extensions_mut().insert(Arc::downgrade(&slot));
             let response = next.call(request).await?.map_into_boxed_body();
+            slot.end_handler();
             if let (Some((api, cx, url)), Some(error)) = (fault_context, response.response().error()) {
                 let (status, exception) = (response.status().as_u16(), error.to_string());
                 notify_fault(&api, &cx, EmitFault { url, status, exception }).await;
@@ -204,7 +207,9 @@ async fn prepare(
     if let Some(trace) = trace {
         cx = cx.with_trace(trace);
     }
-    let arrival = Arrival { kind, connection: request.conn_data().cloned() };
+    let may_have_body =
+        [Method::POST, Method::PUT, Method::PATCH].contains(request.method()) && length != Some(0);
+    let arrival = Arrival { kind, may_have_body, connection: request.conn_data().cloned() };
     let slot = Arc::new(Slot::acquire(&api.shares, &cx, arrival).await?);
     Ok(Step::Serve(Prepared { cx, query, hide_counts, catalogue, token, slot }))
 }

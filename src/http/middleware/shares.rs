@@ -6,6 +6,9 @@
 //! A request needs two permits. That of its [`Kind`] bounds the bodies and responses in memory. That of its [`Class`]
 //! bounds the project's part of central's permits.
 //!
+//! Two more permits concern the body. One token or user has only a few uploads in progress, so that its unfinished ones
+//! leave permits to the rest of its project. And only a few requests have a large body in parsed form.
+//!
 //! A project counts as alone once the process has had only its requests for 2 s. Its share is then seven eighths of
 //! the permits. A response of more than 64 KiB keeps its permit until the client has read it, or the connection has
 //! timed out.
@@ -37,6 +40,11 @@ pub(in crate::http) const MAX_ADMITTED: usize = 1024;
 const MAX_LARGE_PAGES: usize = 4;
 /// The large bodies that one project has at a time, including the plans that its clients have yet to read.
 const MAX_LARGE_BODIES: usize = 2;
+/// The requests that have a large body in parsed form, which can take forty times its size. Half of them are reserved
+/// for the projects and kinds that have none.
+const MAX_PARSED: usize = 16;
+/// The same for one project and kind.
+const MAX_PARSED_OF_KIND: usize = 4;
 /// The revocations that one project runs at a time.
 const MAX_REVOCATIONS: usize = 4;
 /// A project is alone once all requests of this period were its own.
@@ -46,6 +54,8 @@ const ALONE_AFTER: Duration = Duration::from_secs(2);
 pub(in crate::http) struct Shares {
     by_kind: FairLimit,
     by_class: FairLimit,
+    uploads: FairLimit,
+    parsed: FairLimit,
     /// The share of a project that is alone.
     larger: usize,
     smaller: usize,
@@ -65,6 +75,8 @@ impl Shares {
         Self {
             by_kind: FairLimit::new(Limits { admitted_per_key: MAX_ADMITTED, ..Limits::NONE }),
             by_class: FairLimit::new(Limits::NONE),
+            uploads: FairLimit::new(Limits::NONE),
+            parsed: FairLimit::with_reserve(Limits { running: MAX_PARSED, ..Limits::NONE }),
             larger: (permits - permits.div_ceil(8)).max(1),
             smaller: permits.div_ceil(2).max(1),
             latest: Mutex::new(Latest { project: None, since: Instant::now() }),
@@ -91,6 +103,17 @@ impl Shares {
             Class::Read | Class::Write => self.smaller,
         };
         self.by_class.take((project, class), share).await
+    }
+
+    /// Waits until the caller may send one more body of `kind`.
+    pub(super) async fn upload_permit(&self, caller: &Identity, kind: Kind) -> Permit {
+        let sender = (&caller.project, caller.token_id(), &caller.user);
+        self.uploads.take((sender, kind), self.smaller.div_ceil(4)).await
+    }
+
+    /// Waits until the caller's project may have one more large body of `kind` in parsed form.
+    pub(super) async fn parsing_permit(&self, caller: &Identity, kind: Kind) -> Permit {
+        self.parsed.take((&caller.project, kind), MAX_PARSED_OF_KIND).await
     }
 
     const fn limit_of(&self, kind: Kind) -> usize {

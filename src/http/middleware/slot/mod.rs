@@ -1,7 +1,8 @@
 //! The permits that one request holds of its project's [shares](super::shares), and its waits for anything else.
 //!
 //! Invariants:
-//! - A waiting request holds no permit of its class, so it delays only requests of its own kind.
+//! - A waiting request holds no permit of its class, so it delays only requests of its own kind. That includes
+//!   the wait for its own body.
 //! - A request that has much in memory keeps the permit of its kind, also while it waits.
 //! - The permit of the class is taken last, so two requests never wait for each other.
 //! - A wait ends when the client has given up, unless the request may be a write that has begun.
@@ -31,6 +32,7 @@ const TOO_MANY: &str = "The project has too many requests in progress; retry lat
 #[derive(Debug)]
 pub(super) struct Arrival {
     pub(super) kind: Kind,
+    pub(super) may_have_body: bool,
     pub(super) connection: Option<Arc<Connection>>,
 }
 
@@ -39,6 +41,7 @@ pub(in crate::http) struct Slot {
     shares: Arc<Shares>,
     caller: Arc<Identity>,
     arrival: Arrival,
+    deadline: Instant,
     held: Mutex<Held>,
     /// Keeps concurrent calls of the request from waiting for a permit that one of them has just taken.
     taking: tokio::sync::Mutex<()>,
@@ -48,6 +51,10 @@ pub(in crate::http) struct Slot {
 
 #[derive(Debug, Default)]
 struct Held {
+    /// Held until the body has arrived.
+    upload: Option<Permit>,
+    /// Held from the parsing of a large body until the handler returns.
+    parsed: Option<Permit>,
     kind: Option<Permit>,
     /// Of a further kind, for a request that has turned out to be large.
     large: Option<Permit>,
@@ -62,17 +69,50 @@ impl Slot {
             shares: Arc::clone(shares),
             caller: Arc::clone(&cx.caller),
             arrival,
+            deadline: cx.deadline,
             held: Mutex::default(),
             taking: tokio::sync::Mutex::default(),
             was_open: AtomicBool::new(false),
         };
         let permits = async {
+            if slot.arrival.may_have_body {
+                let permit = shares.upload_permit(&cx.caller, slot.arrival.kind).await;
+                slot.held.lock().upload = Some(permit);
+            }
             let permit = ticket.run().await;
             slot.held.lock().kind = Some(permit);
             slot.take_missing().await;
         };
         slot.unless_abandoned(before(cx.deadline, permits)).await?;
         Ok(slot)
+    }
+
+    /// Lets other requests run while the client sends the body. The next wait or call takes the permit again.
+    pub(in crate::http) fn pause_for_client(&self) {
+        self.release(false);
+    }
+
+    pub(in crate::http) fn end_upload(&self) {
+        self.held.lock().upload = None;
+    }
+
+    /// Waits until the request may parse its body. What it makes of a large one counts until [`Self::end_handler`].
+    pub(in crate::http) async fn before_parsing(&self, is_large: bool) -> Result<(), Fault> {
+        let permit = async {
+            if is_large {
+                let permit = self.shares.parsing_permit(&self.caller, self.arrival.kind);
+                let permit = before(self.deadline, permit).await?;
+                self.held.lock().parsed = Some(permit);
+            }
+            Ok(())
+        };
+        self.wait(self.deadline, permit).await
+    }
+
+    /// Releases the permits for the body, so that an unread response holds none that other projects need.
+    pub(super) fn end_handler(&self) {
+        let mut held = self.held.lock();
+        (held.upload, held.parsed) = (None, None);
     }
 
     /// Awaits something that the request needs before it has any effect. Other kinds of request run meanwhile.

@@ -20,7 +20,7 @@ fn of(user: &str) -> Cx {
 }
 
 const fn arrival(kind: Kind) -> Arrival {
-    Arrival { kind, connection: None }
+    Arrival { kind, may_have_body: false, connection: None }
 }
 
 /// Shares in which a project runs one request of each kind and class.
@@ -190,4 +190,18 @@ async fn a_small_page_of_many_bytes_waits_among_the_large_pages() {
     large.pop();
     waiting.await.unwrap();
     assert!(try_acquire(&shares, "a", arrival(Kind::LargePage)).is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_bodies_wait_unparsed_and_delay_neither_small_ones_nor_other_kinds() {
+    let shares = Arc::new(Shares::new(64));
+    let parsing = |kind, is_large| {
+        let slot = try_acquire(&shares, "a", arrival(kind))?;
+        unconstrained(slot.before_parsing(is_large)).now_or_never()?.ok().map(|()| slot)
+    };
+    let held = Vec::from_iter(std::iter::from_fn(|| parsing(Kind::ChangeSet, true)));
+    assert_eq!(held.len(), 4);
+    assert!(parsing(Kind::ChangeSet, false).is_some() && parsing(Kind::Plan, true).is_some());
+    held[0].end_handler();
+    assert!(parsing(Kind::ChangeSet, true).is_some());
 }

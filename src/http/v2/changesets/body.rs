@@ -225,7 +225,7 @@ fn item(
         let step = if step == Step::Upsert { upsert_as } else { step };
         // A replacement may have any name and any data that can be stored. Central checks the rest.
         let parsed_as = if is_from_file { Step::Replace } else { step };
-        let set = body::named_recordset(&Object::of(&set_fields), zone_id, supported, parsed_as)?;
+        let set = body::named_recordset(&Object::from(set_fields), zone_id, supported, parsed_as)?;
         let (subject, ttl, description) =
             (Subject::Named(set.name, set.kind), set.ttl, Some(set.description));
         return Ok(Item { at, step, subject, ttl, description, records: set.records, if_version });

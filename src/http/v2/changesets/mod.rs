@@ -112,6 +112,8 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
     let settings = &ctx.api.settings;
     let (supported, max_items) = (&settings.supported_types, settings.max_changeset_items);
     let read = body::changeset(&object, path.zone_id, supported, max_items)?;
+    // The tree is several times as large as the items, and the write may wait for long.
+    drop(object);
     let send = |message| apply(&ctx, message, read.is_from_file, read.undoes);
     if read.violations.is_empty() {
         let applied = read.replacements.restore(send(read.message).await)?;

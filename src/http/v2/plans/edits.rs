@@ -3,7 +3,6 @@
 use actix_web::HttpResponse;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use super::rows::{CorrectionBody, RowsView};
 use super::undo::UndoEdit;
@@ -106,8 +105,7 @@ enum Edit {
 }
 
 async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
-    let members: Value = object.members().map(|(name, value)| (name, value.clone())).collect();
-    let request: Request = serde_json::from_value(members)
+    let request: Request = serde_json::from_value(object.into_value())
         .map_err(|error| ApiError::bad_request(format!("invalid edit: {error}")))?;
     let zone = ctx.central(GetZone { id: path.zone_id }).await?;
     let permit = ctx.large_body_permit().await?;
