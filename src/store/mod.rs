@@ -14,6 +14,7 @@ mod disk_full;
 pub mod driver;
 mod error;
 pub(crate) mod key_check;
+mod lock_waits;
 mod merged;
 mod migrate;
 mod migration_files;
@@ -51,6 +52,7 @@ use self::disk_full::DiskFull;
 pub(crate) use self::disk_full::is_disk_full;
 pub use self::driver::{Dialect, Driver, Mode, Must, Tx};
 pub use self::error::StoreError;
+use self::lock_waits::{LockWait, LockWaits, is_lock_timeout};
 pub use self::row::Row;
 use self::slow_writes::{SlowWrites, Timer};
 use self::tenant_reads::TenantReads;
@@ -76,6 +78,8 @@ pub struct Store {
     disk_full: Arc<DiskFull>,
     slow_writes: Arc<SlowWrites>,
     tenant_reads: TenantReads,
+    /// `None` for an engine with only one writer.
+    lock_waits: Option<LockWaits>,
     /// What the process may do. `None` outside a deployment.
     permissions: Option<watch::Receiver<Permissions>>,
     /// The permission that this handle needs.
@@ -135,6 +139,7 @@ impl Store {
     fn on(driver: impl Driver, connections: Connections) -> Self {
         Self {
             tenant_reads: TenantReads::new(connections, driver.is_remote()),
+            lock_waits: driver.is_remote().then(|| LockWaits::new(connections)),
             driver: Arc::new(driver),
             vault: Vault::default(),
             disk_full: Arc::default(),
@@ -354,9 +359,10 @@ impl Store {
         guard: Box<dyn Any + Send>,
         work: &mut Work<'a, '_, T, E>,
     ) -> Result<T, E> {
-        let mut attempts = Attempts { store: self, guard: Some(guard), finished: 0 };
+        let mut attempts = Attempts::new(self, guard);
         loop {
             let mut tx = self.begin_boxed(Mode::Write).await?;
+            tx.give_way_after(attempts.lock_wait.as_ref().and_then(LockWait::limit));
             let timer = self.slow_writes.start();
             let outcome = work(&mut *tx).await;
             if attempts.finish(tx, timer, outcome.is_ok()).await?.is_break() {
@@ -407,9 +413,15 @@ struct Attempts<'a> {
     store: &'a Store,
     guard: Option<Box<dyn Any + Send>>,
     finished: u32,
+    lock_wait: Option<LockWait<'a>>,
 }
 
-impl Attempts<'_> {
+impl<'a> Attempts<'a> {
+    fn new(store: &'a Store, guard: Box<dyn Any + Send>) -> Self {
+        let lock_wait = store.lock_waits.as_ref().map(LockWaits::start);
+        Self { store, guard: Some(guard), finished: 0, lock_wait }
+    }
+
     /// Commits or rolls back. After a conflict it waits, and returns `Continue` for another attempt.
     #[inline(never)]
     fn finish<'s>(
@@ -419,7 +431,8 @@ impl Attempts<'_> {
         commit: bool,
     ) -> BoxFuture<'s, Result<ControlFlow<()>, StoreError>> {
         Box::pin(async move {
-            self.finished += 1;
+            let gives_way = tx.gives_way();
+            let mut is_locked_out = tx.doomed().is_some_and(is_lock_timeout);
             let mut conflicted = tx.doomed().is_some_and(StoreError::is_retry);
             if let Some(error) = tx.doomed() {
                 self.store.disk_full.record(error);
@@ -434,6 +447,7 @@ impl Attempts<'_> {
                     }
                     Err(error) => {
                         conflicted = error.is_retry();
+                        is_locked_out = is_lock_timeout(&error);
                         self.store.disk_full.record(&error);
                         failure = Some(error);
                     }
@@ -442,6 +456,12 @@ impl Attempts<'_> {
                 tx.rollback().await;
             }
             drop(timer);
+            if let Some(wait) = self.lock_wait.as_mut().filter(|_| gives_way && is_locked_out)
+                && wait.pause().await
+            {
+                return Ok(ControlFlow::Continue(()));
+            }
+            self.finished += 1;
             if !conflicted || self.finished == MAX_ATTEMPTS {
                 return failure.map_or(Ok(ControlFlow::Break(())), Err);
             }

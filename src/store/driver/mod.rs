@@ -14,6 +14,7 @@ use std::any::Any;
 use std::borrow::Cow;
 use std::fmt::Debug;
 use std::future::ready;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 
@@ -101,6 +102,15 @@ pub trait Tx: Send {
     /// may use a shared connection. A writer must call this before its first statement. The hint then covers all its
     /// statements and allows generic query plans.
     fn expect_few(&mut self) {}
+
+    /// Shortens a writer's waits for locks, after which the store tries again. Call this before the first statement.
+    /// `None` says, at any time, that the transaction has set a limit of its own, and so wants the error.
+    fn give_way_after(&mut self, _limit: Option<Duration>) {}
+
+    /// Whether the limit of [`Self::give_way_after`] is in force. It never is for an engine with only one writer.
+    fn gives_way(&self) -> bool {
+        false
+    }
 
     /// Runs a statement and returns its rows.
     fn query(

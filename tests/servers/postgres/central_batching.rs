@@ -8,21 +8,21 @@ use crate::support::postgres::Postgres;
 use futures::future::BoxFuture;
 use ordain::actors::central::api::recordsets::{DeleteRecordset, GetRecordset, UpdateRecordset};
 use ordain::actors::central::api::status::ReportZone;
-use ordain::actors::central::api::zones::{DeleteZone, GetZone};
+use ordain::actors::central::api::zones::{DeleteZone, GetZone, UpdateZone};
 use ordain::config::Config;
 use ordain::domain::ids::{NameserverId, ProjectId, ZoneId};
 use ordain::domain::pool::threshold::Answer;
 use ordain::domain::time::Timestamp;
-use ordain::domain::zone::Zone;
 use ordain::domain::zone::generation::Generation;
 use ordain::domain::zone::recordset::RecordsetChanges;
 use ordain::domain::zone::status::{Action, Outcome, Status};
+use ordain::domain::zone::{Zone, ZoneChanges};
 use ordain::store::driver::{Driver, SqliteDriver, Tx};
 use ordain::store::repo::ownership::shares;
 use ordain::store::{Connections, Mode, Store, StoreError};
 use ordain::transport::{Cx, InProcess, OnceKey, run_paused, run_threaded};
 
-use crate::support::wait::LIMIT;
+use crate::support::wait::{LIMIT, until_async};
 
 /// A driver that counts transactions of one mode and reports itself as remote.
 #[derive(Debug)]
@@ -271,5 +271,57 @@ fn locked_zone_does_not_block_other_zones() {
         assert!(made.iter().all(Result::is_ok) && reported.is_ok(), "{made:?} {reported:?}");
         let after = stored(&rig.store, held.id).await.unwrap();
         assert_eq!((after.recordset_count, after.progress.propagated), (2 + 4, Generation::FIRST));
+    });
+}
+
+#[test]
+fn writes_that_wait_for_a_locked_zone_leave_connections_to_all_others() {
+    let postgres = Postgres::shared();
+    run_threaded(async {
+        let url = postgres.database().await;
+        // The test must not pass because the waits time out.
+        let long = LIMIT * 100;
+        let connections = Connections { lock: long, statement: long, ..Connections::default() };
+        let store = Store::open_with(&url, connections).await.unwrap();
+        let mut config = Config::default().central;
+        config.quotas.zones = 100;
+        let rig = rig(store, Arc::new(InProcess::through_codec()), config).await;
+        let (cx, central) = (&member("p1"), &rig.central);
+        // Central handles one zone's updates one at a time, so it takes many zones to fill the pool.
+        let mut held = Vec::new();
+        for n in 0..40 {
+            held.push(central.call(cx, new_zone(&format!("held{n}.example."))).await.unwrap());
+        }
+        let database = url.split(['/', '?']).nth(3).unwrap();
+        let (holder, observer) = (postgres.client(database).await, postgres.client(database).await);
+        holder.batch_execute("BEGIN; SELECT 1 FROM zones FOR UPDATE").await.unwrap();
+
+        let update = |id| {
+            let changes = ZoneChanges { description: Some(Some("changed".into())), ..ZoneChanges::default() };
+            central.call(cx, UpdateZone { id, changes })
+        };
+        let mut waiting = std::pin::pin!(futures::future::join_all(held.iter().map(|zone| update(zone.id))));
+        let others = async {
+            let sql = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() \
+                       AND wait_event_type = 'Lock' AND clock_timestamp() - xact_start > '0.5 s'";
+            let long_waits = async || observer.query(sql, &[]).await.unwrap().len();
+            until_async("only three writes to wait for long", async || long_waits().await == 3).await;
+            for project in ["p1", "p2"] {
+                let cx = &member(project);
+                let free = central.call(cx, new_zone(&format!("{project}.example."))).await.unwrap();
+                central.call(cx, new_set(&free, "www", 1)).await.unwrap();
+            }
+        };
+        tokio::select! {
+            biased;
+            early = &mut waiting => panic!("finished while the zone was locked: {early:?}"),
+            () = others => {}
+        }
+        holder.batch_execute("COMMIT").await.unwrap();
+        let updated = waiting.await;
+        assert!(updated.iter().all(Result::is_ok), "{updated:?}");
+        for zone in &held {
+            assert_eq!(stored(&rig.store, zone.id).await.unwrap().version, zone.version + 1);
+        }
     });
 }

@@ -6,6 +6,7 @@
 //! - Read transactions are REPEATABLE READ and READ ONLY.
 //! - A connection is reused only after the previous transaction's ROLLBACK or COMMIT.
 //! - With a synchronous standby, a commit succeeds only once the standby has all that the transaction wrote or read.
+//! - Only a few writers wait long for a lock (`store/lock_waits.rs`).
 //! - Connections run on the runtime that opened the driver.
 //!
 //! Design:

@@ -12,6 +12,7 @@
 
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::time::Duration;
 
 use deadpool_postgres::{Object, Pool};
 use futures::FutureExt as _;
@@ -51,6 +52,8 @@ pub(super) struct PostgresTx {
     autocommit: bool,
     /// Statements read a few rows by key.
     by_key: bool,
+    /// Replaces the session's `lock_timeout`.
+    lock_wait: Option<Duration>,
     /// A statement is in flight. If still set between statements, the caller's future was dropped.
     busy: bool,
     /// COMMIT may have been sent.
@@ -93,6 +96,7 @@ impl PostgresTx {
             begun: false,
             autocommit: false,
             by_key: false,
+            lock_wait: None,
             busy: false,
             committing: false,
             surely_writes: false,
@@ -150,6 +154,14 @@ impl PostgresTx {
             Mode::Write if self.by_key => BEGIN_BY_KEYS,
             Mode::Write => "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE",
         });
+        let begin = begin.map(|begin| match self.lock_wait {
+            // Zero would mean no limit.
+            Some(limit) => {
+                let millis = limit.as_millis().clamp(1, i32::MAX as u128);
+                Cow::Owned(format!("{begin}; SET LOCAL lock_timeout = {millis}"))
+            }
+            None => Cow::Borrowed(begin),
+        });
         self.busy = true;
         self.begun |= !autocommit;
         // Read-only statements need not wait for the response to BEGIN.
@@ -157,7 +169,7 @@ impl PostgresTx {
         let outcome = async {
             let begin = async {
                 match begin {
-                    Some(begin) => connection.batch_execute(begin).await.map_err(Failed::Begin),
+                    Some(begin) => connection.batch_execute(&begin).await.map_err(Failed::Begin),
                     None => Ok(()),
                 }
             };
@@ -275,6 +287,14 @@ impl Tx for PostgresTx {
 
     fn expect_few(&mut self) {
         self.by_key = true;
+    }
+
+    fn give_way_after(&mut self, limit: Option<Duration>) {
+        self.lock_wait = limit;
+    }
+
+    fn gives_way(&self) -> bool {
+        self.lock_wait.is_some()
     }
 
     fn dialect(&self) -> Dialect {

@@ -126,6 +126,7 @@ pub(crate) async fn limit_lock_waits(tx: &mut dyn Tx, limit: Duration) -> Result
         // Zero would mean no limit.
         let millis = limit.as_millis().max(1).to_string();
         tx.rows("SELECT set_config('lock_timeout', $1, true)", args![millis.as_str()]).await?;
+        tx.give_way_after(None);
     }
     Ok(())
 }
