@@ -4,13 +4,17 @@
 //! except that the result of a change set is in the message encoding, which is much smaller.
 //!
 //! Invariants: the result is stored in the transaction that does the work, so a retry gets the original result.
-//! Rejections change nothing and are not stored.
+//! Rejections change nothing and are not stored. A project's [large results](LargeReplies) make room for its newer
+//! ones. Their keys stay, so that a late retry fails and does not do the work again.
 
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -18,6 +22,8 @@ use super::CentralService;
 use super::api::changes::ApplyChangeset;
 use super::api::inbox::ForgetOutcomes;
 use super::error::CentralError;
+use crate::config::Settings;
+use crate::domain::ids::ProjectId;
 use crate::domain::time::Timestamp;
 use crate::store::repo::admin::api_tokens;
 use crate::store::repo::recordsets::sink;
@@ -28,6 +34,10 @@ use crate::transport::{Cx, Fault, Handle, Message, codec};
 /// Starts a reply in the message encoding, in base64. The number is the message's schema version.
 const PACKED: &str = "packed1:";
 const _: () = assert!(ApplyChangeset::SCHEMA == 1, "stored replies of schema 1 must stay readable");
+/// The reply to a change of one ordinary recordset or zone is smaller.
+const MAX_SMALL_REPLY_BYTES: usize = 2 << 10;
+/// The large replies that one central stores for one project. The largest reply has 11 MiB.
+const MAX_LARGE_REPLY_BYTES: usize = 16 << 20;
 
 impl CentralService {
     /// Runs `work` like [`crate::store::Store::transact`], but returns the stored result if the request's idempotency
@@ -66,14 +76,16 @@ impl CentralService {
         let ReplyCodec { encode, decode } = codec;
         let key: Option<Arc<str>> = key(cx, name).map(Arc::from);
         // Owned by the closure, since a transaction may borrow only what outlives `work`'s own borrows.
-        let shared = (Arc::new(work), key.clone());
+        let shared =
+            (Arc::new(work), key.clone(), cx.caller.project.clone(), Arc::clone(&self.large_replies));
         let now = self.clock.now();
         let done = self.store.transact(move |tx| {
-            let (work, key) = shared.clone();
+            let (work, key, project, large_replies) = shared.clone();
             Box::pin(async move {
                 let outcome = work(&mut *tx).await?;
                 if let Some(key) = key {
-                    idempotency::keep(tx, &[(key.to_string(), encode(&outcome)?)], now).await?;
+                    let replies = vec![(key.to_string(), encode(&outcome)?)];
+                    Outcomes { replies, projects: vec![project] }.save(tx, &large_replies, now).await?;
                 }
                 Ok(outcome)
             })
@@ -96,6 +108,7 @@ impl CentralService {
             let is_unavailable = matches!(error, CentralError::Store(StoreError::Unavailable { .. }));
             let Some(key) = key.filter(|_| !is_unavailable) else { return Err(error.into()) };
             match self.stored_reply(key).await {
+                Ok(Some(reply)) if reply.is_empty() => Err(reply_was_dropped()),
                 Ok(Some(reply)) => Ok(reply),
                 Ok(None) => Err(match error {
                     CentralError::Store(taken) if taken.is_unique(idempotency::KEY_TAKEN) => {
@@ -132,20 +145,83 @@ fn key(cx: &Cx, name: &str) -> Option<String> {
 
 /// The results of a batch, by idempotency key.
 #[derive(Debug, Default)]
-pub(super) struct Outcomes(Vec<(String, String)>);
+pub(super) struct Outcomes {
+    replies: Vec<(String, String)>,
+    /// The project of each reply.
+    projects: Vec<Option<ProjectId>>,
+}
 
 impl Outcomes {
     /// Records `outcome` if the request has an idempotency key.
     pub(super) fn add<T: Serialize>(&mut self, cx: &Cx, name: &str, outcome: &T) -> Result<(), StoreError> {
         if let Some(key) = key(cx, name) {
             let reply = if is_packed(name) { pack(outcome) } else { to_json(outcome) };
-            self.0.push((key, reply?));
+            self.replies.push((key, reply?));
+            self.projects.push(cx.caller.project.clone());
         }
         Ok(())
     }
 
-    pub(super) async fn save(self, tx: &mut dyn Tx, now: Timestamp) -> Result<(), StoreError> {
-        idempotency::keep(tx, &self.0, now).await
+    pub(super) async fn save(
+        self,
+        tx: &mut dyn Tx,
+        large_replies: &LargeReplies,
+        now: Timestamp,
+    ) -> Result<(), StoreError> {
+        idempotency::keep(tx, &self.replies, now).await?;
+        for ((key, reply), project) in self.replies.into_iter().zip(self.projects) {
+            for displaced in large_replies.add(project, key, reply.len(), now) {
+                idempotency::drop_reply(tx, &displaced).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The large replies that this central has stored, by project. A reply is as large as its recordsets, so without a
+/// limit a project could store gigabytes before the first of them expires.
+///
+/// A rollback does not change this list. The replies that its transaction has displaced then stay until they expire.
+#[derive(Debug)]
+pub(super) struct LargeReplies {
+    projects: Mutex<HashMap<Option<ProjectId>, ProjectReplies>>,
+    lifetime: Duration,
+}
+
+#[derive(Debug, Default)]
+struct ProjectReplies {
+    /// The key, size and time of each, oldest first.
+    replies: VecDeque<(String, usize, Timestamp)>,
+    bytes: usize,
+}
+
+impl LargeReplies {
+    pub(super) fn new(settings: &Settings) -> Self {
+        Self { projects: Mutex::default(), lifetime: settings.producer.inbox_trim.time_threshold }
+    }
+
+    /// Counts a reply, and returns the keys of the project's older ones that must make room for it.
+    fn add(&self, project: Option<ProjectId>, key: String, bytes: usize, now: Timestamp) -> Vec<String> {
+        if bytes <= MAX_SMALL_REPLY_BYTES {
+            return Vec::new();
+        }
+        let mut projects = self.projects.lock();
+        if !projects.contains_key(&project) {
+            let expired = now.minus(self.lifetime);
+            projects.retain(|_, held| held.replies.back().is_some_and(|(_, _, at)| *at >= expired));
+        }
+        let held = projects.entry(project).or_default();
+        let mut displaced = Vec::new();
+        while held.bytes + bytes > MAX_LARGE_REPLY_BYTES
+            && let Some((oldest, size, _)) = held.replies.pop_front()
+        {
+            held.bytes -= size;
+            // A transaction that is run again adds its key again.
+            displaced.extend(Some(oldest).filter(|oldest| *oldest != key));
+        }
+        held.bytes += bytes;
+        held.replies.push_back((key, bytes, now));
+        displaced
     }
 }
 
@@ -188,6 +264,11 @@ fn unpack<T: DeserializeOwned>(reply: &str) -> Result<T, Fault> {
     codec::decode(&bytes).map_err(|error| decode_fault(&error))
 }
 
+fn reply_was_dropped() -> Fault {
+    Fault::internal("unknown", "the request was executed, but its result is no longer stored")
+        .and_maybe_done()
+}
+
 /// The request was executed, although its result cannot be returned.
 fn decode_fault(error: &dyn std::fmt::Display) -> Fault {
     Fault::internal("unknown", format!("failed to decode the stored result: {error}")).and_maybe_done()
@@ -197,7 +278,7 @@ impl Handle<ForgetOutcomes> for CentralService {
     async fn handle(&self, cx: &Cx, m: ForgetOutcomes) -> Result<u64, Fault> {
         self.allow_housekeeping(cx)?;
         let now = self.clock.now();
-        let before = now.minus(std::time::Duration::from_secs(m.older_than));
+        let before = now.minus(Duration::from_secs(m.older_than));
         let forgotten = self
             .store
             .transact(|tx| {
@@ -217,6 +298,24 @@ impl Handle<ForgetOutcomes> for CentralService {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn large_reply_displaces_only_the_oldest_large_ones_of_its_project() {
+        let replies = LargeReplies::new(&Settings::default());
+        let start = Timestamp::from_micros(1_795_394_590_000_000);
+        let add = |project, key: &str, bytes, now| {
+            replies.add(Some(ProjectId::new(project)), key.to_owned(), bytes, now)
+        };
+        let half = MAX_LARGE_REPLY_BYTES / 2;
+        for (project, key, bytes) in
+            [("b", "other", half), ("a", "small", 1), ("a", "1", half), ("a", "2", half)]
+        {
+            assert!(add(project, key, bytes, start).is_empty(), "{key}");
+        }
+        assert_eq!(add("a", "3", half, start), ["1"]);
+        add("c", "later", half, start.plus(replies.lifetime * 2));
+        assert_eq!(replies.projects.lock().len(), 1);
+    }
 
     #[test]
     fn packed_and_json_replies_are_both_read() {

@@ -45,6 +45,7 @@ pub use crate::compat::paths::central::*;
 use std::sync::Arc;
 use std::time::Duration;
 
+
 pub(crate) use self::admin::alarms::check_backup;
 pub(crate) use self::admin::deployment::Membership;
 pub(crate) use self::admin::findings::FindingsReader;
@@ -93,6 +94,7 @@ pub struct CentralService {
     /// Limits concurrent imports and exports on this instance.
     jobs: FairLimit,
     large_writes: FairLimit,
+    large_replies: Arc<idempotency::LargeReplies>,
     alias_lookups: FairLimit,
     parents: admin::parents::ParentChecks,
     changes: Arc<Queues<ZoneQueue, recordsets::batch::Queued>>,
@@ -136,6 +138,7 @@ impl CentralService {
         Self {
             work: Arc::new(ZoneWork::from_settings(settings, store.clone(), clock, instance)),
             large_writes: recordsets::prepared::large_write_limit(&store),
+            large_replies: Arc::new(idempotency::LargeReplies::new(settings)),
             alias_lookups: FairLimit::new(recordsets::targets::LOOKUP_LIMITS),
             parents: admin::parents::ParentChecks::new(settings),
             store,

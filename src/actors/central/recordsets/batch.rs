@@ -190,7 +190,7 @@ impl CentralService {
         }
         let now = self.clock.now();
         ZoneWriter::save_all(tx, zones.into_values().map(|zone| zone.writer).collect(), now).await?;
-        outcomes.save(tx, now).await?;
+        outcomes.save(tx, &self.large_replies, now).await?;
         Ok(done)
     }
 

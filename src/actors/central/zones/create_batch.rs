@@ -144,7 +144,7 @@ impl CentralService {
             self.after_create(tx, &job.cx, &created.zone, now).await?;
             outcomes.add(&job.cx, CreateZone::NAME, created)?;
         }
-        outcomes.save(tx, now).await?;
+        outcomes.save(tx, &self.large_replies, now).await?;
         Ok(drafts.into_iter().map(|draft| Some(draft?.created)).collect())
     }
 

@@ -26,6 +26,11 @@ pub async fn keep(tx: &mut dyn Tx, outcomes: &[(String, String)], now: Timestamp
     tx.insert_later("INSERT INTO inbox (once_key, reply, claimed_at) VALUES".into(), rows).await
 }
 
+/// Empties the reply of `key`, with a deferred statement. The key stays used.
+pub(crate) async fn drop_reply(tx: &mut dyn Tx, key: &str) -> Result<(), StoreError> {
+    tx.defer("UPDATE inbox SET reply = '' WHERE once_key = $1", args![key]).await
+}
+
 /// Records a key without a reply. Returns true only for the first transaction that uses it.
 pub async fn claim(tx: &mut dyn Tx, key: &str, now: Timestamp) -> Result<bool, StoreError> {
     settle(tx, key, "", now).await
