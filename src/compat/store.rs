@@ -113,7 +113,6 @@ pub(crate) mod suite {
             entries_are_selected_by_generation as generations_are_cut_out,
             entries_keep_their_order as lines_keep_their_order,
             entries_of_many_zones_are_added_in_one_batch as lines_of_many_zones_are_added_at_once,
-            horizon_keeps_the_newest_entries as the_newest_lines_have_a_horizon,
             new_default_ttl_ends_ixfr_from_older_versions as another_default_ttl_forgets_versions,
             trimming_deletes_unreachable_versions as trimming_forgets_versions_it_breaks,
             unpublished_entries_are_not_trimmed as unpublished_lines_are_not_trimmed,

@@ -13,6 +13,7 @@ pub(crate) mod copy;
 mod disk_full;
 pub mod driver;
 mod error;
+mod journal_growth;
 pub(crate) mod key_check;
 mod lock_waits;
 mod merged;
@@ -52,6 +53,7 @@ use self::disk_full::DiskFull;
 pub(crate) use self::disk_full::is_disk_full;
 pub use self::driver::{Dialect, Driver, Mode, Must, Tx};
 pub use self::error::StoreError;
+use self::journal_growth::JournalGrowth;
 use self::lock_waits::{LockWait, LockWaits, is_lock_timeout};
 pub use self::row::Row;
 use self::slow_writes::{SlowWrites, Timer};
@@ -80,6 +82,7 @@ pub struct Store {
     tenant_reads: TenantReads,
     /// `None` for an engine with only one writer.
     lock_waits: Option<LockWaits>,
+    pub(crate) journal_growth: JournalGrowth,
     /// What the process may do. `None` outside a deployment.
     permissions: Option<watch::Receiver<Permissions>>,
     /// The permission that this handle needs.
@@ -140,6 +143,7 @@ impl Store {
         Self {
             tenant_reads: TenantReads::new(connections, driver.is_remote()),
             lock_waits: driver.is_remote().then(|| LockWaits::new(connections)),
+            journal_growth: JournalGrowth::default(),
             driver: Arc::new(driver),
             vault: Vault::default(),
             disk_full: Arc::default(),
@@ -364,7 +368,7 @@ impl Store {
             let mut tx = self.begin_boxed(Mode::Write).await?;
             tx.give_way_after(attempts.lock_wait.as_ref().and_then(LockWait::limit));
             let timer = self.slow_writes.start();
-            let outcome = work(&mut *tx).await;
+            let outcome = self.journal_growth.count(work(&mut *tx)).await;
             if attempts.finish(tx, timer, outcome.is_ok()).await?.is_break() {
                 return outcome;
             }

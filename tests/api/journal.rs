@@ -14,7 +14,11 @@ use serde_json::json;
 use crate::support::client::Client as _;
 use crate::support::{Caller, Rig, on_every_wire};
 
-on_every_wire!(unpublished_entries_stay_and_cost_no_other_project, entries_count_for_the_present_owner);
+on_every_wire!(
+    unpublished_entries_stay_and_cost_no_other_project,
+    entries_count_for_the_present_owner,
+    entry_counts_once_for_each_kib
+);
 
 /// Seconds. The paused clock runs every timer on its way, so a day would take half a minute.
 const MAX_AGE: u64 = 600;
@@ -93,5 +97,25 @@ fn entries_count_for_the_present_owner(wire: &Wire) {
         }
         assert_eq!(trim(&rig, 1).await, 2);
         assert_eq!((changes(one, &kept).await, changes(two, &own).await), (4, 2));
+    });
+}
+
+fn entry_counts_once_for_each_kib(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::configured(wire, |config| config.central.journal_max_lines = 40).await;
+        let (one, two) = (rig.member(), rig.of("p2", "member,reader"));
+        let quiet = zone_with_changes(one, "quiet.example.", 10).await;
+        let busy = two.zone("busy.example.").await;
+        // Each entry has 10 KiB.
+        let text = vec![format!("\"{}\"", "x".repeat(240)); 40].join(" ");
+        for number in 0..5 {
+            two.recordset(&busy, &format!("n{number}.busy.example."), "TXT", &[&text]).await;
+        }
+        for zone in [&quiet, &busy] {
+            publish(&rig, zone).await;
+        }
+        assert_eq!((trim(&rig, 1).await, trim(&rig, 2).await), (1, 0));
+        let left = two.get(&format!("/v2/zones/{busy}/changes?type=TXT")).await.body;
+        assert_eq!((changes(one, &quiet).await, left["changes"].as_array().unwrap().len()), (10, 2));
     });
 }

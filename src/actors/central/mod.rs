@@ -45,6 +45,7 @@ pub use crate::compat::paths::central::*;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::Semaphore;
 
 pub(crate) use self::admin::alarms::check_backup;
 pub(crate) use self::admin::deployment::Membership;
@@ -95,6 +96,7 @@ pub struct CentralService {
     jobs: FairLimit,
     large_writes: FairLimit,
     large_replies: Arc<idempotency::LargeReplies>,
+    early_trim: Arc<Semaphore>,
     alias_lookups: FairLimit,
     parents: admin::parents::ParentChecks,
     changes: Arc<Queues<ZoneQueue, recordsets::batch::Queued>>,
@@ -139,6 +141,7 @@ impl CentralService {
             work: Arc::new(ZoneWork::from_settings(settings, store.clone(), clock, instance)),
             large_writes: recordsets::prepared::large_write_limit(&store),
             large_replies: Arc::new(idempotency::LargeReplies::new(settings)),
+            early_trim: zones::journal_trim::early_trim_permit(settings),
             alias_lookups: FairLimit::new(recordsets::targets::LOOKUP_LIMITS),
             parents: admin::parents::ParentChecks::new(settings),
             store,
@@ -169,7 +172,7 @@ impl CentralService {
     /// Returns the routes of all of central's messages. They also query the policy server, if a rule names one.
     #[must_use]
     pub fn routes() -> Routes<Self> {
-        api::all_routes().wrapped(with_remote_policy)
+        api::all_routes().wrapped(with_remote_policy).wrapped(zones::journal_trim::with_early_trim)
     }
 
     /// Wakes a worker for a change, unless a recent wake-up already covers it.

@@ -78,8 +78,9 @@ section! {
         /// pool_id_attribute, default_pool, fallback, random, in_doubt_default_pool.
         pub scheduler_filters: Vec<SchedulerFilter> = get(vec![SchedulerFilter::DefaultPool]);
         check("scheduler_filters", !scheduler_filters.is_empty(), "needs at least one filter");
-        /// Maximum journal entries across all zones. Beyond it, the projects that hold more than an equal share
-        /// lose their oldest entries, even those younger than producer.journal_trim.time_threshold.
+        /// Maximum journal entries across all zones, each counted once per KiB. Beyond it, the projects that hold
+        /// more than an equal share lose their oldest entries, even those younger than
+        /// producer.journal_trim.time_threshold.
         pub journal_max_lines: u32 = within(2_000_000, 1..=u32::MAX);
         /// Source of project quotas. storage: per-project overrides of [central.quotas] are honored; noop:
         /// [central.quotas] applies to all projects.

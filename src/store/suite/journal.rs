@@ -125,18 +125,6 @@ pub async fn trimming_deletes_unreachable_versions(bench: Bench) {
     assert!(bench.read(|tx| Box::pin(journal::trimmable(tx, at(15), 10))).await.is_empty());
 }
 
-/// `journal::horizon` returns the cutoff time that retains the newest entries.
-pub async fn horizon_keeps_the_newest_entries(bench: Bench) {
-    let (zone, _) = zone_with_journal(&bench).await;
-    let full: Vec<_> = (10..14).map(|n| line(n, "w.example.org.", &[], &["192.0.2.1"])).collect();
-    for (n, line) in (50..).zip(&full) {
-        bench.write(|tx| Box::pin(journal::append(tx, zone.id, std::slice::from_ref(line), at(n)))).await;
-    }
-    let horizon = async |keep| bench.read(|tx| Box::pin(journal::horizon(tx, keep))).await;
-    assert_eq!((horizon(1).await, horizon(4).await), (Some(at(53)), Some(at(50))));
-    assert_eq!((horizon(0).await, horizon(1000).await), (None, None));
-}
-
 /// Unpublished entries are never trimmed, however old.
 pub async fn unpublished_entries_are_not_trimmed(bench: Bench) {
     let (zone, lines) = zone_with_journal(&bench).await;

@@ -193,7 +193,7 @@ macro_rules! store_suite {
                 many_sets_are_written_at_once, ptr_belongs_to_one_floating_ip;
             journal: entries_keep_their_order, entries_of_many_zones_are_added_in_one_batch,
                 entries_are_selected_by_generation, trimming_deletes_unreachable_versions,
-                unpublished_entries_are_not_trimmed, horizon_keeps_the_newest_entries,
+                unpublished_entries_are_not_trimmed,
                 new_default_ttl_ends_ixfr_from_older_versions, ambiguous_serial_is_not_found;
             transfer: changes_after_the_publish_are_undone, past_state_is_paginated,
                 publishing_makes_changes_visible, the_default_ttl_is_that_of_the_publish,

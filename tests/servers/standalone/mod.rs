@@ -18,6 +18,7 @@ mod doctor;
 mod ephemeral;
 mod floating_ip_routes;
 mod floating_ips;
+mod floods;
 mod full_disk;
 mod init;
 mod journal;

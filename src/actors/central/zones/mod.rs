@@ -49,7 +49,7 @@ pub(crate) mod create_batch;
 pub(crate) mod creation;
 pub(crate) mod handlers;
 pub(crate) mod imported;
-mod journal_trim;
+pub(crate) mod journal_trim;
 pub(crate) mod lag;
 pub(crate) mod propagation;
 pub(crate) mod relocate;

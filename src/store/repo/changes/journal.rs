@@ -15,6 +15,7 @@ use crate::domain::zone::history::Author;
 use crate::domain::zone::ownership::FormerSet;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::journal_growth;
 use crate::store::repo::recordsets::RecordsetKey;
 use crate::store::repo::versions::GENERATION;
 use crate::store::row::Row;
@@ -142,6 +143,10 @@ fn values(
 ) -> Result<Vec<Value>, StoreError> {
     let ttl = |set: &Option<RrSet>| set.as_ref().and_then(|s| s.ttl);
     let records = |set: &Option<RrSet>| set.as_ref().map(|s| json(&s.records)).transpose();
+    let texts = entry.before.iter().chain(&entry.after).flat_map(|set| &set.records);
+    // As `ENTRY_BYTES` has it, apart from escapes. In JSON, a record has two quotes and a comma.
+    let record_bytes: usize = texts.map(|text| text.len() + 3).sum();
+    journal_growth::add_entry(200 + entry.name.as_str().len() + record_bytes);
     Ok(args![
         zone,
         entry.generation,
@@ -346,17 +351,6 @@ pub async fn trim(tx: &mut dyn Tx, zone: ZoneId, upto: Generation) -> Result<(),
     );
     tx.run(lines, args![zone, upto, MAX_TRIM_ENTRIES]).await?;
     Ok(())
-}
-
-/// Returns the time of the oldest of the newest `keep` entries across all zones, or `None` if there are at most `keep`.
-pub async fn horizon(tx: &mut dyn Tx, keep: u64) -> Result<Option<Timestamp>, StoreError> {
-    let Some(last) = keep.checked_sub(1) else { return Ok(None) };
-    let sql = "SELECT j.at FROM zone_journal j ORDER BY j.at DESC LIMIT 2 OFFSET $1";
-    let rows = tx.rows(sql, args![last]).await?;
-    if rows.len() < 2 {
-        return Ok(None);
-    }
-    rows.into_iter().next().map(|mut row| row.time("at")).transpose()
 }
 
 /// Returns up to `limit` zones with published entries older than `before`, each with the generation to [`trim`] to.
