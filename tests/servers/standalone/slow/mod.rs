@@ -7,3 +7,4 @@ mod designate_target;
 mod full_disk;
 mod keystone;
 mod latency;
+mod memory;
