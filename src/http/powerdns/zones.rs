@@ -98,7 +98,7 @@ async fn find(ctx: &Ctx, name: Name) -> Result<ZoneSummary, ApiError> {
     Ok(ctx.central(GetPowerdnsZone { name, rrsets: Selection::Nothing }).await?.zone)
 }
 
-/// A central of release 0.3.0 chooses the same zone, without the warning.
+/// A central of release 0.3.0 chooses the zone as for a read.
 async fn find_for_change(ctx: &Ctx, name: Name) -> Result<ZoneSummary, ApiError> {
     match ctx.central(ChoosePowerdnsZone { name: name.clone(), is_deletion: false }).await {
         Err(error) if error.is(UPGRADE_INCOMPLETE) => find(ctx, name).await,

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::support::client::Client as _;
 use crate::support::metrics::Scrape;
-use crate::support::powerdns::replace;
+use crate::support::part::program;
 use crate::support::server::Server;
 
 const PUBLIC: &str = "0a0a0a0a-0000-4000-8000-000000000001";
@@ -72,28 +72,31 @@ fn unsigned_requests_see_the_configured_pools() {
 }
 
 #[test]
-fn powerdns_write_to_a_name_in_two_pools_is_logged() {
-    const WARNING: &str = "exists in several pools";
+fn client_undeletes_by_name_only_if_one_pool_can_be_meant() {
     let folder = tempfile::tempdir().unwrap();
-    let settings = format!(
-        "api.powerdns = true\n\
-         [central]\ndefault_pool_id = \"{PUBLIC}\"\nscheduler_filters = [\"pool_id_attribute\"]\n"
-    );
+    let settings =
+        format!("[central]\ndefault_pool_id = \"{PUBLIC}\"\nscheduler_filters = [\"pool_id_attribute\"]\n");
     let pool = |name: &str, id: &str| {
         format!("- {{ name: {name}, id: {id}, ns_records: [{{ hostname: ns.test., priority: 1 }}] }}\n")
     };
     let server = Server::serve(folder.path(), &settings, |_| pool("public", PUBLIC) + &pool("inner", CORP));
     let key = json!({"name": "k", "algorithm": "hmac-sha256", "secret": SECRET, "scope": "POOL", "resource_id": CORP});
     server.post("/v2/tsigkeys", &key).is(201);
-    let path = "/api/v1/servers/localhost/zones/one.example.";
-    let patch = json!({"rrsets": [replace("www.one.example.", "A", &["10.0.0.5"])]});
-    let [_, public] = [CORP, PUBLIC].map(|pool| {
+    let run = |code: i32, arguments: &str| {
+        let mut command = Command::new(program());
+        command.args(arguments.split(' ')).env_clear().env("ORDAIN_URL", format!("http://{}", server.api()));
+        let output = command.output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{arguments}: {output:?}");
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    };
+    let [inner, public] = [CORP, PUBLIC].map(|pool| {
         let zone = json!({"name": "one.example.", "email": "a@example.org", "attributes": {"pool_id": pool}});
-        let zone = server.post("/v2/zones", &zone).is(202).body;
-        server.get(path).is(200);
-        server.patch(path, &patch).is(204);
-        zone["id"].as_str().unwrap().to_owned()
+        server.post("/v2/zones", &zone).is(202).id()
     });
-    until_logged(&server, &["WARN", WARNING, "one.example.", &public]);
-    assert_eq!(server.log().matches(WARNING).count(), 1);
+    for zone in [&inner, &public] {
+        server.delete(&format!("/v2/zones/{zone}")).is(202);
+    }
+    assert!(run(1, "zone undelete one.example").contains("2 pools have a deleted zone"));
+    run(0, &format!("zone undelete {public}"));
+    assert!(run(0, "zone undelete one.example").contains(&inner));
 }

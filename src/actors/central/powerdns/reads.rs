@@ -15,7 +15,7 @@ use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name::Name;
-use crate::domain::ids::{ProjectId, ZoneId};
+use crate::domain::ids::ZoneId;
 use crate::domain::page::{Direction, PageRequest, ZoneFilter, ZoneSortKey};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, alias};
@@ -81,16 +81,8 @@ impl Handle<ChoosePowerdnsZone> for CentralService {
         let chosen = self.store.read(|tx| {
             Box::pin(async {
                 let (zone, count) = self.choose_by_name(tx, cx, name).await?;
-                if count > 1 && m.is_deletion {
-                    return Err(ambiguous_deletion(name, count).into());
-                } else if count > 1 {
-                    tracing::warn!(
-                        zone = %name,
-                        zone_id = %zone.id,
-                        project = cx.caller.project.as_ref().map(ProjectId::as_str),
-                        user = cx.caller.user.as_deref(),
-                        "PowerDNS API write names a zone that exists in several pools; using the default pool's"
-                    );
+                if count > 1 {
+                    return Err(ambiguous_write(&m, count).into());
                 }
                 Ok::<_, CentralError>(summaries(tx, &[zone]).await?.pop())
             })
@@ -222,10 +214,12 @@ fn ambiguous(name: &Name) -> Fault {
     ))
 }
 
-fn ambiguous_deletion(name: &Name, count: usize) -> Fault {
-    refusals::bad_request(&format!(
-        "The zone {name} exists in {count} pools, so none was deleted; delete one by its id, with DELETE /v2/zones/ID"
-    ))
+fn ambiguous_write(m: &ChoosePowerdnsZone, count: usize) -> Fault {
+    let advice = match m.is_deletion {
+        true => "none was deleted; delete one by its id, with DELETE /v2/zones/ID",
+        false => "none was changed; use a token for one of them, from `ordain token create NAME --zone ID`",
+    };
+    refusals::bad_request(&format!("The zone {} exists in {count} pools, so {advice}", m.name))
 }
 
 fn too_large() -> Fault {

@@ -2,6 +2,7 @@
 //!
 //! Invariant: only a user at a terminal is asked for confirmation, so scripts never wait for input.
 
+use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _};
 
 use anyhow::{Context as _, bail, ensure};
@@ -25,6 +26,7 @@ const COLUMNS: [Column; 5] =
 struct DeletedZone {
     id: String,
     name: String,
+    pool_id: Option<String>,
     /// In a format whose order as text is the order in time.
     deleted_at: String,
 }
@@ -189,18 +191,30 @@ pub(in crate::cli::client) async fn undelete(
     if wait { client.until_propagated(&path).await } else { Ok(zone) }
 }
 
-/// The id of the zone of this name that is being deleted, or else of the one that was deleted last.
+/// The id of the zone of this name that is being deleted, or else of the one that was deleted last. Fails if the name
+/// could mean the zones of several pools.
 async fn last_deleted(client: &Client, name: &str) -> anyhow::Result<String> {
     let filters = [("name", Some(name))];
     // The live zones are read first. If a deletion completes between the two requests, the second one finds the zone.
     let live = client.list::<Zone>("/zones", &filters, ("zones", "id")).await?;
-    if let Some(zone) =
-        live.iter().find(|zone| zone.name.eq_ignore_ascii_case(name) && zone.action == "DELETE")
-    {
+    let deleted = client.list::<DeletedZone>(DELETED_ZONES, &filters, ("zones", "id")).await?;
+    let live = Vec::from_iter(live.iter().filter(|zone| zone.name.eq_ignore_ascii_case(name)));
+    let (deleting, active): (Vec<_>, Vec<_>) = live.into_iter().partition(|zone| zone.action == "DELETE");
+    let named = Vec::from_iter(deleted.iter().filter(|zone| zone.name.eq_ignore_ascii_case(name)));
+    let pool_of = |zone: &&Reply<Zone>| text(&zone.json, "pool_id");
+    let mut pools = BTreeSet::from_iter(deleting.iter().map(pool_of));
+    pools.extend(named.iter().filter_map(|zone| zone.pool_id.clone()));
+    // A pool that has a live zone of the name cannot take a deleted one back.
+    pools.retain(|pool| !active.iter().any(|zone| pool_of(zone) == *pool));
+    ensure!(
+        pools.len() < 2,
+        "{} pools have a deleted zone {name}; use an id from `ordain zone list --deleted`",
+        pools.len()
+    );
+    if let Some(zone) = deleting.first() {
         return Ok(zone.id.clone());
     }
-    let deleted = client.list::<DeletedZone>(DELETED_ZONES, &filters, ("zones", "id")).await?;
-    let named = deleted.iter().filter(|zone| zone.name.eq_ignore_ascii_case(name));
-    let last = named.max_by_key(|zone| zone.deleted_at.clone());
+    let has_room = |zone: &DeletedZone| zone.pool_id.as_ref().is_some_and(|pool| pools.contains(pool));
+    let last = named.into_iter().max_by_key(|zone| (has_room(zone), zone.deleted_at.clone()));
     last.map(|zone| zone.id.clone()).with_context(|| format!("there is no deleted zone {name}"))
 }

@@ -87,7 +87,7 @@ pub(in crate::cli) enum ZoneRequest {
     },
     /// Bring back a deleted zone with its records and DNSSEC keys, until it is purged.
     Undelete {
-        /// The zone's id, or its name for the last deleted zone of that name.
+        /// The zone's id, or its name for the last deleted zone of that name, if only one pool has any.
         zone: String,
         #[command(flatten)]
         options: Changing,

@@ -144,8 +144,13 @@ fn rules_of_a_token_choose_between_pools() {
         let other = site.same_name_zone().await;
         let (inside, both) = (site.limited_to(&[&other]).await, site.limited_to(&[&other, &site.zone]).await);
         patch(&inside, &[replace(WWW, "A", &["10.0.0.1"])]).await.is(204);
+        for undecided in [&both, &site.admin] {
+            patch(undecided, &[replace(WWW, "A", &["10.0.0.2"])]).await.is(422).says("--zone ID");
+        }
+        site.admin.put(ZONE, json!({"account": "shop"})).await.is(422).says("exists in 2 pools");
         assert!(site.stored(&site.zone).await.is_empty());
-        patch(&both, &[replace(WWW, "A", &["192.0.2.1"])]).await.is(204);
+        let outside = site.limited_to(&[&site.zone]).await;
+        patch(&outside, &[replace(WWW, "A", &["192.0.2.1"])]).await.is(204);
         assert_eq!([site.stored(&site.zone).await, site.stored(&other).await], [["192.0.2.1"], ["10.0.0.1"]]);
         for (holder, address) in [(&inside, "10.0.0.1"), (&both, "192.0.2.1"), (&site.admin, "192.0.2.1")] {
             assert_eq!(records(holder, WWW, "A").await, [address]);

@@ -43,11 +43,11 @@ pub(crate) struct GetPowerdnsZone {
     pub rrsets: Selection,
 }
 
-/// Returns the caller's zone of this name for a write, and logs a warning if the name is ambiguous.
+/// Returns the caller's zone of this name for a write. Refuses a name that could mean several zones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ChoosePowerdnsZone {
     pub name: Name,
-    /// Refuses an ambiguous name, because a repeated deletion would take the next zone.
+    /// Selects the advice of that refusal, because a token with rules cannot delete a zone.
     pub is_deletion: bool,
 }
 
