@@ -41,6 +41,7 @@ fn only_adding_needs_the_policy_rule_and_bad_lists_name_their_cause() {
             (json!({"extra": ["*.example.net."]}), "is invalid"),
             (json!({"extra": ["192.0.2.1."]}), "is an address"),
             (json!({"extra": [OUTSIDE, "NS.example.net."]}), "twice"),
+            (json!({"extra": ["ns3."]}), "not a full host name"),
             (json!({"extra": [OWN]}), "of the zone's pool"),
         ] {
             admin.put(&ns, &body).await.is(400).mentions(cause);

@@ -34,6 +34,10 @@ impl ExtraNs {
             if wanted.iter().take(at).any(|earlier| earlier == host) {
                 return Err(format!("{host} is in the list twice"));
             }
+            // One that an earlier release has accepted may stay, so that the others can still be edited.
+            if host.label_count() < 2 && !self.hosts.contains(host) {
+                return Err(format!("{host} is not a full host name, such as ns3.example.org."));
+            }
             if is_of_pool(host, pool) && !self.hosts.contains(host) {
                 return Err(format!(
                     "{host} is a name server of the zone's pool; list only the further ones"

@@ -37,7 +37,9 @@ export function settingsTests() {
     };
     await open(server, `${zone}/settings`, async (page) => {
       await signIn(page, { Token: admin });
-      await save(page, 'ns.outside.example, ns.example.com');
+      await save(page, 'ns3.');
+      await shows(page.getByRole('alert'), 'ns3. is not a full host name');
+      await save(page, 'ns, ns.example.com');
       await server.resolves('outside.example', 'NS', ...pool, 'ns.outside.example.', 'ns.example.com.');
       await shows(page.getByRole('figure', { name: 'Glue for your registrar' }), 'ns.outside.example. 192.0.2.53');
     });

@@ -2,9 +2,10 @@
 
 /** @import {NsRecords, Soa, Timer, ZonePage} from '../../types.js' */
 import { h } from '../lib/dom.js';
-import { absolute, number, ttlText, words } from '../lib/format.js';
+import { number, ttlText, words } from '../lib/format.js';
 import { live } from '../lib/live.js';
 import { card, field, form, input, notice, snippet, submit, toast } from '../lib/ui.js';
+import { completed } from './record-types.js';
 
 /** @type {[Timer, label: string, meaning: string][]} */
 const TIMERS = [
@@ -15,7 +16,7 @@ const TIMERS = [
 ];
 
 /** @param {ZonePage} page */
-export function nameServersCard({ session, call, changed, signal }) {
+export function nameServersCard({ session, zone, call, changed, signal }) {
   const extraForm = (/** @type {NsRecords} */ { extra, may_add: mayAdd }) => {
     const names = input({ value: extra.join(', '), placeholder: 'ns.example.com.', 'data-key': 'extra' });
     const hint = mayAdd
@@ -28,7 +29,7 @@ export function nameServersCard({ session, call, changed, signal }) {
         extra = now;
         throw new Error(`Conflict: someone else changed them to “${now.join(', ')}”. Save again to overwrite that.`);
       }
-      await call('PUT', '/ns', { body: { extra: words(names.value).map(absolute) } });
+      await call('PUT', '/ns', { body: { extra: words(names.value).map((host) => completed('NS', host, zone.name)) } });
       toast('Saved');
       changed();
       await region.reload();
