@@ -323,3 +323,25 @@ fn undoing_seeded_changes_restores_the_served_records() {
         });
     }
 }
+
+#[test]
+fn guest_restores_only_its_own_recordsets() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (owner, guest) = (callers(&world).0, world.api().clone().member_of("p2"));
+        let id = zones::create(&world, &owner, "example.org.").await?;
+        let (as_owner, as_guest) = (owner.in_zone(&id), guest.in_zone(&id));
+        as_owner.post("/shares", json!({"target_project_id": "p2"})).await.is(201);
+        for (holder, name, status) in [(&owner, "www.example.org.", 403), (&guest, "own.example.org.", 202)] {
+            zones::add(holder, &id, name, "A", "192.0.2.1").await;
+            as_owner.post("/changesets", json!({"changes": [delete(name, "A")]})).await.is(202);
+            let undo = as_guest.post("/plans", json!({"undo": {}})).await.is(200);
+            as_guest.post("/changesets", &undo["changeset"]).await.is(status);
+        }
+        assert_eq!(
+            as_owner.get("/recordsets?type=A").await.column("recordsets", "name"),
+            ["own.example.org."]
+        );
+        Ok(())
+    });
+}

@@ -13,6 +13,7 @@ use crate::domain::tenancy::quota::Resource;
 use crate::domain::zone::edit;
 use crate::domain::zone::ownership::{Operation, Verdict};
 use crate::domain::zone::record_rules::{Held, check_file_records, check_records};
+use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules::{PlacementError, check_creatable, check_owner};
 use crate::transport::{Cx, Fault, FaultCode};
 
@@ -47,7 +48,9 @@ pub(super) fn writable_zone(judge: &Judge<'_>, _: &Write<'_>) -> Result<(), Faul
 pub(super) fn policy(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {
     let (central, cx, zone) = (judge.central, judge.request.cx, judge.zone);
     let allowed = match write.sides() {
-        (None, new) => central.allow_new_recordset(cx, zone, new.map(|set| &set.name)),
+        (None, new) => central
+            .allow_new_recordset(cx, zone, new.map(|set| &set.name))
+            .and_then(|()| new.map_or(Ok(()), |set| restoration(judge, set))),
         (Some(old), Some(_)) => central.allow_recordset(cx, Rule::UpdateRecordset, zone, old),
         (Some(old), None) => central.allow_recordset(cx, Rule::DeleteRecordset, zone, old),
     };
@@ -56,6 +59,21 @@ pub(super) fn policy(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> 
             let message = format!("{message}: {}", why.explanation());
             fault.with_message(message)
         }
+        _ => fault,
+    })
+}
+
+/// An undo returns a deleted recordset to its project. A guest may do that only to one that it could have deleted.
+fn restoration(judge: &Judge<'_>, set: &Recordset) -> Result<(), Fault> {
+    if !judge.editor.is_guest() || set.project_id.as_ref() == judge.editor.project() {
+        return Ok(());
+    }
+    let allowed = judge.central.allow_recordset(judge.request.cx, Rule::DeleteRecordset, judge.zone, set);
+    allowed.map_err(|fault| match fault.code {
+        FaultCode::Forbidden => fault.with_message(format!(
+            "{} {} was a recordset of another project, so a share does not allow restoring it",
+            set.name, set.kind
+        )),
         _ => fault,
     })
 }
