@@ -10,19 +10,22 @@ use std::time::Duration;
 use anyhow::ensure;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches, Subcommand};
+use ordain::actors::central::pools::apply::Notices;
 use ordain::clock::Clock;
 use ordain::config::{AuthStrategy, Config, DatabaseUrl};
 use ordain::deployment::{open_store, policy};
-use ordain::domain::auth::roles;
+use ordain::domain::auth::made_key::KeyFate;
 use ordain::domain::auth::static_token::{SecretToken, StaticToken, TokenHash};
+use ordain::domain::auth::{renewal, roles};
 use ordain::domain::ids::{ProjectId, StaticTokenId};
 use ordain::domain::time::Timestamp;
-use ordain::store::StoreError;
-use ordain::store::repo::admin::static_tokens;
+use ordain::store::repo::admin::{static_tokens, token_keys};
+use ordain::store::{Store, StoreError};
 use serde_json::json;
 
 use super::client::Connection;
-use super::client::access::token::{Restrictions, Selection, WIDER_TOKEN};
+use super::client::access::made_keys;
+use super::client::access::token::{Restrictions, Selection};
 use super::{Configured, default_files};
 
 const SECONDS_PER_DAY: u64 = 86_400;
@@ -50,11 +53,14 @@ pub(super) enum TokenCommand {
         #[command(flatten)]
         api: Connection,
     },
-    /// Revoke a token, or all that one user made. Takes effect within seconds.
+    /// Revoke a token, or all that one user made, and delete the keys that were made with it. Takes effect within seconds.
     Revoke {
         /// Name of the token or, over the API, its id.
         #[arg(required_unless_present = "created_by")]
         name: Option<String>,
+        /// Let the update keys and TSIG keys that were made with the token go on working.
+        #[arg(long)]
+        keep_keys: bool,
         #[command(flatten)]
         selection: Selection,
         #[command(flatten)]
@@ -65,7 +71,8 @@ pub(super) enum TokenCommand {
 /// Properties of the new token.
 #[derive(Debug, Args)]
 pub(super) struct Wanted {
-    /// Unique name of the token. It renews a token of this name that has less than a third of its lifetime left.
+    /// Unique name of the token. It renews a token of this name that has less than a third of its lifetime left, and
+    /// then inherits that token's limits and lifetime.
     name: String,
     /// Project that the token is scoped to. A static token needs one. Over the API it defaults to yours, and another
     /// needs the admin role.
@@ -197,11 +204,11 @@ impl Location {
     }
 
     /// If both stores are named, a static token takes precedence over an API token of the same name.
-    fn revoke(self, name: Option<&str>, selection: &Selection) -> anyhow::Result<()> {
+    fn revoke(self, name: Option<&str>, selection: &Selection, keep_keys: bool) -> anyhow::Result<()> {
         if !self.is_api(*selection != Selection::default())?
             && let Some(name) = name
         {
-            if revoke(name, &self.from)? {
+            if revoke(name, &self.from, keep_keys)? {
                 return Ok(());
             }
             ensure!(
@@ -209,7 +216,7 @@ impl Location {
                 "there is no token named {name}; one that was made through the API needs --token"
             );
         }
-        self.api.revoke_tokens(name, selection)
+        self.api.revoke_tokens(name, selection, keep_keys)
     }
 }
 
@@ -230,7 +237,9 @@ impl TokenCommand {
             Self::Create(args) => create(*args),
             Self::List { selection, at } => at.list(&selection),
             Self::Show { name, selection, api } => api.show_token(&name, &selection),
-            Self::Revoke { name, selection, at } => at.revoke(name.as_deref(), &selection),
+            Self::Revoke { name, keep_keys, selection, at } => {
+                at.revoke(name.as_deref(), &selection, keep_keys)
+            }
         }
     }
 }
@@ -251,6 +260,7 @@ fn create(wanted: Wanted) -> anyhow::Result<()> {
         let body = fields.into_iter().map(|(field, value)| (field.to_owned(), value)).collect();
         return at.api.create_token(project, body, restrictions, clouds_yaml);
     }
+    let has_own_roles = roles.is_some();
     let roles = roles::with_implied(&roles.unwrap_or_else(|| vec![String::from("member")]));
     let printable = |text: &str| !text.is_empty() && !text.contains(|c: char| c.is_control() || c == ',');
     let texts = [Some(&name), project.as_ref(), user.as_ref()].into_iter().flatten().chain(&roles);
@@ -270,8 +280,9 @@ fn create(wanted: Wanted) -> anyhow::Result<()> {
         let secret = SecretToken::of(rand::random());
         let (id, project) = (StaticTokenId::random(), project.map(ProjectId::new));
         let token = StaticToken { id, name, user, project, roles, created_at: now, expires_at };
-        let (token, hash) = (&token, &TokenHash::of(secret.reveal()));
         let earlier = store.read(|tx| Box::pin(static_tokens::all(tx))).await?;
+        let token = &renewal::of_static(&earlier, token, has_own_roles)?;
+        let hash = &TokenHash::of(secret.reveal());
         let inserted = store.transact(|tx| Box::pin(static_tokens::insert_or_renew(tx, token, hash))).await;
         if inserted.as_ref().is_err_and(|error: &StoreError| error.is_unique(static_tokens::NAME_TAKEN)) {
             anyhow::bail!(
@@ -281,10 +292,6 @@ fn create(wanted: Wanted) -> anyhow::Result<()> {
             );
         }
         inserted?;
-        let renewed = earlier.iter().find(|old| old.name == token.name);
-        if renewed.is_some_and(|old| token.roles.iter().any(|role| !old.roles.contains(role))) {
-            super::warn(WIDER_TOKEN);
-        }
         if is_implied {
             super::database_name::print_as("note", STATIC_NOTE);
         }
@@ -313,13 +320,13 @@ fn list(from: &Configured) -> anyhow::Result<()> {
 }
 
 /// Returns whether the static token existed.
-fn revoke(name: &str, from: &Configured) -> anyhow::Result<bool> {
+fn revoke(name: &str, from: &Configured, keep_keys: bool) -> anyhow::Result<bool> {
     let config = from.load()?;
     super::run_in_system(async move {
         let store = super::inspect::open(&config).await?;
-        let survivors = store.read(|tx| Box::pin(static_tokens::credentials_made_with(tx, name))).await?;
+        let survivors = store.read(|tx| Box::pin(static_tokens::tokens_made_with(tx, name))).await?;
         let zones = store.read(|tx| Box::pin(static_tokens::zones_shared_or_offered(tx, name))).await?;
-        let removed = store.transact(|tx| Box::pin(static_tokens::remove(tx, name))).await?;
+        let removed = revoke_static(&store, &config, name, KeyFate::keep_if(keep_keys)).await?;
         for what in survivors {
             super::warn(format_args!("{} still works; this token's user made it", what.escape_debug()));
         }
@@ -330,6 +337,28 @@ fn revoke(name: &str, from: &Configured) -> anyhow::Result<bool> {
         }
         Ok(removed)
     })
+}
+
+/// Revokes a static token, prints what became of its keys, and returns whether it existed.
+pub(super) async fn revoke_static(
+    store: &Store,
+    config: &Config,
+    name: &str,
+    fate: KeyFate<'_>,
+) -> anyhow::Result<bool> {
+    let notices = &Notices::new(&config.notifications, &config.node.host);
+    let revoked = store.transact(|tx| {
+        Box::pin(async move {
+            let ended = token_keys::revoke_static(tx, name, fate, config.central.default_pool_id).await?;
+            if let Some(ended) = &ended {
+                notices.emit_keys_ended(tx, ended, Clock::system().now()).await?;
+            }
+            Ok::<_, StoreError>(ended)
+        })
+    });
+    let Some(ended) = revoked.await? else { return Ok(false) };
+    made_keys::report(&ended.keys);
+    Ok(true)
 }
 
 fn format_time(time: Timestamp) -> String {

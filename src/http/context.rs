@@ -12,6 +12,7 @@ use futures::FutureExt as _;
 use tokio::time::Instant;
 
 use super::Api;
+use super::auth::Presented;
 use super::error::{ApiError, UPGRADE_INCOMPLETE};
 use super::extract::accept::{DNS, JSON, JSON_PATCH, Media, TEXT, accepts};
 use super::extract::query::Query;
@@ -22,7 +23,7 @@ use crate::actors::central::api::Central;
 use crate::domain::auth::credentials::Catalogue;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::auth::policy::{Decision, Target};
-use crate::domain::ids::ProjectId;
+use crate::domain::ids::{ProjectId, StaticTokenId};
 use crate::domain::service::conditions;
 use crate::domain::service::fault_kinds;
 use crate::remote::http::Token;
@@ -36,7 +37,7 @@ pub(super) struct Prepared {
     pub(super) query: Query,
     pub(super) hide_counts: bool,
     pub(super) catalogue: Arc<Catalogue>,
-    pub(super) token: Option<Token>,
+    pub(super) token: Presented,
     pub(super) slot: Arc<Slot>,
 }
 
@@ -53,6 +54,8 @@ pub(super) struct Ctx {
     pub(super) catalogue: Arc<Catalogue>,
     /// The token to forward to other OpenStack services.
     pub(super) token: Option<Token>,
+    /// The id of the caller's token, if that is one of Ordain's own.
+    own_token: Option<StaticTokenId>,
     /// Base URL for links.
     pub(super) base: String,
     /// The client's connection, if the request came over one.
@@ -174,6 +177,13 @@ impl Ctx {
         self.api.auth.check_delegation(self.token.as_ref()).await
     }
 
+    /// Names the caller's token in the calls that follow, so that a key that they create ends with that token.
+    pub(super) fn present_token(&mut self) {
+        if let Some(id) = self.own_token {
+            self.cx.caller = Arc::new(self.cx.caller.presenting(id));
+        }
+    }
+
     /// Fails if the identity service reports that the project does not exist.
     pub(super) async fn expect_project(&self, project: &ProjectId) -> Result<(), ApiError> {
         match self.api.auth.may_have_project(self.token.as_ref(), project).await {
@@ -213,7 +223,8 @@ impl Ctx {
             query,
             hide_counts,
             catalogue,
-            token,
+            token: token.keystone,
+            own_token: token.own,
             slot,
         })
     }

@@ -58,6 +58,7 @@ const ALL: &[Files] = files![
     "V0033__parent_verdicts",
     "V0034__former_sets_in_journal",
     "V0035__recordsets_to_owners",
+    "V0036__keys_of_tokens",
 ];
 
 /// The latest schema version in this build.

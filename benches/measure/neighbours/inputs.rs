@@ -149,6 +149,7 @@ pub(super) fn all() -> Vec<Input> {
             .body(|_| of(&json!({"ptrdname": deep(0)}))),
         input(Empty, "POST /v2/tokens", 201, "4096 patterns").body(token),
         input(Empty, "GET /v2/tokens/{token_id}", 200, "4096 patterns"),
+        input(Empty, "GET /v2/tokens/{token_id}/keys", 200, "4096 patterns"),
         input(Empty, "DELETE /v2/tokens/{token_id}", 204, "4096 patterns"),
         input(Empty, "POST /v2/zones/{zone_id}/update_keys", 201, "64 long patterns").body(update_key),
         input(Empty, "GET /v2/zones/{zone_id}/update_keys/{update_key_id}", 200, "64 long patterns"),

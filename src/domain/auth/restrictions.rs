@@ -12,6 +12,9 @@
 //! rule ZONE GRANT     one for each rule, with the grant in JSON
 //! ```
 //!
+//! A request that creates a key also has the entry `presented ID`, for any of Ordain's own tokens. It restricts nothing,
+//! so earlier releases may ignore it.
+//!
 //! Invariants:
 //! - An entry only takes permissions away, except that policy rules can name a token's id. No client can forge one: a
 //!   header cannot hold a control character, and a new token gets only its creator's role names.
@@ -27,7 +30,7 @@ use super::policy::rules::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::name_pattern::Candidate;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ZoneId;
+use crate::domain::ids::{StaticTokenId, ZoneId};
 use crate::domain::zone::update::key::{Grant, Patterns};
 
 /// Begins each entry.
@@ -78,6 +81,19 @@ impl Identity {
     /// The id of the caller's token, if it was made through the API.
     pub(crate) fn token_id(&self) -> Option<&str> {
         self.entries("token ").next()
+    }
+
+    /// This caller as the creator of a key, which is to end with the token `id`. Use it for no other request, because
+    /// the caller then counts as restricted.
+    pub(crate) fn presenting(&self, id: StaticTokenId) -> Self {
+        let mut caller = self.clone();
+        caller.roles.push(format!("{MARK}presented {id}"));
+        caller
+    }
+
+    /// The id of the token with which the caller creates a key, if that is one of Ordain's own.
+    pub(crate) fn presented_token(&self) -> Option<&str> {
+        self.token_id().or_else(|| self.entries("presented ").next())
     }
 
     /// The user id that policy rules see. `user` has the name of an API token, which any project can choose too.
@@ -198,7 +214,7 @@ impl WriteAccess {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::ids::{ProjectId, StaticTokenId};
+    use crate::domain::ids::ProjectId;
     use crate::domain::time::Timestamp;
 
     fn token(rules: Option<Vec<TokenRule>>) -> ApiToken {

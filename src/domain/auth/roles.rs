@@ -35,6 +35,12 @@ pub(crate) fn delegated<'w>(held: &[String], wanted: Option<&'w [String]>) -> Re
     Ok(with_implied(&wanted.iter().map(own).collect::<Result<Vec<_>, _>>()?))
 }
 
+/// Whether the holder of `held` has each of `roles`, directly or by implication.
+pub(crate) fn are_within(roles: &[String], held: &[String]) -> bool {
+    let held = with_implied(held);
+    roles.iter().all(|role| contains(&held, role))
+}
+
 fn contains(roles: &[String], role: &str) -> bool {
     roles.iter().any(|one| one.eq_ignore_ascii_case(role))
 }

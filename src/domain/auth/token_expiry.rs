@@ -27,11 +27,12 @@ const MAX_IDLE: Duration = Duration::from_secs(90 * DAY);
 /// The time after a renewal in which a client may still use the old token.
 const CHANGE_OVER: Duration = Duration::from_secs(DAY);
 
-const API_FIX: &str = "have its project repeat the `ordain token create` that made it, with the same name and limits, and \
+const API_FIX: &str = "have its project repeat the `ordain token create` that made it, with the same name, and \
                        give the client the new token. If the old one is no longer needed, revoke it by its id. \
                        `ordain token list --all-projects` shows all";
 const STATIC_FIX: &str = "repeat the `ordain token create` that made it, with the same name, and give the client the new \
-                          token. If it is no longer needed, run `ordain token revoke NAME --config FILE`";
+                          token. If it is no longer needed, run `ordain token revoke NAME --config FILE`, with \
+                          `--keep-keys` if programs still use keys that it made";
 
 /// A token near its expiry.
 #[derive(Debug)]

@@ -86,8 +86,16 @@ struct TokenAuth {
 pub(super) struct Caller {
     pub(super) identity: Identity,
     pub(super) catalogue: Arc<Catalogue>,
+    pub(super) token: Presented,
+}
+
+/// What is known of a caller's token. At most one field is set.
+#[derive(Debug, Default)]
+pub(super) struct Presented {
     /// The token to forward to other OpenStack services.
-    pub(super) token: Option<Token>,
+    pub(super) keystone: Option<Token>,
+    /// The id of one of Ordain's own tokens.
+    pub(super) own: Option<StaticTokenId>,
 }
 
 impl Authentication {
@@ -258,7 +266,7 @@ impl Api {
             Kind::NoAuth => Ok(Caller {
                 identity: noauth::claimed(request.headers()),
                 catalogue: Arc::default(),
-                token: None,
+                token: Presented::default(),
             }),
             Kind::Tokens(gate) => {
                 let caller = gate.caller(request, header).await.map_err(|error| self.explain(error))?;
@@ -314,7 +322,8 @@ impl TokenAuth {
         let token = token.and_then(|token| token.to_str().ok()).map(str::trim);
         let token = token.filter(|token| !SecretToken::is_for_api(token)).and_then(Token::new);
         let (identity, catalogue) = (verified.identity.clone(), Arc::clone(&verified.catalogue));
-        Ok(Caller { identity, catalogue, token })
+        let own = verified.audit_ids.first().filter(|_| token.is_none()).and_then(|id| id.parse().ok());
+        Ok(Caller { identity, catalogue, token: Presented { keystone: token, own } })
     }
 
     async fn verified(

@@ -36,7 +36,7 @@ impl TokenSource for StaticTokens {
             },
             expires_at: token.expires_at,
             issued_at: token.created_at,
-            audit_ids: Vec::new(),
+            audit_ids: vec![token.id.to_string()],
             catalogue: Arc::default(),
             access_rules: None,
         }))

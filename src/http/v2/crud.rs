@@ -134,11 +134,12 @@ fn view<'a, R: Resource>(resource: &'a R, base: &'a str) -> R::View<'a> {
     resource.view(Links::own(Link::new(base, R::PATH, resource.id())))
 }
 
-async fn create<R: Resource>(ctx: Ctx, object: Object) -> HandlerResult {
+async fn create<R: Resource>(mut ctx: Ctx, object: Object) -> HandlerResult {
     let given = R::FIELDS.read(&object)?;
     R::check(&ctx, &given)?;
     if R::IS_CREDENTIAL {
         ctx.check_delegation().await?;
+        ctx.present_token();
     }
     let created = if R::EXISTING.is_some() && flag(&ctx.query, "existing", false)? {
         ctx.central(R::select(given).ok_or_else(|| R::FIELDS.missing(&object))?).await?

@@ -6,14 +6,19 @@ use actix_web::HttpResponse;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
+use uuid::Uuid;
 
 use super::collection::{Collection, filter, page_request};
 use super::grant::{self, MAX_ENTRIES};
+use super::plans::flag;
 use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::creators::{CreateTokenBy, FindTokenCreators, NewToken};
-use crate::actors::central::api::tokens::{CreateToken, DeleteToken, FindTokens, GetToken};
+use crate::actors::central::api::tokens::{
+    CreateToken, DeleteToken, DeleteTokenKeepingKeys, FindTokenKeys, FindTokens, GetToken, TokenKeys,
+};
 use crate::config::Network;
 use crate::domain::auth::api_token::{ApiToken, TokenFilter, TokenRule};
+use crate::domain::auth::made_key::{KeyKind, MadeKey};
 use crate::domain::auth::static_token::{SecretToken, TokenHash};
 use crate::domain::ids::{ProjectId, StaticTokenId, ZoneId};
 use crate::domain::page::NamedSortKey;
@@ -41,7 +46,7 @@ const FIELDS: FieldSet<Given> = FieldSet {
         field("name")
             .required()
             .max(MAX_NAME)
-            .typed::<String>("Unique within the project. It renews a token of this name that has less than a third of its lifetime left.")
+            .typed::<String>("Unique within the project. It renews a token of this name that has less than a third of its lifetime left. A renewal inherits the roles, rules, networks and lifetime that it leaves out, and cannot allow more than the old token.")
             .example("certbot")
             .set(|to, input| put(&mut to.name, name(input))),
         field("roles")
@@ -118,7 +123,15 @@ pub(super) fn routes(routes: &mut Routes) {
         .get(show, || {
             Operation::new("getToken", "Shows a token, without its secret").answers::<View<'_>>(200)
         })
-        .delete(delete, || Operation::new("deleteToken", "Revokes a token").done(204));
+        .delete(delete, || {
+            Operation::new("deleteToken", "Revokes a token, and deletes the keys that were made with it")
+                .with(Parameter::Condition("keep_keys", "With true, the keys go on working."))
+                .done(204)
+        });
+    routes.at("/tokens/{token_id}/keys", method_not_allowed).get(keys, || {
+        Operation::new("listTokenKeys", "Lists the keys that the revocation of a token covers")
+            .answers::<KeysView<'_>>(200)
+    });
 }
 
 async fn create(ctx: Ctx, object: Object) -> HandlerResult {
@@ -239,9 +252,66 @@ async fn creator_names(ctx: &Ctx, tokens: &[ApiToken]) -> Result<HashMap<StaticT
 }
 
 async fn delete(ctx: Ctx, path: TokenPath) -> HandlerResult {
-    ctx.central(DeleteToken { id: path.token_id }).await?;
+    match flag(&ctx.query, "keep_keys", false)? {
+        true => ctx.central(DeleteTokenKeepingKeys { id: path.token_id }).await?,
+        false => ctx.central(DeleteToken { id: path.token_id }).await?,
+    }
     ctx.api.auth.forget(path.token_id);
     Ok(HttpResponse::NoContent().finish())
+}
+
+async fn keys(ctx: Ctx, path: TokenPath) -> HandlerResult {
+    let TokenKeys { keys, unlisted } = ctx.central(FindTokenKeys { id: path.token_id }).await?.into_inner();
+    Ok(json(&mut HttpResponse::Ok(), &KeysView { keys: keys.iter().map(KeyView::of).collect(), unlisted }))
+}
+
+/// The keys that were made with a token, in all projects and in deleted zones.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "TokenKeys")]
+struct KeysView<'a> {
+    /// At most 1000.
+    keys: Vec<KeyView<'a>>,
+    /// The number of further keys, such as those that the caller may not see.
+    unlisted: u64,
+}
+
+/// A key that was made with a token, or an update key that has got its secret from such a key.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "TokenKey")]
+struct KeyView<'a> {
+    /// `update` or `tsig`.
+    #[schemars(example = &"update")]
+    kind: &'static str,
+    /// The id of the update key or the TSIG key.
+    #[schemars(with = "String")]
+    id: Uuid,
+    #[schemars(example = &"certbot")]
+    name: &'a str,
+    /// Null for the key of a pool.
+    zone_id: Option<ZoneId>,
+    /// The name of that zone.
+    zone_name: Option<&'a str>,
+    /// Whether that zone is deleted. An undeletion would bring the key back.
+    zone_deleted: bool,
+    /// The project of that zone.
+    project_id: Option<&'a ProjectId>,
+    /// Whether a pool or a secondary zone needs this TSIG key. A revocation then leaves it.
+    in_use: bool,
+}
+
+impl<'a> KeyView<'a> {
+    fn of(key: &'a MadeKey) -> Self {
+        Self {
+            kind: if key.kind == KeyKind::Update { "update" } else { "tsig" },
+            id: key.id,
+            name: &key.name,
+            zone_id: key.zone_id,
+            zone_name: key.zone_name.as_deref(),
+            zone_deleted: key.zone_deleted,
+            project_id: key.project_id.as_ref(),
+            in_use: key.in_use,
+        }
+    }
 }
 
 #[derive(Serialize, JsonSchema)]

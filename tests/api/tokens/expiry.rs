@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::{TokenWorld, path_of};
 use crate::support::client::Client as _;
+use crate::support::zones::remove;
 
 const DAY: u64 = 86_400;
 
@@ -71,6 +72,51 @@ fn renewal_after_the_expiry_takes_the_place_of_the_old_token() {
 
         assert!(works(&site.token(site.lasting("ci", 90)).await).await);
         site.admin.get(&path_of(&old)).await.is(404);
+        Ok(())
+    });
+}
+
+#[test]
+fn renewal_inherits_the_limits_and_cannot_widen_them() {
+    run(async {
+        let site = TokenWorld::start().await;
+        let (zone, gone) = (site.zone("example.org.").await, site.zone("example.net.").await);
+        let rule = |names: Value, types: Value| json!([{"zone_id": zone, "names": names, "types": types}]);
+        let mut body = site.lasting("ci", 90);
+        body["roles"] = json!(["member"]);
+        body["networks"] = json!(["192.0.2.0/24"]);
+        body["rules"] = json!([{"zone_id": zone, "names": ["a.*"], "types": ["TXT"]}, {"zone_id": gone}]);
+        let (_, old) = site.token_of(&site.admin, body).await;
+        remove(&site.world, &site.admin, &gone).await?;
+        site.age_tokens(61).await;
+        for (field, value, cause) in [
+            ("roles", json!(["admin"]), "more roles"),
+            ("networks", json!(["192.0.2.0/23"]), "more networks"),
+            ("rules", json!([{"zone_id": site.zone("example.com.").await, "types": []}]), "more zones"),
+            ("rules", rule(Value::Null, json!(["TXT"])), "more zones"),
+            ("rules", rule(json!(["*"]), json!(["TXT"])), "more zones"),
+            ("rules", rule(json!(["b.example.org."]), json!(["TXT"])), "more zones"),
+            ("rules", rule(json!(["a.*"]), json!(["TXT", "A"])), "more zones"),
+        ] {
+            site.admin.post("/v2/tokens", json!({"name": "ci", field: value})).await.is(409).says(cause);
+        }
+
+        let (_, new) = site.token_of(&site.admin, json!({"name": "ci", "rules": null})).await;
+        for field in ["roles", "rules", "networks"] {
+            assert_eq!(new[field], old[field], "{field}");
+        }
+        assert_eq!(new["expires_at"].as_str().unwrap()[..10], old["expires_at"].as_str().unwrap()[..10]);
+
+        site.age_tokens(91).await;
+        let rules = rule(json!(["a.example.org."]), json!(["TXT"]));
+        let narrower =
+            json!({"name": "ci", "roles": ["reader"], "networks": ["192.0.2.128/25"], "rules": rules});
+        site.token(narrower.clone()).await;
+        site.age_tokens(91).await;
+        let (_, last) = site.token_of(&site.admin, json!({"name": "ci"})).await;
+        for field in ["roles", "rules", "networks"] {
+            assert_eq!(last[field], narrower[field], "{field}");
+        }
         Ok(())
     });
 }

@@ -5,6 +5,7 @@ mod error_shape;
 mod examples;
 mod expiry;
 mod parallel;
+mod revocation;
 mod routes;
 mod rules;
 mod sign_in;

@@ -83,14 +83,44 @@ export function tokenTests() {
     });
   });
 
-  test('revoking a token names the update keys that outlive it', async () => {
-    const [zone, { token }] = [await server.zone('leaving.example.'), await newToken('leaver')];
-    const headers = { 'X-Auth-Token': token, 'Content-Type': 'application/json' };
-    await fetch(`${server.url}/v2${zone}/update_keys`, { method: 'POST', headers, body: '{"name": "laptop"}' });
-    await as(null, '/tokens', async (page) => {
+  test('revoking a token names its keys in all projects and in deleted zones, and ends them unless they are kept', async () => {
+    const holder = (token, headers) => Object.assign(Object.create(server), { headers: { 'X-Auth-Token': token, ...headers } });
+    const secret = await server.token('root', 'web', 'admin');
+    const admin = holder(secret, { 'X-Auth-All-Projects': 'true' });
+    const tokenOf = async (name) => (await admin.api('POST', '/tokens', { name, roles: ['admin'] })).token;
+    const [leaver, stayer] = [await tokenOf('leaver'), await tokenOf('stayer')];
+    const abroad = holder(leaver, { 'X-Auth-Sudo-Project-ID': 'abroad' });
+    const [zone, gone, far] = [await server.zone('leaving.example.'), await server.zone('gone.example.'), await abroad.zone('far.example.')];
+    await holder(leaver).api('POST', `${gone}/update_keys`, { name: 'laptop' });
+    await abroad.api('POST', `${far}/update_keys`, { name: 'phone' });
+    await holder(stayer).api('POST', `${zone}/update_keys`, { name: 'robot' });
+    await server.api('DELETE', gone);
+    await as(secret, '/tokens', async (page) => {
       await click(page, 'Revoke leaver');
-      await shows(page.getByRole('dialog'), 'laptop in leaving.example.');
+      for (const text of ['laptop in the deleted zone gone.example.', 'phone in far.example.']) await shows(page.getByRole('dialog'), text);
+      await complete(page, {}, 'Revoke token');
+      await click(page, 'Revoke stayer');
+      await page.getByLabel('Keep the keys working').check();
+      await complete(page, {}, 'Revoke token');
+      await shows(page, 'Revoked stayer');
     });
+    const { update_keys: left } = await admin.api('GET', '/update_keys?deleted_zones=true');
+    assert.deepEqual(left.map(({ name }) => name), ['robot']);
+  });
+
+  test('renewing a token keeps its limits', async () => {
+    const rules = [{ zone_id: (await server.zone('renewed.example.')).replace('/zones/', ''), names: null, types: ['TXT'] }];
+    const end = Date.now() + 3000;
+    await newToken('ending', { rules, networks: ['192.0.2.0/24'], expires_at: new Date(end).toISOString().slice(0, 19) });
+    await eventually(() => assert.ok(Date.now() > end));
+    await as(null, '/tokens', async (page) => {
+      await click(page, 'Renew ending');
+      await complete(page, { 'Days until it expires': '30' }, 'Renew token');
+      await click(page, 'Done');
+      await shows(row(page, 'ending'), 'in 30 days');
+    });
+    const { tokens } = await server.api('GET', '/tokens?name=ending');
+    assert.deepEqual(tokens.map((token) => [token.rules, token.networks]), [[rules, ['192.0.2.0/24']]]);
   });
 
   test('a reader sees no control that would be refused', async () => {

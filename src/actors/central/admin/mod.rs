@@ -9,6 +9,7 @@ pub(crate) mod overview;
 pub(super) mod parents;
 pub(crate) mod quotas;
 pub(crate) mod reports;
+mod revocation;
 pub(crate) mod service_statuses;
 pub(crate) mod static_tokens;
 mod tlds;

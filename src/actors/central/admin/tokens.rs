@@ -2,7 +2,7 @@
 //! [`crate::actors::central::api::creators`].
 //!
 //! Invariants:
-//! - A token has no role that its creator lacks, and its rules name only zones that its project can see.
+//! - A token has no role that its creator lacks, and gets rules only for zones that its project can see.
 //! - A failure to record a token's use never fails its authentication.
 
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::actors::central::api::creators::{
     CreateTokenBy, FindTokenCreators, IssueSignInTokenTo, NewToken, TokenCreator,
 };
 use crate::actors::central::api::tokens::{
-    AuthenticateToken, CreateToken, DeleteToken, FindTokens, GetToken, IssueSignInToken, RevokeSignInToken,
+    AuthenticateToken, CreateToken, FindTokens, GetToken, IssueSignInToken, RevokeSignInToken,
 };
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
@@ -21,8 +21,8 @@ use crate::domain::auth::api_token::{ApiToken, TokenRule};
 use crate::domain::auth::creator::readable_name;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
-use crate::domain::auth::roles;
 use crate::domain::auth::token_expiry::is_renewable;
+use crate::domain::auth::{renewal, roles};
 use crate::domain::dns::name_pattern::may_match_in;
 use crate::domain::ids::{ProjectId, StaticTokenId};
 use crate::domain::page::{Page, Scope};
@@ -48,36 +48,25 @@ impl Handle<CreateTokenBy> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreateTokenBy) -> Result<Open<NewToken>, Fault> {
         let CreateTokenBy { token: m, user_name } = m;
         self.allow(cx, Rule::CreateToken, &Target::owned_by(cx.caller.project.as_ref()))?;
-        let (held, now) = (cx.caller.role_names(), self.clock.now());
         if m.rules.as_ref().is_some_and(|rules| rules.len() > self.tokens.max_rules) {
             return Err(too_many(&format!("A token can have at most {} rules", self.tokens.max_rules)));
         }
-        let token = ApiToken {
-            id: StaticTokenId::random(),
-            is_sign_in: false,
-            project_id: cx.caller.project.clone().ok_or_else(refusals::missing_project)?,
-            name: m.name,
-            roles: roles::delegated(&held, m.roles.as_deref()).map_err(|role| role_not_held(role, &held))?,
-            rules: m.rules,
-            networks: m.networks,
-            created_by: cx.caller.user.clone(),
-            created_at: now,
-            expires_at: expiry(m.expires_at, self.tokens.max_lifetime, now)?,
-            last_used_at: None,
-        };
-        let (token, hash, max) = (&token, &m.hash, self.tokens.max_per_project);
+        let project = cx.caller.project.as_ref().ok_or_else(refusals::missing_project)?;
+        let (m, max, now) = (&m, self.tokens.max_per_project, self.clock.now());
         let creator = self.creator(cx, user_name.as_deref()).await?;
         let creator_name = creator.name.as_deref();
         let created = self.once::<CreateToken, _, _>(cx, |tx| {
             Box::pin(async move {
-                zones::lock_tokens(tx, &token.project_id).await?;
-                check_rules(tx, &token.project_id, token.rules.as_deref().unwrap_or_default()).await?;
-                self.release_name(tx, cx, token).await?;
-                if api_tokens::count(tx, &token.project_id).await? >= u64::from(max) {
+                zones::lock_tokens(tx, project).await?;
+                let old = self.release_name(tx, cx, project, &m.name, now).await?;
+                let token = &self.draft_token(cx, m, old.as_ref(), now)?;
+                // Inherited rules are not checked, because a rule outlives its zone.
+                check_rules(tx, project, m.rules.as_deref().unwrap_or_default()).await?;
+                if api_tokens::count(tx, project).await? >= u64::from(max) {
                     let message = format!("A project can have at most {max} tokens, expired ones included");
                     return Err(too_many(&message).into());
                 }
-                api_tokens::insert(tx, token, hash, creator_name).await.map_err(|error| {
+                api_tokens::insert(tx, token, &m.hash, creator_name).await.map_err(|error| {
                     if error.is_unique(api_tokens::NAME_TAKEN) {
                         duplicate().into()
                     } else {
@@ -151,45 +140,69 @@ impl Handle<GetToken> for CentralService {
     }
 }
 
-impl Handle<DeleteToken> for CentralService {
-    async fn handle(&self, cx: &Cx, m: DeleteToken) -> Result<(), Fault> {
-        self.once::<DeleteToken, _, _>(cx, |tx| {
-            Box::pin(async move {
-                let token = self.allowed_token(tx, cx, Rule::DeleteToken, m.id).await?;
-                if !api_tokens::delete(tx, token.id).await? {
-                    return Err(not_found().into());
-                }
-                let event = Event::of("dns.token.delete", resource::token(&token));
-                Ok(self.emit(tx, cx, event, self.clock.now()).await?)
-            })
-        })
-        .await
-    }
-}
-
 impl CentralService {
-    /// Frees the name of `new` if that renews a token. An expired token is deleted, so that renewals do not fill the
-    /// project's quota.
-    async fn release_name(&self, tx: &mut dyn Tx, cx: &Cx, new: &ApiToken) -> Result<(), CentralError> {
-        let now = new.created_at;
-        let earlier = api_tokens::named(tx, &new.project_id, &new.name).await?;
-        if !earlier.iter().all(|old| is_renewable(old.created_at, old.expires_at, now)) {
-            return Ok(());
+    /// The token that `m` asks for. It takes the limits that `m` leaves out from `old`, which it renews.
+    fn draft_token(
+        &self,
+        cx: &Cx,
+        m: &CreateToken,
+        old: Option<&ApiToken>,
+        now: Timestamp,
+    ) -> Result<ApiToken, Fault> {
+        let (held, max_lifetime) = (cx.caller.role_names(), self.tokens.max_lifetime);
+        let wanted_roles = m.roles.as_deref().or(old.map(|old| old.roles.as_slice()));
+        let inherited_end = old
+            .and_then(|old| renewal::lifetime(old.created_at, old.expires_at))
+            .map(|lifetime| now.plus(max_lifetime.map_or(lifetime, |max| max.min(lifetime))));
+        let token = ApiToken {
+            id: StaticTokenId::random(),
+            is_sign_in: false,
+            project_id: cx.caller.project.clone().ok_or_else(refusals::missing_project)?,
+            name: m.name.clone(),
+            roles: roles::delegated(&held, wanted_roles).map_err(|role| role_not_held(role, &held))?,
+            rules: m.rules.clone(),
+            networks: m.networks.clone(),
+            created_by: cx.caller.user.clone(),
+            created_at: now,
+            expires_at: expiry(m.expires_at.or(inherited_end), max_lifetime, now)?,
+            last_used_at: None,
+        };
+        match old {
+            Some(old) => {
+                renewal::of_api(old, token).map_err(|wider| duplicate().with_message(wider.to_string()))
+            }
+            None => Ok(token),
         }
-        for old in earlier {
+    }
+
+    /// Frees the name if taking it renews a token, and returns the newest token that had it. An expired token is deleted,
+    /// so that renewals do not fill the project's quota.
+    async fn release_name(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        project: &ProjectId,
+        name: &str,
+        now: Timestamp,
+    ) -> Result<Option<ApiToken>, CentralError> {
+        let earlier = api_tokens::named(tx, project, name).await?;
+        if !earlier.iter().all(|old| is_renewable(old.created_at, old.expires_at, now)) {
+            return Ok(None);
+        }
+        for old in &earlier {
             // The history shows a token by its name, so taking the name needs the right to revoke its holder.
             self.allow(cx, Rule::DeleteToken, &Target::owned_by(Some(&old.project_id)))?;
             if old.expires_at.is_some_and(|end| end > now) {
                 api_tokens::release_name(tx, old.id).await?;
             } else if api_tokens::delete(tx, old.id).await? {
-                self.emit(tx, cx, Event::of("dns.token.delete", resource::token(&old)), now).await?;
+                self.emit(tx, cx, Event::of("dns.token.delete", resource::token(old)), now).await?;
             }
         }
-        Ok(())
+        Ok(earlier.into_iter().max_by_key(|old| old.created_at))
     }
 
     /// Returns the token if the caller can see it and `rule` allows the operation.
-    async fn allowed_token(
+    pub(super) async fn allowed_token(
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
@@ -293,7 +306,7 @@ fn expect_service(cx: &Cx) -> Result<(), Fault> {
     if cx.caller.system { Ok(()) } else { Err(refusals::forbidden()) }
 }
 
-fn not_found() -> Fault {
+pub(super) fn not_found() -> Fault {
     Fault::not_found("token_not_found", "Could not find Token")
 }
 

@@ -9,6 +9,7 @@ use crate::actors::central::api::tsig_keys::{
 use crate::actors::central::api::update_keys::{FindTsigKeyZones, SelectTsigKey, TsigKeyZones};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
+use crate::actors::central::policy::creators::lock_token;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
@@ -16,7 +17,7 @@ use crate::domain::dns::tsig_key::{TsigKey, TsigScope};
 use crate::domain::ids::{TsigKeyId, ZoneId};
 use crate::domain::page::Page;
 use crate::domain::zone::ZoneKind;
-use crate::store::repo::admin::tsig_keys;
+use crate::store::repo::admin::{token_keys, tsig_keys};
 use crate::store::repo::refreshes;
 use crate::store::repo::zones;
 use crate::store::{StoreError, Tx};
@@ -34,6 +35,9 @@ impl Handle<CreateTsigKey> for CentralService {
                 Box::pin(async {
                     check_resource_exists(tx, &key).await?;
                     tsig_keys::insert(tx, &key).await.map_err(map_duplicate)?;
+                    let token = lock_token(tx, cx).await?;
+                    token_keys::record_tsig_key(tx, key.id, cx.caller.user.as_deref(), token.as_ref())
+                        .await?;
                     self.emit(tx, cx, Event::of("dns.tsigkey.create", resource::tsig_key(&key)), now).await?;
                     Ok(key.id)
                 })

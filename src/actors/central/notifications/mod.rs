@@ -22,6 +22,7 @@ use crate::domain::tenancy::tld::Tld;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::recordset::Recordset;
+use crate::store::repo::admin::token_keys::EndedKeys;
 use crate::store::repo::outbox::{self, Limit, Waiting};
 use crate::store::{StoreError, Tx};
 use crate::transport::Cx;
@@ -47,6 +48,17 @@ impl Event<'_> {
     /// Like [`Self::of`], but delivered in order with the other events of `zone`.
     pub(super) const fn of_zone(name: &'static str, zone: ZoneId, payload: Value) -> Self {
         Self::Other { name: [name], zone: Some(zone), before: None, payload }
+    }
+
+    /// The deletions of the keys that have ended with a token.
+    pub(super) fn of_ended_keys(ended: &EndedKeys) -> Vec<Self> {
+        let update_keys = ended
+            .update_keys
+            .iter()
+            .map(|key| Self::of_zone("dns.update_key.delete", key.zone_id, resource::update_key(key)));
+        let tsig_keys =
+            ended.tsig_keys.iter().map(|key| Self::of("dns.tsigkey.delete", resource::tsig_key(key)));
+        update_keys.chain(tsig_keys).collect()
     }
 
     /// Attaches the resource's previous state, for audit payloads.
@@ -221,7 +233,7 @@ impl Emitter {
     }
 }
 
-/// Emits notifications for pool and TLD changes that bypass central. The default emits nothing.
+/// Emits notifications for changes that bypass central. The default emits nothing.
 #[derive(Debug, Clone, Default)]
 pub struct Notices(Option<Arc<Emitter>>);
 
@@ -256,6 +268,22 @@ impl Notices {
     /// Queues the event of a new TLD in `tx`.
     pub(crate) async fn emit_tld_created(&self, tx: &mut dyn Tx, tld: &Tld) -> Result<(), StoreError> {
         self.emit(tx, Event::of("dns.tld.create", resource::tld(tld)), tld.created_at).await
+    }
+
+    /// Queues the events of the keys that have ended with a token, in `tx`.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn emit_keys_ended(
+        &self,
+        tx: &mut dyn Tx,
+        ended: &EndedKeys,
+        now: Timestamp,
+    ) -> Result<(), StoreError> {
+        for event in Event::of_ended_keys(ended) {
+            self.emit(tx, event, now).await?;
+        }
+        Ok(())
     }
 
     async fn emit(&self, tx: &mut dyn Tx, event: Event<'_>, now: Timestamp) -> Result<(), StoreError> {

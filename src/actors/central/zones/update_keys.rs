@@ -18,6 +18,7 @@ use crate::actors::central::api::updates::{CreateUpdateKey, DeleteUpdateKey, Fin
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::authorize::scope;
+use crate::actors::central::policy::creators::lock_token;
 use crate::actors::central::zone_access::{lock_visible, visible, writable};
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::creator::Creator;
@@ -30,6 +31,7 @@ use crate::domain::page::{NamedSortKey, Page, PageRequest};
 use crate::domain::zone::update::key::{Grant, UpdateKey};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
+use crate::store::repo::admin::token_keys::{self, MadeWith};
 use crate::store::repo::zones::{self, deleted, update_keys};
 use crate::transport::{Cx, Fault, Handle, Open};
 
@@ -70,12 +72,13 @@ impl Handle<ImportUpdateKey> for CentralService {
         let created = self.once::<ImportUpdateKey, _, _>(cx, |tx| {
             Box::pin(async {
                 zones::hold_key_names(tx).await?;
+                let token = lock_token(tx, cx).await?;
                 let (zone, draft) = self.draft_update_key(tx, cx, m.zone_id, &m.name, &m.grant).await?;
                 if update_keys::same_name_zone_has(tx, &zone, &m.name, &m.secret).await? {
                     return Err(refusals::update_key_of_same_name_zone(&zone.name).into());
                 }
                 let key = UpdateKey { algorithm: m.algorithm, ..draft };
-                self.store_update_key(tx, cx, &key, &m.secret, &creator).await?;
+                self.store_update_key(tx, cx, &key, &m.secret, &creator, token.as_ref()).await?;
                 Ok(key)
             })
         });
@@ -94,8 +97,9 @@ impl CentralService {
         let secret = TsigSecret::new(STANDARD.encode(rand::random::<[u8; 32]>()));
         let created = self.once::<CreateUpdateKey, _, _>(cx, |tx| {
             Box::pin(async {
+                let token = lock_token(tx, cx).await?;
                 let (_, key) = self.draft_update_key(tx, cx, m.zone_id, &m.name, &m.grant).await?;
-                self.store_update_key(tx, cx, &key, &secret, creator).await?;
+                self.store_update_key(tx, cx, &key, &secret, creator, token.as_ref()).await?;
                 Ok(key.id)
             })
         });
@@ -114,6 +118,7 @@ impl CentralService {
         self.once::<CopyUpdateKey, _, _>(cx, |tx| {
             Box::pin(async {
                 zones::hold_key_names(tx).await?;
+                let token = lock_token(tx, cx).await?;
                 let (zone, draft) = self.draft_update_key(tx, cx, m.zone_id, &m.name, &m.grant).await?;
                 // Whatever the policy allows, a project that the zones are shared with does not own their keys.
                 let is_own = |(source, _): &(UpdateKey, TsigSecret)| {
@@ -131,7 +136,7 @@ impl CentralService {
                 if update_keys::same_name_zone_has(tx, &zone, &key.name, &secret).await? {
                     return Err(refusals::update_key_of_same_name_zone(&zone.name).into());
                 }
-                self.store_update_key(tx, cx, &key, &secret, creator).await?;
+                self.store_update_key(tx, cx, &key, &secret, creator, token.as_ref()).await?;
                 Ok(key)
             })
         })
@@ -196,6 +201,7 @@ impl CentralService {
         key: &UpdateKey,
         secret: &TsigSecret,
         creator: &Creator,
+        token: Option<&MadeWith>,
     ) -> Result<(), CentralError> {
         update_keys::insert(tx, key, secret, creator).await.map_err(|error| {
             match error.is_unique(update_keys::TAKEN) {
@@ -203,6 +209,7 @@ impl CentralService {
                 false => CentralError::from(error),
             }
         })?;
+        token_keys::record_update_key(tx, key.id, token).await?;
         let event = Event::of_zone("dns.update_key.create", key.zone_id, resource::update_key(key));
         Ok(self.emit(tx, cx, event, key.created_at).await?)
     }

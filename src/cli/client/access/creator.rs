@@ -42,16 +42,6 @@ impl<T> Credential<T> {
         behind_token.or(self.created_by.as_deref()).unwrap_or_default()
     }
 
-    /// True if this update key was made with `token`.
-    ///
-    /// The key records only the token's name, which other projects may use too. An admin's token also makes keys in
-    /// other projects, so a key of another project counts if the token's creator matches as well.
-    pub(in crate::cli::client) fn is_made_with<U>(&self, token: &Credential<U>) -> bool {
-        let has_same_project = self.project_id == token.project_id;
-        let has_same_creator = self.token_created_by == token.created_by;
-        (has_same_project || has_same_creator) && self.is_made_by(&token_user(&token.name))
-    }
-
     /// True if the user with this id made the credential, directly or with a token. `id` may also be a [`token_user`].
     fn is_made_by(&self, id: &str) -> bool {
         self.created_by.as_deref().unwrap_or_default() == id || self.user() == id
@@ -149,6 +139,7 @@ pub(in crate::cli::client) async fn revoke<T: Clone>(
     client: &Client,
     items: &[Reply<Credential<T>>],
     path: impl Fn(&Credential<T>) -> String,
+    on_deleted: impl Fn(&Credential<T>),
     plain: impl FnOnce(&[Reply<Credential<T>>]) -> String,
 ) -> anyhow::Result<()> {
     let mut revoked = Vec::new();
@@ -160,6 +151,7 @@ pub(in crate::cli::client) async fn revoke<T: Clone>(
             outcome = Err(error);
             break;
         }
+        on_deleted(item);
         revoked.push(item.clone());
     }
     if revoked.is_empty() {
@@ -185,15 +177,6 @@ mod tests {
         item["name"] = json!("key");
         item.as_object_mut().unwrap().entry("project_id").or_insert_with(|| json!("p0"));
         serde_json::from_value(item).unwrap()
-    }
-
-    #[test]
-    fn keys_of_a_token_are_found_in_other_projects() {
-        let token = credential(json!({"id": "t", "created_by": "u1"}));
-        for (project, user, expected) in [("p0", "u1", true), ("p1", "u1", true), ("p1", "u2", false)] {
-            let key = json!({"id": "k", "created_by": "token:key", "token_created_by": user, "project_id": project});
-            assert_eq!(credential(key).is_made_with(&token), expected, "{project} {user}");
-        }
     }
 
     #[test]

@@ -3,6 +3,7 @@
 mod clouds;
 mod creator;
 mod given_access;
+pub(in crate::cli) mod made_keys;
 pub(in crate::cli) mod token;
 pub(super) mod transfer_key;
 pub(super) mod tsig_file;

@@ -1,6 +1,6 @@
 //! `ordain token` over the API.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
@@ -16,7 +16,8 @@ use serde_json::{Value, json};
 
 use super::clouds::Cloud;
 use super::creator::Credential;
-use super::{creator, given_access, update_key};
+use super::made_keys::TokenKeys;
+use super::{creator, given_access};
 use crate::cli::client::api::reply::{Reply, nullable};
 use crate::cli::client::api::resources::{Session, Zone};
 use crate::cli::client::output::{Column, fields, printable, table, text};
@@ -35,9 +36,6 @@ const COLUMNS: [Column; 9] = [
 ];
 
 const WHOLE_NAME: &str = "a pattern covers the whole name, with its final dot";
-
-pub(in crate::cli) const WIDER_TOKEN: &str = "this token may allow more than the one that it renews, whose limits it does not inherit; if that is a mistake, \
-     revoke it";
 
 /// What narrows a new token.
 #[derive(Debug, Default, PartialEq, Eq, Args)]
@@ -156,13 +154,7 @@ impl Connection {
             }
             body.insert("rules".into(), json!((!zones.is_empty()).then_some(rules)));
             body.insert("networks".into(), json!(networks));
-            // First, because a renewal deletes an expired token. A caller that may not list tokens can still make one.
-            let mut earlier = Selection::default().list(client).await.unwrap_or_default();
-            earlier.retain(|old| old.json.get("name") == body.get("name"));
             let token = client.call::<NewToken>(Method::POST, "/tokens", Some(body.into())).await?;
-            if earlier.iter().any(|old| is_wider(&token.json, &old.json)) {
-                crate::cli::warn(WIDER_TOKEN);
-            }
             for warning in &token.warnings {
                 crate::cli::warn(printable(warning));
             }
@@ -197,6 +189,7 @@ impl Connection {
         self,
         name: Option<&str>,
         selection: &Selection,
+        keep_keys: bool,
     ) -> anyhow::Result<()> {
         self.covering(selection.all_projects).run(async |client| {
             let mut tokens = match (name, &selection.created_by) {
@@ -214,19 +207,31 @@ impl Connection {
                 ));
             }
             ensure!(!tokens.is_empty(), "there is no token that this user made");
-            // This is read first, because the caller may revoke its own token.
-            let mut survivors = survivors(client, &tokens).await;
+            // Keys and shares are read first, because the caller may revoke its own token.
+            let mut keys = HashMap::new();
+            for token in tokens.iter().filter(|_| !keep_keys) {
+                keys.insert(token.id.clone(), TokenKeys::of(client, &token.id).await);
+            }
             // A token with rules can neither share nor offer a zone.
             let unlimited = tokens.iter().filter(|token| token.details.rules.is_none());
             let projects = Vec::from_iter(unlimited.map(|token| token.project_id.as_str()));
-            survivors.extend(given_access::warnings(client, &projects).await);
+            let survivors = given_access::warnings(client, &projects).await;
             if tokens.len() > 1 {
                 // The caller's own token goes last, because every request after its revocation is refused.
                 let session = client.get::<Session>("/session").await?;
                 tokens.sort_by_key(|token| session.token_id.as_ref() == Some(&token.id));
             }
             let plain = |done: &[Token]| if name.is_some() { String::new() } else { token_table(done) };
-            creator::revoke(client, &tokens, |token| path("/tokens", &token.id), plain).await?;
+            let query = if keep_keys { "?keep_keys=true" } else { "" };
+            let report = |token: &Credential<TokenDetails>| match keys.get(&token.id) {
+                Some(Ok(keys)) => keys.report(),
+                Some(Err(error)) => crate::cli::warn(format_args!(
+                    "the keys of {} could not be listed, and a server up to release 0.7.0 leaves them: {error}",
+                    printable(&token.name)
+                )),
+                None => {}
+            };
+            creator::revoke(client, &tokens, |token| path("/tokens", &token.id) + query, report, plain).await?;
             survivors.iter().for_each(|warning| crate::cli::warn(printable(warning)));
             Ok(())
         })
@@ -260,42 +265,6 @@ impl Selection {
             found.len()
         );
         found.pop().with_context(|| format!("the API has no token {name}; a static token needs --config"))
-    }
-}
-
-/// True if `new` has a role, network, zone, name or type that `old` lacks. Networks and patterns are compared as text.
-fn is_wider(new: &Value, old: &Value) -> bool {
-    /// True if `old` limits this field, and `new` has no limit or an entry that no old one covers.
-    fn exceeds(new: &Value, old: &Value, field: &str, covers: fn(&Value, &Value) -> bool) -> bool {
-        let Some(limit) = old.get(field).and_then(Value::as_array) else { return false };
-        let Some(wanted) = new.get(field).and_then(Value::as_array) else { return true };
-        !wanted.iter().all(|entry| limit.iter().any(|known| covers(known, entry)))
-    }
-    fn adds(new: &Value, old: &Value, field: &str) -> bool {
-        exceeds(new, old, field, |known, entry| known == entry)
-    }
-    fn rule_covers(old: &Value, new: &Value) -> bool {
-        let is_read_only = new.get("types").and_then(Value::as_array).is_some_and(Vec::is_empty);
-        let changes_more = adds(new, old, "names") || adds(new, old, "types");
-        old.get("zone_id") == new.get("zone_id") && (is_read_only || !changes_more)
-    }
-    adds(new, old, "roles") || adds(new, old, "networks") || exceeds(new, old, "rules", rule_covers)
-}
-
-/// A warning for each update key that was made with one of the `revoked` tokens. Such a token cannot make tokens.
-async fn survivors(client: &Client, revoked: &[Token]) -> Vec<String> {
-    let warning = |key: &Reply<Credential<()>>| {
-        revoked.iter().find(|token| key.is_made_with(token))?;
-        let zone = text(&key.json, "zone_name");
-        let command =
-            client.suggest("ordain zone update-key delete {} {}", &[&text(&key.json, "zone_id"), &key.id]);
-        Some(format!("the update key {} of {zone} still works; `{command}` deletes it", key.name))
-    };
-    match update_key::kept_keys(client, None).await {
-        Ok(keys) => keys.iter().filter_map(warning).collect(),
-        Err(error) => {
-            vec![format!("update keys outlive the token that made them, and could not be listed: {error}")]
-        }
     }
 }
 

@@ -167,7 +167,7 @@ impl UpdateKeyRequest {
     }
 }
 
-/// The key of a deleted zone is found by the two ids, which `token revoke` prints.
+/// The key of a deleted zone is found by the two ids.
 async fn delete_one(client: &Client, zone: &str, key: &str) -> anyhow::Result<()> {
     match find(client, zone, key).await {
         Ok((collection, found)) => client.delete(&path(&collection, &found.id)).await,
@@ -189,7 +189,7 @@ async fn delete_made_by(client: &Client, zone: Option<&str>, user: &str) -> anyh
     let all = keys_of(client, zone, true).await?;
     let keys = creator::of_one_user(&all, user)?;
     ensure!(!keys.is_empty(), "there is no update key that this user made");
-    creator::revoke(client, &keys, location, |done| key_table(zone, done)).await?;
+    creator::revoke(client, &keys, location, |_| (), |done| key_table(zone, done)).await?;
     // A key that was made with --same-as has the project and the name of its source.
     let family = |key: &UpdateKey| (key.project_id.clone(), absolute(&key.name).to_ascii_lowercase());
     let families: HashSet<_> = keys.iter().map(family).collect();
@@ -219,7 +219,7 @@ async fn keys_of(
 }
 
 /// The keys of all zones, with those that an undelete would bring back.
-pub(super) async fn kept_keys<T: DeserializeOwned>(
+async fn kept_keys<T: DeserializeOwned>(
     client: &Client,
     sort_key: Option<&str>,
 ) -> anyhow::Result<Vec<Reply<T>>> {

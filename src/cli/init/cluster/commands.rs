@@ -8,6 +8,7 @@ use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
 use ordain::config::Settings;
 use ordain::deployment::{host_setup, open_store};
+use ordain::domain::auth::made_key::KeyFate;
 use ordain::domain::dns::name::Name;
 
 use super::first::MIN_HOSTS;
@@ -46,11 +47,15 @@ pub(in crate::cli) enum HostCommand {
         #[command(flatten)]
         location: Location,
     },
-    /// Take hosts out of this host's files and the pool's NS records, and revoke their admin tokens. Run it on every host.
+    /// Take hosts out of this host's files and the pool's NS records, and revoke their admin tokens with the keys that
+    /// those made. Run it on every host.
     RemoveHost {
         /// The full names.
         #[arg(required = true, value_name = "NAME", value_parser = name_server::host_name)]
         names: Vec<Name>,
+        /// Let the update keys and TSIG keys that were made with those tokens go on working.
+        #[arg(long)]
+        keep_keys: bool,
         #[command(flatten)]
         location: Location,
     },
@@ -72,7 +77,9 @@ impl HostCommand {
             Self::AddHost { servers, peers, location } => {
                 HostFiles::read(&location)?.add(Hosts::new(&servers, &peers)?)
             }
-            Self::RemoveHost { names, location } => HostFiles::read(&location)?.remove(&names),
+            Self::RemoveHost { names, keep_keys, location } => {
+                HostFiles::read(&location)?.remove(&names, KeyFate::keep_if(keep_keys))
+            }
         }
     }
 }
@@ -135,7 +142,7 @@ impl HostFiles {
         self.write(&hosts)
     }
 
-    fn remove(mut self, names: &[Name]) -> anyhow::Result<()> {
+    fn remove(mut self, names: &[Name], keys: KeyFate<'_>) -> anyhow::Result<()> {
         let mut hosts = self.hosts.clone();
         hosts.all.retain(|host| !names.contains(&host.server.name));
         ensure!(!hosts.all.is_empty(), "{UNCHANGED}: no host would be left");
@@ -148,7 +155,7 @@ impl HostFiles {
                 .with_context(|| format!("cannot edit {}", self.pool.place()))?;
         }
         for host in self.hosts.all.iter().filter(|host| names.contains(&host.server.name)) {
-            self.revoke_token(host)?;
+            self.revoke_token(host, keys)?;
         }
         if hosts.all.len() < MIN_HOSTS {
             print_stdout(format_args!(
@@ -158,10 +165,11 @@ impl HostFiles {
         self.write(&hosts)
     }
 
-    fn revoke_token(&self, host: &Host) -> anyhow::Result<()> {
+    fn revoke_token(&self, host: &Host, keys: KeyFate<'_>) -> anyhow::Result<()> {
         let name = host.name();
         match run_in_system(async {
-            host_token::revoke(&open_store(&self.settings).await?, host, &self.hosts).await
+            host_token::revoke(&open_store(&self.settings).await?, &self.settings, host, &self.hosts, keys)
+                .await
         }) {
             Ok(revoked) if revoked.is_empty() => return Ok(()),
             Ok(revoked) => print_stdout(host_token::describe(&revoked, host))?,

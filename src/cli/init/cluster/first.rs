@@ -7,6 +7,7 @@ use ordain::actors::central::pools::apply::{self, Options};
 use ordain::clock::Clock;
 use ordain::config::{DatabaseUrl, Settings};
 use ordain::deployment::{check_certificate, host_setup, stored_pools};
+use ordain::domain::auth::made_key::KeyFate;
 use ordain::domain::auth::static_token::SecretToken;
 use ordain::domain::suggestion::suggest;
 use ordain::store::Store;
@@ -89,7 +90,7 @@ fn create(init: &Init, hosts: &Hosts, own: &Host) -> anyhow::Result<String> {
             let store = host_setup::create_deployment(&settings).await?;
             stored_pools::ignore_files(&store).await?;
             apply::apply(&store, Clock::system(), &[pool], Options::default()).await?;
-            host_token::revoke(&store, own, hosts).await?;
+            host_token::revoke(&store, &settings, own, hosts, KeyFate::PassTo("admin")).await?;
             host_token::put(&store, "admin", own, &token).await
         })
     })?;

@@ -3,6 +3,8 @@
 //! Invariant: a host's token has an id that is derived from the host's name. The token's name does not show the host:
 //! the first host's is `admin`.
 
+use ordain::config::Config;
+use ordain::domain::auth::made_key::KeyFate;
 use ordain::domain::auth::static_token::{SecretToken, StaticToken};
 use ordain::domain::ids::StaticTokenId;
 use ordain::store::Store;
@@ -11,6 +13,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::hosts::{Host, Hosts};
 use crate::cli::init::database;
+use crate::cli::token::revoke_static;
 
 /// The length of the random part of a token's name.
 const SUFFIX_LENGTH: usize = 8;
@@ -25,12 +28,18 @@ pub(super) async fn put(store: &Store, name: &str, host: &Host, secret: &SecretT
 }
 
 /// Revokes the tokens of `host`, which is one of `hosts`, and returns their names.
-pub(super) async fn revoke(store: &Store, host: &Host, hosts: &Hosts) -> anyhow::Result<Vec<String>> {
+pub(super) async fn revoke(
+    store: &Store,
+    config: &Config,
+    host: &Host,
+    hosts: &Hosts,
+    keys: KeyFate<'_>,
+) -> anyhow::Result<Vec<String>> {
     let tokens = store.read(|tx| Box::pin(static_tokens::all(tx))).await?;
     let names =
         Vec::from_iter(tokens.into_iter().filter(|token| is_of(token, host, hosts)).map(|token| token.name));
     for name in &names {
-        store.transact(|tx| Box::pin(static_tokens::remove(tx, name))).await?;
+        revoke_static(store, config, name, keys).await?;
     }
     Ok(names)
 }
@@ -39,7 +48,7 @@ pub(super) async fn revoke(store: &Store, host: &Host, hosts: &Hosts) -> anyhow:
 pub(super) async fn advice(store: &Store, hosts: &Hosts) -> anyhow::Result<&'static str> {
     let tokens = store.read(|tx| Box::pin(static_tokens::all(tx))).await?;
     Ok(if tokens.iter().any(|token| is_of_unknown_host(token, hosts)) {
-        "If this host replaces the cluster's first one, revoke that one's token: `ordain token revoke admin`\n"
+        "If this host replaces the cluster's first one, revoke that one's token: `ordain token revoke admin --keep-keys`\n"
     } else {
         ""
     })

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail, ensure};
 use ordain::config::Settings;
 use ordain::deployment::{check_certificate, host_setup, open_store, read_pools};
+use ordain::domain::auth::made_key::KeyFate;
 use ordain::domain::auth::static_token::SecretToken;
 use ordain::domain::suggestion::suggest;
 
@@ -95,9 +96,11 @@ pub(super) fn run(init: &Init, file: &Path) -> anyhow::Result<String> {
     files.create_after(|| {
         run_in_system(async {
             let store = open_store(&settings).await?;
-            revoked = host_token::revoke(&store, own, &join.hosts).await?;
+            // A rebuild renews the host's token, and so ends no keys.
+            let name = host_token::new_name(own);
+            revoked = host_token::revoke(&store, &settings, own, &join.hosts, KeyFate::PassTo(&name)).await?;
             advice = host_token::advice(&store, &join.hosts).await?;
-            host_token::put(&store, &host_token::new_name(own), own, &token).await
+            host_token::put(&store, &name, own, &token).await
         })
     })?;
     let mut text = format!(

@@ -109,13 +109,14 @@ pub(in crate::http::v2) fn routes(routes: &mut Routes) {
         .delete(delete, || Operation::new("deleteUpdateKey", "Deletes an update key").done(204));
 }
 
-async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
+async fn create(mut ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
     let Given { name: Some(name), grant, same_as, secret, algorithm } =
         FIELDS.read(&object).map_err(plain)?
     else {
         return Err(FIELDS.missing(&object));
     };
     let user_name = ctx.check_delegation().await?;
+    ctx.present_token();
     let zone_id = path.zone_id;
     let NewUpdateKey { key, secret, creator } = match (secret, algorithm) {
         (None, None | Some(TsigAlgorithm::HmacSha256)) => {

@@ -17,5 +17,6 @@ pub mod static_tokens;
 pub mod statuses;
 pub(crate) mod stored_secrets;
 pub mod tlds;
+pub mod token_keys;
 pub(crate) mod trouble;
 pub mod tsig_keys;

@@ -78,15 +78,22 @@ pub async fn all(tx: &mut dyn Tx) -> Result<Vec<StaticToken>, StoreError> {
     tx.rows(sql, args![]).await?.into_iter().map(table::read).collect()
 }
 
-/// Describes the API tokens and update keys that the user of the named token has made.
-pub async fn credentials_made_with(tx: &mut dyn Tx, name: &str) -> Result<Vec<String>, StoreError> {
-    let user = "(SELECT COALESCE(t.user_id, t.name) FROM static_tokens t WHERE t.name = $1)";
-    let sql = format!(
-        "SELECT 'the token ' || a.name || ' of the project ' || a.project_id AS what FROM api_tokens a \
-         WHERE a.created_by = {user} UNION ALL SELECT 'the update key ' || k.name || ' of ' || \
-         CASE WHEN z.deleted = '0' THEN '' ELSE 'the deleted zone ' END || z.name \
-         FROM update_keys k JOIN zones z ON z.id = k.zone_id WHERE k.created_by = {user}"
-    );
+/// Returns the named token, or else the one that it had renewed.
+pub(super) async fn named_or_renewed(tx: &mut dyn Tx, name: &str) -> Result<Option<StaticToken>, StoreError> {
+    let sql = format!("SELECT {COLUMNS} FROM static_tokens t WHERE name IN ($1, $2) ORDER BY name LIMIT 1");
+    tx.row(sql, args![name, format!("{name}{RENEWED}")]).await?.map(table::read).transpose()
+}
+
+/// Whether the token has been renewed by one that still exists.
+pub(super) async fn has_successor(tx: &mut dyn Tx, token: &StaticToken) -> Result<bool, StoreError> {
+    let Some(name) = token.name.strip_suffix(RENEWED) else { return Ok(false) };
+    Ok(tx.row("SELECT id FROM static_tokens WHERE name = $1", args![name]).await?.is_some())
+}
+
+/// Describes the API tokens that the user of the named token has made.
+pub async fn tokens_made_with(tx: &mut dyn Tx, name: &str) -> Result<Vec<String>, StoreError> {
+    let sql = "SELECT 'the token ' || a.name || ' of the project ' || a.project_id AS what FROM api_tokens a \
+               WHERE a.created_by = (SELECT COALESCE(t.user_id, t.name) FROM static_tokens t WHERE t.name = $1)";
     tx.rows(sql, args![name]).await?.into_iter().map(|mut row| row.text("what")).collect()
 }
 

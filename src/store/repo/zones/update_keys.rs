@@ -6,6 +6,8 @@
 //! - The rows of a deleted zone stay until its purge, for an undelete. They can only be listed on request, and deleted.
 //! - Secrets are stored encrypted, and errors never contain them.
 
+use std::collections::{HashMap, HashSet};
+
 use crate::domain::auth::creator::Creator;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::tsig_key::TsigSecret;
@@ -155,6 +157,41 @@ pub(crate) async fn delete_ambiguous(tx: &mut dyn Tx, zone: &Zone) -> Result<(),
         }
     }
     Ok(())
+}
+
+/// Returns the keys `k` that meet the condition, also those of deleted zones, and their copies.
+///
+/// A copy has the project, the name and the secret of an earlier key. Whoever made the first key knows that secret, and
+/// whoever made a copy does not, so only the first key brings the others with it.
+pub(crate) async fn with_copies(
+    tx: &mut dyn Tx,
+    condition: &Query,
+) -> Result<HashSet<UpdateKeyId>, StoreError> {
+    let mut query = Query::new(&format!("SELECT k.id FROM {KEPT} WHERE "));
+    query.append(condition);
+    let rows = tx.rows(query.sql, query.args).await?;
+    let mut found =
+        rows.into_iter().map(|mut row| row.id("id")).collect::<Result<HashSet<UpdateKeyId>, _>>()?;
+    let mut query = Query::new(&format!(
+        "SELECT {COLUMNS}, k.secret FROM {KEPT} WHERE (k.project_id, k.name_key) IN \
+         (SELECT k.project_id, k.name_key FROM update_keys k WHERE "
+    ));
+    query.append(condition).push(")");
+    let mut families: HashMap<_, Vec<UpdateKey>> = HashMap::new();
+    for row in tx.rows(query.sql, query.args).await? {
+        // A key that cannot be decrypted verifies no request.
+        if let Ok((key, secret)) = read_with_secret(tx, row) {
+            let family = (key.project_id.clone(), name_key(&key.name), secret.reveal().to_owned());
+            families.entry(family).or_default().push(key);
+        }
+    }
+    for keys in families.values() {
+        let first = keys.iter().map(|key| key.created_at).min();
+        if keys.iter().any(|key| Some(key.created_at) == first && found.contains(&key.id)) {
+            found.extend(keys.iter().map(|key| key.id));
+        }
+    }
+    Ok(found)
 }
 
 /// Returns a page of the zone's keys. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.

@@ -167,7 +167,13 @@ async fn server_on_sqlite_becomes_a_cluster_whose_hosts_can_change() {
     assert_refused(fourth.init("--join -", &stale), "stale: the pool default has changed");
     assert_refused(third.run("cluster join-file -"), "this host's files are stale");
 
+    first.as_admin("zone update-key create example.org of-first").unwrap();
+    second.as_admin("zone update-key create example.org of-second").unwrap();
+    second.as_admin("zone transfer-key create example.org of-second").unwrap();
     let printed = first.run("cluster remove-host ns2.example.org ns3.example.org").unwrap();
+    let keys = first.as_admin("zone update-key list").unwrap();
+    assert!(keys.contains("of-first") && !keys.contains("of-second"), "{keys}");
+    assert_refused(first.as_admin("zone transfer-key delete example.org of-second"), "has no transfer key");
     assert_eq!(printed.matches("Revoked the admin token").count(), 2, "{printed}");
     assert!(printed.contains("Fewer than 3 hosts are left"), "{printed}");
     until("the removed host's token to end", || second.as_admin("zone list").is_err());
@@ -182,6 +188,7 @@ async fn host_is_rebuilt_at_a_new_address_from_one_whose_url_is_in_its_environme
     let url = Postgres::shared().database().await;
     let mut processes = start_cluster(&hosts, &url);
     hosts[0].as_admin("zone create example.org --wait").unwrap();
+    hosts[2].as_admin("zone update-key create example.org robot").unwrap();
     processes[2].kill();
     std::fs::write(hosts[0].path("lost.token"), hosts[2].read("admin.token")).unwrap();
     hosts[0].run("zone list --token-file lost.token").unwrap();
@@ -212,6 +219,10 @@ async fn host_is_rebuilt_at_a_new_address_from_one_whose_url_is_in_its_environme
     until("all problems to end", || hosts[2].run("status").is_ok());
     hosts[2].as_admin("zone list").unwrap();
     until("the lost host's token to end", || hosts[0].run("zone list --token-file lost.token").is_err());
+    // The rebuild has passed the key on to the new token.
+    assert!(hosts[0].as_admin("zone update-key list").unwrap().contains("robot"));
+    hosts[0].run("cluster remove-host ns3.example.org").unwrap();
+    assert!(!hosts[0].as_admin("zone update-key list").unwrap().contains("robot"));
 }
 
 #[tokio::test]

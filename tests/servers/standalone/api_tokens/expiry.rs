@@ -3,6 +3,7 @@
 use std::process::{Command, Output};
 
 use ordain::store::Store;
+use serde_json::json;
 
 use crate::support::client::Client as _;
 use crate::support::metrics::Scrape;
@@ -57,13 +58,18 @@ impl Site {
     /// Makes the tokens older. The API's cache does not notice, so a test presents a token only afterwards.
     fn age_tokens(&self, days: u64) {
         let micros = days * 86_400_000_000;
+        for table in ["api_tokens", "static_tokens"] {
+            self.execute(&format!(
+                "UPDATE {table} SET created_at = created_at - {micros}, expires_at = expires_at - {micros}"
+            ));
+        }
+    }
+
+    fn execute(&self, sql: &str) {
         let url = format!("sqlite:{}", self.folder.path().join("ordain.db").display());
         tokio::runtime::Runtime::new().unwrap().block_on(async {
             let store = Store::open(&url).await.unwrap();
-            for table in ["api_tokens", "static_tokens"] {
-                let sql = format!("UPDATE {table} SET created_at = created_at - {micros}, expires_at = expires_at - {micros}");
-                store.transact(|tx| tx.execute(sql.clone().into(), Vec::new())).await.unwrap();
-            }
+            store.transact(|tx| tx.execute(sql.to_owned().into(), Vec::new())).await.unwrap();
         });
     }
 }
@@ -106,29 +112,82 @@ fn name_of_a_renewed_token_is_ambiguous_until_the_old_one_expires() {
 }
 
 #[test]
-fn renewal_warns_if_the_new_token_is_wider() {
+fn command_renews_with_the_old_limits_and_refuses_wider_ones() {
     let site = Site::start();
     site.run(0, "zone create example.org");
     site.run(0, "zone create example.com");
-    // Each token renews the last one of its name.
-    for (command, limits, is_wider) in [
-        (OVER_API, " --zone example.org --types TXT", false),
-        (OVER_API, " --zone example.org --types TXT", false),
-        (OVER_API, " --zone example.org --types TXT,A", true),
-        (OVER_API, " --zone example.org --names www.example.org.", true),
-        (OVER_API, " --zone example.org --read-only", false),
-        (OVER_API, " --zone example.com --read-only", true),
-        (OVER_API, "", true),
-        (OVER_API, " --networks 192.0.2.0/24", false),
-        (OVER_API, "", true),
-        (STATIC, "", false),
-        (STATIC, " --roles reader", false),
-        (STATIC, "", true),
+    site.create(&format!("{OVER_API} --zone example.org --types TXT"));
+    site.create(&format!("{STATIC} --roles reader --user ada"));
+    site.age_tokens(91);
+    for (command, wider) in [
+        (OVER_API, "--zone example.org"),
+        (OVER_API, "--zone example.com --read-only"),
+        (STATIC, "--roles member"),
+        (STATIC, "--user root"),
     ] {
-        let stderr = String::from_utf8(site.output(0, &format!("{command}{limits}")).stderr).unwrap();
-        assert_eq!(stderr.contains("may allow more"), is_wider, "{command}{limits}: {stderr}");
-        site.age_tokens(91);
+        let stderr = String::from_utf8(site.output(1, &format!("{command} {wider}")).stderr).unwrap();
+        assert!(stderr.contains("choose another name"), "{wider}: {stderr}");
     }
+    let ci = site.create("token create ci");
+    assert_eq!(ci.get("/v2/zones").column("zones", "name"), ["example.org."]);
+    site.create("token create robot --project p1 --config ordain.toml");
+    let listed = site.run(0, "token list --config ordain.toml");
+    let robot = listed.lines().find(|line| line.starts_with("robot\tada\tp1\treader\t"));
+    assert!(robot.is_some_and(|line| line.ends_with('Z')), "{listed}");
+}
+
+#[test]
+fn key_of_an_earlier_release_ends_with_its_users_token_for_that_project() {
+    let site = Site::start();
+    for project in ["p1", "p2"] {
+        let holder = site.create(&format!(
+            "token create ada-{project} --project {project} --user ada --config ordain.toml"
+        ));
+        let zone = holder.zone(&format!("{project}.example."));
+        holder.post(&format!("/v2/zones/{zone}/update_keys"), json!({"name": "robot"})).is(201);
+    }
+    site.execute("UPDATE update_keys SET made_with = NULL");
+    for project in ["p1", "p2"] {
+        let output = site.output(0, &format!("token revoke ada-{project} --config ordain.toml"));
+        let notes = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(notes.matches("deleted the update key").count(), 1, "{notes}");
+        assert!(notes.contains(&format!("robot of {project}.example.")), "{notes}");
+    }
+}
+
+#[test]
+fn keys_of_a_static_token_outlast_its_renewals_and_end_with_its_successor() {
+    let site = Site::start();
+    let zone = site.admin.zone("example.org.");
+    let path = format!("/v2/zones/{zone}/update_keys");
+    let make = |holder: &Holder, name: &str| holder.post(&path, json!({ "name": name }));
+    let keys = || site.admin.get(&format!("{path}?sort_key=name")).column("update_keys", "name");
+    let create = format!("{STATIC} --roles admin --user ada");
+    let first = site.create(&create);
+    make(&first, "first").is(201);
+    site.run(0, &format!("zone transfer-key create example.org xfr --token {}", first.secret));
+    let sibling = site.create("token create sibling --project p1 --user ada --config ordain.toml");
+    make(&sibling, "sibling").is(201);
+    site.age_tokens(91);
+    let second = site.create(&create);
+    make(&second, "second").is(201);
+    site.age_tokens(61);
+    let third = site.create(&create);
+
+    site.run(0, "token revoke robot,renewed --config ordain.toml");
+    assert_eq!(keys(), ["first", "second", "sibling"]);
+    third.get("/v2/zones").is(200);
+    let notes = String::from_utf8(site.output(0, "token revoke robot --config ordain.toml").stderr).unwrap();
+    // The API may still have the token in its cache.
+    assert!([401, 403].contains(&make(&third, "late").status));
+    assert!(notes.contains("deleted the TSIG key xfr of example.org."), "{notes}");
+    assert_eq!(keys(), ["sibling"]);
+    assert_eq!(site.admin.read("/v2/tsigkeys")["tsigkeys"], json!([]));
+
+    site.run(0, "token revoke sibling --keep-keys --config ordain.toml");
+    site.create("token create sibling --project p1 --user ada --config ordain.toml");
+    site.run(0, "token revoke sibling --config ordain.toml");
+    assert_eq!(keys(), ["sibling"]);
 }
 
 #[test]

@@ -166,21 +166,27 @@ fn token_with_rules_edits_and_undoes_only_its_own_part() {
 }
 
 #[test]
-fn revocation_names_what_outlives_a_token() {
+fn revocation_names_the_keys_that_it_ends_and_the_tokens_that_stay() {
     let shell = Shell::with_zones(&["a.example"]);
     let ada = shell.run(0, "token create ada");
     shell.run(0, &format!("zone update-key create a.example laptop --token {}", ada.trim()));
     shell.run(0, "zone update-key create a.example own");
     shell.run(0, "token create bob");
+    let eve = shell.run(0, "token create eve");
+    shell.run(0, &format!("zone update-key create a.example robot --token {}", eve.trim()));
+    assert_eq!(shell.run(0, "token revoke eve --keep-keys"), "");
+    shell.expect(0, "zone update-key delete --created-by eve", "robot");
     let output = shell.run(0, suggested(&shell.run(1, "token revoke --created-by ada")));
     assert!(
-        output.contains("key laptop of a.example. still works") && output.lines().count() == 1,
+        output.contains("deleted the update key laptop of a.example.") && output.lines().count() == 1,
         "{output}"
     );
-    shell.expect(0, "zone update-key delete --created-by ada", "laptop");
+    shell.expect(1, "zone update-key delete --created-by ada", "no update key");
     let output = shell.run(0, "token revoke ci --config ordain.toml");
     assert!(
-        output.contains("token bob") && output.contains("key own") && !output.contains("laptop"),
+        output.contains("token bob")
+            && output.contains("deleted the update key own")
+            && !output.contains("laptop"),
         "{output}"
     );
 }
@@ -223,7 +229,7 @@ fn update_key_of_another_zone_is_named_in_the_log() {
 }
 
 #[test]
-fn suggested_deletion_takes_only_the_revoked_tokens_key() {
+fn revocation_leaves_the_key_of_another_projects_token_of_that_name() {
     let shell = Shell::with_zones(&["a.example"]);
     let mut secrets = Vec::new();
     for (project, roles) in [("p1", "admin"), ("p2", "member")] {
@@ -240,7 +246,6 @@ fn suggested_deletion_takes_only_the_revoked_tokens_key() {
     let token = shell.json("token show office;~laptop --token-file p2");
     let id = token["id"].as_str().unwrap();
     let output = shell.run(0, &format!("token revoke {id} --all-projects --token-file p1"));
-    shell.run(0, suggested(&output));
     let left = shell.run(0, "zone update-key list --all-projects --token-file p1");
     assert!(left.contains("a.example") && !left.contains("b.example"), "{output}{left}");
 }

@@ -53,10 +53,22 @@ fn tokens_and_keys_are_revoked_by_their_creators_name() {
     let renamed = sign_in(&site, &provider, "u-1", "lovelace");
     let later = renamed.token(&json!({"name": "later"}));
 
-    for (command, warnings) in [("token revoke --sign-ins", 0), ("token revoke", 1)] {
+    // The keys of a sign-in that has ended are left for the last command.
+    let earlier = sign_in(&site, &provider, "u-1", "ada");
+    let old = key(&earlier, &org, &json!({"name": "old"}));
+    key(&bob, &net, &json!({"name": "old", "same_as": old["id"]}));
+    earlier.delete("/console/login").is(204);
+
+    for (command, deleted) in [
+        ("token revoke --sign-ins", ["direct of example.org.", "direct of example.net."].as_slice()),
+        ("token revoke", &["by-token of example.net."]),
+    ] {
         let revoked = run(&admin, 0, &format!("{command} --created-by ada --all-projects"));
-        assert!(revoked.lines().count() == 3 + warnings && revoked.contains(&id), "{revoked}");
-        assert_eq!(revoked.matches("key by-token of example.net. still works").count(), warnings);
+        assert!(revoked.lines().count() == 3 + deleted.len() && revoked.contains(&id), "{revoked}");
+        assert!(
+            deleted.iter().all(|key| revoked.contains(&format!("deleted the update key {key}"))),
+            "{revoked}"
+        );
     }
     let statuses = [&ada, &renamed, &ci, &later, &bob, &kept].map(|one| one.get("/v2/zones").status);
     assert_eq!(statuses, [401, 401, 401, 401, 200, 200]);
@@ -64,10 +76,10 @@ fn tokens_and_keys_are_revoked_by_their_creators_name() {
     let keys = "zone update-key delete --created-by";
     assert!(run(&admin, 1, &format!("{keys} ada")).contains("no update key"));
     run(&admin, 2, &format!("{keys}= --all-projects"));
-    assert_eq!(run(&bob, 0, "zone update-key list example.net --created-by ada").lines().count(), 2);
+    assert_eq!(run(&bob, 0, "zone update-key list example.org --created-by ada").lines().count(), 2);
     let deleted = run(&admin, 0, &format!("{keys} ada --all-projects"));
     assert!(
-        deleted.contains("by-token") && deleted.contains("key direct of example.net. stays"),
+        deleted.contains("example.org.") && deleted.contains("key old of example.net. stays"),
         "{deleted}"
     );
     let left = bob.read("/v2/update_keys")["update_keys"].take();

@@ -6,23 +6,27 @@ use serde::{Deserialize, Serialize};
 
 use super::Central;
 use crate::domain::auth::api_token::{ApiToken, TokenFilter, TokenRule};
+use crate::domain::auth::made_key::MadeKey;
 use crate::domain::auth::static_token::TokenHash;
 use crate::domain::ids::{ProjectId, StaticTokenId};
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
 use crate::domain::time::Timestamp;
 use crate::rpcs;
+use crate::transport::Open;
 
 rpcs! { @visibility pub(crate), Central;
     "create_token"         CreateToken       => ApiToken,         once;
     "find_tokens"          FindTokens        => Page<ApiToken>,   repeatable;
     "get_token"            GetToken          => ApiToken,         repeatable;
     "delete_token"         DeleteToken       => (),               once;
+    "delete_token_keeping_keys" DeleteTokenKeepingKeys => (),     once;
+    "find_token_keys"      FindTokenKeys     => Open<TokenKeys>,  repeatable;
     "authenticate_token"   AuthenticateToken => Option<ApiToken>, repeatable;
     "issue_sign_in_token"  IssueSignInToken  => ApiToken,         once;
     "revoke_sign_in_token" RevokeSignInToken => bool,             repeatable;
 }
 
-/// Creates a token in the caller's project.
+/// Creates a token in the caller's project. In a renewal, each `None` stands for the old token's limit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CreateToken {
     /// The hash of the new secret.
@@ -51,10 +55,30 @@ pub(crate) struct GetToken {
     pub id: StaticTokenId,
 }
 
-/// Revokes a token.
+/// Revokes a token, and deletes the keys that were made with it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DeleteToken {
     pub id: StaticTokenId,
+}
+
+/// Revokes a token, and leaves its keys.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DeleteTokenKeepingKeys {
+    pub id: StaticTokenId,
+}
+
+/// Returns the keys that [`DeleteToken`] covers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FindTokenKeys {
+    pub id: StaticTokenId,
+}
+
+/// The reply to [`FindTokenKeys`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct TokenKeys {
+    pub keys: Vec<MadeKey>,
+    /// The number of further keys, which the caller may not see or for which the reply has no room.
+    pub unlisted: u64,
 }
 
 /// Returns the unexpired token with this hash, and records its use. Only services may send it.

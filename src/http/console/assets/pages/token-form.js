@@ -14,6 +14,12 @@ const ROLES = new Map([['reader', 'reads'], ['member', 'reads and changes'], ['a
 const DAY_MILLISECONDS = 86_400_000;
 
 /**
+ * The API's `expires_at` for a lifetime that was typed in days, or null for an empty field.
+ * @param {string} days
+ */
+export const expiryAfter = (days) => (days ? new Date(Date.now() + Number(days) * DAY_MILLISECONDS).toISOString().slice(0, 19) : null);
+
+/**
  * Turns a row into a rule. A zone is found by its name, and a name in it is completed as in the record editor.
  * @param {Typed} typed
  * @returns {Promise<TokenRule>}
@@ -104,7 +110,7 @@ export function openTokenForm(session, created, saved) {
   const chosen = () => [role, ...boxes.filter((box) => box.checked)].map(({ value }) => value).filter(Boolean);
   const rules = rulesEditor(saved?.rules ?? []);
   const opened = ask({ title: 'New token', label: 'Create token' }, [
-    field('Name', name, 'The history shows it beside each change.'),
+    field('Name', name, 'The history shows it beside each change. The name of an expiring token renews that one, with its limits.'),
     field('Role', role),
     boxes.length > 0 && h('div', { class: 'field', role: 'group', 'aria-label': 'Further roles' }, h('span', { class: 'label' }, 'Further roles'),
       boxes.map((box) => h('label', { class: 'check' }, box, box.value))),
@@ -118,7 +124,7 @@ export function openTokenForm(session, created, saved) {
       body: {
         name: name.value.trim(),
         roles: chosen(),
-        expires_at: days.value ? new Date(Date.now() + Number(days.value) * DAY_MILLISECONDS).toISOString().slice(0, 19) : null,
+        expires_at: expiryAfter(days.value),
         networks: networks.value.trim() ? words(networks.value) : null,
         rules: all.length > 0 ? all : null,
       },

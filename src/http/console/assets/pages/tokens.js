@@ -1,14 +1,14 @@
-// The project's API tokens: their list, a new one's secret, and revocation.
+// The project's API tokens: their list, a new one's secret, renewal and revocation.
 
-/** @import {Page, Token, UpdateKey, Zone} from '../../types.js' */
+/** @import {Page, Token, TokenKey, Zone} from '../../types.js' */
 import { ApiError, request } from '../lib/api.js';
 import { h, icon } from '../lib/dom.js';
-import { creator, date, time } from '../lib/format.js';
+import { count, creator, date, time } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { paged } from '../lib/live.js';
 import { resume } from '../lib/resume.js';
-import { ask, badge, button, dialog, empty, notice, snippet, table, toast } from '../lib/ui.js';
-import { openTokenForm } from './token-form.js';
+import { ask, badge, button, dialog, empty, field, input, notice, snippet, table, toast } from '../lib/ui.js';
+import { expiryAfter, openTokenForm } from './token-form.js';
 
 /**
  * Offers the file with which OpenStack's clients sign in. Beside Keystone, the server has no such sign-in.
@@ -87,18 +87,59 @@ function access({ roles, rules, networks, zones }) {
 }
 
 /**
- * Names the update keys that were made with a token, which its revocation leaves in place.
- * @param {string} name
+ * Names the keys that end with a token, and those that stay. It is empty if the token has made none.
+ * @param {string} id
  */
-async function survivors(name) {
-  const found = [];
-  for (let marker, more = true; more;) {
-    /** @type {{update_keys: (UpdateKey & {zone_name: string})[], links: {next?: string}}} */
-    const { update_keys: keys, links } = await request('GET', 'v2/update_keys', { query: { limit: 'max', marker } });
-    found.push(...keys.filter((key) => key.created_by === `token:${name}`).map((key) => `${key.name} in ${readable(key.zone_name)}`));
-    [marker, more] = [keys.at(-1)?.id, !!links.next];
-  }
-  return found.length > 0 && notice('warn', ['These update keys were made with it, and work until you delete them:', ...found].join('\n'));
+async function keyNotices(id) {
+  /** @type {{keys: TokenKey[], unlisted: number}} */
+  const { keys, unlisted } = await request('GET', `v2/tokens/${id}/keys`);
+  const line = (/** @type {TokenKey} */ { kind, name, zone_name: zone, zone_deleted: isDeleted }) =>
+    `${kind === 'update' ? 'Update' : 'TSIG'} key ${name}${zone ? ` in ${isDeleted ? 'the deleted zone ' : ''}${readable(zone)}` : ''}`;
+  const ending = keys.filter((key) => !key.in_use).map(line);
+  const staying = keys.filter((key) => key.in_use).map(line);
+  if (unlisted > 0) ending.push(`${count(unlisted, 'further key')}, which you cannot see here`);
+  return [
+    ending.length > 0 && notice('warn', ['These keys were made with it, and are deleted too:', ...ending].join('\n')),
+    staying.length > 0 && notice('warn', ['These keys stay, because a pool or a secondary zone needs them. Give them new secrets:', ...staying].join('\n')),
+  ].filter(Boolean);
+}
+
+/**
+ * @param {Token} token
+ * @param {() => unknown} revoked
+ */
+async function openRevocation({ id, name }, revoked) {
+  const keys = await keyNotices(id).catch(() => [notice('warn', 'Any keys that were made with it are deleted too. They could not be listed.')]);
+  const keep = h('input', { type: 'checkbox' });
+  ask({ title: `Revoke the token ${name}?`, label: 'Revoke token', danger: true }, [
+    h('p', {}, 'Clients that use it are refused within seconds. This cannot be undone.'),
+    keys,
+    keys.length > 0 && h('label', { class: 'check' }, keep, 'Keep the keys working'),
+  ], async () => {
+    await request('DELETE', `v2/tokens/${id}`, { query: { keep_keys: keep.checked ? 'true' : undefined } });
+    toast(`Revoked ${name}`);
+    revoked();
+  });
+}
+
+/**
+ * @param {Token & {zones: Record<string, string>}} old
+ * @param {(token: Token) => unknown} created
+ */
+function openRenewal(old, created) {
+  const days = input({ type: 'number', min: 1, max: 36_500, placeholder: 'As many as before' });
+  ask({ title: `Renew the token ${old.name}?`, label: 'Renew token' }, [
+    h('p', {}, 'The new token has the same limits. The old one works until it expires.'),
+    h('div', {}, access(old)),
+    field('Days until it expires', days, 'A token can be renewed in the last third of its lifetime.'),
+  ], async (close) => {
+    // The limits are left out, so that the server copies them, also those for a zone that is gone. The old token is read
+    // first, because this request would make a token without limits if that one had been revoked meanwhile.
+    await request('GET', `v2/tokens/${old.id}`);
+    const token = await request('POST', 'v2/tokens', { body: { name: old.name, expires_at: expiryAfter(days.value) } });
+    close();
+    created(token);
+  });
 }
 
 /** @param {Page} page */
@@ -106,18 +147,14 @@ export function tokensPage({ session, signal }) {
   const { find_tokens: mayList, create_token: mayCreate, delete_token: mayRevoke } = session.permissions;
   const title = h('h1', {}, 'Tokens');
   if (!mayList) return [title, empty('Not allowed', 'Your token does not allow this page.')];
-  const create = (/** @type {Parameters<typeof openTokenForm>[2]} */ saved) => openTokenForm(session, (token) => {
+  const created = (/** @type {Token} */ token) => {
     list.restart();
     showSecret(token);
-  }, saved);
-  const revoke = async (/** @type {Token} */ { id, name }) => ask({ title: `Revoke the token ${name}?`, label: 'Revoke token', danger: true },
-    [h('p', {}, 'Clients that use it are refused within seconds. This cannot be undone.'),
-      await survivors(name).catch(() => notice('warn', 'Update keys that were made with it go on working. They could not be listed.'))],
-    async () => {
-      await request('DELETE', `v2/tokens/${id}`);
-      toast(`Revoked ${name}`);
-      list.reload();
-    });
+  };
+  const revoked = () => {
+    list.reload();
+  };
+  const create = (/** @type {Parameters<typeof openTokenForm>[2]} */ saved) => openTokenForm(session, created, saved);
   const list = paged(signal, {
     noun: 'token',
     load: async (paging, own) => {
@@ -136,7 +173,10 @@ export function tokensPage({ session, signal }) {
           access(token),
           token.last_used_at ? time(token.last_used_at) : 'Never',
           token.isExpired ? badge('Expired', 'warn') : token.expires_at ? time(token.expires_at) : 'Never',
-          mayRevoke && button('Revoke', () => revoke(token), { class: 'small', 'aria-label': `Revoke ${token.name}`, 'data-key': token.id }),
+          mayRevoke && h('div', { class: 'row' },
+            mayCreate && token.expires_at !== null &&
+              button('Renew', () => openRenewal(token, created), { class: 'small', 'aria-label': `Renew ${token.name}`, 'data-key': `renew ${token.id}` }),
+            button('Revoke', () => openRevocation(token, revoked), { class: 'small', 'aria-label': `Revoke ${token.name}`, 'data-key': token.id })),
         ],
       })))),
     interval: () => 30_000,
