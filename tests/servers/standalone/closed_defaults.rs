@@ -179,14 +179,17 @@ async fn attempts(site: &Site) -> Vec<bool> {
         ("named.example.", json!({"pool_id": NAMED_POOL})),
         ("public.example.", json!({})),
     ] {
-        admin.post("/v2/zones", json!({"name": name, "email": "a@example.org", "attributes": attributes})).is(202);
+        admin
+            .post("/v2/zones", json!({"name": name, "email": "a@example.org", "attributes": attributes}))
+            .is(202);
     }
     let is_served = async |name| {
         ask(&server.dns(), name, RecordType::SOA, true).await.metadata.response_code == ResponseCode::NoError
     };
     until_async("the last zone", async || is_served("public.example.").await).await;
 
-    let limited = admin.post("/v2/tokens", json!({"name": "office", "networks": ["198.51.100.0/24"]})).is(201);
+    let limited =
+        admin.post("/v2/tokens", json!({"name": "office", "networks": ["198.51.100.0/24"]})).is(201);
     let limited = site.api.with_token(limited["token"].as_str().unwrap());
     outcomes.push(limited.with_headers(&forwarded).get("/v2/zones").status == 200);
     outcomes.push(admin.with_headers(&forwarded).get("/v2/zones").is(200).text.contains("//dns.example/"));
@@ -195,7 +198,8 @@ async fn attempts(site: &Site) -> Vec<bool> {
     let master = TcpListener::bind("127.0.0.1:0").unwrap();
     for host in ["127.0.0.1", "localhost"] {
         let masters = [format!("{host}:{}", master.local_addr().unwrap().port())];
-        let reply = admin.post("/v2/zones", json!({"name": "copy.example.", "type": "SECONDARY", "masters": masters}));
+        let reply = admin
+            .post("/v2/zones", json!({"name": "copy.example.", "type": "SECONDARY", "masters": masters}));
         outcomes.push(reply.status == 202);
         reply.refused(400, "master_not_allowed").says("allow_masters = ");
     }
@@ -217,7 +221,11 @@ async fn nothing_is_open_unless_it_is_written() {
     for layout in LAYOUTS {
         let outcomes = attempts(&Site::new(layout)).await;
         let found = Vec::from_iter(TABLE.iter().map(|(attempt, _)| *attempt).zip(outcomes));
-        assert_eq!(found, TABLE.map(|(attempt, succeeds_in)| (attempt, succeeds_in.contains(&layout))), "{layout:?}");
+        assert_eq!(
+            found,
+            TABLE.map(|(attempt, succeeds_in)| (attempt, succeeds_in.contains(&layout))),
+            "{layout:?}"
+        );
     }
 }
 
@@ -235,13 +243,15 @@ fn written_lines_open_what_they_name() {
     admin.post("/v2/zones", json!({"name": "public.example.", "email": "a@example.org"})).is(202);
     server.until("/healthcheck", |_, _| site.transfers_to(STRANGER));
 
-    let limited = admin.post("/v2/tokens", json!({"name": "office", "networks": ["198.51.100.0/24"]})).is(201);
+    let limited =
+        admin.post("/v2/tokens", json!({"name": "office", "networks": ["198.51.100.0/24"]})).is(201);
     let limited = site.api.with_token(limited["token"].as_str().unwrap());
     limited.with_headers(&[("X-Forwarded-For", "198.51.100.7")]).get("/v2/zones").is(200);
 
     let port = free_port().port();
     for (host, status) in [("127.0.0.2", 400), ("127.0.0.1", 202)] {
-        let zone = json!({"name": "copy.example.", "type": "SECONDARY", "masters": [format!("{host}:{port}")]});
+        let zone =
+            json!({"name": "copy.example.", "type": "SECONDARY", "masters": [format!("{host}:{port}")]});
         admin.post("/v2/zones", zone).is(status);
     }
 }

@@ -1,14 +1,18 @@
 //! One connection of DNS over HTTPS (RFC 8484): POST requests over HTTP/2.
 //!
+//! hickory-server checks and reads each request, and makes the response's head. Its own listener is not used, because it
+//! has no limit on connections.
+//!
 //! Invariant: a connection closes once it has completed no request for the receive timeout, so a client that stops
 //! sending or reading does not keep it.
 
-use bytes::Bytes;
-use futures::stream::{FuturesUnordered, StreamExt as _};
+use bytes::{Bytes, BytesMut};
+use futures::stream::{self, FuturesUnordered, StreamExt as _};
 use h2::server::{Builder, SendResponse};
 use h2::{Reason, RecvStream};
-use hyper::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderValue};
-use hyper::{Method, Request, Response, StatusCode};
+use hickory_server::net::NetError;
+use hickory_server::net::http::{self, Version};
+use hyper::{Request, Response, StatusCode};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -18,7 +22,6 @@ use crate::dns::server::{Limits, Responder};
 
 pub(super) const ALPN: &[u8] = b"h2";
 const PATH: &str = "/dns-query";
-const MEDIA_TYPE: &str = "application/dns-message";
 const MAX_HEADER_BYTES: u32 = 8192;
 
 /// Serves until the client closes the connection or stalls.
@@ -63,16 +66,15 @@ async fn exchange(
         let message = timeout(limits.receive, read(request)).await.or(Err(StatusCode::REQUEST_TIMEOUT))??;
         answer(responder, &message, peer).await.ok_or(StatusCode::BAD_REQUEST)
     };
-    let mut response = Response::new(());
     let sent = match answered.await {
-        Ok(message) => {
-            response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(MEDIA_TYPE));
-            response.headers_mut().insert(CONTENT_LENGTH, message.len().into());
-            client.send_response(response, false).and_then(|mut body| body.send_data(message.into(), true))
-        }
+        Ok(message) => http::response(Version::Http2, message.len()).and_then(|head| {
+            let mut body = client.send_response(head, false)?;
+            Ok(body.send_data(message.into(), true)?)
+        }),
         Err(status) => {
-            *response.status_mut() = status;
-            client.send_response(response, true).map(drop)
+            let mut head = Response::new(());
+            *head.status_mut() = status;
+            client.send_response(head, true).map(drop).map_err(NetError::from)
         }
     };
     if let Err(error) = sent {
@@ -81,24 +83,20 @@ async fn exchange(
 }
 
 /// Returns the DNS message of a request.
-async fn read(request: Request<RecvStream>) -> Result<Vec<u8>, StatusCode> {
-    if request.uri().path() != PATH {
-        return Err(StatusCode::NOT_FOUND);
-    }
-    if request.method() != Method::POST {
-        return Err(StatusCode::NOT_IMPLEMENTED);
-    }
-    if request.headers().get(CONTENT_TYPE).is_none_or(|given| given != MEDIA_TYPE) {
-        return Err(StatusCode::UNSUPPORTED_MEDIA_TYPE);
-    }
-    let (mut body, mut message) = (request.into_body(), Vec::new());
-    while let Some(chunk) = body.data().await {
-        let chunk = chunk.or(Err(StatusCode::BAD_REQUEST))?;
-        if message.len() + chunk.len() > usize::from(MAX_REQUEST) {
-            return Err(StatusCode::PAYLOAD_TOO_LARGE);
-        }
-        message.extend_from_slice(&chunk);
-        body.flow_control().release_capacity(chunk.len()).or(Err(StatusCode::BAD_REQUEST))?;
-    }
-    Ok(message)
+async fn read(request: Request<RecvStream>) -> Result<BytesMut, StatusCode> {
+    http::verify(Version::Http2, None, PATH, &request).or(Err(StatusCode::BAD_REQUEST))?;
+    let mut body = request.into_body();
+    let mut window = body.flow_control().clone();
+    let mut received = 0;
+    // hickory-server would buffer 64 KiB for each of a connection's streams.
+    let chunks = stream::poll_fn(|cx| body.poll_data(cx)).map(|chunk| {
+        let chunk = chunk?;
+        received += chunk.len();
+        window.release_capacity(chunk.len())?;
+        if received > usize::from(MAX_REQUEST) { Err(NetError::RequestTooLarge) } else { Ok(chunk) }
+    });
+    http::fetch_body(chunks, None).await.map_err(|error| match error {
+        NetError::RequestTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
+        _ => StatusCode::BAD_REQUEST,
+    })
 }

@@ -64,6 +64,7 @@ impl Site {
             h2::client::handshake(self.connect_tls("h2").await.unwrap()).await.unwrap();
         let _connection = AbortOnDropHandle::new(tokio::spawn(connection));
         let head = hyper::Request::post(format!("https://localhost{path}"))
+            .header("accept", "application/dns-message")
             .header("content-type", "application/dns-message");
         let (response, mut body) = client.send_request(head.body(()).unwrap(), false).unwrap();
         body.send_data(message.into(), true).unwrap();
@@ -139,7 +140,7 @@ async fn https_and_quic_carry_only_queries() {
         output.finish().unwrap();
         assert_eq!(input.read_to_end(1000).await.unwrap()[2..], body);
     }
-    for (path, length, expected) in [("/", 30, 404), ("/dns-query", 3, 400), ("/dns-query", 5000, 413)] {
+    for (path, length, expected) in [("/", 30, 400), ("/dns-query", 3, 400), ("/dns-query", 5000, 413)] {
         assert_eq!(site.post(path, vec![0; length]).await.0, expected, "{path} {length}");
     }
 }
