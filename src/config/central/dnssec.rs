@@ -16,7 +16,7 @@ section! {
         /// Recursive resolvers, as address and port, through which workers find the servers of a parent zone
         /// that is not hosted here. Without any, a zone's owner confirms each change of its DS records.
         pub resolvers: Vec<SocketAddr> = get(Vec::new());
-        /// Age at which a zone-signing key is replaced; 0 for never.
+        /// Age at which a zone-signing key is replaced; 0 for never. An imported key of any role stays.
         pub zsk_lifetime: Duration = get(30 * DAY);
         /// Age at which a key-signing or combined key is replaced, which needs a new DS record; 0 for never.
         pub ksk_lifetime: Duration = get(Duration::ZERO);

@@ -13,6 +13,7 @@
 //! - A phase ends only after all name servers have its version, and caches have dropped the versions before it.
 //! - A key whose DS was offered is removed only after the parent was seen to drop it, or the owner has said so.
 //! - While another signer's keys are published, no key is replaced and no CDS record speaks for both signers.
+//! - No timer replaces an imported key, because the old signer may still serve the zone, or get it back.
 
 mod published;
 
@@ -365,17 +366,20 @@ impl Lifecycle {
         [check, rollover, replacement].into_iter().flatten().min()
     }
 
-    /// The next key to reach its lifetime. A key that a DS would name is not rolled before the parent has one.
+    /// The next generated key to reach its lifetime.
     pub(crate) fn next_rollover(&self, policy: &Policy) -> Option<(Role, Timestamp)> {
-        let end = |(key, _): &(Key, Cohort)| {
-            let lifetime = match key.role {
-                Role::Zsk => policy.zsk_lifetime,
-                Role::Ksk | Role::Csk => policy.ksk_lifetime.filter(|_| self.is_delegated),
-            };
-            Some((key.role, key.created_at.plus(lifetime?)))
-        };
         let may_roll = self.is_stable() && self.pause().is_none();
-        self.keys.iter().filter(|_| may_roll).filter_map(end).min_by_key(|(_, at)| *at)
+        let timed = self.keys.iter().map(|(key, _)| key).filter(|key| may_roll && !key.is_imported());
+        let end = |key: &Key| Some((key.role, key.created_at.plus(self.lifetime(key.role, policy)?)));
+        timed.filter_map(end).min_by_key(|(_, at)| *at)
+    }
+
+    /// A key that a DS would name has no lifetime before the parent has one.
+    fn lifetime(&self, role: Role, policy: &Policy) -> Option<Duration> {
+        match role {
+            Role::Zsk => policy.zsk_lifetime,
+            Role::Ksk | Role::Csk => policy.ksk_lifetime.filter(|_| self.is_delegated),
+        }
     }
 
     pub(crate) fn begin(&mut self, wait: Wait, now: Timestamp) {

@@ -1,9 +1,9 @@
 //! What a zone publishes in each phase, and what it tells its owner.
 
-use super::{Cohort, Lifecycle, Phase, Wait};
+use super::{Cohort, Lifecycle, Phase, Policy, Wait};
 use crate::domain::dns::name::Name;
 use crate::domain::dnssec::key::{Dnskey, Key};
-use crate::domain::dnssec::{CDNSKEY, CDS, DNSKEY};
+use crate::domain::dnssec::{CDNSKEY, CDS, DNSKEY, Role};
 
 /// The CDS and CDNSKEY data that asks the parent to delete the DS set (RFC 8078, section 4).
 const DELETE_CDS: [u8; 5] = [0, 0, 0, 0, 0];
@@ -59,6 +59,20 @@ impl Lifecycle {
             false => (vec![DELETE_CDS.to_vec()], vec![DELETE_CDNSKEY.to_vec()]),
         };
         [(DNSKEY, self.dnskeys()), (CDS, cds), (CDNSKEY, cdnskey)]
+    }
+
+    /// Why keys are not replaced at the end of their lifetime, and what the owner can do.
+    pub(crate) fn why_no_rollover(&self, policy: &Policy) -> Option<&'static str> {
+        let mut keys = self.keys.iter().map(|(key, _)| key);
+        let kept = keys.find(|key| key.is_imported() && self.lifetime(key.role, policy).is_some());
+        self.pause().or(kept.map(|key| match key.role {
+            Role::Zsk => {
+                "The imported ZSK stays until you start a rollover with the role zsk; stop the old signer first"
+            }
+            Role::Ksk | Role::Csk => {
+                "The imported key stays until you start a rollover; stop the old signer first"
+            }
+        }))
     }
 
     /// What happens once the wait is over, for the zone's owner.
