@@ -59,6 +59,7 @@ const ALL: &[Files] = files![
     "V0034__former_sets_in_journal",
     "V0035__recordsets_to_owners",
     "V0036__keys_of_tokens",
+    "V0037__lowered_ttls",
 ];
 
 /// The latest schema version in this build.

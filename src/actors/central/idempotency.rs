@@ -27,6 +27,7 @@ use crate::domain::ids::ProjectId;
 use crate::domain::time::Timestamp;
 use crate::store::repo::admin::api_tokens;
 use crate::store::repo::recordsets::sink;
+use crate::store::repo::zones::lowered_ttls;
 use crate::store::repo::{fences, idempotency, tombstones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Message, codec};
@@ -285,6 +286,7 @@ impl Handle<ForgetOutcomes> for CentralService {
                 Box::pin(async move {
                     fences::claim(tx, "inbox", m.token).await?;
                     tombstones::trim(tx, now).await?;
+                    lowered_ttls::age(tx, now, m.limit).await?;
                     api_tokens::purge_sign_ins(tx, now).await?;
                     let purged = sink::purge_tombstones(tx, now, m.limit).await?;
                     Ok::<_, CentralError>(purged + idempotency::forget(tx, before, m.limit).await?)

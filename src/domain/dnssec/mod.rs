@@ -7,6 +7,7 @@ pub(crate) mod given_keys;
 pub(crate) mod key;
 pub(crate) mod key_file;
 pub(crate) mod lifecycle;
+pub(crate) mod lowered_ttl;
 pub(crate) mod move_in;
 pub(crate) mod newer_copy;
 pub(crate) mod owner;

@@ -11,6 +11,7 @@ use crate::domain::zone::delta::JournalEntry;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::history::Author;
 use crate::store::repo::journal::{self, Line};
+use crate::store::repo::zones::lowered_ttls;
 use crate::store::repo::{versions, zones};
 
 const fn generation(number: u64) -> Generation {
@@ -176,4 +177,25 @@ pub async fn ambiguous_serial_is_not_found(bench: Bench) {
     assert_eq!(record(3).await, None, "stays ambiguous");
     bench.write(|tx| Box::pin(journal::trim(tx, zone.id, generation(3)))).await;
     assert_eq!(record(4).await, None, "stays ambiguous after trimming");
+}
+
+pub async fn lowered_ttl_runs_out_after_its_propagation(bench: Bench) {
+    let (mut zone, _) = zone_with_journal(&bench).await;
+    let id = zone.id;
+    let remaining_at = async |seconds: i64| {
+        let now = at(seconds * 1_000_000);
+        bench.write(|tx| Box::pin(lowered_ttls::age(tx, now, 10))).await;
+        bench.read(|tx| Box::pin(lowered_ttls::remaining(tx, id, now))).await
+    };
+    for seconds in [900, 600] {
+        bench.write(|tx| Box::pin(lowered_ttls::remember(tx, &zone, Some(ttl(seconds))))).await;
+    }
+    assert_eq!([remaining_at(0).await, remaining_at(5000).await], [900, 900]);
+
+    zone.progress.propagated = zone.progress.generation;
+    let zone = &zone;
+    bench.write(|tx| Box::pin(async move { zones::advance(tx, &mut zone.clone(), at(2)).await })).await;
+    assert_eq!([remaining_at(6000).await, remaining_at(6100).await], [900, 800]);
+    bench.write(|tx| Box::pin(lowered_ttls::remember(tx, zone, Some(ttl(60))))).await;
+    assert_eq!([remaining_at(6200).await, remaining_at(7000).await], [700, 0]);
 }

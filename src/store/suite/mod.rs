@@ -194,7 +194,8 @@ macro_rules! store_suite {
             journal: entries_keep_their_order, entries_of_many_zones_are_added_in_one_batch,
                 entries_are_selected_by_generation, trimming_deletes_unreachable_versions,
                 unpublished_entries_are_not_trimmed,
-                new_default_ttl_ends_ixfr_from_older_versions, ambiguous_serial_is_not_found;
+                new_default_ttl_ends_ixfr_from_older_versions, ambiguous_serial_is_not_found,
+                lowered_ttl_runs_out_after_its_propagation;
             transfer: changes_after_the_publish_are_undone, past_state_is_paginated,
                 publishing_makes_changes_visible, the_default_ttl_is_that_of_the_publish,
                 soa_is_returned_separately, small_zones_are_loaded_in_one_batch, transfer_reads_one_snapshot,

@@ -21,6 +21,7 @@ use crate::actors::central::api::work::RefreshOutcome;
 use crate::actors::central::notifications::Event;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
+use crate::domain::dnssec::lowered_ttl;
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::threshold::Answer;
 use crate::domain::time::Timestamp;
@@ -31,6 +32,7 @@ use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind, refresh_due as due};
 use crate::store::repo::recordsets::RecordsetKey;
 use crate::store::repo::refreshes::{self, Refresh};
+use crate::store::repo::zones::lowered_ttls;
 use crate::store::repo::{journal, nameserver_states, recordsets, versions, zone_problems, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::Cx;
@@ -365,6 +367,8 @@ async fn replace(
     let progress = zone.progress.changed();
     let generation = progress.generation;
     let shows_same_ttl = zone.ttl == content.soa.ttl;
+    let lowered = lowered_ttl::of_default(zone.ttl, content.soa.ttl)
+        .max(lowered_ttl::of_recordsets(&difference.entries, content.soa.ttl));
     if let Some(email) = content.soa.email.clone().filter(|email| email.len() <= MAX_EMAIL_LEN) {
         zone.email = email;
     }
@@ -390,6 +394,8 @@ async fn replace(
     zone.published_at = Some(now);
     (zone.recordset_count, zone.record_count) = (recordsets, records);
     versions::record(tx, zone.id, zone.serial, generation, now).await?;
+    // The zone may become primary and be signed.
+    lowered_ttls::remember(tx, zone, lowered.filter(|_| !is_first)).await?;
     Ok(true)
 }
 

@@ -16,6 +16,7 @@ use tokio::task::spawn_blocking;
 use super::content::{Difference, to_rrset};
 use super::refresh::REFRESH_LEASE;
 use super::refresh_write::{Finish, Plan, has_same_rows, lock_secondary};
+use crate::domain::dnssec::lowered_ttl;
 use crate::domain::ids::RecordsetId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
@@ -23,6 +24,7 @@ use crate::domain::zone::delta::{JournalEntry, RrSet};
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::recordsets::{self, RecordsetKey};
+use crate::store::repo::zones::lowered_ttls;
 use crate::store::repo::{journal, refreshes, zones};
 use crate::store::{StoreError, Tx};
 
@@ -84,6 +86,7 @@ impl Finish<'_> {
         batch.write_rows(tx, now).await?;
         if zone.transferred_at.is_some() {
             journal::append(tx, zone.id, &batch.entries, now).await?;
+            lowered_ttls::remember(tx, &zone, lowered_ttl::of_recordsets(&batch.entries, zone.ttl)).await?;
         }
         if let Some(id) = soa_id {
             recordsets::set_generation(tx, id, zone.progress.generation).await?;

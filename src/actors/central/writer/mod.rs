@@ -21,6 +21,7 @@ use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::domain::dns::record_type::RecordType;
+use crate::domain::dnssec::lowered_ttl;
 use crate::domain::pool::Pool;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::delta::JournalEntry;
@@ -31,6 +32,7 @@ use crate::domain::zone::ownership::FormerSet;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, alias};
 use crate::store::repo::journal::{self, Line, Marks};
+use crate::store::repo::zones::lowered_ttls;
 use crate::store::repo::{recordsets, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::Cx;
@@ -153,8 +155,14 @@ impl ZoneWriter {
         self.flush(tx).await?;
         if !self.journal.is_empty() {
             append(tx, &self.journal).await?;
+            self.remember_lowered_ttl(tx).await?;
         }
         Ok(self.zone)
+    }
+
+    async fn remember_lowered_ttl(&self, tx: &mut dyn Tx) -> Result<(), StoreError> {
+        let lowered = lowered_ttl::of_recordsets(self.unsaved_entries(), self.zone.ttl);
+        lowered_ttls::remember(tx, &self.zone, lowered).await
     }
 
     /// Like [`Self::save`] for several zones, which share their statements.
@@ -169,6 +177,7 @@ impl ZoneWriter {
         let mut entries = Vec::new();
         let mut changed = Vec::new();
         for writer in writers.into_iter().filter(|writer| writer.is_dirty) {
+            writer.remember_lowered_ttl(tx).await?;
             new_sets.extend(writer.new_sets);
             entries.extend(writer.journal);
             changed.push(writer.zone);

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use crate::domain::auth::identity::CallerFlags;
+use crate::domain::dnssec::lowered_ttl;
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
@@ -14,6 +15,7 @@ use crate::domain::zone::history::Author;
 use crate::domain::zone::{Zone, ZoneChanges};
 use crate::store::Tx;
 use crate::store::repo::ownership::shares;
+use crate::store::repo::zones::lowered_ttls;
 use crate::store::repo::{activity, fences, idempotency, zones};
 
 use crate::actors::central::api::zones::PurgeZones;
@@ -31,6 +33,7 @@ pub(crate) async fn update(
     now: Timestamp,
 ) -> Result<Zone, CentralError> {
     let ZoneChanges { email, ttl, description, attributes, masters } = changes.clone();
+    let lowered = ttl.and_then(|ttl| lowered_ttl::of_default(zone.ttl, ttl));
     let mut zone = Zone {
         email: email.unwrap_or(zone.email),
         ttl: ttl.unwrap_or(zone.ttl),
@@ -40,6 +43,7 @@ pub(crate) async fn update(
         progress: zone.progress.changed(),
         ..zone
     };
+    lowered_ttls::remember(tx, &zone, lowered).await?;
     zones::update(tx, &mut zone, now).await?;
     Ok(zone)
 }

@@ -33,6 +33,7 @@ mod feed;
 mod find;
 mod hidden;
 mod locks;
+pub(crate) mod lowered_ttls;
 mod maintenance;
 pub(crate) mod parent_verdicts;
 pub(crate) mod powerdns;
