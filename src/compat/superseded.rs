@@ -4,7 +4,7 @@
 //! | Superseded message | Its successor |
 //! |---|---|
 //! | [`GetDnssec`] | [`GetSigning`] |
-//! | [`ChangeDnssec`] | `ChangeSigning` |
+//! | [`ChangeDnssec`] | [`ChangeSigning`] |
 //! | [`FindDnssecDue`] | [`FindDnssecChecks`] |
 //! | [`AdvanceDnssec`] | [`ReportDnssecChecks`] |
 //! | [`CreateImport`] | `StartImport` |
@@ -15,7 +15,7 @@ use crate::actors::central::api::dnssec::{
     AdvanceDnssec, ChangeDnssec, Command, DnssecStatus, DueZone, FindDnssecDue, GetDnssec, Probe,
 };
 use crate::actors::central::api::signing::{
-    Checked, DueCheck, FindDnssecChecks, GetSigning, ReportDnssecChecks, Request,
+    ChangeSigning, Checked, DueCheck, FindDnssecChecks, GetSigning, ReportDnssecChecks, Request,
 };
 use crate::actors::central::api::tasks::CreateImport;
 use crate::actors::worker::WorkerService;
@@ -42,12 +42,7 @@ impl Handle<ChangeDnssec> for CentralService {
             Command::RollOver(role) => Request::RollOver(role),
             Command::Confirm => Request::Confirm,
         };
-        let changed = self.once::<ChangeDnssec, _, _>(cx, |tx| {
-            Box::pin(async { Ok(self.change_signing(tx, cx, m.zone_id, &request).await?.status) })
-        });
-        let status = changed.await?;
-        self.nudge(cx, m.zone_id).await;
-        Ok(status)
+        Ok(self.handle(cx, ChangeSigning { zone_id: m.zone_id, request }).await?.status)
     }
 }
 
@@ -79,7 +74,7 @@ impl Handle<AdvanceDnssec> for CentralService {
 
 impl Handle<CreateImport> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreateImport) -> Result<Task, Fault> {
-        self.accept_import::<CreateImport>(cx, m, None, None, None).await
+        self.accept_import::<CreateImport>(cx, m, None, None, None, false).await
     }
 }
 

@@ -90,7 +90,9 @@ impl ApiClient {
     /// # Errors
     /// If the API returns an error, or the import fails.
     pub async fn import_zone(&self, text: &str) -> Result<ZoneView, Failure> {
-        let reply = self.raw(Method::POST, IMPORTS, &[("Content-Type", "text/dns")], text.to_owned()).await?;
+        // No resolver is sent to a test world, so it may serve a signed zone's file unsigned.
+        let forced = format!("{IMPORTS}?force=true");
+        let reply = self.raw(Method::POST, &forced, &[("Content-Type", "text/dns")], text.to_owned()).await?;
         let target = format!("{IMPORTS}/{}", field(&parse(&Method::POST, IMPORTS, &reply)?, "id"));
         for _ in 0..MAX_IMPORT_POLLS {
             let task: Value = self.expect(Method::GET, &target, None).await?;

@@ -1,12 +1,12 @@
-//! A fake recursive resolver, through which a test world looks up the targets of ALIAS records.
+//! A fake recursive resolver, through which a test world looks up the targets of ALIAS records, and parent zones.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use hickory_proto::op::{Message, MessageType, Query, ResponseCode};
-use hickory_proto::rr::rdata::{A, AAAA, CNAME, SOA};
-use hickory_proto::rr::{Name, RData, Record};
+use hickory_proto::rr::rdata::{A, AAAA, CNAME, NS, NULL, SOA};
+use hickory_proto::rr::{Name, RData, Record, RecordType};
 use parking_lot::Mutex;
 
 use super::Failure;
@@ -15,12 +15,16 @@ use crate::dns::authority::TransportProtocol;
 use crate::dns::client::{DnsRequest, ExchangeError};
 use crate::dns::fake_server::ServerBehaviour;
 use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::record_type;
+use crate::domain::dns::zonefile::read_stored;
 
 /// The resolver's address in `[alias] resolvers`. No socket is opened for it.
 pub(super) const RESOLVER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 53, 53, 53)), 53);
 /// The TTL of a denial for a name that the resolver was never given.
 const UNKNOWN_TTL: u32 = 30;
 const MAX_CHAIN: usize = 8;
+const PARENT_SERVER: &str = "parent.world.test.";
+const PARENT_TTL: u32 = 3600;
 
 /// Answers from the names that a test sets, and from the world's own zones. Cheap to clone.
 #[derive(Debug, Clone, Default)]
@@ -48,6 +52,26 @@ impl FakeResolver {
             });
         }
         self.0.lock().names.insert(Name::from_ascii(name)?, (ttl, data));
+        Ok(())
+    }
+
+    /// Has the zone directly above `zone` delegate it to `server`, with these DS records. The resolver is also the
+    /// name server of that parent.
+    ///
+    /// # Errors
+    /// If a name or a record is invalid.
+    pub fn delegate(&self, zone: &str, server: &str, ds: &[&str]) -> Result<(), Failure> {
+        let (zone, own) = (Name::from_ascii(zone)?, Name::from_ascii(PARENT_SERVER)?);
+        let mut at_cut = vec![RData::NS(NS(Name::from_ascii(server)?))];
+        for text in ds {
+            let data =
+                read_stored(record_type::RecordType::DS, text).map_err(|error| format!("{text}: {error}"))?;
+            at_cut.push(RData::Unknown { code: RecordType::DS, rdata: NULL::with(data.to_wire()) });
+        }
+        self.set(PARENT_SERVER, PARENT_TTL, &[&RESOLVER.ip().to_string()])?;
+        let names = &mut self.0.lock().names;
+        names.insert(zone.base_name(), (PARENT_TTL, vec![RData::NS(NS(own))]));
+        names.insert(zone, (PARENT_TTL, at_cut));
         Ok(())
     }
 
@@ -79,6 +103,7 @@ impl FakeResolver {
         let mut response = request.message.clone();
         response.metadata.message_type = MessageType::Response;
         response.metadata.recursion_available = true;
+        response.metadata.authoritative = !request.message.metadata.recursion_desired;
         match behaviour {
             ServerBehaviour::Silent => {
                 tokio::time::sleep(request.timeout).await;

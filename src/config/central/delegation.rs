@@ -11,8 +11,8 @@ section! {
     #[non_exhaustive]
     pub struct DelegationConfig {
         /// Recursive resolvers, as address and port, through which workers find the servers of a parent zone.
-        /// The answers are only advice, and never advance a key rollover. If empty, the resolvers of the section
-        /// dnssec are used. Without any, nothing is looked up.
+        /// Its DS records can stop a change that removes a key, but never advance a rollover. If empty, the
+        /// resolvers of the section dnssec are used. Without any, nothing is looked up.
         pub(crate) resolvers: Vec<SocketAddr> = get(Vec::new());
         /// How often the zones of the default pool are checked for a lost delegation, a wrong DS record or wrong
         /// glue, which `ordain status` then reports; 0 for never.

@@ -113,7 +113,7 @@ impl Key {
         Self { id: Uuid::new_v4(), role, algorithm, public, created_at: now, flags: Some(flags) }
     }
 
-    pub(super) const fn is_imported(&self) -> bool {
+    pub(crate) const fn is_imported(&self) -> bool {
         self.flags.is_some()
     }
 

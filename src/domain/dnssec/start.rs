@@ -17,6 +17,10 @@ impl Start {
         Self { options: Options { denial, ..Options::default() }, ..Self::default() }
     }
 
+    pub(crate) const fn has_imported_keys(&self) -> bool {
+        self.imported.is_some()
+    }
+
     /// Whether the zone gets new keys, and publishes those of another signer beside them.
     pub(crate) fn is_key_exchange(&self) -> bool {
         self.imported.is_none() && !self.extra.is_empty()

@@ -19,6 +19,7 @@ pub(crate) enum Parameter {
     SortDirection,
     /// A wildcard filter on the named field.
     Filter(&'static str),
+    Force,
     HardDelete,
     DeleteShares,
     EditManagedRecords,
@@ -37,6 +38,7 @@ impl Parameter {
             Self::Limit => "Limit",
             Self::Marker => "Marker",
             Self::SortDirection => "SortDirection",
+            Self::Force => "Force",
             Self::HardDelete => "HardDelete",
             Self::DeleteShares => "DeleteShares",
             Self::EditManagedRecords => "EditManagedRecords",
@@ -96,6 +98,11 @@ impl Parameter {
                 name,
                 "Filters by this field. `*` matches any characters and may occur up to 64 times.",
                 json!({"type": "string"}),
+            ),
+            Self::Force => query(
+                "force",
+                "Goes on even if the zone would then lack the key that its parent's DS records name.",
+                json!({"type": "boolean", "default": false}),
             ),
             Self::HardDelete => {
                 flag("X-Designate-Hard-Delete", "Also deletes the zone's files on the name servers.")

@@ -9,6 +9,7 @@ use actix_web::http::header::{RETRY_AFTER, WWW_AUTHENTICATE};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
+use crate::actors::central::api::parent::DS_CONFLICT;
 use crate::domain::ids::RequestId;
 use crate::http::error::{ApiError, json};
 use crate::http::error_text;
@@ -23,6 +24,8 @@ pub(super) fn respond(error: &ApiError, request: Option<RequestId>) -> HttpRespo
     let native = error.respond(request);
     let status = match native.status() {
         StatusCode::BAD_REQUEST if !error.is(MALFORMED) => StatusCode::UNPROCESSABLE_ENTITY,
+        // Tools take 409 to mean that the zone exists.
+        _ if error.is(DS_CONFLICT) => StatusCode::UNPROCESSABLE_ENTITY,
         status => status,
     };
     let text = match (error, request) {

@@ -15,6 +15,7 @@ use super::rrsets::{self, RrsetBody};
 use super::view::ZoneView;
 use super::zone_body::ZoneBody;
 use super::zone_id::ZoneName;
+use crate::actors::central::api::parent::ForceCreatePowerdnsZone;
 use crate::actors::central::api::powerdns::{
     ChoosePowerdnsZone, DELETION_PENDING, FindPowerdnsZones, GetPowerdnsZone, PatchRrsets, Selection,
     SetEchoedFields, ZoneContent, ZoneSummary,
@@ -26,7 +27,7 @@ use crate::domain::zone::ZoneChanges;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, UPGRADE_INCOMPLETE, json};
 use crate::http::extract::body::Streamed;
-use crate::http::v2::HandlerResult;
+use crate::http::v2::{HandlerResult, is_forced};
 
 /// How long a POST waits for the deletion of a zone of the same name. Terraform replaces a zone without a pause.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -53,7 +54,12 @@ pub(super) async fn create(ctx: Ctx, body: Streamed) -> HandlerResult {
     let body: ZoneBody = read_json(body).await?;
     let message = body.creation(&ctx.api.settings.supported_types)?;
     let deadline = Instant::now() + DELETION_TIMEOUT.min(ctx.cx.remaining() / 2);
-    while let Err(error) = ctx.central(message.clone()).await {
+    let force = is_forced(&ctx)?;
+    let send = async || match force {
+        true => ctx.central(ForceCreatePowerdnsZone(message.clone())).await,
+        false => ctx.central(message.clone()).await,
+    };
+    while let Err(error) = send().await {
         if !error.is(DELETION_PENDING) || Instant::now() >= deadline {
             return Err(rrsets::locate(error, body.rrsets()));
         }

@@ -79,6 +79,7 @@ use actix_web::http::Method;
 use actix_web::middleware::from_fn;
 use actix_web::{HttpRequest, HttpResponse, web};
 
+use super::context::Ctx;
 use super::error::ApiError;
 use super::middleware::pipeline;
 use super::routes::Routes;
@@ -91,6 +92,11 @@ pub(super) use tokens::RuleView;
 pub(super) use zones::body::MAX_MASTERS;
 
 pub(super) type HandlerResult = Result<HttpResponse, ApiError>;
+
+/// Whether the request overrides the check of the parent's DS records.
+pub(super) fn is_forced(ctx: &Ctx) -> Result<bool, ApiError> {
+    plans::flag(&ctx.query, "force", false)
+}
 
 pub(super) fn routes() -> Routes {
     let mut routes = Routes::with_prefix("/v2");

@@ -162,9 +162,10 @@ impl Family {
         self.member(&zone.project).in_zone(&zone.id)
     }
 
+    /// Overrides the check of the parent, because these tests also watch how a broken delegation is repaired.
     pub(super) async fn create(&self, name: &str, project: &str) -> Result<Value, Value> {
         let zone = json!({"name": name, "email": "admin@example.org"});
-        self.member(project).post("/v2/zones", &zone).await.outcome()
+        self.member(project).post("/v2/zones?force=true", &zone).await.outcome()
     }
 
     pub(super) async fn delete(&self, zone: &Hosted) -> Result<Value, Value> {
@@ -214,10 +215,10 @@ impl Family {
         export(self.world(), &self.member(&zone.project), &zone.id).await
     }
 
-    /// Returns false if the import ends with an error.
+    /// Returns false if the import ends with an error. It is forced, like [`Self::create`].
     pub(super) async fn import(&self, file: &str, project: &str) -> Result<bool, Failure> {
         let owner = self.member(project);
-        let task = owner.upload("POST", IMPORTS, "text/dns", file).await.id();
+        let task = owner.upload("POST", &format!("{IMPORTS}?force=true"), "text/dns", file).await.id();
         Ok(finished(self.world(), &owner, &format!("{IMPORTS}/{task}")).await?["status"] == "COMPLETE")
     }
 

@@ -6,6 +6,7 @@ mod delegations;
 mod family;
 pub(crate) mod model;
 mod move_in;
+mod parent;
 mod served;
 pub(crate) mod timeline;
 mod undelete;

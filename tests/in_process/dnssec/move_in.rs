@@ -15,17 +15,18 @@ use crate::support::reply::Reply;
 use crate::support::zones::{IMPORTS, accept};
 
 const ZONE: &str = "example.org.";
-const CHILD: &str = "c.example.org.";
+pub(super) const CHILD: &str = "c.example.org.";
 /// The DS record of `public(1, 257)` as a key of [`CHILD`].
-const CHILD_DS: &str = "60795 15 2 51e39dc5fc6818d24f00b4cc1bbdd612689eaa468a1de8b2aa9a2d1eeb3de74a";
+pub(super) const CHILD_DS: &str =
+    "60795 15 2 51e39dc5fc6818d24f00b4cc1bbdd612689eaa468a1de8b2aa9a2d1eeb3de74a";
 
 /// The data of the DNSKEY record for the Ed25519 key that `seed` makes.
-fn public(seed: u8, flags: u16) -> String {
+pub(super) fn public(seed: u8, flags: u16) -> String {
     let pair = Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap();
     format!("{flags} 3 15 {}", BASE64.encode(pair.public_key()))
 }
 
-fn private(seed: u8) -> String {
+pub(super) fn private(seed: u8) -> String {
     format!("Private-key-format: v1.3\nAlgorithm: 15 (ED25519)\nPrivateKey: {}\n", BASE64.encode([seed; 32]))
 }
 
@@ -41,7 +42,7 @@ async fn import(world: &World, lines: &str, dnssec: Value) -> Reply {
     world.api().post(IMPORTS, json!({"zonefile": file, "dnssec": dnssec})).await
 }
 
-async fn finished(world: &World, task: Reply) -> Value {
+pub(super) async fn finished(world: &World, task: Reply) -> Value {
     world.advance(SETTLE).await;
     world.api().read(&format!("{IMPORTS}/{}", task.id())).await
 }
@@ -361,31 +362,36 @@ fn key_exchange_is_refused_while_a_hosted_parent_has_ds_records() {
 }
 
 #[test]
-fn import_warns_unless_the_ds_of_a_hosted_parent_names_its_key() {
+fn import_fails_unless_the_ds_of_a_hosted_parent_names_its_key() {
     let with_key =
         |seed| json!({"dnssec": {"keys": [{"dnskey": public(seed, 257), "private": private(seed)}]}});
     let with_new_keys = json!({"dnssec": {"denial": "nsec"}});
-    for (body, warns) in [(json!({}), true), (with_new_keys, true), (with_key(2), true), (with_key(1), false)]
+    for (body, fails) in [(json!({}), true), (with_new_keys, true), (with_key(2), true), (with_key(1), false)]
     {
         run(async {
             let world = World::start(with_fewer_ticks()).await?;
             parent_with_ds(&world).await?;
             let task = import_child(&world, body).await;
-            assert_eq!(task["status"], "COMPLETE", "{task}");
-            assert_eq!(task["message"].to_string().contains("fails validation"), warns, "{task}");
+            assert_eq!(task["status"], if fails { "ERROR" } else { "COMPLETE" }, "{task}");
+            assert_eq!(task["message"].to_string().contains("would fail validation"), fails, "{task}");
+            if fails {
+                let body = json!({"name": CHILD, "email": "a@example.org"});
+                world.api().post("/v2/zones", &body).await.refused(409, "parent_ds_conflict");
+                world.api().post("/v2/zones?force=true", &body).await.is(202);
+            }
             Ok(())
         });
     }
 }
 
 #[test]
-fn import_warns_unless_its_ds_names_a_key_of_the_hosted_child() {
+fn import_fails_unless_its_ds_names_a_key_of_the_hosted_child() {
     let with_key = json!({"dnssec": {"keys": [{"dnskey": public(1, 257), "private": private(1)}]}});
     let with_extra_key = json!({"dnssec": {"extra_dnskeys": [public(1, 257)]}});
     let with_new_keys = json!({"dnssec": {"denial": "nsec"}});
     let without_ds = "c NS ns.example.net.\n";
     let with_ds = format!("{without_ds}c DS {CHILD_DS}\n");
-    for (child, lines, warns) in [
+    for (child, lines, fails) in [
         (json!({}), with_ds.as_str(), true),
         (with_extra_key, with_ds.as_str(), true),
         (with_new_keys, with_ds.as_str(), true),
@@ -396,9 +402,9 @@ fn import_warns_unless_its_ds_names_a_key_of_the_hosted_child() {
             let world = World::start(with_fewer_ticks()).await?;
             assert_eq!(import_child(&world, child).await["status"], "COMPLETE");
             let task = finished(&world, import(&world, lines, json!({"denial": "nsec"})).await).await;
-            assert_eq!(task["status"], "COMPLETE", "{task}");
-            let warning = format!("the child zone {CHILD} is hosted here, and the file's DS records");
-            assert_eq!(task["warnings"].to_string().contains(&warning), warns, "{task}");
+            assert_eq!(task["status"], if fails { "ERROR" } else { "COMPLETE" }, "{task}");
+            let cause = format!("name no key that signs them: {CHILD}");
+            assert_eq!(task["errors"].to_string().contains(&cause), fails, "{task}");
             Ok(())
         });
     }

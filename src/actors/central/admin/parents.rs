@@ -18,13 +18,12 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::alarms::store_result;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::parent::{CheckDelegation, GetZoneHealth, ZoneHealth};
+use crate::actors::central::dnssec::parent_check::{MAX_WAIT, ParentLookups};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
-use crate::actors::worker::api::parent::AskParent;
 use crate::config::Settings;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
-use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::read_stored;
@@ -39,7 +38,7 @@ use crate::domain::service::finding::Finding;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::parent::{self, Child, LastVerdict, Problem, State, Verdict};
 use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::admin::{alarms, deployment, statuses};
+use crate::store::repo::admin::{alarms, deployment, statuses, trouble};
 use crate::store::repo::zones::parent_verdicts;
 use crate::store::repo::{aliases, dnssec, pools, recordsets, zones};
 use crate::store::{StoreError, Tx};
@@ -51,8 +50,6 @@ const LIMITS: Limits = Limits { admitted_per_key: 16, running_per_key: 2, runnin
 const PAUSE: Duration = Duration::from_millis(250);
 /// The longest time between two checks of a round, so that a small site is checked soon after a start.
 const MAX_STEP: Duration = Duration::from_secs(1);
-/// The time limit for a check's turn, and again for the worker's reply.
-const MAX_WAIT: Duration = Duration::from_secs(20);
 /// The subject of the alarm for a round without any answer.
 const NO_ANSWER: &str = "delegation checks";
 /// A finding counts no more zones than this, because the findings are polled.
@@ -63,28 +60,19 @@ const MAX_RECORDS: usize = 32;
 
 #[derive(Debug, Clone)]
 pub(crate) struct ParentChecks {
-    resolvers: Vec<HostPort>,
+    /// Shared with the check before a key leaves a zone.
+    pub(crate) lookups: ParentLookups,
     interval: Duration,
     turns: FairLimit,
 }
 
 impl ParentChecks {
-    pub(crate) fn new(Settings { delegation, dnssec, .. }: &Settings) -> Self {
-        let resolvers =
-            if delegation.resolvers.is_empty() { &dnssec.resolvers } else { &delegation.resolvers };
+    pub(crate) fn new(settings: &Settings) -> Self {
         Self {
-            resolvers: resolvers.iter().map(|at| HostPort::new(at.ip().to_string(), at.port())).collect(),
-            interval: delegation.check_interval,
+            lookups: ParentLookups::new(settings),
+            interval: settings.delegation.check_interval,
             turns: FairLimit::new(LIMITS),
         }
-    }
-
-    /// The verdict for a zone whose parent is not asked.
-    fn without_lookup(&self, zone: &Name) -> Option<Verdict> {
-        if self.resolvers.is_empty() {
-            return Some(Verdict::off());
-        }
-        parent::is_private(zone).then(Verdict::private)
     }
 }
 
@@ -164,11 +152,19 @@ impl CentralService {
         }
     }
 
+    /// The verdict for a zone whose parent is not asked.
+    fn verdict_without_lookup(&self, zone: &Name) -> Option<Verdict> {
+        if !self.parents.lookups.has_resolvers() {
+            return Some(Verdict::off());
+        }
+        parent::is_private(zone).then(Verdict::private)
+    }
+
     async fn check_parent(&self, cx: &Cx, zone: &Zone) -> Result<Verdict, Fault> {
         if awaits_transfer(zone) {
             return Ok(Verdict::unknown("the zone has not been transferred yet"));
         }
-        if let Some(verdict) = self.parents.without_lookup(&zone.name) {
+        if let Some(verdict) = self.verdict_without_lookup(&zone.name) {
             return Ok(verdict);
         }
         let mut child = self.store.read(|tx| Box::pin(read_child(tx, zone))).await?;
@@ -181,21 +177,20 @@ impl CentralService {
     }
 
     async fn compare_with_parent(&self, cx: &Cx, zone: &Name, child: &Child) -> Result<Verdict, Fault> {
-        let ParentChecks { resolvers, turns, .. } = &self.parents;
-        if let Some(verdict) = self.parents.without_lookup(zone) {
+        if let Some(verdict) = self.verdict_without_lookup(zone) {
             return Ok(verdict);
         }
-        let turn = turns.acquire(&cx.caller.project, Instant::now() + MAX_WAIT).await.map_err(|_| {
-            Fault::new(FaultCode::Other(429), "too_many_requests")
-                .with_message("Too many delegations are being checked; retry later")
-        })?;
-        let request = AskParent { resolvers: resolvers.clone(), zone: zone.clone() };
-        let answer = self.worker.call(&cx.as_system().within(MAX_WAIT), request).await;
+        let turn = self.parents.turns.acquire(&cx.caller.project, Instant::now() + MAX_WAIT).await.map_err(
+            |_| {
+                Fault::new(FaultCode::Other(429), "too_many_requests")
+                    .with_message("Too many delegations are being checked; retry later")
+            },
+        )?;
+        let answer = self.look_up_parent(cx, zone, MAX_WAIT).await;
         turn.release_after(PAUSE);
-        Ok(match answer.map(Open::into_inner) {
-            Ok(Ok(found)) => parent::compare(zone, child, found),
-            Ok(Err(reason)) => Verdict::unknown(&reason),
-            Err(fault) => Verdict::unknown(&format!("the request to a worker failed ({})", fault.kind)),
+        Ok(match answer {
+            Ok(found) => parent::compare(zone, child, found),
+            Err(reason) => Verdict::unknown(&reason),
         })
     }
 
@@ -280,6 +275,12 @@ pub(super) async fn findings(
         let more = if names.len() == MAX_COUNTED { " or more" } else { "" };
         let problem = format!("{subject}: {}{more}, such as {first}", names.len());
         found.push(Finding::new(Check::Delegation, problem, fix).about(subject));
+    }
+    if let Some((zone, reason)) = trouble::postponed_key_removal(tx, now).await? {
+        let problem = format!("DNSSEC keys are not removed as confirmed, such as those of {zone}. {reason}");
+        let fix = "correct the DS records at the registrar, and do what `ordain zone dnssec show ZONE` says. If the parent \
+                   cannot be asked, correct [delegation] resolvers, or run `ordain zone dnssec confirm ZONE --force`";
+        found.push(Finding::new(Check::Delegation, problem, fix).about("postponed removal of keys"));
     }
     if let Some(Alarm { reason, .. }) = raised.get(NO_ANSWER) {
         let problem = format!("no delegation check gets an answer, such as that of {reason}");

@@ -1,8 +1,11 @@
 //! Handlers for the DNSSEC messages that a zone's owner sends.
 
+use super::parent::{current_answer, may_remove_key};
 use super::{begin_version, check_pool, conflict, moment};
 use crate::actors::central::api::dnssec::FindDnssecEvents;
+use crate::actors::central::api::parent::{ChangeSigningAtStep, ForceKeyLoss, NamedStep};
 use crate::actors::central::api::signing::{ChangeSigning, ConfirmKeyLoss, GetSigning, Request, Signing};
+use crate::actors::central::dnssec::parent_check::expect_no;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::repair::newer_copies;
 use crate::actors::central::writer::author;
@@ -15,6 +18,7 @@ use crate::domain::dnssec::lifecycle::{Event, Lifecycle, Moment, Wait};
 use crate::domain::dnssec::move_in::Choices;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::generation::Generation;
+use crate::domain::zone::parent::key_check::{self, Answer};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
 use crate::store::repo::dnssec::{self, State, sources};
@@ -40,33 +44,73 @@ impl Handle<FindDnssecEvents> for CentralService {
 }
 
 impl Handle<ChangeSigning> for CentralService {
-    async fn handle(&self, cx: &Cx, m: ChangeSigning) -> Result<Signing, Fault> {
-        let changed = self.once::<ChangeSigning, _, _>(cx, |tx| {
-            Box::pin(self.change_signing(tx, cx, m.zone_id, &m.request))
-        });
-        let signing = changed.await?;
-        self.nudge(cx, m.zone_id).await;
-        Ok(signing)
+    async fn handle(
+        &self,
+        cx: &Cx,
+        ChangeSigning { zone_id, request }: ChangeSigning,
+    ) -> Result<Signing, Fault> {
+        let change = ChangeSigningAtStep { zone_id, request, step: NamedStep::default(), force: false };
+        Ok(self.handle(cx, change).await?.into_inner())
     }
 }
 
-impl Handle<ConfirmKeyLoss> for CentralService {
-    async fn handle(&self, cx: &Cx, m: ConfirmKeyLoss) -> Result<Open<Signing>, Fault> {
-        let confirmed =
-            self.once::<ConfirmKeyLoss, _, _>(cx, |tx| Box::pin(self.confirm_key_loss(tx, cx, m.zone_id)));
-        let signing = confirmed.await?;
+impl Handle<ChangeSigningAtStep> for CentralService {
+    async fn handle(&self, cx: &Cx, m: ChangeSigningAtStep) -> Result<Open<Signing>, Fault> {
+        let needs_answer =
+            |keys: Option<&Lifecycle>| keys.is_some_and(|keys| may_remove_key(&m.request, keys));
+        let answer = self.ask_before_change(cx, m.zone_id, m.force, needs_answer).await?;
+        let terms = Terms { step: m.step, answer: &answer };
+        let changed = self.once::<ChangeSigning, _, _>(cx, |tx| {
+            Box::pin(self.change_signing(tx, cx, m.zone_id, &m.request, terms))
+        });
+        let signing = changed.await?;
         self.nudge(cx, m.zone_id).await;
         Ok(Open(signing))
     }
 }
 
+impl Handle<ConfirmKeyLoss> for CentralService {
+    async fn handle(&self, cx: &Cx, m: ConfirmKeyLoss) -> Result<Open<Signing>, Fault> {
+        self.give_up_keys(cx, m.zone_id, false).await
+    }
+}
+
+impl Handle<ForceKeyLoss> for CentralService {
+    async fn handle(&self, cx: &Cx, m: ForceKeyLoss) -> Result<Open<Signing>, Fault> {
+        self.give_up_keys(cx, m.zone_id, true).await
+    }
+}
+
+/// What a change must agree with.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Terms<'a> {
+    step: NamedStep,
+    answer: &'a Answer,
+}
+
+impl Terms<'_> {
+    /// For a zone that has no keys yet.
+    pub(crate) const NONE: Terms<'static> =
+        Terms { step: NamedStep { adds_ds: None, key_tag: None }, answer: &Answer::NotAsked };
+}
+
 impl CentralService {
+    async fn give_up_keys(&self, cx: &Cx, id: ZoneId, force: bool) -> Result<Open<Signing>, Fault> {
+        let answer = &self.ask_before_change(cx, id, force, |_| true).await?;
+        let confirmed =
+            self.once::<ConfirmKeyLoss, _, _>(cx, |tx| Box::pin(self.confirm_key_loss(tx, cx, id, answer)));
+        let signing = confirmed.await?;
+        self.nudge(cx, id).await;
+        Ok(Open(signing))
+    }
+
     pub(crate) async fn change_signing(
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
         id: ZoneId,
         request: &Request,
+        terms: Terms<'_>,
     ) -> Result<Signing, CentralError> {
         let mut zone = lock_visible(tx, cx, id).await?;
         self.allow_zone(cx, Rule::UpdateZoneDnssec, &zone)?;
@@ -77,16 +121,24 @@ impl CentralService {
             return Err(refusals::bad_request("Only PRIMARY zones can be signed").into());
         }
         writable(&zone)?;
-        self.change_dnssec(tx, cx, &mut zone, request).await?;
+        self.change_dnssec(tx, cx, &mut zone, request, terms).await?;
         Ok(self.signing(tx, &zone).await?)
     }
 
-    async fn confirm_key_loss(&self, tx: &mut dyn Tx, cx: &Cx, id: ZoneId) -> Result<Signing, CentralError> {
+    async fn confirm_key_loss(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        id: ZoneId,
+        answer: &Answer,
+    ) -> Result<Signing, CentralError> {
         let mut zone = lock_visible(tx, cx, id).await?;
         self.allow_zone(cx, Rule::UpdateZoneDnssec, &zone)?;
         writable(&zone)?;
         let hold = key_holds::in_force(tx, id).await?;
         let hold = hold.ok_or_else(|| conflict("The zone is not held back for lost keys"))?;
+        let (state, answer) = (dnssec::get(tx, id).await?, current_answer(tx, &zone, answer).await?);
+        expect_no(key_check::key_loss(&zone.name, state.as_ref().map(|state| &state.lifecycle), &answer))?;
         let (event, now) = (Some("the owner gave up the keys that the name servers have"), self.clock.now());
         begin_version(tx, &mut zone, event, &author(cx), now).await?;
         newer_copies::confirm(tx, &mut zone, &hold, now).await?;
@@ -99,6 +151,7 @@ impl CentralService {
         cx: &Cx,
         zone: &mut Zone,
         request: &Request,
+        terms: Terms<'_>,
     ) -> Result<(), CentralError> {
         let at = moment(zone, self.dnssec.policy(), self.clock.now());
         let hold = key_holds::in_force(tx, zone.id).await?;
@@ -117,7 +170,8 @@ impl CentralService {
         let replaces_keys = hold.is_some() && imports;
         let (state, event) = match (stored, request) {
             (Some(mut state), _) if had_keys && !replaces_keys => {
-                let event = apply(&mut state, request, &zone.name, &at)?;
+                let answer = &current_answer(tx, zone, terms.answer).await?;
+                let event = apply(&mut state, request, Terms { answer, ..terms }, &zone.name, &at)?;
                 (state, event)
             }
             (old, Request::Configure { enabled: true, choices }) => {
@@ -162,16 +216,26 @@ fn start(old: Option<State>, choices: &Choices, apex: &Name, at: &Moment) -> Res
 }
 
 /// Applies a request to a zone that has keys.
-fn apply(state: &mut State, request: &Request, apex: &Name, at: &Moment) -> Result<Event, CentralError> {
+fn apply(
+    state: &mut State,
+    request: &Request,
+    terms: Terms<'_>,
+    apex: &Name,
+    at: &Moment,
+) -> Result<Event, CentralError> {
     let fault = state.fault(apex).filter(|_| state.lifecycle.enabled).cloned();
+    let (is_held_up, is_forced) = (state.objection().is_some(), *terms.answer == Answer::Forced);
     let lifecycle = &mut state.lifecycle;
     match (request, fault) {
         (Request::Configure { enabled, choices }, _) => {
             let (options, extra) =
                 choices.change(lifecycle, apex, at.now).map_err(|reason| refusals::bad_request(&reason))?;
+            let before = lifecycle.clone();
             // First, so that caches drop the extra keys before a rollover starts.
             let changed_extra = lifecycle.set_extra(extra, at);
-            Ok(lifecycle.configure(*enabled, options, at)?.or(changed_extra))
+            let event = lifecycle.configure(*enabled, options, at)?.or(changed_extra);
+            expect_no(key_check::immediate_removal(apex, (&before, lifecycle), terms.answer))?;
+            Ok(event)
         }
         (_, Some(fault)) => Err(conflict(fault.describe()).into()),
         (Request::RollOver(wanted), None) => {
@@ -184,12 +248,28 @@ fn apply(state: &mut State, request: &Request, apex: &Name, at: &Moment) -> Resu
             let role = roles.find(|role| wanted.map_or(role.signs_keys(), |wanted| wanted == *role));
             Ok(lifecycle.roll(role.ok_or_else(|| conflict("The zone has no key with this role"))?, at)?)
         }
-        (Request::Confirm, None) if lifecycle.wait == Wait::Parent => {
-            lifecycle.parent_agrees(None, at);
+        (Request::Confirm, None) if lifecycle.wait == Wait::Parent || (is_held_up && is_forced) => {
+            expect_step(lifecycle, terms.step)?;
+            expect_no(key_check::confirmation(apex, lifecycle, terms.answer))?;
+            match lifecycle.wait {
+                Wait::Parent => lifecycle.parent_agrees(None, at),
+                // The time for caches has already passed.
+                wait => lifecycle.begin(wait, at.now),
+            }
+            state.forced_wait = is_forced.then_some(lifecycle.revision);
             Ok(Some("the owner confirmed the parent's DS records"))
         }
         (Request::Confirm, None) => {
             Err(conflict("The zone is not waiting for its parent; see next_step").into())
         }
     }
+}
+
+/// Refuses a confirmation that was meant for another step than the one that the zone waits for.
+fn expect_step(waiting: &Lifecycle, NamedStep { adds_ds, key_tag }: NamedStep) -> Result<(), Fault> {
+    let is_offered = |tag| waiting.offered().any(|key| key.tag() == tag);
+    if adds_ds.is_none_or(|adds| adds == waiting.enabled) && key_tag.is_none_or(is_offered) {
+        return Ok(());
+    }
+    Err(conflict(format!("The confirmation is for another step. The next one is: {}", waiting.next_action())))
 }

@@ -19,8 +19,10 @@
 //! - Private keys never leave central.
 
 mod checks;
-mod handlers;
+pub(super) mod handlers;
 mod job;
+mod parent;
+pub(super) mod parent_check;
 pub(super) mod restored_keys;
 pub(super) mod signer;
 mod status;

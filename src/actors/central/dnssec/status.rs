@@ -112,9 +112,12 @@ impl CentralService {
         })
     }
 
-    fn next_step(&self, State { lifecycle, obstacle, .. }: &State) -> Option<(String, Awaited)> {
+    fn next_step(&self, state: &State) -> Option<(String, Awaited)> {
+        let State { lifecycle, obstacle, .. } = state;
         let action = lifecycle.next_action();
-        let step = |awaited| Some((action.to_owned(), awaited));
+        let text =
+            state.objection().map_or_else(|| action.to_owned(), |reason| format!("{action}. {reason}"));
+        let step = |awaited| Some((text, awaited));
         match (lifecycle.wait, obstacle) {
             (Wait::Parent, _) if !lifecycle.enabled => step(Awaited::Parent),
             (Wait::Servers { .. } | Wait::Time(_), Some(obstacle)) => {

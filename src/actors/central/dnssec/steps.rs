@@ -4,8 +4,11 @@
 //! - A step is one transaction, fenced by the token of the zone's shard. Repeating it changes nothing.
 //! - Renewal never waits for a rollover, nor for a name server.
 //! - A step that is due by the clock is taken only if every name server has just answered as expected.
+//! - Such a step removes keys only if the parent has just shown no DS record of them, or the owner has forced it.
 
 use std::time::Duration;
+
+use futures::future::{join, join_all};
 
 use super::{begin_version, moment};
 use crate::actors::central::api::dnssec::Observation;
@@ -24,6 +27,7 @@ use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::history::Author;
+use crate::domain::zone::parent::key_check::Answer;
 use crate::domain::zone::serial_check::quiet_time;
 use crate::store::repo::dnssec::{self, Signed, State, owners};
 use crate::store::repo::identity;
@@ -39,9 +43,32 @@ const FAULT_RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::fro
 impl Handle<ReportDnssecChecks> for CentralService {
     async fn handle(&self, cx: &Cx, m: ReportDnssecChecks) -> Result<Vec<ZoneId>, Fault> {
         expect_worker(cx)?;
+        let removals = self.due_removals(&m.zones).await?;
+        let (asking, others): (Vec<_>, Vec<_>) =
+            m.zones.iter().partition(|zone| removals.contains_key(&zone.id));
+        let removals = &removals;
+        let ask = |id: ZoneId| async move { self.ask_parent(cx, removals.get(&id)?, false).await.ok() };
+        // The other zones, whose signatures may be due, do not wait for these lookups.
+        let (answers, of_others) = join(
+            join_all(Vec::from_iter(asking.iter().map(|checked| ask(checked.id)))),
+            self.take_steps(&m.leases, others.into_iter().map(|checked| (checked, None)).collect()),
+        )
+        .await;
+        let of_asking = self.take_steps(&m.leases, asking.into_iter().zip(answers).collect()).await;
+        Ok([of_others?, of_asking?].concat())
+    }
+}
+
+impl CentralService {
+    /// Takes the steps of these zones, each with its parent's answer. Returns the zones to publish.
+    async fn take_steps(
+        &self,
+        leases: &[ShardLease],
+        zones: Vec<(&Checked, Option<Answer>)>,
+    ) -> Result<Vec<ZoneId>, Fault> {
         let (mut to_publish, mut failure) = (Vec::new(), None);
-        for checked in &m.zones {
-            let step = self.store.transact(|tx| Box::pin(self.step(tx, &m.leases, checked)));
+        for (checked, answer) in &zones {
+            let step = self.store.transact(|tx| Box::pin(self.step(tx, leases, checked, answer.as_ref())));
             match step.await {
                 Ok(needs_publishing) => to_publish.extend(needs_publishing.then_some(checked.id)),
                 // One damaged zone must not hold up the others. Recovery publishes those.
@@ -50,15 +77,14 @@ impl Handle<ReportDnssecChecks> for CentralService {
         }
         failure.map_or(Ok(to_publish), |error| Err(error.into()))
     }
-}
 
-impl CentralService {
     /// Returns true if the zone has something to publish.
     async fn step(
         &self,
         tx: &mut dyn Tx,
         leases: &[ShardLease],
         checked: &Checked,
+        answer: Option<&Answer>,
     ) -> Result<bool, CentralError> {
         super::expect_permission(&self.store)?;
         let id = checked.id;
@@ -86,7 +112,13 @@ impl CentralService {
         let (lifecycle, author) = (&mut state.lifecycle, Author::default());
         observe_parent(tx, &zone, lifecycle, seen.and_then(|seen| seen.parent.as_ref()), &at).await?;
         let is_held = lifecycle.enabled && !is_served && matches!(lifecycle.wait, Wait::Time(_));
-        let step = if is_held { None } else { lifecycle.advance(&at)? };
+        let answer = answer.filter(|_| checked.revision == lifecycle.revision);
+        let is_held = is_held || self.holds_removal(tx, &zone, &mut state, answer, at.now).await?;
+        let step = if is_held { None } else { state.lifecycle.advance(&at)? };
+        if state.objection().is_none() {
+            state.parent_objection = None;
+        }
+        let lifecycle = &state.lifecycle;
         let renew_at = state.signed.as_ref().map(|signed| signed.next_renewal(at.now));
         // Any publication renews what is due.
         let must_renew = renew_at.is_some_and(|due| due <= at.now) && !zone.progress.is_unpublished();

@@ -7,11 +7,14 @@
 use super::same_name_zones;
 use crate::actors::central::api::apex::UpdateZoneSoa;
 use crate::actors::central::api::changes::ApplyChangeset;
+use crate::actors::central::api::parent::ForceCreatePowerdnsZone;
 use crate::actors::central::api::powerdns::{
     CreatePowerdnsZone, DELETION_PENDING, PatchRrsets, SetEchoedFields,
 };
 use crate::actors::central::api::signing::Request;
 use crate::actors::central::api::zones::UpdateZone;
+use crate::actors::central::dnssec::handlers::Terms;
+use crate::actors::central::dnssec::parent_check;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::token_rules::check_write;
 use crate::actors::central::recordsets::prepared::Prepared;
@@ -25,6 +28,7 @@ use crate::domain::dnssec::move_in::Choices;
 use crate::domain::ids::ZoneId;
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::domain::zone::ownership::Editor;
+use crate::domain::zone::parent::key_check::{Answer, HOW_TO_FORCE};
 use crate::domain::zone::powerdns::patch::{self, Parsed, PatchError, Plan, RrsetChange, SoaChanges};
 use crate::domain::zone::{Zone, ZoneChanges};
 use crate::store::Tx;
@@ -54,12 +58,24 @@ impl Handle<PatchRrsets> for CentralService {
 
 impl Handle<CreatePowerdnsZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreatePowerdnsZone) -> Result<(), Fault> {
-        let new = self.prepare_zone(cx, m.zone.clone()).await?;
+        self.create_powerdns_zone(cx, &m, false).await
+    }
+}
+
+impl Handle<ForceCreatePowerdnsZone> for CentralService {
+    async fn handle(&self, cx: &Cx, m: ForceCreatePowerdnsZone) -> Result<(), Fault> {
+        self.create_powerdns_zone(cx, &m.0, true).await
+    }
+}
+
+impl CentralService {
+    async fn create_powerdns_zone(&self, cx: &Cx, m: &CreatePowerdnsZone, force: bool) -> Result<(), Fault> {
+        let new = self.prepare_zone(cx, m.zone.clone(), force).await?;
         let mut patch = self.prepare_patch(cx, new.id, &m.changes).await?;
         patch.prepared.creates_zone = true;
         let attempt = || {
             self.once::<CreatePowerdnsZone, _, _>(cx, |tx| {
-                Box::pin(self.create_filled(tx, cx, &new, &m, &patch))
+                Box::pin(self.create_filled(tx, cx, &new, m, &patch))
             })
         };
         let created = self.run_prepared(cx, &patch.prepared, attempt).await?;
@@ -172,10 +188,13 @@ impl CentralService {
         zones::powerdns::put(tx, id, m.echoed.clone()).await?;
         if !m.changes.is_empty() {
             self.patch_in(tx, cx, id, patch, &Lag::default()).await?;
+            if new.parent != Answer::Forced {
+                parent_check::expect_valid_children(tx, &created.zone, HOW_TO_FORCE).await?;
+            }
         }
         if m.sign {
             let request = Request::Configure { enabled: true, choices: Choices::default() };
-            self.change_signing(tx, cx, id, &request).await?;
+            self.change_signing(tx, cx, id, &request, Terms::NONE).await?;
         }
         Ok(created)
     }

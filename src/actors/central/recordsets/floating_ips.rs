@@ -39,6 +39,7 @@ use crate::domain::zone::lookup::{self, Cut};
 use crate::domain::zone::managed::{Mode, Wanted};
 use crate::domain::zone::occlusion::Served;
 use crate::domain::zone::ownership::Refusal;
+use crate::domain::zone::parent::key_check::Answer;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
@@ -378,6 +379,8 @@ impl CentralService {
                 masters: Vec::new(),
             },
             imported: None,
+            // The operator has delegated the network, and no caller could lift a refusal.
+            parent: Answer::Forced,
         };
         let created = creation::create(tx, &new).await?;
         self.emit(tx, cx, Event::ZoneCreated(&created.zone), new.now).await?;

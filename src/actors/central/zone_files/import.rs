@@ -14,9 +14,9 @@ use tokio::task::spawn_blocking;
 
 use super::alias_addresses::AliasAddresses;
 use super::claim::{CLAIM_TTL, taken_over};
-use super::parent_ds;
 use crate::actors::central::api::tasks::CreateImport;
 use crate::actors::central::api::zones::CreateZone;
+use crate::actors::central::dnssec::parent_check;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::writer::ns_addresses;
 use crate::actors::central::zones::admission::{self, Admitted, Privileges};
@@ -35,6 +35,7 @@ use crate::domain::ids::{ProjectId, RecordsetId, TaskId, ZoneId};
 use crate::domain::tenancy::quota::Quotas;
 use crate::domain::tenancy::record_bytes;
 use crate::domain::zone::alias::{self, AliasError};
+use crate::domain::zone::parent::key_check::{Answer, HOW_TO_FORCE_IMPORT};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::task::{TaskOutcome, TaskStatus};
 use crate::domain::zone::{SoaTimers, ZoneKind};
@@ -86,6 +87,9 @@ pub(crate) struct ImportOrder {
     /// How the zone is signed: see [`super::signing::seal`]. `ordain db seal` finds it by this field's name.
     #[serde(default)]
     pub(crate) signing: Option<String>,
+    /// DS records that name none of a zone's keys do not stop the import.
+    #[serde(default)]
+    pub(crate) force: bool,
 }
 
 /// Ends an import whose errors are in its report.
@@ -122,6 +126,7 @@ impl CentralService {
             name,
             parts,
             signing,
+            force,
         } = order;
         let caller = Identity { scope, ..caller };
         let project = caller.project.clone().ok_or_else(refusals::missing_project)?;
@@ -207,14 +212,19 @@ impl CentralService {
                 address_sets: file.aliases().derived_sets(),
                 children: imported::children(&admitted),
                 signing,
+                has_signatures: !file.signing_data().signers.is_empty(),
             }),
+            parent: Answer::NotAsked,
         };
         let unresolved = file.aliases().unresolved.clone();
         self.write_batches(held, &new, &admitted, file, max_bytes).await?;
         let cx = Cx::new(caller, Duration::from_secs(120));
         let addresses = self.resolve_imported(&cx, &new, &admitted, unresolved).await?;
+        // The parent is asked last, because writing a large zone takes minutes.
+        new.parent =
+            self.ask_parent(&cx.detached(2 * parent_check::MAX_WAIT), &new.request.name, force).await?;
         new.now = self.clock.now();
-        self.complete_import(&cx, held, &new, &admitted, &addresses, report).await
+        self.complete_import(&cx, held, &new, &addresses, report).await
     }
 
     /// Fails unless the rule `create_zone` allows the zone. A job is no message handler, so it asks a policy server
@@ -343,7 +353,6 @@ impl CentralService {
         cx: &Cx,
         held: &Held,
         new: &NewZone,
-        admitted: &Admitted,
         addresses: &AliasAddresses,
         report: &Report,
     ) -> Result<(), Fault> {
@@ -353,6 +362,9 @@ impl CentralService {
                 Box::pin(async {
                     let new = &addresses.write(tx, new).await?;
                     let created = creation::create(tx, new).await?;
+                    if new.parent != Answer::Forced {
+                        parent_check::expect_valid_children(tx, &created.zone, HOW_TO_FORCE_IMPORT).await?;
+                    }
                     self.admit_aliases(tx, &new.project, new.id, 0).await?;
                     // A resumed import skips by count, which is only right if the child zones stayed the same.
                     if held.progress > 0
@@ -377,11 +389,12 @@ impl CentralService {
                     if let Some(warning) = copied_ptrs::warning(tx, zone).await? {
                         report.warnings.add_first(warning);
                     }
-                    for warning in parent_ds::check_children(tx, zone, &admitted.children).await? {
-                        report.warnings.add_first(warning);
-                    }
-                    if let Some(warning) = parent_ds::check(tx, new, zone).await? {
-                        report.warnings.add_first(warning);
+                    if let Answer::Unknown(reason) = &new.parent {
+                        let advice = "so look for a DS record at the registrar yourself";
+                        report.warnings.add_last(
+                            None,
+                            format!("the parent zone could not be asked ({reason}), {advice}"),
+                        );
                     }
                     imports::set_report(tx, held.task.id, &report).await?;
                     let warning =

@@ -148,6 +148,7 @@ impl CentralService {
         name: Option<Name>,
         last: Option<AddImportPart>,
         choices: Option<Choices>,
+        force: bool,
     ) -> Result<Task, Fault> {
         self.allow(cx, Rule::CreateZoneImport, &Target::owned_by(cx.caller.project.as_ref()))?;
         let parts = last.as_ref().map_or(0, |last| last.part.saturating_add(1));
@@ -162,7 +163,8 @@ impl CentralService {
             None => None,
         };
         let (caller, privileges) = ((*cx.caller).clone(), self.privileges(cx)?);
-        let order = ImportOrder { request, caller, scope: cx.caller.scope, privileges, name, parts, signing };
+        let order =
+            ImportOrder { request, caller, scope: cx.caller.scope, privileges, name, parts, signing, force };
         let body = serde_json::to_string(&order).map_err(|error| {
             Fault::internal("unknown", format!("failed to encode the import job: {error}"))
         })?;

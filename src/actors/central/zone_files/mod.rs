@@ -16,6 +16,5 @@ mod claim;
 pub(crate) mod export;
 pub(crate) mod import;
 pub(crate) mod jobs;
-mod parent_ds;
 mod signing;
 mod upload;

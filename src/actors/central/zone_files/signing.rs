@@ -2,6 +2,8 @@
 //!
 //! Invariant: the keys are encrypted like those of a zone, and are deleted when the job ends.
 
+use crate::actors::central::api::imports::StartImport;
+use crate::actors::central::api::parent::ForceImport;
 use crate::actors::central::api::signing::StartSignedImport;
 use crate::actors::central::api::tasks::CreateImport;
 use crate::actors::central::{CentralService, refusals};
@@ -13,7 +15,7 @@ use crate::domain::zone::task::Task;
 use crate::store::repo::admin::secrets;
 use crate::store::repo::admin::stored_secrets::Kind;
 use crate::store::{StoreError, Tx};
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Open};
 
 /// Encrypts the choices for the job's stored input.
 pub(super) async fn seal(tx: &mut dyn Tx, job: TaskId, choices: &Choices) -> Result<String, StoreError> {
@@ -28,6 +30,34 @@ impl Handle<StartSignedImport> for CentralService {
         cx: &Cx,
         StartSignedImport { import, choices }: StartSignedImport,
     ) -> Result<Task, Fault> {
+        self.start_signed_import(cx, import, choices, false).await
+    }
+}
+
+impl Handle<ForceImport> for CentralService {
+    async fn handle(
+        &self,
+        cx: &Cx,
+        ForceImport { import, choices }: ForceImport,
+    ) -> Result<Open<Task>, Fault> {
+        if let Some(choices) = choices {
+            return self.start_signed_import(cx, import, choices, true).await.map(Open);
+        }
+        let request = CreateImport { zonefile: String::new(), attributes: import.attributes };
+        self.accept_import::<StartImport>(cx, request, import.name, Some(import.last), None, true)
+            .await
+            .map(Open)
+    }
+}
+
+impl CentralService {
+    async fn start_signed_import(
+        &self,
+        cx: &Cx,
+        import: StartImport,
+        choices: Choices,
+        force: bool,
+    ) -> Result<Task, Fault> {
         let own = Target::owned_by(cx.caller.project.as_ref());
         self.allow(cx, Rule::UpdateZoneDnssec, &own)?;
         if !choices.keys.is_empty() {
@@ -37,12 +67,10 @@ impl Handle<StartSignedImport> for CentralService {
             .check_for_import(import.name.as_ref(), self.clock.now())
             .map_err(|reason| refusals::bad_request(&reason))?;
         let request = CreateImport { zonefile: String::new(), attributes: import.attributes };
-        self.accept_import::<StartSignedImport>(cx, request, import.name, Some(import.last), Some(choices))
-            .await
+        let (name, last) = (import.name, Some(import.last));
+        self.accept_import::<StartSignedImport>(cx, request, name, last, Some(choices), force).await
     }
-}
 
-impl CentralService {
     /// The inverse of [`seal`].
     pub(super) async fn open_signing(&self, job: TaskId, sealed: &str) -> Result<Choices, Fault> {
         let context = Kind::ImportJob.context(job);

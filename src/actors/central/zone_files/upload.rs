@@ -44,7 +44,7 @@ impl Handle<DiscardUpload> for CentralService {
 impl Handle<StartImport> for CentralService {
     async fn handle(&self, cx: &Cx, m: StartImport) -> Result<Task, Fault> {
         let request = CreateImport { zonefile: String::new(), attributes: m.attributes };
-        self.accept_import::<StartImport>(cx, request, m.name, Some(m.last), None).await
+        self.accept_import::<StartImport>(cx, request, m.name, Some(m.last), None, false).await
     }
 }
 

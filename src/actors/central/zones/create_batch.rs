@@ -122,8 +122,12 @@ impl CentralService {
             };
             plot.count += admitted_count;
             let Job { new, span, .. } = &**job;
-            let deciding =
-                admission::decide(tx, &limits, new.privileges, project, &new.request, plot, database.clone());
+            let deciding = async {
+                let (request, database) = (&new.request, database.clone());
+                let admitted =
+                    admission::decide(tx, &limits, new.privileges, project, request, plot, database).await?;
+                new.expect_valid(tx, &admitted).await.map(|()| admitted)
+            };
             match deciding.instrument(span.clone()).await {
                 Ok(admitted) => {
                     admitted_count += 1;

@@ -16,7 +16,7 @@ use super::admission::{self, Admitted, Limits, Privileges};
 use super::copied_ptrs::{self, CopiedPtr};
 use super::imported::add_to_counts;
 use crate::actors::central::api::zones::CreateZone;
-use crate::actors::central::dnssec;
+use crate::actors::central::dnssec::{self, parent_check};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::writer::ns_addresses;
 use crate::domain::dns::name::Name;
@@ -30,6 +30,7 @@ use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::pool::{Pool, ownership};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
+use crate::domain::zone::parent::key_check::{Answer, Arrival, Origin};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::status::{Action, Progress, Status};
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind, serial_check};
@@ -50,6 +51,8 @@ pub(crate) struct NewZone {
     pub(crate) request: CreateZone,
     /// Set if the zone comes from a zone file.
     pub(crate) imported: Option<Imported>,
+    /// What the zone's parent publishes for it.
+    pub(crate) parent: Answer,
 }
 
 /// An import whose recordsets are already written but hidden.
@@ -63,9 +66,33 @@ pub(crate) struct Imported {
     pub(crate) children: Vec<Name>,
     /// Set if no unsigned version may be served.
     pub(crate) signing: Option<Start>,
+    /// The file has RRSIG records.
+    pub(crate) has_signatures: bool,
 }
 
 impl NewZone {
+    /// Refuses a zone that its parent's DS records would make fail validation. A secondary zone has its master's keys.
+    pub(super) async fn expect_valid(
+        &self,
+        tx: &mut dyn Tx,
+        admitted: &Admitted,
+    ) -> Result<(), CentralError> {
+        if self.request.kind != ZoneKind::Primary {
+            return Ok(());
+        }
+        let file = self.imported.as_ref();
+        let arrival = Arrival {
+            zone: &self.request.name,
+            pool: &admitted.pool,
+            start: file.and_then(|file| file.signing.as_ref()),
+            origin: file.map_or(Origin::Empty, |file| Origin::File { has_signatures: file.has_signatures }),
+            now: self.now,
+        };
+        // Only a name that had a zone has a last serial.
+        let former_owner = admitted.last.map(|_| &self.project);
+        parent_check::admit(tx, &arrival, &self.parent, admitted.parent, former_owner).await
+    }
+
     /// The imported serial or the current time, advanced past the last serial of an earlier zone of this name, which a
     /// name server may still hold. The time is also advanced after a restore; see [`serial_check::first_serial`]. A
     /// secondary zone uses 1 until its first transfer.
@@ -172,6 +199,7 @@ impl Draft {
 pub(crate) async fn create(tx: &mut dyn Tx, new: &NewZone) -> Result<Created, CentralError> {
     let mut admitted =
         admission::admit(tx, &new.limits, new.privileges, &new.project, &new.request, true).await?;
+    new.expect_valid(tx, &admitted).await?;
     if let Some(imported) = &new.imported
         && may_hide_old_copies(tx, &admitted.pool).await?
     {

@@ -1,12 +1,14 @@
 //! Handlers for [`crate::actors::central::api::zones`].
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use rand::Rng;
 
 use super::admission::{Limits, Privileges};
 use super::creation::{Created, NewZone};
 use super::{admission, writes};
+use crate::actors::central::api::parent::ForceCreateZone;
 use crate::actors::central::api::zones::{
     CreateZone, DeleteZone, FindZones, GetQuotas, GetZone, GetZoneNameservers, PurgeZones, UpdateZone,
 };
@@ -23,17 +25,25 @@ use crate::domain::page::Page;
 use crate::domain::pool::NsRecord;
 use crate::domain::rng;
 use crate::domain::tenancy::quota::Quotas;
+use crate::domain::zone::parent::key_check::Answer;
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
 use crate::store::Tx;
 use crate::store::repo::admin::quotas;
 use crate::store::repo::{pools, zones};
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Open};
+
+/// How long a creation waits for the parent's answer. It allows for two silent servers, and some clients wait only 5 s.
+const MAX_PARENT_WAIT: Duration = Duration::from_millis(4500);
 
 impl Handle<CreateZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreateZone) -> Result<Zone, Fault> {
-        let created = self.create_zone(cx, self.prepare_zone(cx, m).await?).await?;
-        self.announce_zone(cx, &created).await;
-        Ok(created.zone)
+        self.create_and_announce(cx, m, false).await
+    }
+}
+
+impl Handle<ForceCreateZone> for CentralService {
+    async fn handle(&self, cx: &Cx, ForceCreateZone(m): ForceCreateZone) -> Result<Open<Zone>, Fault> {
+        self.create_and_announce(cx, m, true).await.map(Open)
     }
 }
 
@@ -162,8 +172,15 @@ impl Handle<GetQuotas> for CentralService {
 }
 
 impl CentralService {
-    /// Runs the checks of a new zone that need no transaction, and fills in its defaults.
-    pub(crate) async fn prepare_zone(&self, cx: &Cx, m: CreateZone) -> Result<NewZone, Fault> {
+    async fn create_and_announce(&self, cx: &Cx, m: CreateZone, force: bool) -> Result<Zone, Fault> {
+        let created = self.create_zone(cx, self.prepare_zone(cx, m, force).await?).await?;
+        self.announce_zone(cx, &created).await;
+        Ok(created.zone)
+    }
+
+    /// Runs the checks of a new zone that need no transaction, asks its parent unless `force` is set, and fills in its
+    /// defaults.
+    pub(crate) async fn prepare_zone(&self, cx: &Cx, m: CreateZone, force: bool) -> Result<NewZone, Fault> {
         let own = Target::owned_by(cx.caller.project.as_ref());
         let target = Target { zone_name: Some(m.name.as_str()), zone_type: Some(m.kind.as_str()), ..own };
         self.allow(cx, Rule::CreateZone, &target)?;
@@ -172,6 +189,10 @@ impl CentralService {
         }
         let project = cx.caller.project.clone().ok_or_else(refusals::missing_project)?;
         self.check_masters(cx, &m.masters).await?;
+        let parent = match m.kind {
+            ZoneKind::Primary => self.ask_parent_within(cx, &m.name, force, MAX_PARENT_WAIT).await?,
+            ZoneKind::Secondary | ZoneKind::Catalog => Answer::NotAsked,
+        };
         let now = self.clock.now();
         Ok(NewZone {
             id: ZoneId::made_at(now),
@@ -184,6 +205,7 @@ impl CentralService {
             now,
             request: m,
             imported: None,
+            parent,
         })
     }
 

@@ -16,18 +16,20 @@ use super::context::PropagationContext;
 use super::orphans::OrphanGuard;
 use super::removal::Removal;
 use crate::actors::central::api::audit::{IsMigrated, RenewSerial};
+use crate::actors::central::api::parent::MayTakeOver;
 use crate::actors::central::api::work::{Found, Lookup};
 use crate::actors::worker::backends::pool_cache::BoundTarget;
 use crate::actors::worker::backends::{Backend, BackendError, Call, Effect, ZoneSpec};
 use crate::actors::worker::central_client::CentralClient;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::PoolId;
-use crate::domain::pool::ownership::Adoption;
+use crate::domain::pool::ownership::{Adoption, adopted_sources};
 pub(crate) use crate::domain::pool::push::PushAction;
 use crate::domain::pool::push::plan;
 use crate::domain::pool::threshold::Answer;
 use crate::domain::zone::serial_check::ahead_of;
 use crate::sync::backoff::{Backoff, jitter};
+use crate::transport::FaultCode;
 
 /// A lost datagram must not hide a copy, and a server that answers no query must not delay a push for long.
 const POLL_ATTEMPTS: u32 = 3;
@@ -54,6 +56,12 @@ pub(crate) async fn push(
     let adds = !matches!(action, PushAction::Remove { .. });
     if adds && action != PushAction::Verify && bound.has_pushed(zone.id) {
         return Ok(());
+    }
+    let may_adopt = adds && adopted_sources(&bound.target).next().is_some();
+    let objection = if may_adopt { objection_to_takeover(&ctx.central, &zone).await } else { None };
+    if objection.is_some() {
+        plan.adoption = Adoption::OwnOnly;
+        backend = bound.backend_for(plan.adoption)?;
     }
     let before = if plan.polls_first { served(&ctx, &bound, &zone).await } else { Answer::Unknown };
     let before = Some(before).filter(|answer| matches!(answer, Answer::Serial(_)));
@@ -111,8 +119,15 @@ pub(crate) async fn push(
             }
             Err(error) => error,
         };
+        let error = match (error, &objection) {
+            (BackendError::Conflict { name, .. }, Some(reason)) => {
+                BackendError::Conflict { name, reason: reason.clone() }
+            }
+            (error, _) => error,
+        };
         if matches!(error, BackendError::Conflict { .. })
             && plan.adoption != Adoption::Any
+            && objection.is_none()
             && ctx.central.call(IsMigrated(zone.id)).await == Ok(true)
             && let Ok(adopter) = bound.backend_for(Adoption::Any)
         {
@@ -132,6 +147,16 @@ pub(crate) async fn push(
         *last_error.lock() = Some(error);
         attempt = attempt.saturating_add(1);
         sleep(jitter(backoff.next_delay())).await;
+    }
+}
+
+/// Why a copy of the zone from an old primary must be left alone.
+async fn objection_to_takeover(central: &CentralClient, zone: &ZoneSpec) -> Option<String> {
+    match central.call(MayTakeOver(zone.id)).await {
+        Ok(objection) => objection.into_inner(),
+        // A central of an earlier release does not know the message.
+        Err(fault) if fault.code == FaultCode::UnknownSchema => None,
+        Err(fault) => Some(format!("it is taken over once central has checked its DS records ({fault})")),
     }
 }
 

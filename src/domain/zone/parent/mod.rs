@@ -8,6 +8,7 @@
 //! - Only a zone that is wholly delegated here is advised to add a DS record, because other servers lack its keys.
 //!   The exception is a record beside that of another signer, whose keys the zone publishes.
 
+pub(crate) mod key_check;
 mod last;
 #[cfg(test)]
 mod tests;

@@ -20,7 +20,7 @@ use self::upload::Upload;
 use super::collection::{Collection, PLAIN, filter, page_request};
 use super::zones::body;
 use super::zones::dnssec_body::{self, GivenKey};
-use super::{HandlerResult, get_not_found, method_not_allowed, no_such_path};
+use super::{HandlerResult, get_not_found, is_forced, method_not_allowed, no_such_path};
 use crate::actors::central::api::imports::{FindImports, GetImport, ImportTask};
 use crate::actors::central::api::tasks::DeleteTask;
 use crate::domain::auth::policy::rules::Rule;
@@ -58,6 +58,7 @@ pub(super) fn routes(routes: &mut Routes) {
                     "name",
                     "The zone's name, for a file that has only relative names.",
                 ))
+                .with(Parameter::Force)
                 .answers::<View<'_>>(202)
                 .located()
                 .fails(&[404, 409])
@@ -128,6 +129,7 @@ async fn create(ctx: Ctx, mut stream: Streamed) -> HandlerResult {
 /// Passes the file on to central as it arrives, and starts the import. Unknown JSON members are ignored.
 async fn receive(ctx: &Ctx, stream: &mut Streamed, upload: &mut Upload<'_>) -> Result<Task, ApiError> {
     let mut name = ctx.query.get("name").map(zone_name).transpose()?;
+    let force = is_forced(ctx)?;
     let mut attributes = BTreeMap::new();
     let mut signing = None;
     match stream.media.as_str() {
@@ -154,7 +156,7 @@ async fn receive(ctx: &Ctx, stream: &mut Streamed, upload: &mut Upload<'_>) -> R
         }
         other => return Err(unsupported(other)),
     }
-    upload.start(name, attributes, signing).await
+    upload.start(name, attributes, signing, force).await
 }
 
 /// Parses the zone's name in a request. The final dot is optional, as in a name server's configuration.

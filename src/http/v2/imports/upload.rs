@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use bytes::BytesMut;
 
 use crate::actors::central::api::imports::{AddImportPart, DiscardUpload, StartImport};
+use crate::actors::central::api::parent::ForceImport;
 use crate::actors::central::api::signing::StartSignedImport;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::zonefile::{binary_format, is_utf16};
@@ -49,9 +50,13 @@ impl<'c> Upload<'c> {
         name: Option<Name>,
         attributes: BTreeMap<String, String>,
         signing: Option<Choices>,
+        force: bool,
     ) -> Result<Task, ApiError> {
         let import = StartImport { last: self.take_part()?, name, attributes };
         match signing {
+            choices if force => {
+                Ok(self.ctx.central_with_new_deadline(ForceImport { import, choices }).await?.into_inner())
+            }
             Some(choices) => self.ctx.central_with_new_deadline(StartSignedImport { import, choices }).await,
             None => self.ctx.central_with_new_deadline(import).await,
         }

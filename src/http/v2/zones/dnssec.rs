@@ -10,20 +10,21 @@ use uuid::Uuid;
 use super::dnssec_body::{FIELDS, Given, choice};
 use crate::actors::central::api::details::SigningState;
 use crate::actors::central::api::dnssec::{Awaited, KeyStatus};
+use crate::actors::central::api::parent::{ChangeSigningAtStep, ForceKeyLoss, NamedStep};
 use crate::actors::central::api::signing::{ChangeSigning, ConfirmKeyLoss, GetSigning, Request, Signing};
 use crate::domain::dns::name::Name;
 use crate::domain::dnssec::{Algorithm, Denial, Role, Scheme};
 use crate::domain::ids::ZoneId;
 use crate::http::context::Ctx;
-use crate::http::error::json;
+use crate::http::error::{ApiError, json};
 use crate::http::extract::body::{MaybeObject, Object};
 use crate::http::extract::fields::{FieldSet, field, put};
 use crate::http::extract::path_id::ZonePath;
 use crate::http::extract::value::plain;
-use crate::http::openapi::{AnyId, Body, Operation};
+use crate::http::openapi::{AnyId, Body, Operation, Parameter};
 use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
-use crate::http::v2::{HandlerResult, method_not_allowed};
+use crate::http::v2::{HandlerResult, is_forced, method_not_allowed};
 
 const ROLLOVER_FIELDS: FieldSet<Option<Role>> = FieldSet {
     resource: "rollover",
@@ -59,6 +60,7 @@ pub(super) fn routes(routes: &mut Routes) {
         .put(configure, || {
             Operation::new("setZoneDnssec", "Switches DNSSEC on or off")
                 .takes(Body::create::<View<'_>>(FIELDS.specs()))
+                .with(Parameter::Force)
                 .answers::<View<'_>>(200)
                 .fails(&[409, 413])
         });
@@ -70,11 +72,18 @@ pub(super) fn routes(routes: &mut Routes) {
     });
     routes.at("/zones/{zone_id}/dnssec/confirm", method_not_allowed).post(confirm, || {
         Operation::new("confirmZoneDs", "States that the parent zone has exactly the DS records on offer")
+            .with(Parameter::Condition(
+                "step",
+                "`ds_added` or `ds_removed`. Fails if the zone waits for the other.",
+            ))
+            .with(Parameter::Condition("key_tag", "Fails unless a DS record on offer has this key tag."))
+            .with(Parameter::Force)
             .answers::<View<'_>>(200)
-            .fails(&[409])
+            .fails(&[400, 409])
     });
     routes.at("/zones/{zone_id}/dnssec/confirm_key_loss", method_not_allowed).post(confirm_key_loss, || {
         Operation::new("confirmZoneKeyLoss", "Publishes a zone although a restore has lost its keys")
+            .with(Parameter::Force)
             .answers::<View<'_>>(200)
             .fails(&[409])
     });
@@ -85,8 +94,13 @@ async fn show(ctx: Ctx, path: ZonePath) -> HandlerResult {
     Ok(json(&mut HttpResponse::Ok(), &View::of(path.zone_id, &status)))
 }
 
-async fn change(ctx: &Ctx, zone_id: ZoneId, request: Request) -> HandlerResult {
-    let status = ctx.central(ChangeSigning { zone_id, request }).await?;
+async fn change(ctx: &Ctx, zone_id: ZoneId, request: Request, step: NamedStep) -> HandlerResult {
+    let force = is_forced(ctx)?;
+    // A central of an earlier release knows only the plain message.
+    let status = match force || step != NamedStep::default() {
+        true => ctx.central(ChangeSigningAtStep { zone_id, request, step, force }).await?.into_inner(),
+        false => ctx.central(ChangeSigning { zone_id, request }).await?,
+    };
     Ok(json(&mut HttpResponse::Ok(), &View::of(zone_id, &status)))
 }
 
@@ -94,20 +108,31 @@ async fn configure(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
     let Given { enabled: Some(enabled), choices } = FIELDS.read(&object).map_err(plain)? else {
         return Err(FIELDS.missing(&object));
     };
-    change(&ctx, path.zone_id, Request::Configure { enabled, choices }).await
+    change(&ctx, path.zone_id, Request::Configure { enabled, choices }, NamedStep::default()).await
 }
 
 async fn roll_over(ctx: Ctx, path: ZonePath, MaybeObject(object): MaybeObject) -> HandlerResult {
     let role = ROLLOVER_FIELDS.read(&object).map_err(plain)?;
-    change(&ctx, path.zone_id, Request::RollOver(role)).await
+    change(&ctx, path.zone_id, Request::RollOver(role), NamedStep::default()).await
 }
 
 async fn confirm(ctx: Ctx, path: ZonePath) -> HandlerResult {
-    change(&ctx, path.zone_id, Request::Confirm).await
+    let adds_ds = match ctx.query.get("step") {
+        None => None,
+        Some("ds_added") => Some(true),
+        Some("ds_removed") => Some(false),
+        Some(_) => return Err(ApiError::bad_request("step must be ds_added or ds_removed")),
+    };
+    let key_tag = ctx.query.get("key_tag").map(str::parse).transpose();
+    let key_tag = key_tag.map_err(|_| ApiError::bad_request("key_tag must be a number from 0 to 65535"))?;
+    change(&ctx, path.zone_id, Request::Confirm, NamedStep { adds_ds, key_tag }).await
 }
 
 async fn confirm_key_loss(ctx: Ctx, ZonePath { zone_id }: ZonePath) -> HandlerResult {
-    let status = ctx.central(ConfirmKeyLoss { zone_id }).await?.into_inner();
+    let status = match is_forced(&ctx)? {
+        true => ctx.central(ForceKeyLoss { zone_id }).await?.into_inner(),
+        false => ctx.central(ConfirmKeyLoss { zone_id }).await?.into_inner(),
+    };
     Ok(json(&mut HttpResponse::Ok(), &View::of(zone_id, &status)))
 }
 

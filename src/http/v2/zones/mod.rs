@@ -27,8 +27,9 @@ use serde::Serialize;
 
 use self::view::ZoneView;
 use super::collection::Collection;
-use super::{HandlerResult, method_not_allowed, no_subresource, no_such_path};
+use super::{HandlerResult, is_forced, method_not_allowed, no_subresource, no_such_path};
 use crate::actors::central::api::details::FindSigningStates;
+use crate::actors::central::api::parent::ForceCreateZone;
 use crate::actors::central::api::propagation::GetPropagation;
 use crate::actors::central::api::zones::{DeleteZone, FindZones, GetZone, GetZoneNameservers, UpdateZone};
 use crate::domain::page::{ZoneFilter, ZoneSortKey};
@@ -67,6 +68,7 @@ pub(super) fn routes(routes: &mut Routes) {
         .post(create, || {
             Operation::new("createZone", "Creates a zone")
                 .takes(Body::create::<ZoneView<'_>>(body::NEW_ZONE.specs()))
+                .with(Parameter::Force)
                 .answers::<ZoneView<'_>>(201)
                 .located()
                 .answers::<ZoneView<'_>>(202)
@@ -108,7 +110,11 @@ pub(super) fn routes(routes: &mut Routes) {
 }
 
 async fn create(ctx: Ctx, object: Object) -> HandlerResult {
-    let zone = ctx.central(body::new_zone(&object)?).await?;
+    let request = body::new_zone(&object)?;
+    let zone = match is_forced(&ctx)? {
+        true => ctx.central(ForceCreateZone(request)).await?.into_inner(),
+        false => ctx.central(request).await?,
+    };
     let mut response = HttpResponse::build(accepted_if_pending(&zone, StatusCode::CREATED));
     Link::zone(&ctx.base, zone.id).locate(&mut response);
     Ok(json(&mut response, &ZoneView::of(&zone, &ctx.base)))

@@ -152,6 +152,21 @@ pub(crate) async fn doubtful_signatures(
     Ok(found)
 }
 
+/// A zone that keeps a key because of its parent, with the reason.
+pub(crate) async fn postponed_key_removal(
+    tx: &mut dyn Tx,
+    now: Timestamp,
+) -> Result<Option<(Name, String)>, StoreError> {
+    // Such a zone is checked at least hourly, so the index of `due_at` skips nearly all others.
+    let sql = "SELECT z.name, d.state FROM dnssec_zones d CROSS JOIN zones z WHERE z.id = d.zone_id AND d.due_at < $1 \
+               AND d.state LIKE '%\"parent_objection\":[%' AND z.deleted || '' = '0' AND z.action <> 'DELETE' LIMIT 1";
+    let Some(mut row) = tx.row(sql, args![now.plus(Duration::from_secs(7200))]).await? else {
+        return Ok(None);
+    };
+    let (name, state): (Name, State) = (row.name("name")?, row.json("state")?);
+    Ok(state.objection().map(|reason| (name, reason.to_owned())))
+}
+
 pub(crate) async fn has_primary_zone(tx: &mut dyn Tx, pool: PoolId) -> Result<bool, StoreError> {
     let sql = "SELECT 1 AS n FROM zones WHERE pool_id = $1 AND deleted = '0' AND kind = 'PRIMARY' LIMIT 1";
     Ok(tx.row(sql, args![pool]).await?.is_some())

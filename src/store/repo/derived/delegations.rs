@@ -68,6 +68,16 @@ pub(crate) async fn child_names(tx: &mut dyn Tx, zone: ZoneId) -> Result<Vec<Nam
     read_names(tx.rows(sql, args![zone]).await?)
 }
 
+/// A zone's direct child of this name, if it is a secondary zone.
+pub(crate) async fn secondary_child(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    name: &Name,
+) -> Result<Option<ZoneId>, StoreError> {
+    let sql = "SELECT id FROM zones WHERE name_key = $1 AND parent_id = $2 AND deleted = '0' AND kind = 'SECONDARY'";
+    tx.row(sql, args![name.key(), zone]).await?.map(|mut row| row.id("id")).transpose()
+}
+
 /// The names of hosted zones at which the generations after `after` changed a recordset that a delegation depends on.
 /// A DNAME affects the names below it, so a change of one returns all children.
 pub(crate) async fn changed_names(

@@ -21,7 +21,7 @@ use crate::domain::dnssec::key::Secret;
 use crate::domain::dnssec::lifecycle::Lifecycle;
 use crate::domain::dnssec::schedule::{CLOCK_TOLERANCE, URGENT};
 use crate::domain::dnssec::served::Obstacle;
-use crate::domain::ids::ZoneId;
+use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::service::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
@@ -45,11 +45,30 @@ pub(crate) struct State {
     /// What the last check of the name servers found.
     #[serde(default)]
     pub(crate) obstacle: Option<Obstacle>,
+    /// Why the parent has kept a step from removing keys, with the revision of the wait that followed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) parent_objection: Option<(u64, String)>,
+    /// The revision of the wait after a forced confirmation. The parent is not asked at its end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) forced_wait: Option<u64>,
 }
 
 impl State {
     pub(crate) const fn new(lifecycle: Lifecycle) -> Self {
-        Self { lifecycle, signed: None, error: None, obstacle: None }
+        Self {
+            lifecycle,
+            signed: None,
+            error: None,
+            obstacle: None,
+            parent_objection: None,
+            forced_wait: None,
+        }
+    }
+
+    /// Why the parent holds up the present step.
+    pub(crate) fn objection(&self) -> Option<&str> {
+        let (revision, reason) = self.parent_objection.as_ref()?;
+        (*revision == self.lifecycle.revision).then_some(reason.as_str())
     }
 
     /// A name server on which the zone, whose name is `apex`, fails validation.
@@ -93,6 +112,17 @@ impl Signed {
 pub(crate) async fn get(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<State>, StoreError> {
     let row = tx.row("SELECT state FROM dnssec_zones WHERE zone_id = $1", args![zone]).await?;
     row.map(|mut row| row.json("state")).transpose()
+}
+
+/// The state of the project's last deleted zone of this name, if that was signed and is not purged.
+pub(crate) async fn of_last_deleted(
+    tx: &mut dyn Tx,
+    project: &ProjectId,
+    name: &Name,
+) -> Result<Option<State>, StoreError> {
+    let sql = "SELECT state FROM dnssec_zones WHERE zone_id = (SELECT id FROM zones WHERE name_key = $1 \
+               AND project_id = $2 AND deleted <> '0' AND deleted_at IS NOT NULL ORDER BY deleted_at DESC LIMIT 1)";
+    tx.row(sql, args![name.key(), project]).await?.map(|mut row| row.json("state")).transpose()
 }
 
 /// The states of those of these zones that have one.

@@ -1,0 +1,121 @@
+//! Asks a zone's parent before a change could publish the zone without the key that its DS records name.
+//!
+//! A handler first gets an [`Answer`] from [`CentralService::ask_parent`]. Its transaction then judges the change by that
+//! answer, with the rules of [`crate::domain::zone::parent::key_check`]. So a repeated request gets its stored reply, and
+//! an error such as a duplicate name comes first.
+//!
+//! Invariants:
+//! - No transaction is open during a lookup.
+//! - A lookup that gets no turn fails the request, so that load never skips the check.
+//! - A refusal depends on no deleted zone of another project, and names no zone or record of another project.
+
+mod hosted;
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+pub(crate) use self::hosted::{admit, expect_valid_children};
+use crate::actors::central::CentralService;
+use crate::actors::central::api::parent::DS_CONFLICT;
+use crate::actors::worker::api::parent::AskParent;
+use crate::config::Settings;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
+use crate::domain::zone::parent::key_check::Answer;
+use crate::domain::zone::parent::{self, Parent};
+use crate::sync::fair_limit::{FairLimit, Limits};
+use crate::transport::{Cx, Fault, Open};
+
+/// Half of a worker's default permits. Each waiting lookup belongs to a request or a job, which have their own limits.
+const LIMITS: Limits = Limits { running: 32, ..Limits::NONE };
+/// A tenant chooses the servers that are asked, so a project gets at most 160 lookups a second. A client that sends one
+/// request after the other never waits for a turn.
+const PAUSE: Duration = Duration::from_millis(100);
+/// The time limit for a lookup's turn, and again for the worker's reply.
+pub(crate) const MAX_WAIT: Duration = Duration::from_secs(20);
+
+/// The resolvers that find the parents' servers, and the turns of the lookups.
+#[derive(Debug, Clone)]
+pub(crate) struct ParentLookups {
+    resolvers: Vec<HostPort>,
+    turns: FairLimit,
+}
+
+impl ParentLookups {
+    pub(crate) fn new(Settings { delegation, dnssec, .. }: &Settings) -> Self {
+        let resolvers =
+            if delegation.resolvers.is_empty() { &dnssec.resolvers } else { &delegation.resolvers };
+        Self {
+            resolvers: resolvers.iter().map(|at| HostPort::new(at.ip().to_string(), at.port())).collect(),
+            turns: FairLimit::with_reserve(LIMITS),
+        }
+    }
+
+    pub(crate) fn has_resolvers(&self) -> bool {
+        !self.resolvers.is_empty()
+    }
+
+    /// Whether the parent of this zone is asked.
+    pub(crate) fn covers(&self, zone: &Name) -> bool {
+        self.has_resolvers() && !parent::is_private(zone)
+    }
+}
+
+/// The refusal of a change for an objection of the check.
+pub(super) fn expect_no(objection: Option<String>) -> Result<(), Fault> {
+    objection.map_or(Ok(()), |text| Err(Fault::conflict(DS_CONFLICT, text)))
+}
+
+impl CentralService {
+    /// Returns what the parent publishes for `zone`. Fails only if the lookup gets no turn.
+    pub(crate) async fn ask_parent(&self, cx: &Cx, zone: &Name, force: bool) -> Result<Answer, Fault> {
+        self.ask_parent_within(cx, zone, force, MAX_WAIT).await
+    }
+
+    /// Like [`Self::ask_parent`]. An answer that takes longer than `limit` is unknown.
+    pub(crate) async fn ask_parent_within(
+        &self,
+        cx: &Cx,
+        zone: &Name,
+        force: bool,
+        limit: Duration,
+    ) -> Result<Answer, Fault> {
+        if force {
+            return Ok(Answer::Forced);
+        } else if !self.parents.lookups.covers(zone) {
+            return Ok(Answer::NotAsked);
+        }
+        // Each wait leaves the request time for its transaction.
+        let deadline = Instant::now() + MAX_WAIT.min(cx.remaining() / 2);
+        let turn = self.parents.lookups.turns.acquire(&cx.caller.project, deadline).await.map_err(|_| {
+            Fault::unavailable("parent_lookups_busy", "Too many parent zones are being asked; retry later")
+        })?;
+        let found = self.look_up_parent(cx, zone, limit.min(cx.remaining() / 2)).await;
+        turn.release_after(PAUSE);
+        Ok(match found {
+            // The top-level domain does not exist.
+            Ok(parent) if parent.servers.is_empty() && parent.name.is_root() => Answer::NotAsked,
+            Ok(parent) => Answer::Found(parent),
+            Err(reason) => {
+                tracing::info!(%zone, reason, "failed to ask the parent zone for its DS records");
+                Answer::Unknown(reason)
+            }
+        })
+    }
+
+    /// Has a worker ask the parent. The caller limits the rate. The error is for the zone's owner.
+    pub(crate) async fn look_up_parent(
+        &self,
+        cx: &Cx,
+        zone: &Name,
+        limit: Duration,
+    ) -> Result<Parent, String> {
+        let request = AskParent { resolvers: self.parents.lookups.resolvers.clone(), zone: zone.clone() };
+        let reply = self.worker.call(&cx.as_system().within(limit), request).await;
+        reply.map_or_else(
+            |fault| Err(format!("the request to a worker failed ({})", fault.kind)),
+            Open::into_inner,
+        )
+    }
+}
