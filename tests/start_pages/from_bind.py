@@ -93,7 +93,7 @@ def leave_the_guide(host: Host) -> None:
     host.run("""sed -i 's/^resolvers = .*/resolvers = ["127.0.0.1:9"]/' /etc/ordain/ordain.toml""")
     host.run("systemctl restart ordain")
     host.run("ordain zone delegation site1.org", "could not be checked: the configured resolvers", status=1)
-    host.run("ordain zone import --from 127.0.0.1 lab.example.org", "(?s)at the registrar yourself.*COMPLETE")
+    host.run("ordain zone import --from 127.0.0.1 lab.example.org", "(?s)(?=.*at the registrar yourself).*COMPLETE")
 
 
 def skip_the_keys(estate: Estate) -> None:

@@ -91,6 +91,7 @@ def confirm_too_early(host: Host) -> None:
     objection = "The parent org. has the DS record"
     host.run("ordain zone dnssec disable split.org --wait")
     host.run("ordain zone dnssec show split.org", "ds_removed", wait=True)
-    host.run(f"echo n | script -qec '{confirm}' /dev/null", f"(?s){objection}.*nothing was confirmed", status=1)
+    host.run(f"{confirm} --yes </dev/null", f"(?s){objection}.*--force", status=1)
+    host.run(f"{confirm} --step ds_added --force", "another step", status=1)
     host.run("ordain zone dnssec show split.org", "ds_removed")
-    host.run(f"{confirm} </dev/null", f"(?s){objection}.*next_step_waits_for +time")
+    host.run(f"{confirm} --step ds_removed --force", "next_step_waits_for +time")

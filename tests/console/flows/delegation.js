@@ -55,16 +55,24 @@ export function delegationTests() {
     });
   });
 
-  test('a confirmation that the parent contradicts is questioned', async () => {
+  test('a confirmation names its step, and one that the parent contradicts must be forced', async () => {
     const zone = await server.zone('doubted.example.');
     const json = { ...(await server.api('GET', `${zone}/dnssec`)), next_step: { action: 'Remove it', waits_for: 'ds_removed' } };
     await open(server, zone, async (page) => {
       await page.route('**/v2/**/dnssec', (route) => route.fulfill({ json }));
-      await page.route('**/delegation', (route) => route.fulfill({ json: { ds_objection: 'It is still there.' } }));
+      const queries = [];
+      await page.route(/dnssec\/confirm/, (route) => {
+        queries.push(new URL(route.request().url()).search);
+        const refusal = { code: 409, type: 'parent_ds_conflict', message: 'It is still there. To go on anyway, add --force' };
+        return route.fulfill(queries.length === 1 ? { status: 409, json: refusal } : { json });
+      });
       await click(page, 'DNSSEC', 'link');
       await click(page, 'The DS record is removed');
-      await shows(page.getByRole('dialog'), 'It is still there.');
-      await shows(page, 'Confirm anyway');
+      await click(page, 'Confirm');
+      await shows(page, 'It is still there.');
+      await click(page, 'Confirm anyway');
+      await page.getByRole('dialog').waitFor({ state: 'detached' });
+      assert.deepEqual(queries, ['?step=ds_removed', '?step=ds_removed&force=true']);
     });
   });
 
@@ -77,15 +85,13 @@ export function delegationTests() {
     }
   });
 
-  test('a DS record stops an import until it is forced, and an unknown delegation does not', async () => {
+  test('the server refuses a signed file until the import is forced', async () => {
     await open(server, '/zones', async (page) => {
-      await page.route(/delegation\?name=signed/, (route) => route.fulfill({ json: { parent: { ds: ['1 13 2 AB'] }, error: null } }));
-      await page.route(/delegation\?name=silent/, (route) => route.fulfill({ json: { parent: null, error: 'No answer.' } }));
+      const signed = `${zoneFile('signed.example.', '')}\n@ RRSIG SOA 13 2 300 20270107000000 20261217000000 1 signed.example. AQID\n`;
       await shows(page, 'New zone');
-      await dropFiles(page, { 'signed.zone': zoneFile('signed.example.', ''), 'silent.zone': zoneFile('silent.example.', '') });
-      await shows(page, 'The parent of signed.example. has a DS record');
-      await shows(page, 'Imported silent.zone');
-      await shows(page, 'No answer. Look for a DS record');
+      await dropFiles(page, { 'signed.zone': signed, 'plain.zone': zoneFile('plain.example.', '') });
+      await shows(page, 'the zone is signed with keys that were not given');
+      await shows(page, 'Imported plain.zone');
       assert.deepEqual((await server.api('GET', '/zones?name=signed.example.')).zones, []);
       await click(page, 'Import anyway');
       await shows(page, 'Imported signed.zone');

@@ -201,7 +201,7 @@ fn undo_edit(id: EditId, consent: Consent, Changing { wait, api }: Changing) -> 
 /// Creates the zone that `body` describes, with the records of `source` and by default its TTL.
 pub(in crate::cli::client) fn create_like(
     source: &str,
-    mut body: Value,
+    (url, mut body): (&'static str, Value),
     consent: Consent,
     Changing { wait, api }: Changing,
 ) -> anyhow::Result<()> {
@@ -211,7 +211,7 @@ pub(in crate::cli::client) fn create_like(
             fields.entry("ttl").or_insert_with(|| ttl.clone());
         }
         let edit = json!({"copy": {"name": body.get("name")}});
-        Review { client, consent, wait, edit, new_zone: Some(body) }.run(&[source]).await
+        Review { client, consent, wait, edit, new_zone: Some((url, body)) }.run(&[source]).await
     })
 }
 

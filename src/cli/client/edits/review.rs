@@ -51,8 +51,8 @@ pub(in crate::cli::client) struct Review<'a> {
     pub(in crate::cli::client) wait: bool,
     /// The body of each request for a plan.
     pub(in crate::cli::client) edit: Value,
-    /// The body that creates the zone of a plan that has none.
-    pub(in crate::cli::client) new_zone: Option<Value>,
+    /// The path and the body of the request that creates the zone of a plan that has none.
+    pub(in crate::cli::client) new_zone: Option<(&'static str, Value)>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
@@ -226,8 +226,8 @@ impl Review<'_> {
             }
             return Ok(());
         }
-        let body = self.new_zone.clone().context("the plan names no zone")?;
-        let zone = self.client.call::<Zone>(Method::POST, "/zones", Some(body)).await?;
+        let (url, body) = self.new_zone.clone().context("the plan names no zone")?;
+        let zone = self.client.call::<Zone>(Method::POST, url, Some(body)).await?;
         crate::cli::client::zones::zone::print_warnings(self.client, &zone).await;
         (outcome.zone_id, outcome.status) = (Some(zone.id.clone()), Status::Created);
         self.send(outcome, false, None).await.context("the zone was created, but its records were not copied")

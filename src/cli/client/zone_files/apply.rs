@@ -27,7 +27,6 @@ use crate::cli::client::api::refusal::Refusal;
 use crate::cli::client::api::resources::Applied;
 use crate::cli::client::edits::plan::Plan;
 use crate::cli::client::output::{items, printable, table, text};
-use crate::cli::client::zones::delegation;
 use crate::cli::client::{Changing, Client, names, path, print_note};
 
 /// The exit code of `--exit-code` if a zone differed. The codes 1 and 2 already mean failure and wrong usage.
@@ -251,11 +250,10 @@ impl<'a> Run<'a> {
         }
         self.ensure_no_warnings("nothing was changed")?;
         let Some(id) = &plan.zone_id else {
-            delegation::expect_matching_ds(self.client, &local, &Map::new()).await?;
             if dry_run {
                 return Ok(("PLANNED", format!("a new zone: {}", plan.summary.describe())));
             }
-            let task = files::import(self.client, &local, Some(name), &Map::new()).await?;
+            let task = files::import(self.client, &local, Some(name), &Map::new(), false).await?;
             self.show_further(&local, local.remarks_in(task.findings(), rules).warnings);
             ensure!(task.is_complete(), "{}", local.localized(task.message()));
             let hidden = files::hidden_in_parent(self.client, &task, &self.request.reading).await;

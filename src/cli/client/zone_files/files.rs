@@ -79,9 +79,11 @@ pub(in crate::cli::client) async fn import(
     local: &LocalZone<'_>,
     name: Option<&str>,
     dnssec: &Map<String, Value>,
+    force: bool,
 ) -> anyhow::Result<Reply<Task>> {
-    let query = name.map(|name| format!("?name={}", encoded(name))).unwrap_or_default();
-    let url = format!("{IMPORTS}{query}");
+    let mut query = Vec::from_iter(name.map(|name| format!("name={}", encoded(name))));
+    query.extend(force.then(|| String::from("force=true")));
+    let url = if query.is_empty() { IMPORTS.to_owned() } else { format!("{IMPORTS}?{}", query.join("&")) };
     let task: Reply<Started> = if dnssec.is_empty() {
         client.upload_zone_file(&url, local.content()).await?
     } else {

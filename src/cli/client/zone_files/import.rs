@@ -1,8 +1,6 @@
 //! `ordain zone import`.
 //!
-//! Invariants:
-//! - The parent is asked before a zone is sent, because a name server may answer for the zone as soon as it exists.
-//! - A failure of one zone does not stop the others.
+//! Invariant: a failure of one zone does not stop the others.
 
 use std::path::{Path, PathBuf};
 
@@ -19,7 +17,6 @@ use super::local::{LocalZone, Reading, Remarks};
 use super::shared_warnings::SharedWarnings;
 use super::source::{Source, SourceOptions};
 use crate::cli::client::output::table;
-use crate::cli::client::zones::delegation;
 use crate::cli::client::zones::keys::{self, ForeignKeys};
 use crate::cli::client::{Changing, Client, names};
 use crate::cli::format_error_chain;
@@ -51,7 +48,7 @@ struct Request {
     /// Sign the zone from its first version on, with this denial type. With keys, the default is that of the file.
     #[arg(long, value_parser = PossibleValuesParser::new(Denial::NAMES))]
     denial: Option<String>,
-    /// Import a zone even if its parent has a DS record that names none of the given keys.
+    /// Import a zone even if a DS record may name a key that was not given.
     #[arg(long)]
     force: bool,
     /// Create each zone in the project that its file from a local copy names. Needs the admin role.
@@ -130,10 +127,8 @@ impl Run<'_> {
         let (dnssec, mut rules) = (self.signing_of(&local)?, Rules::default());
         rules.is_signed = !dnssec.is_empty();
         local.admit(rules.clone(), &mut remarks.warnings)?;
-        if !self.request.force {
-            delegation::expect_matching_ds(client, &local, &dnssec).await?;
-        }
-        let task = files::import(client, &local, local.name.as_ref().map(Name::as_str), &dnssec).await?;
+        let name = local.name.as_ref().map(Name::as_str);
+        let task = files::import(client, &local, name, &dnssec, self.request.force).await?;
         task_json.clone_from(&task.json);
         *remarks = local.remarks_in(task.findings(), rules);
         remarks.warnings.extend(files::hidden_in_parent(client, &task, reading).await);

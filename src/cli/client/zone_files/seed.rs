@@ -33,7 +33,9 @@ pub(in crate::cli) async fn import(
     let client = connection.client()?;
     let reading = Reading::including(include_root);
     let local = LocalZone::read(file, None, &reading)?.with_soa();
-    let task = files::import(&client, &local, local.name.as_ref().map(Name::as_str), &Map::new()).await?;
+    // No resolver is sent to a server for development, so it may serve a signed zone's file unsigned.
+    let task =
+        files::import(&client, &local, local.name.as_ref().map(Name::as_str), &Map::new(), true).await?;
     ensure!(task.is_complete(), "{}", local.localized(&with_own_advice(task.message())));
     let [_, warnings] = task.findings();
     for warning in warnings.listed {

@@ -9,7 +9,6 @@ use ordain::domain::dnssec::{Algorithm, Denial, Role, Scheme};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::delegation;
 use super::keys::ForeignKeys;
 use crate::cli::client::api::reply::Reply;
 use crate::cli::client::output::{Column, fields, printable, table, text};
@@ -50,6 +49,9 @@ pub(in crate::cli) enum DnssecRequest {
         /// Stop publishing the keys of another signer.
         #[arg(long, conflicts_with = "extra_dnskeys")]
         no_extra_dnskeys: bool,
+        /// Remove an extra key even if the parent's DS record names it.
+        #[arg(long)]
+        force: bool,
         #[command(flatten)]
         options: Changing,
     },
@@ -57,6 +59,9 @@ pub(in crate::cli) enum DnssecRequest {
     Disable {
         /// The zone's name or id.
         zone: String,
+        /// If no DS record was offered yet, remove the keys even though the parent has one.
+        #[arg(long)]
+        force: bool,
         #[command(flatten)]
         options: Changing,
     },
@@ -77,7 +82,13 @@ pub(in crate::cli) enum DnssecRequest {
         /// After a restore: also give up the keys that only the name servers have, and publish the zone.
         #[arg(long)]
         key_loss: bool,
-        /// On a terminal, do not ask if the parent zone shows other DS records.
+        /// Fail unless the zone waits for this step.
+        #[arg(long, value_parser = ["ds_added", "ds_removed"], conflicts_with = "key_loss")]
+        step: Option<String>,
+        /// Confirm even if the parent zone shows other DS records, or cannot be asked.
+        #[arg(long)]
+        force: bool,
+        /// Has no effect, because the command asks no question.
         #[arg(long)]
         yes: bool,
         #[command(flatten)]
@@ -104,11 +115,23 @@ struct Key {
 }
 
 impl DnssecRequest {
+    fn query(&self) -> String {
+        match self {
+            Self::Confirm { step: Some(step), force, .. } => format!("?step={step}&force={force}"),
+            Self::Confirm { force: true, .. }
+            | Self::Enable { force: true, .. }
+            | Self::Disable { force: true, .. } => String::from("?force=true"),
+            _ => String::new(),
+        }
+    }
+
     pub(in crate::cli::client) fn run(self) -> anyhow::Result<()> {
-        let yes = matches!(self, Self::Confirm { yes: true, .. });
+        let query = self.query();
         let (zone, Changing { wait, api }, method, action, mut body) = match self {
             Self::Show { zone, api } => (zone, Changing { wait: false, api }, Method::GET, "", None),
-            Self::Enable { zone, denial, algorithm, key_scheme, foreign, no_extra_dnskeys, options } => {
+            Self::Enable {
+                zone, denial, algorithm, key_scheme, foreign, no_extra_dnskeys, options, ..
+            } => {
                 let extra = no_extra_dnskeys.then(|| json!([]));
                 let mut body = json!({
                     "enabled": true, "denial": denial, "algorithm": algorithm, "key_scheme": key_scheme,
@@ -125,7 +148,7 @@ impl DnssecRequest {
                 }
                 (zone, options, Method::PUT, "", Some(body))
             }
-            Self::Disable { zone, options } => {
+            Self::Disable { zone, options, .. } => {
                 (zone, options, Method::PUT, "", Some(json!({"enabled": false})))
             }
             Self::Rollover { zone, role, options } => {
@@ -140,10 +163,8 @@ impl DnssecRequest {
             .for_each(|body| body.retain(|_, value| !value.is_null()));
         api.run(async |client| {
             let zone = client.zone(&zone).await?.path();
-            if action == "/confirm" {
-                delegation::check_confirmation(client, &zone, yes).await?;
-            }
-            let mut status = client.call::<Status>(method, &format!("{zone}/dnssec{action}"), body).await?;
+            let mut status =
+                client.call::<Status>(method, &format!("{zone}/dnssec{action}{query}"), body).await?;
             if wait {
                 client.until_propagated(&zone).await?;
                 status = client.get(&format!("{zone}/dnssec")).await?;

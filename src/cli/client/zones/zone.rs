@@ -68,6 +68,9 @@ pub(in crate::cli) enum ZoneRequest {
         /// Copy this zone's records and TTL, with its names and targets renamed. Prints the plan, and asks.
         #[arg(long, value_name = "ZONE", conflicts_with = "masters")]
         like: Option<String>,
+        /// Create the zone even if its parent may have a DS record for it.
+        #[arg(long)]
+        force: bool,
         #[command(flatten)]
         consent: Consent,
         #[command(flatten)]
@@ -148,7 +151,18 @@ impl ZoneRequest {
                 zone_list::print(client, name.as_deref()).await
             }),
             Self::Show { zone, api } => api.run(async |client| zone_list::show(client, &zone).await),
-            Self::Create { name, email, ttl, description, masters, tsig_key, like, consent, options } => {
+            Self::Create {
+                name,
+                email,
+                ttl,
+                description,
+                masters,
+                tsig_key,
+                like,
+                force,
+                consent,
+                options,
+            } => {
                 let key = tsig_key.map(|file| TsigFile::read(&file, None)).transpose()?;
                 let name = names::new_zone(&name)?;
                 let email =
@@ -162,12 +176,13 @@ impl ZoneRequest {
                     }
                 };
                 body.as_object_mut().into_iter().for_each(|body| body.retain(|_, value| !value.is_null()));
+                let url = if force { "/zones?force=true" } else { "/zones" };
                 if let Some(source) = like {
-                    return bulk::create_like(&source, body, consent, options);
+                    return bulk::create_like(&source, (url, body), consent, options);
                 }
                 ensure!(!consent.dry_run, "--dry-run needs --like");
                 options.api.run(async |client| {
-                    let mut zone = client.call::<Zone>(Method::POST, "/zones", Some(body)).await?;
+                    let mut zone = client.call::<Zone>(Method::POST, url, Some(body)).await?;
                     if let Some(key) = &key {
                         let context = "the zone was created without its key; add that with `ordain zone set`";
                         use_key(client, &zone, key).await.context(context)?;

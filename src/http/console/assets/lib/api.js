@@ -43,6 +43,9 @@ const PROXY_ADVICE = {
 const plain = (message) => (message === 'forbidden' ? NO_PERMISSION
   : inConsoleTerms(message).replace(/^Provided object is not valid\. Got an? \w+ error with message /, ''));
 
+/** Starts the last sentence of a refusal that `force` overrides. */
+export const HOW_TO_FORCE = 'To go on anyway';
+
 export class ApiError extends Error {
   /**
    * @param {number} status 0 if there was no response.

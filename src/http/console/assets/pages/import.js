@@ -1,7 +1,7 @@
 // Imports zone files or applies them to their zones, and shows their errors and warnings at their lines.
 
 /** @import {Finding, Findings, Page, Plan, Zone} from '../../types.js' */
-import { finished, request } from '../lib/api.js';
+import { HOW_TO_FORCE, finished, request } from '../lib/api.js';
 import { fill, h, icon } from '../lib/dom.js';
 import { absolute, count } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
@@ -92,21 +92,12 @@ async function report(file, { errors = [], warnings = [], total_errors: errorCou
 const zoneLink = (id) => h('a', { class: 'button small', href: `#/zones/${id}` }, 'Open the zone');
 
 /**
- * Asks the parent of a new zone for its records. A failure must not stop the import.
- * @param {string} name
- * @returns {Promise<{parent: {name: string, ds: string[], usable_ds?: string[]} | null, error: string | null}>}
- */
-const askParent = (name) => request('GET', 'v2/delegation', { query: { name } })
-  .catch(() => ({ parent: null, error: 'The delegation could not be checked.' }));
-
-/**
- * @param {string} zone
+ * The server's refusal of a zone that would fail validation, without its advice on how to force the import.
+ * @param {string} message
  * @param {() => unknown} force
  */
-const signedElsewhere = (zone, force) => notice('bad',
-  h('div', {}, `Nothing was imported. The parent of ${zone} has a DS record, so validating resolvers would reject the zone without its keys.`,
-    h('small', {}, 'Bring the keys with ', h('code', {}, 'ordain zone import --key-dir DIR'),
-      ', or remove the DS record at the registrar and wait for its TTL.')),
+const refusedForDs = (message, force) => notice('bad',
+  h('div', {}, `Nothing was imported. ${message.split(HOW_TO_FORCE)[0]}`),
   button('Import anyway', force, { class: 'small' }));
 
 /**
@@ -149,13 +140,13 @@ async function take(file, element, options) {
       if (isOnly && element.isConnected) review(plan);
     } else {
       fill(element, notice('busy', `Importing ${file.name}…`));
-      const asked = options.force ? null : await askParent(plan.zone_name ?? '');
-      if ((asked?.parent?.usable_ds ?? asked?.parent?.ds)?.length) {
-        fill(element, signedElsewhere(zone, () => take(file, element, { ...options, force: true })));
+      const importQuery = { name: plan.zone_name ?? '', force: options.force ? 'true' : '' };
+      const { id } = await request('POST', 'v2/zones/tasks/imports', { query: importQuery, body: file });
+      const task = await finished(`v2/zones/tasks/imports/${id}`, {});
+      if (task.status === 'ERROR' && task.message.includes(HOW_TO_FORCE)) {
+        fill(element, refusedForDs(task.message, () => take(file, element, { ...options, force: true })));
         return;
       }
-      const { id } = await request('POST', 'v2/zones/tasks/imports', { query: { name: plan.zone_name ?? '' }, body: file });
-      const task = await finished(`v2/zones/tasks/imports/${id}`, {});
       const { total_errors: errorCount, total_warnings: warningCount } = task;
       // The import stands even if the user may not read the zone's status.
       const status = task.zone_id && await request('GET', `v2/zones/${task.zone_id}/nameservers/status`).catch(() => null);
@@ -163,7 +154,6 @@ async function take(file, element, options) {
         ? notice('good', h('div', {}, `Imported ${file.name} as ${zone}`, warningCount ? h('small', {}, `With ${count(warningCount, 'warning')}`) : null),
           zoneLink(task.zone_id))
         : failed(`Nothing was imported. ${errorCount ? `${file.name} has ${count(errorCount, 'error')}.` : `${file.name}: ${task.message}`}`),
-      asked?.error && notice('warn', `${asked.error} Look for a DS record at the registrar yourself.`),
       hiddenInParent(status?.warnings),
       await withFindings(task));
     }

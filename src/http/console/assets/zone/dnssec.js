@@ -1,6 +1,7 @@
 // The DNSSEC switch, the DS records for the registrar, and the keys.
 
 /** @import {Dnssec, ZonePage} from '../../types.js' */
+import { ApiError, HOW_TO_FORCE } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { time } from '../lib/format.js';
 import { live } from '../lib/live.js';
@@ -26,7 +27,7 @@ export function dnssecBadge(state) {
   return tone ? badge(text, tone) : h('span', { class: 'hint' }, text);
 }
 
-/** @typedef {(method: string, path: string, body?: object) => Promise<void>} Send */
+/** @typedef {(method: string, path: string, body?: object, query?: Record<string, string | undefined>) => Promise<void>} Send */
 
 /**
  * @param {Dnssec} dnssec
@@ -53,24 +54,32 @@ function toggle({ enabled, state }, send) {
 
 /**
  * @param {NonNullable<Dnssec['next_step']>} step
+ * @param {Dnssec['ds']} ds
  * @param {Send | false} send False if the user may only look.
- * @param {ZonePage['call']} call
  */
-function nextStep({ action, at, waits_for: waitsFor }, send, call) {
+function nextStep({ action, at, waits_for: waitsFor }, ds, send) {
   const label = { ds_added: 'The DS record is in place', ds_removed: 'The DS record is removed' }[waitsFor ?? ''];
   const claim = waitsFor === 'ds_added' ? 'has exactly the DS records shown here' : 'no longer has the old DS record';
-  const confirm = async () => {
-    // If the parent cannot be asked, the user's word counts.
-    const objection = (await call('GET', '/delegation').catch(() => null))?.ds_objection;
+  // The zone may reach another step while the dialog is open, so the request names the one that was shown.
+  const query = { step: waitsFor ?? '', key_tag: ds[0]?.split(' ').at(-4) };
+  const confirm = (/** @type {string} */ objection) => {
     ask({ title: 'Confirm the parent zone', label: objection ? 'Confirm anyway' : 'Confirm', danger: !!objection }, [
       objection && notice('bad', objection),
       h('p', {}, `Confirm only if the parent zone ${claim}. Otherwise validating resolvers may reject this zone.`),
-    ], () => send && send('POST', '/confirm'));
+    ], async (close) => {
+      try {
+        if (send) await send('POST', '/confirm', undefined, { ...query, force: objection ? 'true' : '' });
+      } catch (error) {
+        if (!(error instanceof ApiError && error.type === 'parent_ds_conflict')) throw error;
+        close();
+        confirm(error.message.split(HOW_TO_FORCE)[0] ?? error.message);
+      }
+    });
   };
   return notice(label ? 'warn' : '',
     h('div', {}, h('strong', {}, 'Next: '), action, at && h('small', {}, 'Due ', time(at)),
       waitsFor === 'nameservers' && h('small', {}, 'Waits for all name servers.')),
-    label && send && button(label, confirm, { 'data-key': 'confirm' }));
+    label && send && button(label, () => confirm(''), { 'data-key': 'confirm' }));
 }
 
 /**
@@ -117,8 +126,8 @@ function registrarFields(record, keys) {
 /** @param {ZonePage} page */
 export function dnssecTab({ session, call, changed, signal }) {
   /** @type {Send} */
-  const send = async (method, path, body) => {
-    await call(method, `/dnssec${path}`, { body });
+  const send = async (method, path, body, query) => {
+    await call(method, `/dnssec${path}`, { body, query });
     changed();
     region.reload();
   };
@@ -139,7 +148,7 @@ export function dnssecTab({ session, call, changed, signal }) {
         error && notice('bad', error),
         children.length > 0 && notice('warn', `These child zones need NS records here, or they fail validation: ${children.join(', ')}`),
         ...(dnssec.warnings ?? []).map((warning) => notice('warn', warning)),
-        step && nextStep(step, mayChange && send, call),
+        step && nextStep(step, ds, mayChange && send),
         extra.length > 0 && snippet('Keys of another signer', extra.join('\n')),
         ds.length > 0 && snippet(`DS record${ds.length > 1 ? 's' : ''} for your registrar`, ds.join('\n'))),
       ds.map((record) => registrarFields(record, dnssec.keys)),
