@@ -107,7 +107,7 @@ impl Key {
         }
     }
 
-    /// A key that another signer made. Its age counts from `now`.
+    /// A key that another signer made, and that was imported at `now`.
     pub(super) fn imported(record: Dnskey, role: Role, algorithm: Algorithm, now: Timestamp) -> Self {
         let Dnskey { flags, public, .. } = record;
         Self { id: Uuid::new_v4(), role, algorithm, public, created_at: now, flags: Some(flags) }

@@ -5,6 +5,7 @@ mod clocks;
 mod delegations;
 mod family;
 pub(crate) mod model;
+mod imported_keys;
 mod move_in;
 mod parent;
 mod served;

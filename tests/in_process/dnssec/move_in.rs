@@ -21,7 +21,7 @@ pub(super) const CHILD_DS: &str =
     "60795 15 2 51e39dc5fc6818d24f00b4cc1bbdd612689eaa468a1de8b2aa9a2d1eeb3de74a";
 
 /// The data of the DNSKEY record for the Ed25519 key that `seed` makes.
-pub(super) fn public(seed: u8, flags: u16) -> String {
+pub(super) pub(super) fn public(seed: u8, flags: u16) -> String {
     let pair = Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap();
     format!("{flags} 3 15 {}", BASE64.encode(pair.public_key()))
 }
@@ -30,7 +30,7 @@ pub(super) fn private(seed: u8) -> String {
     format!("Private-key-format: v1.3\nAlgorithm: 15 (ED25519)\nPrivateKey: {}\n", BASE64.encode([seed; 32]))
 }
 
-fn files(seed: u8, flags: u16) -> Value {
+pub(super) fn files(seed: u8, flags: u16) -> Value {
     json!({"dnskey": format!("; a comment\n{ZONE} 300 IN DNSKEY {}\n", public(seed, flags)), "private": private(seed)})
 }
 
@@ -47,7 +47,7 @@ pub(super) async fn finished(world: &World, task: Reply) -> Value {
     world.api().read(&format!("{IMPORTS}/{}", task.id())).await
 }
 
-async fn sign(world: &World, zone: &str, mut body: Value) -> Reply {
+pub(super) async fn sign(world: &World, zone: &str, mut body: Value) -> Reply {
     body["enabled"] = true.into();
     world.api().in_zone(zone).put("/dnssec", &body).await
 }

@@ -103,12 +103,13 @@ impl CentralService {
             error: held.or_else(|| error(&state, &zone.name, self.clock.now())),
             undelegated: sources::undelegated(tx, zone.id).await?,
         };
+        let pause = lifecycle.why_no_rollover(&self.dnssec.policy()).filter(|_| lifecycle.enabled);
         Ok(Signing {
             status,
             warnings,
             extra: lifecycle.extra.iter().map(ToString::to_string).collect(),
             may_have_ds: lifecycle.may_have_ds(),
-            pause: lifecycle.pause().filter(|_| lifecycle.enabled).map(str::to_owned),
+            pause: pause.map(str::to_owned),
         })
     }
 
