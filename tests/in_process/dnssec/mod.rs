@@ -6,6 +6,7 @@ mod delegations;
 mod family;
 pub(crate) mod model;
 mod imported_keys;
+mod lowered_ttls;
 mod move_in;
 mod parent;
 mod served;

@@ -31,6 +31,7 @@ use crate::domain::zone::parent::key_check::Answer;
 use crate::domain::zone::serial_check::quiet_time;
 use crate::store::repo::dnssec::{self, Signed, State, owners};
 use crate::store::repo::identity;
+use crate::store::repo::zones::lowered_ttls;
 use crate::store::repo::{fences, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
@@ -171,7 +172,8 @@ async fn observe_servers(
             let signed = dnssec::get(tx, polled).await?.and_then(|state| state.signed);
             let mut at = *at;
             at.policy.margin += unpolled_lag(tx, polled, at.now).await?;
-            lifecycle.reached_servers(signed.map_or(MAX_CACHE_SECONDS, |signed| signed.greatest_ttl), &at);
+            let ttl = signed.map_or(MAX_CACHE_SECONDS, |signed| signed.greatest_ttl);
+            lifecycle.reached_servers(ttl.max(lowered_ttls::remaining(tx, polled, at.now).await?), &at);
         }
         // Caches have been given wrong answers, so their time starts again once the server is corrected.
         Wait::Time(_) if has_fault && lifecycle.enabled => {
