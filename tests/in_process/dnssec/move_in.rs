@@ -21,7 +21,7 @@ pub(super) const CHILD_DS: &str =
     "60795 15 2 51e39dc5fc6818d24f00b4cc1bbdd612689eaa468a1de8b2aa9a2d1eeb3de74a";
 
 /// The data of the DNSKEY record for the Ed25519 key that `seed` makes.
-pub(super) pub(super) fn public(seed: u8, flags: u16) -> String {
+pub(super) fn public(seed: u8, flags: u16) -> String {
     let pair = Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap();
     format!("{flags} 3 15 {}", BASE64.encode(pair.public_key()))
 }
