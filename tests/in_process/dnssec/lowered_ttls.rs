@@ -84,7 +84,8 @@ fn time_since_the_change_is_deducted() {
 #[test]
 fn time_does_not_count_while_a_server_lacks_the_change() {
     run(async {
-        let spec = with_fewer_ticks().nameservers(2).configured(|config| config.worker.threshold_percentage = 50);
+        let spec =
+            with_fewer_ticks().nameservers(2).configured(|config| config.worker.threshold_percentage = 50);
         let (world, zone) = with_long_ttl(spec).await?;
         world.nameserver(2).behave(ServerBehaviour::Silent);
         change(&world, &zone, www(Some(60))).await;
