@@ -35,6 +35,8 @@ COMMANDS = [
     ("zone history --all", "merged"),
     # This site has no resolvers. The sentence comes from the server.
     ("zone delegation $zone || true", "The parent zone was not asked"),
+    # This site has no master for a secondary zone. The refusal comes from the server.
+    ("zone make-primary $zone || true", "PRIMARY already"),
     ("zone update-key create $zone acme", "secret"),
     ("zone update-key list $zone", "acme"),
     ("zone update-key delete $zone acme", ""),

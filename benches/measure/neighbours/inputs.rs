@@ -145,6 +145,7 @@ pub(super) fn all() -> Vec<Input> {
         input(Empty, "POST /v2/zones", 202, "120 labels, 100 attributes").body(zone),
         input(Empty, "PATCH /v2/zones/{zone_id}", 202, "100 attributes").body(|_| of(&json!({"attributes": attributes()}))),
         input(Empty, "POST /v2/zones/{secondary_zone}/tasks/xfr", 202, "a master that refuses"),
+        input(Empty, "POST /v2/zones/{secondary_zone}/tasks/make_primary", 409, "an empty zone").says("never transferred"),
         input(Empty, "PATCH /v2/reverse/floatingips/{floatingip_id}", 202, "a new reverse zone")
             .body(|_| of(&json!({"ptrdname": deep(0)}))),
         input(Empty, "POST /v2/tokens", 201, "4096 patterns").body(token),

@@ -8,6 +8,7 @@ pub(crate) mod key;
 pub(crate) mod key_file;
 pub(crate) mod lifecycle;
 pub(crate) mod lowered_ttl;
+pub(crate) mod masters_keys;
 pub(crate) mod move_in;
 pub(crate) mod newer_copy;
 pub(crate) mod owner;

@@ -211,7 +211,7 @@ macro_rules! store_suite {
                 newest_nameserver_state_wins, share_is_unique_per_project;
             refreshes: refresh_is_scheduled_once, refreshes_are_ordered_by_due_time,
                 only_the_lease_holder_moves_the_due_time, secondary_zone_is_withheld_until_transferred,
-                text_size_counts_one_zone;
+                text_size_counts_one_zone, zone_that_becomes_primary_keeps_its_published_version;
             names: tlds_are_stored, blacklist_patterns_are_stored, tsig_keys_are_stored,
                 create_context_is_loaded;
             tasks: jobs_are_seen_by_their_project, job_has_one_lease_holder,

@@ -10,6 +10,7 @@ use crate::domain::service::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::refreshes::{self, Refresh};
+use crate::store::repo::zones::make_primary;
 use crate::store::repo::{published, recordsets, zones};
 
 async fn secondary(bench: &Bench, name: &str) -> Zone {
@@ -170,4 +171,36 @@ pub async fn text_size_counts_one_zone(bench: Bench) {
     for (zone, expected) in [(filled.id, 2 * (12 + 13)), (empty.id, 0)] {
         assert_eq!(bench.read(|tx| Box::pin(recordsets::text_size(tx, zone))).await, expected);
     }
+}
+
+pub async fn zone_that_becomes_primary_keeps_its_published_version(bench: Bench) {
+    let old = &secondary(&bench, "example.org.").await;
+    let kinds = [RecordType::A, RecordType::Other(46), RecordType::Other(47)];
+    let sets = &kinds.map(|kind| set(old, "www.example.org.", kind, &["\\# 4 c0000201"]));
+    request_refresh(&bench, old.id, false, at(1)).await;
+    bench
+        .write(|tx| {
+            Box::pin(async move {
+                recordsets::insert_many(tx, sets).await?;
+                let mut zone = Zone { progress: old.progress.changed(), ..old.clone() };
+                make_primary::change_kind(tx, zone.id).await?;
+                make_primary::adopt_history(tx, zone.id).await?;
+                zones::update(tx, &mut zone, at(2)).await?;
+                make_primary::delete_signing_data(tx, &zone, at(2)).await
+            })
+        })
+        .await;
+    assert_eq!(get(&bench, old.id).await, None);
+    assert_eq!(bench.read(|tx| Box::pin(recordsets::page_after(tx, old, None, 10))).await.len(), 1);
+    let (kind, served) = bench
+        .read(|tx| {
+            Box::pin(async move {
+                let mut transfer = published::open(tx, old.id).await?.unwrap();
+                let rows = published::next_page(tx, &mut transfer, 10).await?;
+                let deleted = published::next_page(tx, &mut transfer, 10).await?;
+                Ok((transfer.zone.kind, rows.len() + deleted.len()))
+            })
+        })
+        .await;
+    assert_eq!((kind, served), (ZoneKind::Primary, 3));
 }

@@ -36,7 +36,7 @@ pub(crate) use self::signed_zones::signing;
 pub(crate) use self::workers::{audit, lists, refresh};
 pub use self::workers::{ixfr, propagation, status, work};
 pub use self::zone::zones;
-pub(crate) use self::zone::{apex, deleted_zones, parent, warnings, zone_status};
+pub(crate) use self::zone::{apex, deleted_zones, make_primary, parent, warnings, zone_status};
 pub use self::zone_files::{imports, tasks};
 use crate::actors::tables::tables;
 #[doc(hidden)]
@@ -76,6 +76,7 @@ tables! {
     leases,
     lists,
     lookups,
+    make_primary,
     neutron_ptrs,
     outbox,
     parent,

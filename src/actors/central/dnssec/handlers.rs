@@ -1,7 +1,7 @@
 //! Handlers for the DNSSEC messages that a zone's owner sends.
 
 use super::parent::{current_answer, may_remove_key};
-use super::{begin_version, check_pool, conflict, moment};
+use super::{begin_version, check_pool, conflict, expect_delegated_children, moment};
 use crate::actors::central::api::dnssec::FindDnssecEvents;
 use crate::actors::central::api::parent::{ChangeSigningAtStep, ForceKeyLoss, NamedStep};
 use crate::actors::central::api::signing::{ChangeSigning, ConfirmKeyLoss, GetSigning, Request, Signing};
@@ -21,7 +21,7 @@ use crate::domain::zone::generation::Generation;
 use crate::domain::zone::parent::key_check::{self, Answer};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
-use crate::store::repo::dnssec::{self, State, sources};
+use crate::store::repo::dnssec::{self, State};
 use crate::store::repo::{key_holds, pools};
 use crate::transport::{Cx, Fault, Handle, Open};
 
@@ -188,14 +188,8 @@ impl CentralService {
         if has_keys != had_keys {
             delegations::update_all(tx, zone, has_keys, at.now).await?;
         }
-        if has_keys
-            && !had_keys
-            && let Some(child) = sources::undelegated(tx, zone.id).await?.first()
-        {
-            let problem = format!(
-                "Signing would make the child zone {child} fail validation; add an NS recordset for it to this zone first"
-            );
-            return Err(conflict(problem).into());
+        if has_keys && !had_keys {
+            expect_delegated_children(tx, zone.id).await?;
         }
         Ok(())
     }

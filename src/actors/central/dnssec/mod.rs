@@ -42,7 +42,7 @@ use crate::domain::service::fitness::Activity;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::history::Author;
 use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::dnssec::{self, State};
+use crate::store::repo::dnssec::{self, State, sources};
 use crate::store::repo::zones;
 use crate::store::{Store, StoreError, Tx};
 use crate::transport::Fault;
@@ -88,7 +88,7 @@ async fn begin_version(
     Ok(dnssec::add_event(tx, zone.id, zone.progress.generation, event).await?)
 }
 
-fn conflict(message: impl Into<String>) -> Fault {
+pub(super) fn conflict(message: impl Into<String>) -> Fault {
     Fault::conflict("dnssec_conflict", message.into())
 }
 
@@ -104,6 +104,15 @@ pub(super) async fn check_pool_for(tx: &mut dyn Tx, zone: ZoneId, pool: &Pool) -
         check_pool(pool)?;
     }
     Ok(())
+}
+
+/// Refuses to start signing a zone that has a hosted child without NS records.
+pub(super) async fn expect_delegated_children(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), CentralError> {
+    let Some(child) = sources::undelegated(tx, zone).await?.into_iter().next() else { return Ok(()) };
+    let problem = format!(
+        "Signing would make the child zone {child} fail validation; add an NS recordset for it to this zone first"
+    );
+    Err(conflict(problem).into())
 }
 
 /// How a new zone is signed, if its pool asks for that.

@@ -51,6 +51,7 @@ pub(crate) mod handlers;
 pub(crate) mod imported;
 pub(crate) mod journal_trim;
 pub(crate) mod lag;
+mod make_primary;
 pub(crate) mod propagation;
 pub(crate) mod relocate;
 pub(crate) mod secondary;

@@ -5,6 +5,7 @@ pub(super) mod delegation;
 mod deletion;
 mod dnssec;
 pub(super) mod keys;
+mod make_primary;
 mod masters;
 mod own_ttls;
 pub(in crate::cli) mod zone;

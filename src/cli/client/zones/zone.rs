@@ -11,6 +11,7 @@ use super::apex::{NsRequest, SoaRequest};
 use super::delegation::DelegationRequest;
 use super::deletion;
 use super::dnssec::DnssecRequest;
+use super::make_primary::MakePrimaryRequest;
 use super::masters::use_key;
 use super::zone_list::{self, COLUMNS};
 use super::zone_set::SetRequest;
@@ -78,6 +79,8 @@ pub(in crate::cli) enum ZoneRequest {
     },
     /// Change a zone's default TTL, its contact, its description or its masters.
     Set(SetRequest),
+    /// Make a secondary zone primary, without a gap. A signed zone needs the keys of its master.
+    MakePrimary(MakePrimaryRequest),
     /// Delete a zone with all its records.
     Delete {
         /// The zone's name or id.
@@ -195,6 +198,7 @@ impl ZoneRequest {
                 })
             }
             Self::Set(request) => request.run(),
+            Self::MakePrimary(request) => request.run(),
             Self::Delete { zone, yes, options } => {
                 options.api.run(async |client| deletion::delete(client, &zone, yes, options.wait).await)
             }

@@ -27,6 +27,8 @@ pub(crate) const HOW_TO_FORCE_IMPORT: &str =
     "To go on anyway, use `ordain zone import --force`, or force=true in the API";
 const BRING_KEYS: &str = "Bring the keys with `ordain zone import --key-dir DIR` or `--key FILE`, or remove the DS \
                           record and wait for its TTL";
+const BRING_MASTERS_KEYS: &str = "Give the master's keys with `ordain zone make-primary --key FILE`, or remove the DS \
+                                  record and wait for its TTL";
 const UNDELETE: &str = "The deleted zone of this name still has its keys, so run `ordain zone undelete ZONE`. Or \
                         remove the DS record and wait for its TTL";
 const EXCHANGE: &str = "The pool's name servers would answer for this zone at once, with a new key that no DS record \
@@ -87,7 +89,10 @@ impl Arrival<'_> {
                 // The only purpose of an exchange is to keep the zone valid, so it cannot be forced.
                 return Some(format!("{HOSTED}. {EXCHANGE}"));
             }
-            format!("{HOSTED}, which name none of its keys, so it would fail validation. {BRING_KEYS}")
+            format!(
+                "{HOSTED}, which name none of its keys, so it would fail validation. {}",
+                self.how_to_bring_keys()
+            )
         } else {
             match answer {
                 Answer::Found(parent) => self.against(parent, stored)?,
@@ -113,7 +118,7 @@ impl Arrival<'_> {
             .deleted
             .as_ref()
             .is_some_and(|old| !naming(self.zone, parent, &entry_keys(old)).is_empty());
-        let remedy = if is_undeletable { UNDELETE } else { BRING_KEYS };
+        let remedy = if is_undeletable { UNDELETE } else { self.how_to_bring_keys() };
         Some(format!("{found}, which the zone would lack, so validating resolvers would reject it. {remedy}"))
     }
 
@@ -141,13 +146,18 @@ impl Arrival<'_> {
         }
         match self.origin {
             Origin::File { has_signatures: true } | Origin::Secondary { has_signatures: true } => {
-                Some(format!("{unknown}, and the zone is signed with keys that were not given. {BRING_KEYS}"))
+                let remedy = self.how_to_bring_keys();
+                Some(format!("{unknown}, and the zone is signed with keys that were not given. {remedy}"))
             }
             Origin::File { .. } if failure.is_some() && self.takes_over() => Some(format!(
                 "{unknown}, and a target with adopt_from may replace a signed copy of the zone at once"
             )),
             _ => None,
         }
+    }
+
+    const fn how_to_bring_keys(&self) -> &'static str {
+        if matches!(self.origin, Origin::Secondary { .. }) { BRING_MASTERS_KEYS } else { BRING_KEYS }
     }
 
     fn is_key_exchange(&self) -> bool {

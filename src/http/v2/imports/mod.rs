@@ -99,7 +99,7 @@ struct Order {
 #[derive(JsonSchema)]
 #[schemars(rename = "NewImportDnssec")]
 #[expect(dead_code, reason = "only its schema is used")]
-struct OrderDnssec {
+pub(super) struct OrderDnssec {
     #[serde(skip_serializing_if = "Option::is_none")]
     denial: Option<Denial>,
     /// All keys of the previous signer.

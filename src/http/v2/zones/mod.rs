@@ -9,6 +9,7 @@ mod deleted;
 mod dnssec;
 pub(super) mod dnssec_body;
 mod health;
+mod make_primary;
 mod propagation;
 pub(crate) mod tasks;
 pub(super) mod update_keys;
@@ -102,6 +103,7 @@ pub(super) fn routes(routes: &mut Routes) {
     super::zone_dependents::routes(routes);
     dnssec::routes(routes);
     deleted::routes(routes);
+    make_primary::routes(routes);
     delegation::routes(routes);
     routes.at("/zones/{zone_id}/nameservers/{name}", method_not_allowed);
     routes.at("/zones/{zone_id}/nameservers/{name}/{rest:.*}", method_not_allowed);

@@ -35,6 +35,7 @@ mod hidden;
 mod locks;
 pub(crate) mod lowered_ttls;
 mod maintenance;
+pub(crate) mod make_primary;
 pub(crate) mod parent_verdicts;
 pub(crate) mod powerdns;
 mod row;

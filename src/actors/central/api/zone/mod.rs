@@ -2,6 +2,7 @@
 
 pub(crate) mod apex;
 pub(crate) mod deleted_zones;
+pub(crate) mod make_primary;
 pub(crate) mod parent;
 pub(crate) mod warnings;
 pub(crate) mod zone_status;

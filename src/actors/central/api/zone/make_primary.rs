@@ -1,0 +1,32 @@
+//! The message that makes a secondary zone primary.
+
+use serde::{Deserialize, Serialize};
+
+use super::Central;
+use crate::domain::dnssec::move_in::Choices;
+use crate::domain::ids::ZoneId;
+use crate::domain::zone::Zone;
+use crate::rpcs;
+use crate::transport::Open;
+
+rpcs! { @visibility pub(crate), Central;
+    "make_zone_primary" MakeZonePrimary => Open<MadePrimary>, once, key = zone_id;
+}
+
+/// Turns a secondary zone into a primary one, which is served without a gap.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct MakeZonePrimary {
+    pub(crate) zone_id: ZoneId,
+    /// How the zone is signed from now on, usually with the keys of its master.
+    pub(crate) signing: Option<Choices>,
+    /// The zone may lose keys that resolvers or its parent need.
+    pub(crate) force: bool,
+}
+
+/// The primary zone, which is PENDING.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct MadePrimary {
+    pub(crate) zone: Zone,
+    /// What has changed besides the zone's type, and mistakes in its records.
+    pub(crate) warnings: Vec<String>,
+}
