@@ -86,6 +86,7 @@ def follow_guide(host: Host) -> None:
 
 def leave_the_guide(host: Host) -> None:
     estate = Estate(host)
+    hide_a_zone(host)
     follow(host, LIST, START)
     skip_the_keys(estate)
     break_delegations(estate)
@@ -94,6 +95,23 @@ def leave_the_guide(host: Host) -> None:
     host.run("systemctl restart ordain")
     host.run("ordain zone delegation site1.org", "could not be checked: the configured resolvers", status=1)
     host.run("ordain zone import --from 127.0.0.1 lab.example.org", "(?s)(?=.*at the registrar yourself).*COMPLETE")
+
+
+def hide_a_zone(host: Host) -> None:
+    """The list is not written if BIND answers only some clients."""
+    zone = 'zone "inner.test" { type primary; file "unused"; %s };'
+    host.run('named-checkconf() { command named-checkconf "$@" /tmp/other.conf; }')
+    for text, status in (
+        (zone % "allow-query { any; };", 0),
+        (zone % "allow-query { 10.0.0.0/8; };", 1),
+        (zone % "allow-query { !192.0.2.9; any; };", 1),
+        ("options { allow-query-on { 10.0.0.1; }; };" + zone % "", 1),
+        ('view "inner" { %s };' % (zone % ""), 1),
+    ):
+        host.run(f"rm -f zones.txt; echo '{text}' >/tmp/other.conf")
+        host.run(host.text(LIST), status=status)
+        host.run("test -e zones.txt", status=status)
+    host.run("unset -f named-checkconf")
 
 
 def skip_the_keys(estate: Estate) -> None:
