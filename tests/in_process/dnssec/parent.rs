@@ -178,6 +178,26 @@ fn zone_that_is_created_again_is_refused_and_only_its_owner_learns_of_undelete()
 }
 
 #[test]
+fn zone_is_undeleted_only_with_the_parents_key_unless_forced() {
+    run(async {
+        let (world, zone, ds) = secured(with_parent(&[]).await?).await?;
+        let undelete = async |query: &str| {
+            world.api().in_zone(&zone).post_empty(&format!("/tasks/undelete{query}")).await
+        };
+        for (published, query) in [(ds.as_str(), ""), (CHILD_DS, "?force=true")] {
+            world.api().delete(&format!("/v2/zones/{zone}")).await.is(202);
+            world.advance(SETTLE).await;
+            publish(&world, &[CHILD_DS]);
+            undelete("").await.refused(409, CONFLICT).mentions("--force");
+            publish(&world, &[published]);
+            undelete(query).await.is(202);
+            world.zone_becomes(&zone, "ACTIVE").await?;
+        }
+        Ok(())
+    });
+}
+
+#[test]
 fn old_key_stays_until_the_parent_has_dropped_it_for_a_whole_ttl() {
     run(async {
         let (world, zone, old) = secured(with_parent(&[]).await?).await?;

@@ -33,7 +33,7 @@ use crate::store::repo::{pools, zones};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 /// How long a creation waits for the parent's answer. It allows for two silent servers, and some clients wait only 5 s.
-const MAX_PARENT_WAIT: Duration = Duration::from_millis(4500);
+pub(super) const MAX_PARENT_WAIT: Duration = Duration::from_millis(4500);
 
 impl Handle<CreateZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreateZone) -> Result<Zone, Fault> {

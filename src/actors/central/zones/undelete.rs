@@ -8,7 +8,10 @@
 
 use super::admission::{self, Admitted};
 use super::creation::{self, Created};
+use super::handlers::MAX_PARENT_WAIT;
 use crate::actors::central::api::deleted_zones::{FindDeletedZones, UndeleteZone};
+use crate::actors::central::api::parent::ForceUndeleteZone;
+use crate::actors::central::dnssec::parent_check;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::policy::authorize::scope;
@@ -25,6 +28,7 @@ use crate::domain::pool::Pool;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::activity::ChangeKind;
 use crate::domain::zone::deleted::DeletedZone;
+use crate::domain::zone::parent::key_check::Answer;
 use crate::domain::zone::publication::soa_text;
 use crate::domain::zone::serial_check::Cause;
 use crate::domain::zone::status::Status;
@@ -33,7 +37,7 @@ use crate::store::repo::next_versions::write_version;
 use crate::store::repo::zones::{self, deleted};
 use crate::store::repo::{activity, recordsets, refreshes, serial_checks, versions};
 use crate::store::{StoreError, Tx};
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Open};
 
 impl Handle<FindDeletedZones> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindDeletedZones) -> Result<Page<DeletedZone>, Fault> {
@@ -46,9 +50,21 @@ impl Handle<FindDeletedZones> for CentralService {
 
 impl Handle<UndeleteZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: UndeleteZone) -> Result<Zone, Fault> {
+        self.undelete_zone(cx, m.id, false).await
+    }
+}
+
+impl Handle<ForceUndeleteZone> for CentralService {
+    async fn handle(&self, cx: &Cx, m: ForceUndeleteZone) -> Result<Open<Zone>, Fault> {
+        self.undelete_zone(cx, m.zone_id, true).await.map(Open)
+    }
+}
+
+impl CentralService {
+    async fn undelete_zone(&self, cx: &Cx, id: ZoneId, force: bool) -> Result<Zone, Fault> {
         let seen = self.store.read(|tx| {
             Box::pin(async {
-                let zone = deleted::get(tx, m.id).await?.ok_or_else(refusals::zone_not_found)?;
+                let zone = deleted::get(tx, id).await?.ok_or_else(refusals::zone_not_found)?;
                 visible(tx, cx, zone).await
             })
         });
@@ -56,8 +72,14 @@ impl Handle<UndeleteZone> for CentralService {
         self.allow_zone(cx, Rule::UndeleteZone, seen)?;
         // This resolves names, so it runs outside the transaction.
         self.check_masters(cx, &seen.masters).await?;
-        let Created { zone, touched } =
-            self.once::<UndeleteZone, _, _>(cx, |tx| Box::pin(self.undelete_in(tx, cx, seen))).await?;
+        let answer = match seen.kind {
+            ZoneKind::Primary => self.ask_parent_within(cx, &seen.name, force, MAX_PARENT_WAIT).await?,
+            ZoneKind::Secondary | ZoneKind::Catalog => Answer::NotAsked,
+        };
+        let answer = &answer;
+        let Created { zone, touched } = self
+            .once::<UndeleteZone, _, _>(cx, |tx| Box::pin(self.undelete_in(tx, cx, seen, answer)))
+            .await?;
         for id in touched {
             self.nudge(cx, id).await;
         }
@@ -66,10 +88,14 @@ impl Handle<UndeleteZone> for CentralService {
         }
         Ok(zone)
     }
-}
 
-impl CentralService {
-    async fn undelete_in(&self, tx: &mut dyn Tx, cx: &Cx, seen: &Zone) -> Result<Created, CentralError> {
+    async fn undelete_in(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        seen: &Zone,
+        answer: &Answer,
+    ) -> Result<Created, CentralError> {
         let now = self.clock.now();
         let old = lock_deleted(tx, seen, now).await?;
         let contents = deleted::contents(tx, old.id).await?;
@@ -86,6 +112,9 @@ impl CentralService {
             self.admit_aliases(tx, project, old.id, 0).await?;
         }
         dnssec::check_pool_for(tx, old.id, &pool).await?;
+        if old.kind == ZoneKind::Primary {
+            parent_check::readmit(tx, &old, answer, parent).await?;
+        }
         let children: Vec<ZoneId> = children.iter().map(|child| child.id).collect();
         creation::adopt(tx, old.id, &children, now).await?;
 

@@ -175,13 +175,15 @@ async fn confirm(client: &Client, zone: &Zone) -> anyhow::Result<()> {
 pub(in crate::cli::client) async fn undelete(
     client: &Client,
     zone: &str,
+    force: bool,
     wait: bool,
 ) -> anyhow::Result<Reply<Zone>> {
     let path = match zone.parse::<ZoneId>() {
         Ok(id) => format!("/zones/{id}"),
         Err(_) => path("/zones", &last_deleted(client, &names::zone(zone)?).await?),
     };
-    let zone = client.call(Method::POST, &format!("{path}/tasks/undelete"), None).await?;
+    let query = if force { "?force=true" } else { "" };
+    let zone = client.call(Method::POST, &format!("{path}/tasks/undelete{query}"), None).await?;
     // No list showed these keys meanwhile. The zone is back even if the caller may not list them.
     let keys = client.list::<Unread>(&format!("{path}/update_keys"), &[], ("update_keys", "id")).await;
     let names = Vec::from_iter(keys.iter().flatten().map(|key| text(&key.json, "name")));

@@ -95,6 +95,9 @@ pub(in crate::cli) enum ZoneRequest {
     Undelete {
         /// The zone's id, or its name for the last deleted zone of that name, if only one pool has any.
         zone: String,
+        /// Bring it back even if its parent's DS records name none of its keys.
+        #[arg(long)]
+        force: bool,
         #[command(flatten)]
         options: Changing,
     },
@@ -202,8 +205,8 @@ impl ZoneRequest {
             Self::Delete { zone, yes, options } => {
                 options.api.run(async |client| deletion::delete(client, &zone, yes, options.wait).await)
             }
-            Self::Undelete { zone, options } => options.api.run(async |client| {
-                let zone = deletion::undelete(client, &zone, options.wait).await?;
+            Self::Undelete { zone, force, options } => options.api.run(async |client| {
+                let zone = deletion::undelete(client, &zone, force, options.wait).await?;
                 client.print(&zone, || table(&COLUMNS, std::slice::from_ref(&zone)))
             }),
             Self::Import(request) => request.run(),

@@ -260,6 +260,34 @@ pub(crate) fn key_loss(zone: &Name, own: Option<&Lifecycle>, answer: &Answer) ->
     Some(format!("{cause}. {HOW_TO_FORCE}"))
 }
 
+/// Objects to undeleting a primary zone whose keys are `own`. `hosted_ds` is as in [`Stored`]. An undeletion often ends
+/// an outage, so it needs no answer.
+pub(crate) fn undeletion(
+    zone: &Name,
+    own: Option<&Lifecycle>,
+    hosted_ds: &[String],
+    answer: &Answer,
+) -> Option<String> {
+    let keys = own.map(entry_keys).unwrap_or_default();
+    let lacks_key_for = |usable: Vec<&String>| {
+        !usable.is_empty() && !usable.iter().any(|ds| keys.iter().any(|key| ds_names_key(zone, ds, key)))
+    };
+    let found = match answer {
+        Answer::Forced => return None,
+        _ if lacks_key_for(usable_ds(hosted_ds)) => {
+            String::from("The parent zone is hosted here and has a DS record for a key")
+        }
+        Answer::Found(parent) if lacks_key_for(usable_ds(&parent.ds)) => {
+            has_ds_for(parent, usable_ds(&parent.ds))
+        }
+        _ => return None,
+    };
+    Some(format!(
+        "{found}, which the deleted zone lacks, so validating resolvers would reject it. Remove the DS record and \
+         wait for its TTL. {HOW_TO_FORCE}"
+    ))
+}
+
 /// True while a zone that moves in by an exchange of public keys has no confirmed DS record of its own.
 pub(crate) fn is_exchanging(keys: &Lifecycle) -> bool {
     !keys.extra.is_empty() && !keys.is_delegated && !keys.keys.iter().any(|(key, _)| key.is_imported())

@@ -6,17 +6,18 @@ use serde::Serialize;
 
 use super::view::ZoneView;
 use crate::actors::central::api::deleted_zones::{FindDeletedZones, UndeleteZone};
+use crate::actors::central::api::parent::ForceUndeleteZone;
 use crate::domain::ids::{PoolId, ProjectId, ZoneId};
 use crate::domain::zone::deleted::DeletedZone;
 use crate::http::context::Ctx;
 use crate::http::error::json;
 use crate::http::extract::path_id::ZonePath;
 use crate::http::link::Link;
-use crate::http::openapi::{self, Operation, ZoneKindSchema};
+use crate::http::openapi::{self, Operation, Parameter, ZoneKindSchema};
 use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 use crate::http::v2::collection::{Collection, filter, page_request};
-use crate::http::v2::{HandlerResult, method_not_allowed};
+use crate::http::v2::{HandlerResult, is_forced, method_not_allowed};
 
 const SORT_KEYS: [(&str, ()); 1] = [("name", ())];
 const FILTERS: [&str; 1] = ["name"];
@@ -30,6 +31,7 @@ pub(super) fn routes(routes: &mut Routes) {
     });
     routes.at("/zones/{zone_id}/tasks/undelete", method_not_allowed).post(undelete, || {
         Operation::new("undeleteZone", "Brings back a deleted zone with its records and DNSSEC keys")
+            .with(Parameter::Force)
             .answers::<ZoneView<'_>>(202)
             .located()
             .fails(&[409, 413])
@@ -45,7 +47,10 @@ async fn find(ctx: Ctx) -> HandlerResult {
 }
 
 async fn undelete(ctx: Ctx, path: ZonePath) -> HandlerResult {
-    let zone = ctx.central(UndeleteZone { id: path.zone_id }).await?;
+    let zone = match is_forced(&ctx)? {
+        true => ctx.central(ForceUndeleteZone { zone_id: path.zone_id }).await?.into_inner(),
+        false => ctx.central(UndeleteZone { id: path.zone_id }).await?,
+    };
     let mut response = HttpResponse::Accepted();
     Link::zone(&ctx.base, zone.id).locate(&mut response);
     Ok(json(&mut response, &ZoneView::of(&zone, &ctx.base)))

@@ -26,6 +26,7 @@ rpcs! { @visibility pub(crate), Central;
     "force_create_zone"          ForceCreateZone         => Open<Zone>,    once;
     "force_create_powerdns_zone" ForceCreatePowerdnsZone => (),            once;
     "force_import"               ForceImport             => Open<Task>,    once;
+    "force_undelete_zone"        ForceUndeleteZone       => Open<Zone>,    once, key = zone_id;
     "force_key_loss"             ForceKeyLoss            => Open<Signing>, once, key = zone_id;
     "change_signing_at_step"     ChangeSigningAtStep     => Open<Signing>, once, key = zone_id;
 }
@@ -72,6 +73,12 @@ pub(crate) struct ForceImport {
     pub(crate) import: StartImport,
     /// Set if the zone is signed from its first version on.
     pub(crate) choices: Option<Choices>,
+}
+
+/// Brings back a deleted zone whatever its parent's DS records name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ForceUndeleteZone {
+    pub(crate) zone_id: ZoneId,
 }
 
 /// Gives up the keys that only the name servers have, even if the parent's DS records name them.

@@ -13,7 +13,7 @@ use crate::domain::dnssec::{DNSKEY, ds_names_key, usable_ds};
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::zone::Zone;
 use crate::domain::zone::delegation::{Child, Delegation};
-use crate::domain::zone::parent::key_check::{Answer, Arrival, Stored};
+use crate::domain::zone::parent::key_check::{self, Answer, Arrival, Stored};
 use crate::store::repo::{delegations, dnssec, occlusion, recordsets, zones};
 use crate::store::{StoreError, Tx};
 
@@ -40,6 +40,21 @@ pub(crate) async fn admit(
             dnssec::of_last_deleted(tx, project, arrival.zone).await?.map(|state| state.lifecycle);
     }
     Ok(expect_no(arrival.objection(answer, &stored))?)
+}
+
+/// Like [`admit`], for a deleted primary zone that returns with the keys that it had.
+pub(crate) async fn readmit(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    answer: &Answer,
+    parent: Option<ZoneId>,
+) -> Result<(), CentralError> {
+    let hosted_ds = match parent {
+        Some(parent) => served_ds(tx, parent, &zone.name).await?.unwrap_or_default(),
+        None => Vec::new(),
+    };
+    let keys = dnssec::get(tx, zone.id).await?.map(|state| state.lifecycle);
+    Ok(expect_no(key_check::undeletion(&zone.name, keys.as_ref(), &hosted_ds, answer))?)
 }
 
 /// The DS records that an owner has written for `zone` in `parent`. `None` if a zone cut or DNAME hides that name.

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-pub(crate) use self::hosted::{admit, expect_valid_children};
+pub(crate) use self::hosted::{admit, expect_valid_children, readmit};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::parent::DS_CONFLICT;
 use crate::actors::worker::api::parent::AskParent;
