@@ -7,7 +7,7 @@ use crate::actors::worker::backends::Call;
 use crate::actors::worker::backends::guard::Guard;
 use crate::actors::worker::propagate::push::push;
 use crate::domain::pool::ownership::ADOPT_OPTION;
-use crate::transport::{Fake, InProcess, Open, TransportExt as _, run_paused};
+use crate::transport::{Fake, InProcess, Open, run_paused};
 
 const OLD_PRIMARY: &str = "192.0.2.9:53";
 
