@@ -11,7 +11,7 @@ use crate::support::idle::with_fewer_ticks;
 #[test]
 fn imported_keys_stay_until_their_owner_replaces_them() {
     run(async {
-        let spec = with_fewer_ticks().configured(|config| config.dnssec.ksk_lifetime = 35 * 24 * HOUR);
+        let spec = with_fewer_ticks().with_settings(|all| all.dnssec.ksk_lifetime = 35 * 24 * HOUR);
         let world = World::start(spec).await?;
         let zone = world.api().create_zone("example.org.").await?.id;
         let keys = json!({"keys": [files(1, 257), files(2, 256)], "key_scheme": "split"});
