@@ -106,7 +106,7 @@ impl Arrival<'_> {
     }
 
     fn against(&self, parent: &Parent, stored: &Stored) -> Option<String> {
-        if !self.lacks_key_for(&parent.ds) {
+        if !self.lacks_key_for(&parent.ds) || self.is_manuals_example(parent) {
             return None;
         }
         let found = has_ds_for(parent, usable_ds(&parent.ds));
@@ -120,6 +120,13 @@ impl Arrival<'_> {
             .is_some_and(|old| !naming(self.zone, parent, &entry_keys(old)).is_empty());
         let remedy = if is_undeletable { UNDELETE } else { self.how_to_bring_keys() };
         Some(format!("{found}, which the zone would lack, so validating resolvers would reject it. {remedy}"))
+    }
+
+    /// The names of RFC 2606 are signed on the internet, but no user can have them delegated. People try Ordain with them.
+    fn is_manuals_example(&self, parent: &Parent) -> bool {
+        let is_reserved =
+            ["example.com.", "example.net.", "example.org."].contains(&self.zone.key().as_str());
+        is_reserved && self.origin == Origin::Empty && !self.is_delegated_here(parent)
     }
 
     /// `failure` is `None` if there was no lookup.

@@ -95,6 +95,17 @@ fn new_zone_is_refused_only_with_a_sign_of_a_ds_record() {
 }
 
 #[test]
+fn reserved_name_can_be_created_unless_it_is_delegated_here() {
+    let zone = Name::parse("example.com.").unwrap();
+    let pool = ns_addresses::tests::pool("bind9", &["192.0.2.1"]);
+    let arrival =
+        Arrival { zone: &zone, pool: &pool, start: None, origin: Origin::Empty, now: Timestamp::default() };
+    for (server, is_refused) in [(ELSEWHERE, false), (HERE, true)] {
+        assert_eq!(arrival.objection(&found(server, &[DS]), &Stored::default()).is_some(), is_refused);
+    }
+}
+
+#[test]
 fn exchange_keeps_the_other_key_and_the_old_copy_until_the_parent_names_the_new_key() {
     let (before, own) = signed(exchange());
     let mut after = before.clone();
