@@ -69,6 +69,12 @@ pub(crate) fn create_zone(server: &Server, name: &str) -> String {
     format!("/v2/zones/{}", zone.id())
 }
 
+/// Like [`create_zone`], with a TTL from the start. Signing would wait for a TTL that was lowered.
+pub(crate) fn create_zone_with_ttl(server: &Server, name: &str, ttl: u32) -> String {
+    let zone = json!({"name": name, "email": "admin@example.org", "ttl": ttl});
+    format!("/v2/zones/{}", server.post("/v2/zones", zone).is(202).id())
+}
+
 /// Creates an update key and returns its secret.
 pub(crate) fn create_key(server: &Server, zone: &str, body: &Value) -> String {
     let key = server.post(&format!("{zone}/update_keys"), body).is(201).body;

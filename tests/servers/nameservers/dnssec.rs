@@ -82,8 +82,7 @@ fn unbound_validates_our_server_and_bind() {
 /// Signs a zone whose TTL is a second, on these servers. Returns the zone's path.
 fn sign_on(start: impl FnOnce(u16) -> Vec<NameServer>) -> (Deployment, String) {
     let deployment = Deployment::start_with(None, "[dnssec]\nmargin = \"0s\"\n", start);
-    let zone = create_zone(&deployment.ordain, ORIGIN);
-    deployment.ordain.patch(&zone, json!({"ttl": 1})).is(202);
+    let zone = crate::support::update::create_zone_with_ttl(&deployment.ordain, ORIGIN, 1);
     deployment.settle(&zone, false);
     deployment.ordain.put(&format!("{zone}/dnssec"), json!({"enabled": true})).is(200);
     (deployment, zone)

@@ -201,9 +201,8 @@ async fn drill_serves_the_backup_beside_the_running_server() {
 #[tokio::test]
 async fn zone_signing_key_that_rolled_after_the_backup_is_kept() {
     let mut host = BackedUp::new();
-    let zone = create_zone(&host.server, "split.example.");
+    let zone = crate::support::update::create_zone_with_ttl(&host.server, "split.example.", 1);
     let dnssec = format!("{zone}/dnssec");
-    host.server.patch(&zone, json!({"ttl": 1})).is(202);
     host.server.until_status(&zone, "ACTIVE");
     host.server.put(&dnssec, json!({"enabled": true, "key_scheme": "split"})).is(200);
     host.server.until(&dnssec, |_, status| status["ds"][0].is_string());
