@@ -4,8 +4,8 @@
 //!
 //! Invariants:
 //! - Without an answer from the parent, no key that a DS record may name leaves a zone.
-//! - Without an answer, a new zone is refused only if something shows that the name is signed, or an import would
-//!   replace what name servers already serve. So an outage of the resolvers does not stop the creation of other zones.
+//! - Without an answer, an import without keys is refused. An empty zone is refused only if something shows that the name
+//!   is signed, so an outage of the resolvers does not stop the creation of other zones.
 
 #[cfg(test)]
 mod tests;
@@ -80,6 +80,13 @@ pub(crate) struct Stored {
     pub(crate) deleted: Option<Lifecycle>,
 }
 
+/// True for a name of RFC 2606, which no user can have delegated on the internet.
+fn is_reserved(zone: &Name) -> bool {
+    let key = zone.key();
+    let labels = Vec::from_iter(key.rsplit_terminator('.'));
+    matches!(labels.as_slice(), ["example", ..] | ["com" | "net" | "org", "example", ..])
+}
+
 impl Arrival<'_> {
     pub(crate) fn objection(&self, answer: &Answer, stored: &Stored) -> Option<String> {
         let cause = if stored.hosted_ds.as_ref().is_some_and(|records| self.lacks_key_for(records)) {
@@ -122,11 +129,11 @@ impl Arrival<'_> {
         Some(format!("{found}, which the zone would lack, so validating resolvers would reject it. {remedy}"))
     }
 
-    /// The names of RFC 2606 are signed on the internet, but no user can have them delegated. People try Ordain with them.
+    /// Some reserved names are signed on the internet, and people try Ordain with them.
     fn is_manuals_example(&self, parent: &Parent) -> bool {
-        let is_reserved =
-            ["example.com.", "example.net.", "example.org."].contains(&self.zone.key().as_str());
-        is_reserved && self.origin == Origin::Empty && !self.is_delegated_here(parent)
+        ["example.com.", "example.net.", "example.org."].contains(&self.zone.key().as_str())
+            && self.origin == Origin::Empty
+            && !self.is_delegated_here(parent)
     }
 
     /// `failure` is `None` if there was no lookup.
@@ -158,6 +165,11 @@ impl Arrival<'_> {
             }
             Origin::File { .. } if failure.is_some() && self.takes_over() => Some(format!(
                 "{unknown}, and a target with adopt_from may replace a signed copy of the zone at once"
+            )),
+            // The source file of a zone that a server signs shows nothing of that.
+            Origin::File { .. } if failure.is_some() && !is_reserved(self.zone) => Some(format!(
+                "{unknown}, so a DS record may name a key that this zone lacks. Correct [delegation] resolvers, or \
+                 remove that line on a network without access to the internet"
             )),
             _ => None,
         }

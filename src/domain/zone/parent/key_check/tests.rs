@@ -50,7 +50,7 @@ fn signed(start: Start) -> (Lifecycle, String) {
 }
 
 #[test]
-fn new_zone_is_refused_only_with_a_sign_of_a_ds_record() {
+fn new_zone_is_refused_if_a_ds_record_may_name_another_key() {
     let (plain, with_signatures) =
         (Origin::File { has_signatures: false }, Origin::File { has_signatures: true });
     let secondary = Origin::Secondary { has_signatures: true };
@@ -60,7 +60,8 @@ fn new_zone_is_refused_only_with_a_sign_of_a_ds_record() {
         (Origin::Empty, false, false, found(HERE, &[]), false),
         (Origin::Empty, false, false, found(HERE, &[GOST]), false),
         (Origin::Empty, false, true, unknown(), false),
-        (plain, false, false, unknown(), false),
+        (plain, false, false, unknown(), true),
+        (plain, false, false, Answer::NotAsked, false),
         (plain, false, true, unknown(), true),
         (plain, false, true, Answer::NotAsked, false),
         (with_signatures, false, false, found(HERE, &[]), false),
@@ -103,6 +104,8 @@ fn reserved_name_can_be_created_unless_it_is_delegated_here() {
     for (server, is_refused) in [(ELSEWHERE, false), (HERE, true)] {
         assert_eq!(arrival.objection(&found(server, &[DS]), &Stored::default()).is_some(), is_refused);
     }
+    let import = Arrival { origin: Origin::File { has_signatures: false }, ..arrival };
+    assert_eq!(import.objection(&unknown(), &Stored::default()), None);
 }
 
 #[test]
