@@ -199,7 +199,7 @@ async fn hidden_pools(
         return Ok(None);
     }
     let message = format!(
-        "this mdns has answered for the zones of pool {}, whose nameservers do not name it; to go on doing so, add \
+        "this mdns has answered for the zones of pool {}, whose nameservers lack one of its addresses; to go on doing so, add \
          {}, and to stop, add {}",
         hidden.join(", "),
         settings.line("mdns.pools", &[shown.as_slice(), hidden.as_slice()].concat()),

@@ -45,23 +45,34 @@ impl PoolRule {
 
     /// Returns one summary for each pool, in their order. It resolves only the names that a decision depends on.
     pub(crate) async fn summaries(&self, pools: &[Pool]) -> Vec<PoolSummary> {
+        let default = pools.iter().find(|pool| pool.id == self.default);
         let mut hosts = BTreeSet::new();
         for pool in pools {
             hosts.extend(self.transferring_hosts(pool));
             if self.depends_on_nameservers(pool) {
-                hosts.extend(pool.nameservers.iter().map(|server| server.at.host.clone()));
+                let servers = [pool].into_iter().chain(default).flat_map(|pool| &pool.nameservers);
+                hosts.extend(servers.map(|server| server.at.host.clone()));
             }
         }
         let addresses = self.addresses.of(hosts).await;
-        pools.iter().map(|pool| self.summary(pool, &addresses)).collect()
+        pools.iter().map(|pool| self.summary(pool, default, &addresses)).collect()
     }
 
-    fn summary(&self, pool: &Pool, addresses: &Addresses) -> PoolSummary {
+    fn summary(&self, pool: &Pool, default: Option<&Pool>, addresses: &Addresses) -> PoolSummary {
         let mut secondaries = visibility::secondaries(&pool.attributes);
         secondaries
             .extend(self.transferring_hosts(pool).iter().filter_map(|host| addresses.get(host)).flatten());
         let names_this_mdns = match self.depends_on_nameservers(pool) {
-            true => self.is_among_nameservers(pool, addresses),
+            true => {
+                let servers = |pool| servers_of(pool, addresses);
+                let own = server_addresses::of_interfaces();
+                visibility::names_mdns(
+                    &servers(pool),
+                    &default.map(servers).unwrap_or_default(),
+                    &self.listen,
+                    &own,
+                )
+            }
             false => pool.has_native_target(),
         };
         PoolSummary { id: pool.id, name: pool.name.clone(), names_this_mdns, secondaries }
@@ -74,16 +85,14 @@ impl PoolRule {
     fn depends_on_nameservers(&self, pool: &Pool) -> bool {
         !self.has_list && !self.shows_every_native_pool && pool.id != self.default && pool.has_native_target()
     }
+}
 
-    fn is_among_nameservers(&self, pool: &Pool, addresses: &Addresses) -> bool {
-        let own = server_addresses::of_interfaces();
-        let is_this_mdns =
-            |server| self.listen.iter().any(|listener| visibility::reaches(server, *listener, &own));
-        pool.nameservers.iter().any(|server| {
-            let mut of_server = addresses.get(&server.at.host).into_iter().flatten();
-            of_server.any(|address| is_this_mdns(SocketAddr::new(*address, server.at.port)))
-        })
+fn servers_of(pool: &Pool, addresses: &Addresses) -> Vec<SocketAddr> {
+    let mut servers = Vec::new();
+    for at in pool.nameservers.iter().map(|server| &server.at) {
+        servers.extend(addresses.get(&at.host).into_iter().flatten().map(|ip| SocketAddr::new(*ip, at.port)));
     }
+    servers
 }
 
 #[derive(Debug)]

@@ -25,7 +25,7 @@ section! {
         /// database is down.
         pub local_copy: bool = get(true);
         /// Names or ids of the pools whose zones requests without TSIG see, or "*" for all. If unset, the
-        /// pool of [central] default_pool_id and the native pools whose nameservers name an address of listen.
+        /// pool of [central] default_pool_id and the native pools whose nameservers name this mdns at every address of listen.
         pub pools: Option<Vec<String>> = optional([String::from("default")]);
         /// How long the response to a dynamic update waits until this server serves the change. After that, an
         /// update that is stored gets NOERROR all the same. Keep it below the clients' timeout, which is often 2s.

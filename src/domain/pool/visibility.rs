@@ -31,8 +31,23 @@ pub(crate) fn secondaries(attributes: &BTreeMap<String, String>) -> BTreeSet<IpA
     values.filter_map(|(_, value)| ns_addresses::parse(value)).flat_map(|(_, addresses)| addresses).collect()
 }
 
+/// True if a pool with these name servers asks to be served wherever this mdns is reached: at each address that the
+/// default pool names, and at each listener beyond loopback. An mdns shows a pool on all of them, so a pool that names
+/// only a private address would become public.
+pub(crate) fn names_mdns(
+    servers: &[SocketAddr],
+    of_default: &[SocketAddr],
+    listen: &[SocketAddr],
+    own: &[IpAddr],
+) -> bool {
+    let is_here = |server: &&SocketAddr| listen.iter().any(|listener| reaches(**server, *listener, own));
+    let specific = listen.iter().filter(|at| !at.ip().is_loopback() && !at.ip().is_unspecified());
+    let mut required = of_default.iter().filter(is_here).chain(specific);
+    servers.iter().any(|server| is_here(&server)) && required.all(|address| servers.contains(address))
+}
+
 /// True if a query to `server` arrives at `listener`, on a host with the addresses `own`.
-pub(crate) fn reaches(server: SocketAddr, listener: SocketAddr, own: &[IpAddr]) -> bool {
+fn reaches(server: SocketAddr, listener: SocketAddr, own: &[IpAddr]) -> bool {
     let has_family = listener.is_ipv6() || server.is_ipv4();
     let is_own = server.ip().is_loopback() || own.contains(&server.ip());
     let is_covered = listener.ip().is_unspecified() && has_family && is_own;
@@ -173,6 +188,25 @@ mod tests {
         }
         let mistyped = Visibility::new(ids[0], Some(vec!["crop".into()]), pools.to_vec());
         assert_eq!(mistyped.unmatched().collect::<Vec<_>>(), ["crop"]);
+    }
+
+    #[test]
+    fn pool_must_name_the_mdns_wherever_it_is_reached() {
+        let own = [IpAddr::from([192, 0, 2, 1]), IpAddr::from([10, 0, 0, 1])];
+        let list =
+            |hosts: &str| Vec::from_iter(hosts.split(' ').map(|host| format!("{host}:53").parse().unwrap()));
+        for (servers, of_default, listen, expected) in [
+            ("192.0.2.1 192.0.2.3", "192.0.2.1 192.0.2.2", "192.0.2.1", true),
+            ("127.0.0.1", "127.0.0.1", "0.0.0.0", true),
+            ("10.0.0.1", "192.0.2.2", "10.0.0.1", true),
+            ("10.0.0.1", "192.0.2.1", "0.0.0.0", false),
+            ("10.0.0.1", "127.0.0.1", "0.0.0.0", false),
+            ("10.0.0.1", "192.0.2.2", "192.0.2.1 10.0.0.1", false),
+            ("10.0.0.2", "192.0.2.2", "0.0.0.0", false),
+        ] {
+            let found = names_mdns(&list(servers), &list(of_default), &list(listen), &own);
+            assert_eq!(found, expected, "{servers} on {listen}");
+        }
     }
 
     #[test]
