@@ -27,6 +27,7 @@ const MAX_RECORDS: usize = 32;
 struct View {
     servers: Servers,
     ds: BTreeSet<String>,
+    ds_ttl: Option<u32>,
     hosts_child: bool,
 }
 
@@ -68,7 +69,8 @@ fn merge(name: Name, views: &[View]) -> Parent {
     let ds: BTreeSet<String> = views.iter().flat_map(|view| &view.ds).cloned().collect();
     let servers_disagree =
         views.iter().any(|view| view.ds != ds) || referrals().any(|view| view.servers.len() != servers.len());
-    Parent { name, servers, ds, hides_referral, servers_disagree }
+    let ds_ttl = views.iter().filter_map(|view| view.ds_ttl).max();
+    Parent { name, servers, ds, ds_ttl, hides_referral, servers_disagree }
 }
 
 /// `None` if the server is silent or does not serve the parent.
@@ -94,8 +96,9 @@ async fn view(client: &Client<'_>, address: IpAddr, zone: &rr::Name) -> Option<V
     };
     let ds =
         ds.answers.iter().filter(|record| record.name == *zone && record.record_type() == RecordType::DS);
+    let ds_ttl = ds.clone().map(|record| record.ttl).max();
     let ds = ds.filter_map(text).take(MAX_RECORDS).collect();
-    (ns.metadata.authoritative || !servers.is_empty()).then_some(View { servers, ds, hosts_child })
+    (ns.metadata.authoritative || !servers.is_empty()).then_some(View { servers, ds, ds_ttl, hosts_child })
 }
 
 fn own_name(name: &rr::Name) -> Option<Name> {

@@ -267,6 +267,26 @@ fn forced_confirmation_removes_the_keys_after_the_wait() {
 }
 
 #[test]
+fn keys_stay_for_a_ds_ttl_that_is_longer_than_the_assumed_one() {
+    run(async {
+        let spec = Spec::all_in_one()
+            .with_toml(SETTINGS)?
+            .with_toml("dnssec = { parent_ds_ttl = '1m', margin = '0s' }")?;
+        let world = World::start(fewer_ticks(spec)).await?;
+        publish(&world, &[]);
+        let (world, zone, _) = secured(world).await?;
+        switch(&world, &zone, false).await.is(200);
+        publish(&world, &[]);
+        confirm(&world, &zone, "").await.is(200);
+        // The parent's TTL is an hour.
+        let world = later(world, HOUR / 2).await?;
+        assert_eq!(key_count(&world).await?, 1);
+        assert_eq!(key_count(&later(world, HOUR).await?).await?, 0);
+        Ok(())
+    });
+}
+
+#[test]
 fn other_signers_key_stays_while_the_parent_names_only_that_key() {
     run(async {
         let world = with_parent(&[CHILD_DS]).await?;

@@ -16,6 +16,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dnssec::given_keys::Known;
 use crate::domain::dnssec::lifecycle::{Event, Lifecycle, Moment, Wait};
 use crate::domain::dnssec::move_in::Choices;
+use crate::domain::dnssec::schedule::MAX_CACHE_SECONDS;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::parent::key_check::{self, Answer};
@@ -220,6 +221,11 @@ fn apply(
     let fault = state.fault(apex).filter(|_| state.lifecycle.enabled).cloned();
     let (is_held_up, is_forced) = (state.objection().is_some(), *terms.answer == Answer::Forced);
     let lifecycle = &mut state.lifecycle;
+    if let Answer::Found(parent) = terms.answer {
+        // One answer only lengthens the assumed TTL, because it says nothing of the DS records that went before.
+        let is_longer = |ttl: &u32| u64::from(*ttl) > at.policy.parent_ds_ttl.as_secs();
+        lifecycle.saw_ds_ttl(parent.ds_ttl.map(|ttl| ttl.min(MAX_CACHE_SECONDS)).filter(is_longer));
+    }
     match (request, fault) {
         (Request::Configure { enabled, choices }, _) => {
             let (options, extra) =

@@ -165,6 +165,7 @@ async fn hosted_answer(tx: &mut dyn Tx, zone: &Zone) -> Result<Option<Answer>, S
             name: parent.name,
             servers: [].into(),
             ds: ds.iter().filter_map(text).collect(),
+            ds_ttl: None,
             hides_referral: true,
             servers_disagree: false,
         })

@@ -38,7 +38,14 @@ fn judge(listed: &str, ds: &[&str], is_signed: bool) -> String {
 
 fn verdict(child: &Child, listed: &str, ds: &[&str]) -> Verdict {
     let (servers, ds) = (servers(listed), ds.iter().map(ToString::to_string).collect());
-    let parent = Parent { name: name("test."), servers, ds, hides_referral: false, servers_disagree: false };
+    let parent = Parent {
+        name: name("test."),
+        servers,
+        ds,
+        ds_ttl: None,
+        hides_referral: false,
+        servers_disagree: false,
+    };
     compare(&name("Example.test."), child, parent)
 }
 

@@ -26,6 +26,7 @@ fn found(server: &str, ds: &[&str]) -> Answer {
         name: Name::parse("test.").unwrap(),
         servers: [(Name::parse(server).unwrap(), [].into())].into(),
         ds: ds.iter().map(ToString::to_string).collect(),
+        ds_ttl: None,
         hides_referral: false,
         servers_disagree: false,
     })
