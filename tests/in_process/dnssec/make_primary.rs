@@ -109,7 +109,7 @@ fn zone_keeps_its_records_and_history_and_leaves_its_master() {
         transfer(&world, &zone, 3_000_000_001, &records("192.0.2.2")).await?;
 
         let made =
-            world.api().in_zone(&zone).post_empty(TASK).await.is(202).mentions("replaced by the pool's");
+            world.api().in_zone(&zone).post(TASK, json!({})).await.is(202).mentions("replaced by the pool's");
         let shown = ["id", "type", "masters", "description"].map(|field| &made["zone"][field]);
         assert_eq!(json!(shown), json!([zone, "PRIMARY", [], "mine"]));
         assert_eq!(world.resolve(WWW, RecordType::A).await?, ["192.0.2.2"]);
@@ -205,7 +205,7 @@ fn signed_zone_without_matching_keys_is_refused_unless_forced() {
         world
             .api()
             .in_zone(&zone)
-            .post_empty(&format!("{TASK}?force=true"))
+            .post(&format!("{TASK}?force=true"), json!({}))
             .await
             .is(202)
             .mentions("were removed");
@@ -233,13 +233,25 @@ fn records_that_an_import_would_refuse_change_nothing() {
 }
 
 #[test]
+fn change_whose_notify_was_lost_is_transferred_first() {
+    run(async {
+        let (world, zone) = with_secondary(with_fewer_ticks(), &file(1, "www A 192.0.2.1")).await?;
+        world.master(MASTER)?.serve(ZONE, &file(2, "www A 192.0.2.2"))?;
+        make_primary(&world, &zone, json!({})).await.is(202);
+        world.zone_becomes(&zone, "ACTIVE").await?;
+        assert_eq!(world.resolve(WWW, RecordType::A).await?, ["192.0.2.2"]);
+        Ok(())
+    });
+}
+
+#[test]
 fn expired_zone_is_served_again() {
     run(async {
         let (world, zone) = with_secondary(with_fewer_ticks(), &file(1, "www A 192.0.2.1")).await?;
         world.master(MASTER)?.behave(ServerBehaviour::Silent);
         let world = later(world, HOUR).await?;
         world.zone_becomes(&zone, "ERROR").await?;
-        make_primary(&world, &zone, json!({})).await.is(202);
+        make_primary(&world, &zone, json!({})).await.is(202).mentions("no master confirmed");
         world.zone_becomes(&zone, "ACTIVE").await?;
         assert_eq!(world.resolve(WWW, RecordType::A).await?, ["192.0.2.1"]);
         assert_eq!(world.nameserver(1).resolve(ZONE, RecordType::NS)?, ["ns1.world.test."]);

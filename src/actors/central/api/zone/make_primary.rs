@@ -10,7 +10,7 @@ use crate::rpcs;
 use crate::transport::Open;
 
 rpcs! { @visibility pub(crate), Central;
-    "make_zone_primary" MakeZonePrimary => Open<MadePrimary>, once, key = zone_id;
+    "make_zone_primary" MakeZonePrimary => Open<MadePrimary>, once;
 }
 
 /// Turns a secondary zone into a primary one, which is served without a gap.

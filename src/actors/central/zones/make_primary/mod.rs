@@ -6,12 +6,15 @@
 //! Invariants:
 //! - Those changes are unpublished, so name servers keep the master's last version, with its signatures, until the
 //!   first primary version replaces it. If the zone has keys, only the signer publishes that version.
-//! - A refusal changes nothing.
+//! - A refusal changes nothing, except that the zone may have been refreshed.
 //! - A refresh that is in progress stores nothing afterwards, because it locks the zone and checks its type.
 
 mod contents;
 
+use std::time::Duration;
+
 use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep};
 
 use self::contents::Contents;
 use crate::actors::central::api::make_primary::{MadePrimary, MakeZonePrimary};
@@ -36,8 +39,10 @@ use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
 use crate::store::Tx;
 use crate::store::repo::admin::quotas;
 use crate::store::repo::zones::{lowered_ttls, make_primary};
-use crate::store::repo::{pools, recordsets, zone_problems, zones};
+use crate::store::repo::{pools, recordsets, refreshes, zone_problems, zones};
 use crate::transport::{Cx, Fault, Handle, Open};
+
+const REFRESH_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What was decided without a lock.
 struct Plan {
@@ -85,6 +90,7 @@ impl CentralService {
         self.allow_primary(cx, &seen, m)?;
         expect_transferred(&seen)?;
         let may_use_low_ttl = self.may(cx, Rule::UseLowTtl)?;
+        let is_current = m.force || self.catch_up(cx, seen.id).await?;
         // The lookup can take seconds, in which a transfer would outdate the snapshot.
         let parents_answer = self.ask_parent(cx, &seen.name, m.force).await?;
         let snapshot = self.store.read(|tx| Box::pin(self.read_secondary(tx, seen.id, may_use_low_ttl)));
@@ -102,6 +108,9 @@ impl CentralService {
             )));
         }
         let (mut timers, mut warnings) = (zone.timers, notes.unwrap_or_default());
+        if !is_current {
+            warnings.push(String::from("no master confirmed that this copy has its newest version"));
+        }
         if start.is_none() && contents.keys.has_signatures() {
             warnings.push(String::from("the master's signatures and keys were removed"));
         }
@@ -115,6 +124,28 @@ impl CentralService {
             Ok(Plan { zone, contents, rewritten, timers, start, parents_answer, warnings })
         });
         checked.await.map_err(|error| Fault::internal("unknown", error.to_string()))?
+    }
+
+    /// Has the zone refreshed, because a lost NOTIFY leaves it behind. Returns false if its masters fail, which is a
+    /// usual reason to make it primary.
+    async fn catch_up(&self, cx: &Cx, id: ZoneId) -> Result<bool, CentralError> {
+        let schedule = async || self.store.read(|tx| Box::pin(refreshes::get(tx, id))).await;
+        let Some(before) = schedule().await?.filter(|refresh| refresh.attempts == 0) else {
+            return Ok(false);
+        };
+        let deadline = Instant::now() + cx.remaining() / 3;
+        // The refresh must end at a later time than the last one did, also on a coarse clock.
+        sleep(REFRESH_POLL_INTERVAL).await;
+        self.store.transact(|tx| Box::pin(refreshes::ask(tx, id, false, self.clock.now()))).await?;
+        self.nudge_refresh(cx, id).await;
+        while Instant::now() < deadline {
+            sleep(REFRESH_POLL_INTERVAL).await;
+            match schedule().await? {
+                Some(now) if now.attempts == 0 && now.checked_at == before.checked_at => {}
+                now => return Ok(now.is_some_and(|now| now.attempts == 0)),
+            }
+        }
+        Err(zone_changed().into())
     }
 
     /// Returns the zone with its records, and the rules for those.
