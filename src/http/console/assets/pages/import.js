@@ -143,7 +143,7 @@ async function take(file, element, options) {
       const importQuery = { name: plan.zone_name ?? '', force: options.force ? 'true' : '' };
       const { id } = await request('POST', 'v2/zones/tasks/imports', { query: importQuery, body: file });
       const task = await finished(`v2/zones/tasks/imports/${id}`, {});
-      if (task.status === 'ERROR' && task.message.includes(HOW_TO_FORCE)) {
+      if (task.status === 'ERROR' && task.message?.includes(HOW_TO_FORCE)) {
         fill(element, refusedForDs(task.message, () => take(file, element, { ...options, force: true })));
         return;
       }
