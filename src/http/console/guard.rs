@@ -20,8 +20,18 @@ use crate::http::auth::noauth::header;
 use crate::http::error::ApiError;
 use crate::transport::Fault;
 
-const NO_STRATEGY: &str = "This API has no authentication, so it serves only clients on loopback that use no proxy; \
+const NO_STRATEGY: &str = "This API has no authentication, so it serves only clients on loopback that use no proxy, \
+    and no other service's user; \
     add [auth] strategy = \"token\" to its configuration, or strategy = \"none\" to make every client an admin";
+
+/// Where a request comes from, whatever it says.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Source {
+    OwnProcess,
+    /// A process of a system user on this host, which may be a proxy.
+    OtherService,
+    Connection,
+}
 
 #[derive(Debug, PartialEq, Eq)]
 enum Refusal {
@@ -30,11 +40,20 @@ enum Refusal {
 }
 
 /// Refuses a request that a stranger, or a page of another site, may have caused.
-pub(crate) fn check(api: &Api, request: &RequestHead, is_over_network: bool) -> Result<(), ApiError> {
+pub(crate) fn check(
+    api: &Api,
+    request: &RequestHead,
+    source: impl FnOnce() -> Source,
+) -> Result<(), ApiError> {
     if api.auth.is_by_token() {
         return Ok(());
     }
-    if api.serves_only_local_clients && is_over_network && !is_local(request) {
+    let is_stranger = || match source() {
+        Source::OwnProcess => false,
+        Source::OtherService => true,
+        Source::Connection => !is_local(request),
+    };
+    if api.serves_only_local_clients && is_stranger() {
         return Err(Fault::forbidden("forbidden", NO_STRATEGY).into());
     }
     let is_own_name = |name: &str| {
@@ -55,7 +74,8 @@ pub(crate) fn check(api: &Api, request: &RequestHead, is_over_network: bool) -> 
     Err(fault.into())
 }
 
-/// Without any options, nginx adds no header but speaks HTTP/1.0, and HAProxy passes on the public host name.
+/// Also recognises most proxies that run as root: without any options, nginx adds no header but speaks HTTP/1.0, and
+/// HAProxy passes on the public host name.
 fn is_local(request: &RequestHead) -> bool {
     // The peer is unknown if it has already reset the connection. Its request can still be read.
     let Some(peer) = request.peer_addr else { return false };

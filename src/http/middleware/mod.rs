@@ -7,6 +7,7 @@ pub(crate) mod intercept;
 pub(super) mod kind;
 mod observe;
 pub(crate) mod path_pattern;
+mod peer_user;
 pub(crate) mod pipeline;
 pub(crate) mod rate_limit;
 mod sending;

@@ -19,9 +19,10 @@ use actix_web::middleware::Next;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, ResponseError as _, web};
 use tokio::time::Instant;
 
-use super::connections::OverNetwork;
+use super::connections::{Connection, OverNetwork};
 use super::kind::Kind;
 use super::observe::Observation;
+use super::peer_user::is_other_service;
 use super::sending::hold_until_sent;
 use super::slashes::set_path;
 use super::slot::{Arrival, Slot};
@@ -32,6 +33,7 @@ use crate::domain::zone::edit_id::EditId;
 use crate::http::Api;
 use crate::http::auth::{AUTH_TOKEN, Caller};
 use crate::http::console;
+use crate::http::console::guard::Source;
 use crate::http::context::Prepared;
 use crate::http::error::{ApiError, REQUEST_ID};
 use crate::http::extract::query::Query;
@@ -170,7 +172,7 @@ async fn prepare(
     if request.method() == Method::OPTIONS {
         return Ok(Step::Answer(HttpResponse::Ok().finish()));
     }
-    console::guard::check(&api, request.head(), request.conn_data::<OverNetwork>().is_some())?;
+    console::guard::check(&api, request.head(), || source(request))?;
     let length = request.headers().get(CONTENT_LENGTH).and_then(|value| value.to_str().ok());
     let length = length.and_then(|digits| digits.parse::<u64>().ok());
     let max_bytes = api.settings.body_limit(request.path()) as u64;
@@ -212,6 +214,14 @@ async fn prepare(
     let arrival = Arrival { kind, may_have_body, connection: request.conn_data().cloned() };
     let slot = Arc::new(Slot::acquire(&api.shares, &cx, arrival).await?);
     Ok(Step::Serve(Prepared { cx, query, hide_counts, catalogue, token, slot }))
+}
+
+fn source(request: &ServiceRequest) -> Source {
+    match request.conn_data::<Arc<Connection>>() {
+        Some(connection) if is_other_service(&connection.socket) => Source::OtherService,
+        _ if request.conn_data::<OverNetwork>().is_some() => Source::Connection,
+        _ => Source::OwnProcess,
+    }
 }
 
 pub(super) fn is_designateclient(request: &ServiceRequest) -> bool {
