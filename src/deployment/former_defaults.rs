@@ -14,7 +14,7 @@ use ipnet::IpNet;
 use super::{ServiceName, StartError, connect};
 use crate::actors::master_guard::{ALLOW_MASTERS, MasterGuard, OUTSIDE_MASTERS};
 use crate::actors::mdns::PoolRule;
-use crate::config::{AuthStrategy, DatabaseUrl, Settings, TransportKind};
+use crate::config::{AuthStrategy, DatabaseUrl, Network, Settings, TransportKind};
 use crate::dns::client::server_addresses::ServerAddresses;
 use crate::domain::pool::Pool;
 use crate::store::Store;
@@ -60,7 +60,7 @@ pub(super) fn of_configuration(settings: &Settings, services: Option<&[ServiceNa
              or strategy = \"none\" if the proxy authenticates the clients",
         ));
     }
-    let is_open_to_all = settings.mdns.allow_transfer.iter().any(|block| block.has_every_address());
+    let is_open_to_all = settings.mdns.allow_transfer.iter().any(Network::has_every_address);
     if may_run(ServiceName::Mdns) && is_open_to_all && !settings.mdns.query_enforce_tsig {
         warnings.push(String::from(
             "[mdns] allow_transfer lets every address transfer every zone; list your name servers instead, or empty \

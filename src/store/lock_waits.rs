@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{Connections, StoreError};
 use crate::sync::backoff::Backoff;
-use crate::sync::fair_limit::{FairLimit, Limits, Permit};
+use crate::sync::fair_limit::{FairLimit, Limits, Permit, Ticket};
 use crate::telemetry::operation;
 
 /// Longer than an ordinary transaction holds a lock.
@@ -51,7 +51,7 @@ impl LockWaits {
     }
 
     pub(super) fn start(&self) -> LockWait<'_> {
-        let permit = self.permits.admit(&projects()).ok().and_then(|ticket| ticket.try_run());
+        let permit = self.permits.admit(&projects()).ok().and_then(Ticket::try_run);
         LockWait { waits: self, permit, queued: None, deadline: None, pauses: 0 }
     }
 }

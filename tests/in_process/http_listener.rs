@@ -173,7 +173,8 @@ async fn assert_unread_responses_end_the_connection(at: SocketAddr, request: &st
     let (mut stream, batch) = (socket.connect(at).await.unwrap(), request.repeat(100));
     for _ in 0..MAX_BYTES / batch.len() {
         let written = timeout(3 * STEP_TIMEOUT, stream.write_all(batch.as_bytes())).await;
-        if written.expect("the server keeps a stalled connection").is_err() {
+        assert!(written.is_ok(), "the server keeps a stalled connection");
+        if written.unwrap().is_err() {
             return;
         }
     }
