@@ -43,6 +43,3 @@ pub mod telemetry;
 pub mod testing;
 mod tls;
 pub mod transport;
-
-#[doc(hidden)]
-pub use crate::compat::paths::root::*;

@@ -7,8 +7,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-#[doc(hidden)]
-pub use crate::compat::command::*;
 use crate::{Epoch, Group, GroupName, Index, LockName, Member, SessionId, Token};
 
 /// Newest format version of [`Command`] and [`Reply`]. Increment it with every change; the previous one stays readable.

@@ -21,7 +21,6 @@ mod client;
 mod clock_rate;
 pub mod cluster;
 pub mod command;
-mod compat;
 mod counter;
 mod error;
 mod events;
@@ -42,8 +41,6 @@ pub mod testing;
 mod view;
 mod watchers;
 
-#[doc(hidden)]
-pub use crate::compat::root::*;
 pub use api::{Coordinator, LockStatus, Member, Read, Terms};
 pub use client::Client;
 pub use client::lease::Lease;

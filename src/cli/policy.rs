@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use ordain::config::designate::Needs;
 use ordain::deployment::policy::{load_with_origins, warnings};
 use ordain::domain::auth::identity::{CallerFlags, Identity, TokenScope};
-use ordain::domain::auth::policy::{AnyRule, Decision, PolicyInForce, Target};
+use ordain::domain::auth::policy::{Decision, PolicyInForce, Rule, Target};
 use ordain::domain::ids::ProjectId;
 use ordain::remote::policy::PolicyEnforcer;
 
@@ -31,7 +31,7 @@ pub(super) enum PolicyCommand {
 #[derive(Debug, Args)]
 pub(super) struct Question {
     /// Rule name, as shown by `ordain policy list`.
-    rule: AnyRule,
+    rule: Rule,
     /// The caller's roles.
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     roles: Vec<String>,
@@ -94,7 +94,7 @@ fn check(args: &Question) -> anyhow::Result<ExitCode> {
     }
     let runtime = tokio::runtime::Runtime::new().context("failed to start the async runtime")?;
     let enforcer = PolicyEnforcer::new(PolicyInForce::new(policy), &config.policy, runtime.handle().clone())?;
-    let (word, code) = match runtime.block_on(enforcer.decide_any(args.rule, &caller, &target))? {
+    let (word, code) = match runtime.block_on(enforcer.decide(args.rule, &caller, &target))? {
         Decision::Allowed => ("allowed", ExitCode::SUCCESS),
         Decision::Forbidden => ("forbidden", ExitCode::FAILURE),
         Decision::WrongScope => ("wrong scope", ExitCode::FAILURE),

@@ -71,8 +71,6 @@ pub(crate) use worker::ThresholdConfig;
 pub use worker::masters::MastersConfig;
 pub use worker::{WorkerConfig, XfrConfig};
 
-#[doc(hidden)]
-pub use crate::compat::names::Mistake;
 use parse::reader::Line;
 
 /// The configuration keys of release 0.1.0. [`Settings`] has all keys.

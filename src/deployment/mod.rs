@@ -67,19 +67,12 @@ pub use self::pool_history::record_pool_file;
 pub use self::pools::{read as read_pools, read_with as read_pools_with};
 pub use self::service_list::{ServiceName, Services};
 use self::services::Assembly;
-pub(crate) use self::services::central::serve_central_locally;
 #[doc(hidden)]
 pub use self::services::central::start_local_central;
 pub use self::services::mdns::check_certificate;
 pub use self::services::sink::SinkOptions;
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
-#[doc(hidden)]
-pub use crate::compat::central::local_central;
-#[doc(hidden)]
-pub use crate::compat::deployment::{ServiceKind, UnknownService};
-#[doc(hidden)]
-pub use crate::compat::names::Edges;
 use crate::config::files::pool_file::PoolSpec;
 use crate::config::{AuthStrategy, Config, DatabaseUrl, Settings};
 use crate::dns::client::{Exchange, SocketExchange, Transfers};

@@ -17,8 +17,6 @@ use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
 use super::{StartError, cluster};
-#[doc(hidden)]
-pub use crate::compat::names::Operated;
 use crate::config::{Config, CoordinatorKind};
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);

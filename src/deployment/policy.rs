@@ -144,7 +144,7 @@ mod tests {
         ];
         let (policy, origins) = load_with_origins(&with(folder.path(), &files)).unwrap();
         let x = Identity { roles: vec!["x".into()], ..Identity::default() };
-        let allows = |rule| policy.check(rule, &x, &Target::default());
+        let allows = |rule| policy.allows(rule, &x, &Target::default());
         assert!(allows(Rule::GetZone) && allows(Rule::CreateZone) && !allows(Rule::GetTld));
         assert_eq!(
             origins["get_zone"].to_string(),

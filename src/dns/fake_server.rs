@@ -20,8 +20,6 @@ use tokio::runtime::Handle;
 use tokio::time::sleep;
 
 use super::client::{DnsRequest, Exchange, ExchangeError};
-#[doc(hidden)]
-pub use crate::compat::names::Manner;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;

@@ -18,6 +18,3 @@ pub mod zone;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub use self::update::fuzz as fuzz_update;
-
-#[doc(hidden)]
-pub use crate::compat::paths::dns::*;

@@ -19,6 +19,3 @@ pub mod time;
 pub(crate) mod url;
 pub mod violation;
 pub mod zone;
-
-#[doc(hidden)]
-pub use crate::compat::paths::domain::*;

@@ -3,8 +3,6 @@
 //! Invariants: it uses the OS-seeded thread-local RNG unless a simulation has seeded the thread. It is never used for
 //! keys or nonces.
 
-#[doc(hidden)]
-pub use crate::compat::names::Chance;
 use rand::distr::{Distribution, StandardUniform};
 use rand::rngs::ThreadRng;
 use rand::{Rng as _, RngCore};

@@ -21,7 +21,7 @@ use super::middleware::kind::Kind;
 use super::middleware::slot::Slot;
 use crate::actors::central::api::Central;
 use crate::domain::auth::credentials::Catalogue;
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::{Decision, Target};
 use crate::domain::ids::{ProjectId, StaticTokenId};
 use crate::domain::service::conditions;
@@ -142,7 +142,7 @@ impl Ctx {
     pub(super) async fn require_admin(&self) -> Result<(), ApiError> {
         let caller = &self.cx.caller;
         let target = Target::owned_by(caller.project.as_ref());
-        match self.api.policy.decide_rule(Rule::Admin, caller, &target).await? {
+        match self.api.policy.decide(Rule::Admin, caller, &target).await? {
             Decision::Allowed => Ok(()),
             Decision::Forbidden => Err(ApiError::forbidden()),
             // The operation's own policy rule reports a wrong scope.
@@ -154,7 +154,7 @@ impl Ctx {
     pub(super) async fn may(&self, rule: Rule) -> Result<bool, ApiError> {
         let caller = &self.cx.caller;
         let target = Target::owned_by(caller.project.as_ref());
-        Ok(self.api.policy.decide_rule(rule, caller, &target).await? == Decision::Allowed)
+        Ok(self.api.policy.decide(rule, caller, &target).await? == Decision::Allowed)
     }
 
     /// Waits until the caller's project may hold one more large body in memory. The returned permit is one

@@ -80,7 +80,7 @@ pub struct Api {
     auth: Authentication,
     neutron: Neutron,
     limiter: Option<RateLimiter>,
-    pub(crate) settings: ApiSettings,
+    pub settings: ApiSettings,
     health: HealthCheck,
     counters: Arc<Counters>,
     document: openapi::Document,
@@ -109,24 +109,24 @@ pub struct Api {
 
 /// What the API needs besides its settings.
 #[derive(Debug)]
-pub(crate) struct ApiDependencies {
-    pub(crate) central: ServiceRef<Central>,
+pub struct ApiDependencies {
+    pub central: ServiceRef<Central>,
     /// Reports the state of the coordinator. `None` for an API outside a deployment.
-    pub(crate) producer: Option<ServiceRef<Producer>>,
+    pub producer: Option<ServiceRef<Producer>>,
     /// Reports the counts of DNS responses. `None` for an API outside a deployment.
-    pub(crate) mdns: Option<ServiceRef<Mdns>>,
-    pub(crate) policy: PolicyEnforcer,
-    pub(crate) auth: Authentication,
+    pub mdns: Option<ServiceRef<Mdns>>,
+    pub policy: PolicyEnforcer,
+    pub auth: Authentication,
     /// The provider of single sign-on to the console, if one is configured.
-    pub(crate) oidc: Option<Provider>,
-    pub(crate) neutron: Neutron,
-    pub(crate) health: HealthCheck,
-    pub(crate) telemetry: Telemetry,
+    pub oidc: Option<Provider>,
+    pub neutron: Neutron,
+    pub health: HealthCheck,
+    pub telemetry: Telemetry,
 }
 
 impl Api {
     /// Creates an API that forwards requests to central.
-    pub(crate) fn from_settings(settings: &Settings, dependencies: ApiDependencies) -> Self {
+    pub fn from_settings(settings: &Settings, dependencies: ApiDependencies) -> Self {
         let ApiDependencies { central, producer, mdns, policy, auth, oidc, neutron, health, telemetry } =
             dependencies;
         let counters = Arc::<Counters>::default();

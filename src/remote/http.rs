@@ -22,8 +22,6 @@ use hyper_util::rt::{TokioExecutor, TokioTimer};
 use super::proxy::{Connector, Proxies, is_https};
 pub use super::proxy_error::ProxyError;
 use super::tls::{ClientTls, Pem};
-#[doc(hidden)]
-pub use crate::compat::names::http::{Answer, Ask};
 use crate::domain::error_chain::format_chain;
 
 const MAX_RESPONSE_BYTES: usize = 4 * 1024 * 1024;

@@ -12,6 +12,3 @@ pub mod policy;
 pub(crate) mod proxy;
 mod proxy_error;
 pub(crate) mod tls;
-
-#[doc(hidden)]
-pub use crate::compat::paths::remote::*;

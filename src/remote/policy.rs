@@ -19,12 +19,10 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::http::{HttpClient, HttpError, HttpRequest, TrustError, encoded};
-#[doc(hidden)]
-pub use crate::compat::names::Referee;
 use crate::config::{PolicyConfig, QuestionForm};
 use crate::domain::auth::identity::Identity;
-use crate::domain::auth::policy::rules::Rule;
-use crate::domain::auth::policy::{AnyRule, Decision, PolicyInForce, Question, RemoteResult, Target};
+use crate::domain::auth::policy::Rule;
+use crate::domain::auth::policy::{Decision, PolicyInForce, Question, RemoteResult, Target};
 use crate::sync::bounded::Bounded;
 use crate::sync::spawn::SpawnBoxed as _;
 
@@ -118,47 +116,32 @@ impl PolicyEnforcer {
     ///
     /// # Errors
     /// Returns the remote check to pass to [`Self::ask`] before trying again.
-    pub(crate) fn judge_rule(
+    pub(crate) fn judge(
         &self,
         rule: Rule,
         caller: &Identity,
         target: &Target<'_>,
     ) -> Result<Decision, Box<Question>> {
-        self.policy
-            .load()
-            .judge_rule(rule, caller, target, &|question| self.remote.as_ref()?.cached(question))
+        self.policy.load().judge(rule, caller, target, &|question| self.remote.as_ref()?.cached(question))
     }
 
     /// Evaluates `rule`, running remote checks as needed.
     ///
     /// # Errors
     /// If a remote check fails.
-    pub(crate) async fn decide_rule(
+    pub async fn decide(
         &self,
         rule: Rule,
         caller: &Identity,
         target: &Target<'_>,
     ) -> Result<Decision, NoAnswer> {
         for _ in 0..MAX_CHECKS {
-            match self.judge_rule(rule, caller, target) {
+            match self.judge(rule, caller, target) {
                 Ok(decision) => return Ok(decision),
                 Err(question) => self.ask(*question).await?,
             }
         }
         Err(NoAnswer::Open)
-    }
-
-    /// Evaluates a rule that was chosen by name, running remote checks as needed.
-    ///
-    /// # Errors
-    /// If a remote check fails.
-    pub async fn decide_any(
-        &self,
-        rule: AnyRule,
-        caller: &Identity,
-        target: &Target<'_>,
-    ) -> Result<Decision, NoAnswer> {
-        self.decide_rule(rule.0, caller, target).await
     }
 
     /// Restarts the lifetime of cached results, for the request that has just waited for them.

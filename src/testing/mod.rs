@@ -104,8 +104,6 @@ pub use self::shared::{SharedClient, SharedWorld};
 pub use self::spec::Spec;
 pub use self::wire::{NotABroker, Wire};
 pub use self::world::World;
-#[doc(hidden)]
-pub use crate::compat::names::Manner;
 pub use crate::deployment::ServiceName;
 pub use crate::dns::fake_server::{FakeServer, ServerBehaviour};
 pub use crate::domain::dns::name::Name;

@@ -59,8 +59,6 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 
-#[doc(hidden)]
-pub use crate::compat::names::transport::{Answer, Place};
 pub use address::{Address, Endpoint};
 pub use amqp::Amqp;
 #[cfg(feature = "testing")]

@@ -9,11 +9,14 @@ use ordain::actors::api::api::FrontEnd as _;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::tasks::{ExportPart, ReadExport};
 use ordain::actors::central::api::zones::FindZones;
-use ordain::config::Config;
+use ordain::config::{Config, Settings};
 use ordain::domain::auth::policy::{Policy, PolicyInForce};
 use ordain::domain::page::Page;
-use ordain::http::{Api, ApiServer, ApiSettings, Authentication, HealthCheck, HealthServer, ServerHandle};
+use ordain::http::{
+    Api, ApiDependencies, ApiServer, ApiSettings, Authentication, HealthCheck, HealthServer, ServerHandle,
+};
 use ordain::remote::neutron::Neutron;
+use ordain::telemetry::Telemetry;
 use ordain::transport::{Fake, Faked, InProcess, run_threaded};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
@@ -37,14 +40,20 @@ async fn listen(settings: ApiSettings) -> Listening {
         .mount(&transport)
         .await
         .unwrap();
-    let api = Api::new(
-        transport.service_ref(),
-        PolicyInForce::new(Policy::defaults().unwrap()),
-        Authentication::none(),
-        Neutron::new(Config::default().neutron, tokio::runtime::Handle::current()).unwrap(),
-        settings,
-        HealthCheck::default(),
-    );
+    let dependencies = ApiDependencies {
+        central: transport.service_ref(),
+        producer: None,
+        mdns: None,
+        policy: PolicyInForce::new(Policy::defaults().unwrap()).into(),
+        auth: Authentication::none(),
+        oidc: None,
+        neutron: Neutron::new(Config::default().neutron, tokio::runtime::Handle::current()).unwrap(),
+        health: HealthCheck::default(),
+        telemetry: Telemetry::default(),
+    };
+    let mut api = Api::from_settings(&Settings::default(), dependencies);
+    api.settings = settings;
+    let api = Arc::new(api);
     let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
     let server = ApiServer::bind(&api, &[loopback], 1, Duration::from_secs(5)).unwrap();
     let (at, handle) = (*server.addresses().first().unwrap(), server.handle());

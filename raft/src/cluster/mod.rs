@@ -49,9 +49,6 @@ pub mod types;
 mod version_upgrade;
 mod versions;
 
-#[doc(hidden)]
-pub use crate::compat::cluster::*;
-
 pub use self::admin::operation::{OperateError, Operation, OperationOutcome, Status};
 pub use self::node::{Node, OpenError};
 pub use self::peer::{Call, Identity, Link, LinkError, Refusal, Request, Response, Serve};

@@ -9,8 +9,6 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use uuid::Uuid;
 
 use super::runtime::Runtime;
-#[doc(hidden)]
-pub use crate::compat::types::*;
 use crate::{
     Index,
     command::{Entry, Reply},

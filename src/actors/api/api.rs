@@ -8,8 +8,6 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::actors::tables::tables;
-#[doc(hidden)]
-pub use crate::compat::names::Front;
 use crate::rpcs;
 use crate::transport::Service;
 

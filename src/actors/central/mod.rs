@@ -39,9 +39,6 @@ mod zone_access;
 mod zone_files;
 mod zones;
 
-#[doc(hidden)]
-pub use crate::compat::paths::central::*;
-
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,7 +52,6 @@ use self::batching::{Queues, ZoneQueue};
 pub(crate) use self::delegations::add_missing as add_missing_delegations;
 pub(crate) use self::dnssec::restored_keys::take_over_keys;
 pub(crate) use self::notifications::Emitter;
-pub(crate) use self::policy::remote as remote_policy;
 use self::policy::remote::with_remote_policy;
 use self::searches::Searches;
 pub(crate) use self::work::ZoneWork;
@@ -64,10 +60,6 @@ use self::zones::lag::Lag;
 use crate::actors::master_guard::MasterGuard;
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
-#[doc(hidden)]
-pub use crate::compat::central::WithRemotePolicy;
-#[doc(hidden)]
-pub use crate::compat::names::Inquiring;
 use crate::config::{AliasConfig, CentralConfig, DnssecConfig, Settings, TokenConfig, ZonesConfig};
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::remote::policy::PolicyEnforcer;

@@ -2,7 +2,7 @@
 //!
 //! Invariants: each error type is spelled in one place. Resources invisible to the caller are reported as not found.
 
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;

@@ -31,8 +31,6 @@ use crate::actors::central::api::Central;
 use crate::actors::reconcile::{Nudge, Reconciler};
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
-#[doc(hidden)]
-pub use crate::compat::names::{AmqpOutlet, Emission, LogOutlet, Outlet};
 use crate::config::Settings;
 use crate::domain::service::fitness::Permissions;
 use crate::health::Condition;

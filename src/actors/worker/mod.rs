@@ -53,8 +53,6 @@ use self::zone_task::ZoneTask;
 use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
 use crate::clock::Clock;
-#[doc(hidden)]
-pub use crate::compat::services::WorkerParts;
 use crate::config::Settings;
 use crate::dns::client::{Exchange, Transfers};
 use crate::domain::ids::{InstanceId, ZoneId};

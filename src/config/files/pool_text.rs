@@ -8,8 +8,6 @@ use std::collections::BTreeMap;
 use serde_yaml_ng::{Mapping, Value};
 
 use super::pool_file::CatalogSpec;
-#[doc(hidden)]
-pub use crate::compat::names::opens_doors;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::TsigKeyId;
 use crate::domain::pool::{Pool, Target, joining};

@@ -27,8 +27,6 @@ use self::zone_table::{Cached, ZoneTable};
 use super::wire::{Full, Names, Opcode, QName, Rcode, Request, Unreadable, Writer, class, kind};
 use super::xfr::TransferRequest;
 use super::zone::ZoneView;
-#[doc(hidden)]
-pub use crate::compat::names::Carrier;
 use crate::domain::ids::ZoneId;
 
 /// Entries for name compression in one answer.

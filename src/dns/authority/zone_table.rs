@@ -35,8 +35,6 @@ use uuid::Uuid;
 use self::eviction::LargeZone;
 use super::pool_filter::PoolFilter;
 use super::unavailable::Missing;
-#[doc(hidden)]
-pub use crate::compat::names::Catalog;
 use crate::dns::tsig::Scope;
 use crate::dns::wire::QName;
 use crate::dns::zone::{StoredZone, ZoneData, ZoneVersion};

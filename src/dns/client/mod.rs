@@ -38,8 +38,6 @@ pub(crate) use self::transfer::{ALPN_DOT, Incoming, RecordHead};
 pub use self::transfer::{
     Arrived, ArrivedSet, Assembly, Delta, Fetch, Fetched, TlsClient, TransferError, TransferLimits, Transfers,
 };
-#[doc(hidden)]
-pub use crate::compat::names::dns_client::Ask;
 use crate::domain::dns::name::Name;
 
 /// Converts a name to hickory's type.

@@ -26,7 +26,7 @@ use std::collections::HashMap;
 
 use super::api_token::{ApiToken, TokenRule, USER_PREFIX};
 use super::identity::Identity;
-use super::policy::rules::Rule;
+use super::policy::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::name_pattern::Candidate;
 use crate::domain::dns::record_type::RecordType;

@@ -9,9 +9,6 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-#[doc(hidden)]
-pub use crate::compat::uncalled::is_other_type;
-
 /// A string that is not a record type.
 #[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]
 #[error("'{text}' is not a record type")]

@@ -6,8 +6,6 @@
 use std::collections::BTreeMap;
 
 use super::boolean;
-#[doc(hidden)]
-pub use crate::compat::names::Wish;
 use crate::domain::dnssec;
 use crate::domain::ids::PoolId;
 use crate::domain::zone::serial_check::OWN_SERIALS_ATTRIBUTE;

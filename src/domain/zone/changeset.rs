@@ -6,8 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use super::Zone;
 use super::recordset::Recordset;
-#[doc(hidden)]
-pub use crate::compat::names::Effected;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::actors::central::api::quotas::{GetProjectQuotas, ResetQuotas, SetQuotas};
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::{Decision, Target};
 use crate::domain::tenancy::quota::{Quotas, Resource};
 use crate::http::context::Ctx;
@@ -73,7 +73,7 @@ async fn reset(ctx: Ctx, request: HttpRequest) -> HandlerResult {
 async fn with_all_projects(mut ctx: Ctx) -> Result<Ctx, ApiError> {
     let caller = &ctx.cx.caller;
     let target = Target::owned_by(caller.project.as_ref());
-    if ctx.api.policy.decide_rule(Rule::AllTenants, caller, &target).await? == Decision::Allowed {
+    if ctx.api.policy.decide(Rule::AllTenants, caller, &target).await? == Decision::Allowed {
         Arc::make_mut(&mut ctx.cx.caller).flags.all_projects = true;
     }
     Ok(ctx)

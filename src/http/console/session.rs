@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::actors::central::api::tokens::AuthenticateToken;
 use crate::actors::central::api::zones::GetZone;
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::{Decision, Target};
 use crate::domain::auth::static_token::{SecretToken, TokenHash};
 use crate::domain::ids::{ProjectId, StaticTokenId};
@@ -146,7 +146,7 @@ async fn permissions(ctx: &Ctx, zone: Option<&Zone>) -> BTreeMap<&'static str, b
     let rules: Vec<Rule> = [ON_PROJECT, ON_ZONE, ON_RECORDSETS].concat();
     let target = |rule: &Rule| if ON_PROJECT.contains(rule) { &own } else { &in_zone };
     let pending: Vec<_> =
-        rules.iter().map(|rule| ctx.api.policy.decide_rule(*rule, caller, target(rule))).collect();
+        rules.iter().map(|rule| ctx.api.policy.decide(*rule, caller, target(rule))).collect();
     let decisions = join_all(pending).await;
     let mut permissions = BTreeMap::new();
     for (rule, decision) in rules.into_iter().zip(decisions) {

@@ -23,7 +23,7 @@ use tokio::time::Instant;
 
 use super::bounded_json::BoundedJson;
 use super::json_size;
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::http::Api;
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;

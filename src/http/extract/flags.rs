@@ -10,7 +10,7 @@ use actix_web::http::header::HeaderMap;
 
 use super::query::Query;
 use crate::domain::auth::identity::Identity;
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::{Decision, Target};
 use crate::domain::ids::ProjectId;
 use crate::http::error::ApiError;
@@ -58,7 +58,7 @@ async fn authorize(
     identity: &Identity,
     policy: &PolicyEnforcer,
 ) -> Result<(), ApiError> {
-    match policy.decide_rule(rule, identity, &Target::owned_by(identity.project.as_ref())).await? {
+    match policy.decide(rule, identity, &Target::owned_by(identity.project.as_ref())).await? {
         Decision::Allowed => Ok(()),
         Decision::Forbidden | Decision::WrongScope => {
             Err(Fault::forbidden("forbidden", format!("You do not have permission to {action}")).into())

@@ -11,7 +11,7 @@ use crate::actors::central::api::deployment::GetFindings;
 use crate::actors::central::api::pools::GetPool;
 use crate::actors::central::api::propagation::{GetActivity, GetPropagationOverview, PoolLag, ServerLag};
 use crate::actors::producer::api::cluster::{GetCluster, RaftMember, ShardOwner};
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{PoolId, ProjectId, ZoneId};
 use crate::domain::pool::{Pool, ns_addresses};

@@ -45,15 +45,6 @@ pub mod ownership;
 pub mod recordsets;
 pub mod zones;
 
-// Module paths of release 0.1.0.
-#[doc(hidden)]
-pub use self::{
-    admin::{blacklists, quotas, reports, secrets, static_tokens, statuses, tlds, tsig_keys},
-    idempotency as inbox,
-    ownership::{shares, transfer_accepts, transfer_requests},
-    published as transfer,
-};
-
 type BoundQuery = (Cow<'static, str>, Vec<Value>);
 
 /// The results of a batch of queries, in order.

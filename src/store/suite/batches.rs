@@ -2,15 +2,14 @@
 
 use super::Bench;
 use super::fixtures::{at, name, pool, set, ttl, zone};
-#[doc(hidden)]
-pub use crate::compat::store::suite::batches::*;
+use super::shorthands;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::domain::pool::Pool;
 use crate::domain::tenancy::quota::{QuotaRules, Quotas, Resource};
 use crate::domain::zone::Zone;
 use crate::store::repo::admin::quotas;
-use crate::store::repo::publishing::{self, PublishContext};
+use crate::store::repo::publishing::PublishContext;
 use crate::store::repo::recordsets::{self, ChangeContext, Subject};
 use crate::store::repo::{claims, idempotency, pools, versions, zones};
 use crate::store::value::args;
@@ -311,7 +310,7 @@ pub async fn publish_contexts_are_loaded_in_one_batch(bench: Bench) {
         .write(|tx| Box::pin(async move { claims::hold(tx, &[other.id], worker, at(1), at(9)).await }))
         .await;
     let ids = &[one.id, ZoneId::random(), other.id];
-    let mut all = bench.write(|tx| Box::pin(publishing::try_load_contexts(tx, ids, at(5)))).await;
+    let mut all = bench.write(|tx| Box::pin(shorthands::try_load_contexts(tx, ids, at(5)))).await;
     all.sort_by_key(|context| context.holder.is_some());
     let seen: Vec<_> = all.iter().map(|context| (context.zone.id, context.holder)).collect();
     assert_eq!(seen, [(one.id, None), (other.id, Some(worker))]);
@@ -320,7 +319,7 @@ pub async fn publish_contexts_are_loaded_in_one_batch(bench: Bench) {
     }
     let unknown_ids = &[ZoneId::random()];
     assert!(
-        bench.write(|tx| Box::pin(publishing::try_load_contexts(tx, unknown_ids, at(5)))).await.is_empty()
+        bench.write(|tx| Box::pin(shorthands::try_load_contexts(tx, unknown_ids, at(5)))).await.is_empty()
     );
 }
 
@@ -367,7 +366,7 @@ pub async fn publish_context_is_loaded(bench: Bench) {
     create(&bench.store, one).await;
     let soa = &set(one, "EXAMPLE.org.", RecordType::Soa, &["ns1.example.org. a.example.org. 1 2 3 4 5"]);
     let (id, me, other) = (one.id, InstanceId::random(), InstanceId::random());
-    let load = |now| bench.write(move |tx| Box::pin(publishing::load_context(tx, id, at(now))));
+    let load = |now| bench.write(move |tx| Box::pin(shorthands::load_context(tx, id, at(now))));
     let PublishContext { zone, holder, pool: no_pool, soa: none } = load(5).await.unwrap();
     assert_eq!((zone.id, holder, no_pool, none), (id, None, None, None));
 
@@ -394,7 +393,7 @@ pub async fn publish_context_is_loaded(bench: Bench) {
     let fence = bench.write(|tx| Box::pin(claims::take(tx, id, me, at(11), at(20)))).await;
     assert_eq!(fence, Some(3));
     let unknown = ZoneId::random();
-    assert!(bench.write(move |tx| Box::pin(publishing::load_context(tx, unknown, at(1)))).await.is_none());
+    assert!(bench.write(move |tx| Box::pin(shorthands::load_context(tx, unknown, at(1)))).await.is_none());
 }
 
 /// Zones inserted in one batch get distinct, ordered feed positions.

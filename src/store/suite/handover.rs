@@ -2,8 +2,6 @@
 
 use super::Bench;
 use super::fixtures::{at, first, name, of, project, set, zone};
-#[doc(hidden)]
-pub use crate::compat::store::suite::handover::*;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ShareId, TransferAcceptId, TransferRequestId};
 use crate::domain::page::{PlainSortKey, Scope};
@@ -148,7 +146,7 @@ pub async fn recordsets_are_reassigned(bench: Bench) {
     let sets = &sets;
     bench.write(|tx| Box::pin(recordsets::insert_many(tx, sets))).await;
     let new = &project("p2");
-    assert_eq!(bench.write(|tx| Box::pin(recordsets::reassign_all(tx, zone.id, new))).await, 2);
+    assert_eq!(bench.write(|tx| Box::pin(recordsets::reassign_except_guests(tx, zone.id, new))).await, 2);
     let owner = &name("www.a.example.");
     let given = bench.read(|tx| Box::pin(recordsets::by_name_type(tx, zone.id, owner, RecordType::A))).await;
     let given = given.unwrap();

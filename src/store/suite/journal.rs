@@ -2,8 +2,6 @@
 
 use super::Bench;
 use super::fixtures::{at, line, ttl, zone};
-#[doc(hidden)]
-pub use crate::compat::store::suite::journal::*;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::Zone;

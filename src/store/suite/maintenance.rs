@@ -7,8 +7,7 @@ use uuid::Uuid;
 
 use super::Bench;
 use super::fixtures::{at, first, line, name, project, set, zone};
-#[doc(hidden)]
-pub use crate::compat::store::suite::maintenance::*;
+use super::shorthands;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{InstanceId, NameserverId, PoolId, ServiceStatusId, ZoneId};
@@ -151,7 +150,7 @@ pub async fn feed_returns_all_zones_at_one_position(bench: Bench) {
     bench.write(|tx| Box::pin(tx.run("UPDATE zones SET feed_at = 7", Vec::new()))).await;
     let (mut found, mut after) = (Vec::new(), (i64::MIN, ZoneId::random()));
     loop {
-        let page = bench.read(|tx| Box::pin(zones::published_after(tx, after.0, after.1, 1))).await;
+        let page = bench.read(|tx| Box::pin(shorthands::published_after(tx, after.0, after.1, 1))).await;
         let Some(last) = page.last() else { break };
         after = (last.position, last.id);
         found.extend(page.iter().map(|step| step.id));
@@ -455,7 +454,7 @@ pub async fn share_is_unique_per_project(bench: Bench) {
     assert!(!bench.read(|tx| Box::pin(shares::has_any(tx, zone.id))).await);
     assert_eq!((share("p3", 1).await, share("p2", 2).await), (Ok(()), Ok(())));
     assert!(share("p3", 3).await.unwrap_err().is_unique(shares::TAKEN));
-    let targets = bench.read(|tx| Box::pin(shares::targets_of(tx, zone.id))).await;
+    let targets = bench.read(|tx| Box::pin(shorthands::targets_of(tx, zone.id))).await;
     assert_eq!(targets, [project("p3"), project("p2")]);
     let shared = async |target: &str| {
         let target = &project(target);

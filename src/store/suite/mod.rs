@@ -29,16 +29,13 @@ pub mod pools;
 pub mod recordsets;
 pub mod refreshes;
 pub mod secrets;
+pub mod shorthands;
 pub mod tasks;
 pub mod transactions;
 pub mod transfer;
 pub mod tree;
 pub mod types;
 pub mod zones;
-
-// Module paths of release 0.1.0.
-#[doc(hidden)]
-pub use self::maintenance as upkeep;
 
 use std::any::Any;
 use std::sync::Arc;
@@ -47,7 +44,8 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 
-use super::repo::zones::{Published, published_after};
+use self::shorthands::published_after;
+use super::repo::zones::Published;
 use super::{Store, StoreError, Tx};
 use crate::domain::ids::ZoneId;
 

@@ -4,8 +4,7 @@ use uuid::Uuid;
 
 use super::Bench;
 use super::fixtures::{at, first, name, pool, project, zone};
-#[doc(hidden)]
-pub use crate::compat::store::suite::names::*;
+use super::shorthands;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret};
@@ -37,13 +36,19 @@ async fn create_context(bench: &Bench, name: &Name, rules: QuotaRules) -> Create
     let project = &project("p1");
     let unrelated = &self::name("apart.test.");
     let request = CreateRequest { project, names: &[name, unrelated], pool: Some(PoolId::DEFAULT), rules };
-    let [held, other] =
-        bench.write(|tx| Box::pin(zones::load_create_contexts(tx, request, true))).await.try_into().unwrap();
+    let [held, other] = bench
+        .write(|tx| Box::pin(shorthands::load_create_contexts(tx, request, true)))
+        .await
+        .try_into()
+        .unwrap();
     let around = &other.around;
     assert!([&around.same, &around.above, &around.below].iter().all(|zones| zones.is_empty()));
     let alone = CreateRequest { pool: None, names: &[name], ..request };
-    let [seen] =
-        bench.read(|tx| Box::pin(zones::load_create_contexts(tx, alone, false))).await.try_into().unwrap();
+    let [seen] = bench
+        .read(|tx| Box::pin(shorthands::load_create_contexts(tx, alone, false)))
+        .await
+        .try_into()
+        .unwrap();
     assert_eq!((seen.count, &seen.blacklist, seen.tld), (held.count, &held.blacklist, held.tld));
     held
 }

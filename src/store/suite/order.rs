@@ -6,8 +6,6 @@ use uuid::Uuid;
 
 use super::Bench;
 use super::fixtures::{at, first, of, project, set, ttl, zone};
-#[doc(hidden)]
-pub use crate::compat::store::suite::order::*;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
 use crate::domain::page::{

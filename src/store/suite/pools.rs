@@ -2,8 +2,6 @@
 
 use super::Bench;
 use super::fixtures::{at, name, pool};
-#[doc(hidden)]
-pub use crate::compat::store::suite::pools::*;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::{AlsoNotifyId, NameserverId, NsRecordId, PoolId, TargetId, TsigKeyId, ZoneId};
 use crate::domain::pool::{NsRecord, Pool};

@@ -2,8 +2,7 @@
 
 use super::Bench;
 use super::fixtures::{at, first, name, of, project, rrset, set, ttl, zone};
-#[doc(hidden)]
-pub use crate::compat::store::suite::recordsets::*;
+use super::shorthands;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{FloatingIpId, RecordsetId, ZoneId};
 use crate::domain::page::{Page, PageRequest, RecordsetFilter, RecordsetSortKey, Scope};
@@ -313,7 +312,7 @@ pub async fn generated_sets_stay_the_same_row(bench: Bench) {
         bench
             .write(|tx| {
                 let records = records.clone();
-                Box::pin(recordsets::set_generated(tx, zone, RecordType::Ns, records, generation, at(3)))
+                Box::pin(shorthands::set_generated(tx, zone, RecordType::Ns, records, generation, at(3)))
             })
             .await
     };

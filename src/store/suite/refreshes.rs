@@ -2,8 +2,6 @@
 
 use super::Bench;
 use super::fixtures::{at, set, zone};
-#[doc(hidden)]
-pub use crate::compat::store::suite::refreshes::*;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::service::shard::Shard;

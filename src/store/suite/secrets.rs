@@ -2,11 +2,10 @@
 
 use super::Bench;
 use super::fixtures::{at, pool};
-#[doc(hidden)]
-pub use crate::compat::store::suite::secrets::*;
+use super::shorthands;
 use crate::domain::auth::static_token::{StaticToken, TokenHash};
 use crate::domain::ids::{ProjectId, StaticTokenId, TsigKeyId};
-use crate::store::repo::admin::{secrets, static_tokens, tsig_keys};
+use crate::store::repo::admin::{static_tokens, tsig_keys};
 use crate::store::repo::pools;
 use crate::store::value::args;
 use crate::store::vault::KEY_LENGTH;
@@ -92,7 +91,7 @@ pub async fn secrets_are_encrypted_and_keys_rotated(bench: Bench) {
         }
         let read = store.read(|tx| Box::pin(pools::get(tx, id))).await.unwrap().unwrap();
         assert_eq!(read.targets, one.targets);
-        assert_eq!(store.transact(|tx| Box::pin(secrets::seal_all(tx))).await.unwrap(), expected);
+        assert_eq!(store.transact(|tx| Box::pin(shorthands::seal_all(tx))).await.unwrap(), expected);
         assert_eq!(shown(stored(&store).await), 0);
         let again = store.transact(|tx| Box::pin(pools::put(tx, written, at(2)))).await.unwrap();
         assert_eq!(again.version, read.version, "encryption is not a change to the pool");

@@ -2,8 +2,6 @@
 
 use super::Bench;
 use super::fixtures::{at, first, of, pool, project, set, zone};
-#[doc(hidden)]
-pub use crate::compat::store::suite::tasks::*;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{TaskId, ZoneId};
 use crate::domain::page::{NamedSortKey, PlainSortKey, Scope, TaskFilter};

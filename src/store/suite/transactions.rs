@@ -7,8 +7,6 @@ use futures::FutureExt as _;
 
 use super::Bench;
 use super::fixtures::{at, set, zone};
-#[doc(hidden)]
-pub use crate::compat::store::suite::transactions::*;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::Zone;

@@ -2,8 +2,6 @@
 
 use super::Bench;
 use super::fixtures::{at, line, name, set, ttl, zone};
-#[doc(hidden)]
-pub use crate::compat::store::suite::transfer::*;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{PoolId, ZoneId};

@@ -4,8 +4,6 @@ use std::collections::BTreeSet;
 
 use super::Bench;
 use super::fixtures::{at, name, zone};
-#[doc(hidden)]
-pub use crate::compat::store::suite::tree::*;
 use crate::domain::ids::PoolId;
 use crate::domain::zone::Zone;
 use crate::store::repo::zones;

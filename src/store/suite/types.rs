@@ -3,8 +3,6 @@
 use uuid::Uuid;
 
 use super::Bench;
-#[doc(hidden)]
-pub use crate::compat::store::suite::types::*;
 use crate::store::value::args;
 use crate::store::{Row, Store, StoreError, Value};
 

@@ -6,8 +6,6 @@ use uuid::Uuid;
 
 use super::Bench;
 use super::fixtures::{at, first, name, of, project, ttl, zone};
-#[doc(hidden)]
-pub use crate::compat::store::suite::zones::*;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{PoolId, ZoneId};

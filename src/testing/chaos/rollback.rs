@@ -19,7 +19,7 @@ use super::region::Region;
 use super::schedule_rng::ScheduleRng;
 use super::signed_zone::{self, SignedZone};
 use super::{Repair, fail_over};
-use crate::actors::central::recheck::recheck;
+use crate::actors::central::pools::recheck::recheck;
 use crate::domain::ids::PoolId;
 use crate::store::backup_sqlite;
 use crate::testing::Failure;

@@ -9,8 +9,6 @@ use tokio::time::Instant;
 
 use super::probe::{Echo, Flaky, Fragile, InLane, Meet, Panic, PassGate};
 use super::{Bench, patient, until};
-#[doc(hidden)]
-pub use crate::compat::names::a_parcel_waits_no_longer_than_patience;
 use crate::transport::{Cx, Fault, FaultCode, HostConfig, QueueLimits, RetryPolicy};
 
 const LONG: Duration = Duration::from_secs(60);

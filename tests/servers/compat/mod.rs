@@ -3,7 +3,6 @@
 //! The expected values are in `tests/fixtures`, recorded from each released binary by `tests/fixtures/generate.py`.
 //! `scripts/check-api` covers the signatures of the Rust API, and [`constructors`] the behaviour of its wrappers.
 
-mod constructors;
 mod fixture;
 mod former_defaults;
 mod interface;

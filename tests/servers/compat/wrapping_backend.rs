@@ -8,8 +8,8 @@ use std::thread;
 use async_trait::async_trait;
 use ordain::actors::worker::backends::{Backend, BackendError, Backends, Call, Effect, ZoneSpec};
 use ordain::clock::Clock;
-use ordain::config::Config;
-use ordain::deployment::{Dependencies, Deployment, ServiceKind};
+use ordain::config::Settings;
+use ordain::deployment::{Dependencies, Deployment, ServiceName, Services};
 use ordain::domain::pool::Target;
 use ordain::transport::run_threaded;
 use serde_json::json;
@@ -132,7 +132,7 @@ fn check_removal_as(name: &str, is_own: bool, wrap: impl Fn(Driver) -> Driver + 
     let folder = tempfile::tempdir().unwrap();
     let pool_file = folder.path().join("pools.yaml");
     std::fs::write(&pool_file, pools.to_string()).unwrap();
-    let config = Config::from_tree(json!({
+    let config = Settings::from_tree(json!({
         "api": {"listen": [api], "drain_delay": "0s"},
         "mdns": {"listen": [mdns]},
         "database": {"url": "sqlite::memory:"},
@@ -157,7 +157,9 @@ fn check_removal_as(name: &str, is_own: bool, wrap: impl Fn(Driver) -> Driver + 
     };
     run_threaded(async {
         let dependencies = Dependencies { backends, ..Dependencies::real() };
-        let deployment = Deployment::start(config.unwrap(), &ServiceKind::ALL, dependencies).await.unwrap();
+        let services = Services::of(ServiceName::WITHOUT_SINK);
+        let mut deployment = Deployment::launch_with(config.unwrap(), &services, dependencies).await.unwrap();
+        deployment.ready().await.unwrap();
         tokio::task::spawn_blocking(client).await.unwrap();
         deployment.drain().await;
     });

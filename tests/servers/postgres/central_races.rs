@@ -18,6 +18,7 @@ use ordain::domain::time::Timestamp;
 use ordain::domain::zone::recordset::RecordsetChanges;
 use ordain::domain::zone::{Zone, ZoneChanges};
 use ordain::store::repo::zones::{self, CreateRequest};
+use ordain::store::suite::shorthands;
 use ordain::store::{Mode, Store, StoreError};
 use ordain::transport::{
     Chaos, ChaosPlan, Cx, InProcess, OnceKey, RetryPolicy, Transport, run_paused, run_threaded,
@@ -181,7 +182,7 @@ fn only_conflicting_zone_creations_block() {
             let mut tx = store.begin(Mode::Write).await.unwrap();
             let (project, name) = (&ProjectId::new(project), &name(zone));
             let request = CreateRequest { project, names: &[name], pool: None, rules };
-            zones::load_create_contexts(&mut *tx, request, true).await.unwrap();
+            shorthands::load_create_contexts(&mut *tx, request, true).await.unwrap();
             tx
         };
         let counted = QuotaRules { defaults: Quotas::default(), per_project: true };

@@ -11,6 +11,7 @@ use ordain::domain::time::Timestamp;
 use ordain::domain::zone::Zone;
 use ordain::store::repo::zones;
 use ordain::store::suite::fixtures::zone;
+use ordain::store::suite::shorthands;
 use ordain::store::suite::{Bench, Rig};
 use ordain::store::{Connections, Mode, Store, StoreError};
 
@@ -199,7 +200,7 @@ async fn feed_writes_do_not_block_each_other() {
     let store = migrated(&postgres.database().await, Connections::default()).await;
     let (slow, quick) = (&zone("slow.example."), &zone("quick.example."));
     let feed = async || {
-        let steps = store.read(|tx| Box::pin(zones::published_after(tx, 0, slow.id, 10))).await.unwrap();
+        let steps = store.read(|tx| Box::pin(shorthands::published_after(tx, 0, slow.id, 10))).await.unwrap();
         steps.into_iter().map(|step| (step.id, step.position)).collect::<Vec<_>>()
     };
     let written: Result<(), StoreError> = store

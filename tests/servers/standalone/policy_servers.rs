@@ -7,22 +7,8 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use ordain::actors::central::api::quotas::GetProjectQuotas;
-use ordain::actors::central::api::{self, Central};
-use ordain::actors::central::{CentralService, WithRemotePolicy};
-use ordain::clock::Clock;
-use ordain::config::Config;
-use ordain::deployment::policy;
-use ordain::domain::auth::policy::PolicyInForce;
-use ordain::domain::ids::ProjectId;
-use ordain::remote::policy::PolicyEnforcer;
-use ordain::store::Store;
-use ordain::transport::{
-    Executor, FaultCode, Host, HostConfig, InProcess, Service as _, Transport, TransportExt as _,
-};
 use serde_json::{Value, json};
 
-use crate::support::central::member;
 use crate::support::client::{Client as _, Scope as _};
 use crate::support::reply::Reply;
 use crate::support::server::Server;
@@ -100,33 +86,6 @@ fn unknown_response_grants_nothing_even_after_not() {
     let server = serve(folder.path(), &format!("create_zone: 'not http://{at}/%(project_id)s'\n"), "");
     create(&server, "a.example.", "no", &[]).is(202);
     create(&server, "b.example.", "page", &[]).is(403);
-}
-
-#[test]
-fn central_that_a_program_mounts_asks_the_policy_server() {
-    let (folder, judge, mut config) = (tempfile::tempdir().unwrap(), Judge::start(), Config::default());
-    let file = config.policy.file.insert(folder.path().join("policy.yaml"));
-    std::fs::write(file, format!("get_quotas: 'http://{}/%(project_id)s'\n", judge.at)).unwrap();
-    actix_rt::System::new().block_on(async {
-        let (store, transport) = (Store::open("sqlite::memory:").await.unwrap(), InProcess::typed());
-        let transport: Arc<dyn Transport> = Arc::new(transport);
-        store.migrate().await.unwrap();
-        let rules = PolicyInForce::new(policy::load(&config).unwrap());
-        let rules = PolicyEnforcer::new(rules, &config.policy, tokio::runtime::Handle::current()).unwrap();
-        let central =
-            CentralService::new(store, Clock::system(), rules, config.central, transport.service_ref());
-        let central = Arc::new(WithRemotePolicy::from(central));
-        let inbox = Host::start(central, api::routes(), HostConfig::default(), &Executor::current().unwrap());
-        let _serving = transport.serve(Central::endpoint(), inbox).await.unwrap();
-        for (project, refusal) in [("yes", None), ("no", Some(FaultCode::Forbidden))] {
-            let reply = transport
-                .service_ref::<Central>()
-                .call(&member(project), GetProjectQuotas { project: ProjectId::new(project) })
-                .await;
-            assert_eq!(reply.err().map(|fault| fault.code), refusal, "{project}");
-        }
-    });
-    assert_eq!(judge.asked().len(), 2);
 }
 
 #[test]

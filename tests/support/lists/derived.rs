@@ -121,7 +121,7 @@ async fn every_kind_of_write_keeps_them_right() {
 
     one.project_id = Some(project("p2"));
     write!(tx, zones::update(tx, &mut one, at(10)));
-    write!(tx, recordsets::reassign_all(tx, one.id, &project("p2")));
+    write!(tx, recordsets::reassign_except_guests(tx, one.id, &project("p2")));
 
     write!(tx, zones::hide(tx, &imported, at(11)));
     write!(tx, recordsets::insert_many(tx, &sets_of(&imported)));

@@ -7,8 +7,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::net::Counts;
 use crate::cluster::types::{ClusterId, NodeId, Peer};
-#[doc(hidden)]
-pub use crate::compat::operation::*;
 use crate::{Epoch, GroupName, Index, LockName, MemberId, SessionId, Token};
 
 /// An operator command. Any node accepts it and forwards it to the leader if necessary.

@@ -13,8 +13,8 @@ use crate::actors::central::api::alarms::{
     ServerProbe,
 };
 use crate::actors::central::policy::authorize::expect_worker;
+use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::Target;
-use crate::domain::auth::policy::rules::Rule;
 use crate::domain::ids::{NameserverId, TsigKeyId};
 use crate::domain::pool::joining;
 use crate::domain::service::alarm::{self, BACKUP, Failure, LastBackup};

@@ -8,8 +8,8 @@ use crate::actors::central::api::propagation::{
 };
 use crate::actors::central::error::CentralError;
 use crate::actors::central::zones::propagation::detailed_reason;
+use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::Target;
-use crate::domain::auth::policy::rules::Rule;
 use crate::domain::pool::{Nameserver, Pool};
 use crate::domain::service::activity::{self, ActivityStep};
 use crate::domain::service::alarm::Alarm;

@@ -4,8 +4,8 @@ use crate::actors::central::api::tlds::{CreateTld, DeleteTld, FindTlds, GetTld, 
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::{CentralService, refusals};
+use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::Target;
-use crate::domain::auth::policy::rules::Rule;
 use crate::domain::ids::TldId;
 use crate::domain::page::Page;
 use crate::domain::tenancy::tld::Tld;

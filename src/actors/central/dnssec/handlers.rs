@@ -11,7 +11,7 @@ use crate::actors::central::repair::newer_copies;
 use crate::actors::central::writer::author;
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::{CentralService, delegations, refusals};
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::dnssec::given_keys::Known;
 use crate::domain::dnssec::lifecycle::{Event, Lifecycle, Moment, Wait};

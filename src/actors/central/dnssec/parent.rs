@@ -11,7 +11,7 @@ use crate::actors::central::api::parent::MayTakeOver;
 use crate::actors::central::api::signing::{Checked, Request};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;

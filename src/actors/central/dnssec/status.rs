@@ -9,7 +9,7 @@ use crate::actors::central::api::dnssec::{Awaited, DnssecStatus, KeyStatus};
 use crate::actors::central::api::signing::Signing;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::scope;
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::dnssec::Options;
 use crate::domain::dnssec::key::Key;

@@ -10,7 +10,7 @@ use crate::actors::central::CentralService;
 use crate::actors::central::api::details::{FindAcceptedAccess, FindOfferedAccess};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::scope;
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
 use crate::domain::tenancy::inherited::{Inherited, MAX_SHARES};
 use crate::domain::tenancy::ownership_transfer::{TransferAccept, TransferRequest};

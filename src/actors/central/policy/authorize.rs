@@ -5,7 +5,7 @@
 
 use super::remote;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::{Decision, Target};
 use crate::domain::dns::name::Name;
 use crate::domain::ids::ProjectId;
@@ -69,7 +69,7 @@ impl CentralService {
 
     /// Evaluates `rule`. Fails if a policy server must be queried first, which happens outside the transaction.
     fn evaluate_rule(&self, cx: &Cx, rule: Rule, target: &Target<'_>) -> Result<Decision, Fault> {
-        self.policy.judge_rule(rule, &cx.caller, target).map_err(|question| remote::pending_query(&question))
+        self.policy.judge(rule, &cx.caller, target).map_err(|question| remote::pending_query(&question))
     }
 
     /// Like [`Self::allow`], for a resource that admins manage.

@@ -12,8 +12,8 @@ use crate::actors::central::api::pools::{
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::{CentralService, refusals};
+use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::Target;
-use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{NsRecordId, PoolId};
 use crate::domain::page::Page;

@@ -23,7 +23,7 @@ use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::zones::creation::{self, Created, NewZone};
 use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::dnssec::move_in::Choices;
 use crate::domain::ids::ZoneId;
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};

@@ -16,7 +16,7 @@ use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::RecordsetId;
 use crate::domain::time::Timestamp;

@@ -10,8 +10,8 @@ use crate::actors::central::api::recordsets::{
 use crate::actors::central::policy::authorize::{has_direct_access, scope};
 use crate::actors::central::policy::token_rules;
 use crate::actors::central::{CentralService, refusals};
+use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::Target;
-use crate::domain::auth::policy::rules::Rule;
 use crate::domain::ids::RecordsetId;
 use crate::domain::page::{BoundedPage, MAX_ITEMS, Page};
 use crate::domain::zone::recordset::Recordset;

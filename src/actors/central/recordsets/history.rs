@@ -7,7 +7,7 @@ use crate::actors::central::api::details::FindPreviousSerials;
 use crate::actors::central::api::file_changes::{ApplyFileChanges, ApplyUndo};
 use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
 use crate::domain::page::Page;

@@ -15,7 +15,7 @@ use crate::actors::central::policy::authorize::has_direct_access;
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::writer::ns_addresses;
 use crate::actors::central::zones::copied_ptrs;
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::zone::ZoneKind;
 use crate::domain::zone::occlusion::{Additions, Conflict, Served, Write};

@@ -12,8 +12,8 @@ use crate::actors::central::api::warnings::{
     CheckChanges, CheckWrite, CheckZone, CheckedChange, CheckedPage,
 };
 use crate::actors::central::policy::authorize::has_direct_access;
+use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::Target;
-use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;

@@ -13,8 +13,8 @@ use crate::actors::central::api::tasks::{ExportOf, ExportPart, ExportPlace, Read
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::{CentralService, refusals};
+use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::Target;
-use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::{ALIAS_COMMENT, to_zone_file, write_header};

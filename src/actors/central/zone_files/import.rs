@@ -24,7 +24,7 @@ use crate::actors::central::zones::creation::{self, Imported, NewZone};
 use crate::actors::central::zones::{copied_ptrs, imported};
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::identity::{Identity, TokenScope};
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::{Decision, Target};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
@@ -235,7 +235,7 @@ impl CentralService {
             zone_type: Some(ZoneKind::Primary.as_str()),
             ..Target::owned_by(caller.project.as_ref())
         };
-        match self.policy.decide_rule(Rule::CreateZone, caller, &target).await {
+        match self.policy.decide(Rule::CreateZone, caller, &target).await {
             Ok(Decision::Allowed) => Ok(()),
             Ok(Decision::Forbidden) => Err(refusals::forbidden()
                 .with_message(format!("The policy rule create_zone does not allow you to create {name}"))),

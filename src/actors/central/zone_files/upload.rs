@@ -9,8 +9,8 @@ use crate::actors::central::api::imports::{
 use crate::actors::central::api::tasks::{CreateImport, FindTasks, GetTask};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::refusals;
+use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::Target;
-use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::zonefile::Report;
 use crate::domain::ids::TaskId;
 use crate::domain::page::Page;

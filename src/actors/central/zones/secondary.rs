@@ -12,7 +12,7 @@ use crate::actors::central::zone_access::lock_visible;
 use crate::actors::central::{CentralService, refusals, wakeups};
 use crate::actors::master_guard::MasterRule;
 use crate::actors::worker::api::RefreshZone;
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::{Zone, ZoneChanges, ZoneKind};

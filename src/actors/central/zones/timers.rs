@@ -8,7 +8,7 @@ use crate::actors::central::notifications::Event;
 use crate::actors::central::writer::{author, record_author};
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::zone::status::Status;
 use crate::domain::zone::timers::TimerLimits;
 use crate::domain::zone::{Zone, ZoneKind};

@@ -8,7 +8,7 @@ mod in_force;
 mod oslo;
 mod parse;
 mod question;
-pub(crate) mod rules;
+mod rules;
 mod target;
 
 use std::collections::BTreeMap;
@@ -17,18 +17,16 @@ pub use in_force::PolicyInForce;
 pub use parse::{ParseError, ParseErrorKind};
 pub use question::Question;
 pub(crate) use question::RemoteResult;
-pub use rules::AnyRule;
+pub use rules::{Rule, UnknownRule};
 pub use target::{Attribute, Target};
 
 use super::identity::{Identity, TokenScope};
 use super::roles::STANDARD;
-#[doc(hidden)]
-pub use crate::compat::policy::Rule;
 use eval::EvalContext;
 use parse::Check;
 
 /// The number of rules that precede the operator's own.
-const BUILT_IN: usize = rules::Rule::ALL.len();
+const BUILT_IN: usize = Rule::ALL.len();
 
 /// A complete, compiled set of rules.
 #[derive(Debug, Clone)]
@@ -171,7 +169,7 @@ impl Policy {
         V: AsRef<str>,
     {
         let Definitions { names, texts, index, has_own_default } = Definitions::new(defaults, rules);
-        let fallback = has_own_default.then_some(rules::Rule::Default as usize);
+        let fallback = has_own_default.then_some(Rule::Default as usize);
         let references = oslo::References { index: &|name| index.get(name).copied(), fallback };
         let mut warnings = Vec::new();
         let mut warn = |rule: &str, problem| warnings.push(PolicyWarning { rule: rule.to_owned(), problem });
@@ -231,9 +229,9 @@ impl Policy {
     ///
     /// # Errors
     /// Returns the remote check that must be made first if `answers` has no result for it.
-    pub(crate) fn judge_rule(
+    pub(crate) fn judge(
         &self,
-        rule: rules::Rule,
+        rule: Rule,
         caller: &Identity,
         target: &Target<'_>,
         answers: &dyn Fn(&Question) -> Option<RemoteResult>,
@@ -254,6 +252,12 @@ impl Policy {
             _ => Decision::Forbidden,
         })
     }
+
+    /// True if `rule` allows `caller` to act on `target` without a remote check.
+    #[must_use]
+    pub fn allows(&self, rule: Rule, caller: &Identity, target: &Target<'_>) -> bool {
+        matches!(self.judge(rule, caller, target, &|_| None), Ok(Decision::Allowed))
+    }
 }
 
 /// The built-in rules with the operator's applied, in the order of [`Policy::checks`].
@@ -269,18 +273,18 @@ impl Definitions {
         defaults: Defaults,
         overrides: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
     ) -> Self {
-        let built_in = |rule: &rules::Rule| match defaults.tell_roles_apart {
+        let built_in = |rule: &Rule| match defaults.tell_roles_apart {
             true => rule.default_text().to_owned(),
             false => rule.legacy_text().to_owned(),
         };
-        let mut names: Vec<String> = rules::Rule::ALL.iter().map(|rule| rule.name().to_owned()).collect();
-        let mut texts: Vec<String> = rules::Rule::ALL.iter().map(built_in).collect();
+        let mut names: Vec<String> = Rule::ALL.iter().map(|rule| rule.name().to_owned()).collect();
+        let mut texts: Vec<String> = Rule::ALL.iter().map(built_in).collect();
         let mut index: BTreeMap<String, usize> =
             names.iter().enumerate().map(|(at, name)| (name.clone(), at)).collect();
         let mut has_own_default = false;
         for (name, text) in overrides {
             let (name, text) = (name.as_ref(), text.as_ref());
-            has_own_default |= name == rules::Rule::Default.name();
+            has_own_default |= name == Rule::Default.name();
             match index.get(name).and_then(|at| texts.get_mut(*at)) {
                 Some(slot) => text.clone_into(slot),
                 None => {

@@ -169,7 +169,7 @@ mod tests {
         let caller = Identity { project: Some(ProjectId::new("p1")), roles, ..Identity::default() };
         let target = Target { project_id: Some("p1"), zone_type: Some("SECONDARY"), ..Target::default() };
         (
-            policy.check(Rule::GetZone, &caller, &target),
+            policy.allows(Rule::GetZone, &caller, &target),
             warnings.into_iter().map(|warning| warning.rule).collect(),
         )
     }

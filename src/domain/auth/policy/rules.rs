@@ -47,7 +47,7 @@ macro_rules! rules {
     ($($variant:ident $name:literal = $text:expr;)+) => {
         /// A policy rule that the service checks.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-        pub(crate) enum Rule { $($variant,)+ }
+        pub enum Rule { $($variant,)+ }
 
         impl Rule {
             pub(crate) const ALL: &'static [Self] = &[$(Self::$variant,)+];
@@ -84,18 +84,6 @@ macro_rules! rules {
             }
         }
     };
-}
-
-/// A built-in rule that is chosen by name at run time.
-#[derive(Debug, Clone, Copy)]
-pub struct AnyRule(pub(crate) Rule);
-
-impl FromStr for AnyRule {
-    type Err = <super::Rule as FromStr>::Err;
-
-    fn from_str(name: &str) -> Result<Self, UnknownRule> {
-        name.parse().map(Self)
-    }
 }
 
 fn legacy(text: &'static str) -> &'static str {

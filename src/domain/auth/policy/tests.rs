@@ -18,7 +18,7 @@ fn policy() -> Policy {
 
 /// Evaluates the expression `text` for a caller and a target.
 fn allows(text: &str, caller: &Identity, target: &Target<'_>) -> bool {
-    Policy::with_overrides([("get_zone", text)]).unwrap().check(Rule::GetZone, caller, target)
+    Policy::with_overrides([("get_zone", text)]).unwrap().allows(Rule::GetZone, caller, target)
 }
 
 fn load_error(text: &str) -> PolicyError {
@@ -132,7 +132,7 @@ fn remote_checks_short_circuit() {
         let requested = std::cell::RefCell::new(Vec::new());
         let answers = |question: &Question| {
             requested.borrow_mut().push(question.url.clone());
-            Some(question.url.split("//").any(|host| host.starts_with(yes)))
+            Some(Some(question.url.split("//").any(|host| host.starts_with(yes))))
         };
         let decision = policy.judge(Rule::GetZone, &caller("p1", roles), &target, &answers).unwrap();
         (decision == Decision::Allowed, requested.into_inner())
@@ -147,7 +147,7 @@ fn remote_checks_short_circuit() {
     let open = policy.judge(Rule::GetZone, &caller("p1", &["member"]), &target, &|_| None).unwrap_err();
     assert_eq!((open.url, open.rule.as_str()), (a, "get_zone"));
     assert!(open.target.contains("\"project_id\":\"p2\"") && open.credentials.contains("[\"member\"]"));
-    assert!(!policy.check(Rule::GetZone, &caller("p1", &["member"]), &target), "without an answer");
+    assert!(!policy.allows(Rule::GetZone, &caller("p1", &["member"]), &target), "without an answer");
 }
 
 #[test]
@@ -183,8 +183,8 @@ fn custom_helper_rules_can_be_referenced() {
     let policy =
         Policy::with_overrides([("dns_team", "role:dns"), ("create_zone", "rule:dns_team")]).unwrap();
     let target = Target::default();
-    assert!(policy.check(Rule::CreateZone, &caller("p1", &["dns"]), &target));
-    assert!(!policy.check(Rule::CreateZone, &caller("p1", &["admin"]), &target));
+    assert!(policy.allows(Rule::CreateZone, &caller("p1", &["dns"]), &target));
+    assert!(!policy.allows(Rule::CreateZone, &caller("p1", &["admin"]), &target));
 }
 
 #[test]
@@ -203,9 +203,6 @@ fn rule_names_are_unique_and_round_trip() {
     for rule in Rule::ALL {
         assert_eq!(rule.name().parse::<Rule>().unwrap(), *rule);
     }
-    for rule in rules::Rule::ALL {
-        assert_eq!(rule.name().parse::<rules::Rule>().unwrap(), *rule);
-    }
     assert!("colour_zone".parse::<Rule>().is_err());
 }
 
@@ -215,7 +212,7 @@ fn added_rule_follows_older_rules_unless_overridden() {
     let target = Target { zone_type: Some("PRIMARY"), ..Target::owned_by(Some(&project)) };
     let is_allowed = |overrides: &[(&str, &str)]| {
         let policy = Policy::with_overrides(overrides.iter().copied()).unwrap();
-        policy.judge_rule(rules::Rule::CreateUpdateKey, &member, &target, &|_| None) == Ok(Decision::Allowed)
+        policy.judge(Rule::CreateUpdateKey, &member, &target, &|_| None) == Ok(Decision::Allowed)
     };
     assert!(is_allowed(&[]));
     assert!(!is_allowed(&[("delete_recordset", "role:admin")]));
@@ -226,7 +223,7 @@ fn added_rule_follows_older_rules_unless_overridden() {
 #[test]
 fn system_identity_passes_every_rule() {
     let closed = Policy::with_overrides([("get_zone", "!")]).unwrap();
-    assert!(closed.check(Rule::GetZone, &Identity::system(), &Target::default()));
+    assert!(closed.allows(Rule::GetZone, &Identity::system(), &Target::default()));
 }
 
 /// Callers in project `p1`: no role, reader, member and admin.
@@ -241,7 +238,7 @@ fn personas() -> [Identity; 4] {
 
 /// Returns whether the rule allows each of the four personas.
 fn access(rule: Rule, target: &Target<'_>) -> [bool; 4] {
-    personas().map(|persona| policy().check(rule, &persona, target))
+    personas().map(|persona| policy().allows(rule, &persona, target))
 }
 
 const ALL: [bool; 4] = [true; 4];
@@ -291,7 +288,7 @@ fn own_objects_are_read_by_readers_and_written_by_members() {
     assert_eq!(access(Rule::GetQuotas, &own), READERS);
     assert_eq!(access(Rule::FindZoneTransferRequests, &own), ALL);
     let only_member = caller("p1", &["member"]);
-    assert!(!policy().check(Rule::GetZone, &only_member, &own), "roles are not implied by the service");
+    assert!(!policy().allows(Rule::GetZone, &only_member, &own), "roles are not implied by the service");
 }
 
 #[test]
@@ -309,7 +306,7 @@ fn other_projects_objects_require_admin() {
     }
     let mut reader = caller("p1", &["reader"]);
     reader.flags.all_projects = true;
-    assert!(policy().check(Rule::GetQuotas, &reader, &foreign));
+    assert!(policy().allows(Rule::GetQuotas, &reader, &foreign));
     assert_eq!(access(Rule::CountZones, &Target::default()), ADMINS, "no project in the target");
 }
 

@@ -23,7 +23,7 @@ use super::zones::dnssec_body::{self, GivenKey};
 use super::{HandlerResult, get_not_found, is_forced, method_not_allowed, no_such_path};
 use crate::actors::central::api::imports::{FindImports, GetImport, ImportTask};
 use crate::actors::central::api::tasks::DeleteTask;
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::dns::hostname::parse_zone_name;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::zonefile::{Findings, Report};

@@ -22,7 +22,7 @@ use self::view::View;
 use super::imports::zone_name;
 use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::zones::GetZone;
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::zonefile::import::{Apex, Import, Rules};
 use crate::domain::dns::zonefile::{Finding, Report, decode};

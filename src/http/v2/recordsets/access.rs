@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::actors::central::api::zones::GetZone;
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::{Decision, Target};
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::Zone;
@@ -70,7 +70,7 @@ async fn allows_foreign(ctx: &Ctx, zone: &Zone, rule: Rule) -> bool {
         zone_shared: !caller.flags.all_projects && zone.project_id != caller.project,
         ..Target::owned_by(zone.project_id.as_ref())
     };
-    let decision = ctx.api.policy.decide_rule(rule, caller, &target).await;
+    let decision = ctx.api.policy.decide(rule, caller, &target).await;
     // If a policy server fails, the control is offered, and the request itself gets the verdict.
     !matches!(decision, Ok(Decision::Forbidden | Decision::WrongScope))
 }

@@ -8,8 +8,6 @@ use std::collections::BTreeMap;
 
 use super::secret_keys::{self, Disagreement};
 use super::stored_secrets::{self, Filter, Kind, Stored, is_secret};
-#[doc(hidden)]
-pub use crate::compat::uncalled::seal_all;
 use crate::domain::ids::TargetId;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;

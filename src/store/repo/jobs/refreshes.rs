@@ -8,8 +8,6 @@
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
 
-#[doc(hidden)]
-pub use crate::compat::store::refreshes::*;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;

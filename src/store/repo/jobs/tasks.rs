@@ -7,8 +7,6 @@
 
 use std::time::Duration;
 
-#[doc(hidden)]
-pub use crate::compat::store::tasks::*;
 use crate::domain::ids::{ProjectId, TaskId};
 use crate::domain::page::{Page, PageRequest, PlainSortKey, Scope, TaskFilter};
 use crate::domain::time::Timestamp;

@@ -4,8 +4,6 @@
 
 use uuid::Uuid;
 
-#[doc(hidden)]
-pub use crate::compat::uncalled::targets_of;
 use crate::domain::ids::{ProjectId, ShareId, ZoneId};
 use crate::domain::page::{Page, PageRequest, PlainSortKey, Scope};
 use crate::domain::tenancy::share::Share;

@@ -3,8 +3,6 @@
 //! Invariants: a zone has at most one claim. Each new claim has a greater fencing token, so work that is still running
 //! under an older claim can be detected.
 
-#[doc(hidden)]
-pub use crate::compat::store::claims::*;
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;

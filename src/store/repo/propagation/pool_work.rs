@@ -6,8 +6,6 @@
 
 use std::time::Duration;
 
-#[doc(hidden)]
-pub use crate::compat::store::pool_work::*;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;

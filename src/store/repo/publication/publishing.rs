@@ -4,8 +4,6 @@
 
 use std::collections::{HashMap, HashSet};
 
-#[doc(hidden)]
-pub use crate::compat::store::publishing::*;
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;

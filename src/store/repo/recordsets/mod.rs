@@ -38,8 +38,6 @@ pub(super) use self::row::{COLUMNS, FROM, recordset as read};
 use std::borrow::Cow;
 
 use self::row::OWN_COLUMNS;
-#[doc(hidden)]
-pub use crate::compat::store::recordsets::*;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
@@ -258,7 +256,7 @@ pub(crate) async fn reassign(
 }
 
 /// Reassigns the recordsets of a zone to a project, except those of the projects that the zone is shared with.
-pub(crate) async fn reassign_except_guests(
+pub async fn reassign_except_guests(
     tx: &mut dyn Tx,
     zone: ZoneId,
     to: &ProjectId,

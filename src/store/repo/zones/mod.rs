@@ -69,8 +69,6 @@ use self::row::FROM;
 use super::BoundQuery;
 use super::ownership::shares;
 use super::versions::WITHOUT_IXFR;
-#[doc(hidden)]
-pub use crate::compat::store::zones::*;
 use crate::domain::ids::{PoolId, ProjectId, ZoneId};
 use crate::domain::page::Scope;
 use crate::domain::time::Timestamp;

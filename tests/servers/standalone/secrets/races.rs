@@ -2,7 +2,7 @@
 
 use futures::future::join_all;
 use ordain::store::Store;
-use ordain::store::repo::admin::secrets::seal_all;
+use ordain::store::suite::shorthands::seal_all;
 
 use super::{MAIN, NEW, SealedDatabase, WRONG, vault};
 

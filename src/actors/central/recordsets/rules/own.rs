@@ -6,7 +6,7 @@ use crate::actors::central::policy::token_rules::check_write;
 use crate::actors::central::zone_access::writable;
 use crate::actors::central::zones::admission;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::tenancy::quota::Resource;

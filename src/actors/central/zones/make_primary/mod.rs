@@ -24,7 +24,7 @@ use crate::actors::central::notifications::Event;
 use crate::actors::central::writer::{ZoneWriter, author, ns_addresses, record_author};
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::{CentralService, delegations, dnssec, refusals};
-use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::Rule;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::import::Rules;
 use crate::domain::dnssec::start::Start;
