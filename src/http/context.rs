@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::Api;
 use super::auth::Presented;
-use super::error::{ApiError, UPGRADE_INCOMPLETE};
+use super::error::ApiError;
 use super::extract::accept::{DNS, JSON, JSON_PATCH, Media, TEXT, accepts};
 use super::extract::query::Query;
 use super::middleware::connections::Connection;
@@ -28,7 +28,6 @@ use crate::domain::service::conditions;
 use crate::domain::service::fault_kinds;
 use crate::remote::http::Token;
 use crate::sync::fair_limit::Permit;
-use crate::transport::frame::UNREADABLE_FRAME;
 use crate::transport::{Cx, Fault, FaultCode, Message, Service};
 
 /// The pipeline's results, stored in the request extensions until the handler extracts them.
@@ -113,20 +112,12 @@ impl Ctx {
                 Err(fault) if !M::REPEATABLE && fault.maybe_done && fault.kind == "message_too_long" => {
                     Fault::internal("unknown", "the reply to a write is too long").and_maybe_done()
                 }
-                Err(fault) => self.explain(fault),
+                Err(fault) => self.api.with_cause(fault),
             };
             // A write that is sent just before its deadline would have an unknown outcome.
             let latest = cx.deadline.checked_sub(super::backlog::MIN_TIME_LEFT).unwrap_or(cx.deadline);
             self.slot.wait_in_backlog(latest, call.retry_after(fault)).await?;
         }
-    }
-
-    /// Like [`Self::central`], for an addition to a response. It is empty if central is too old to know the message.
-    pub(super) async fn central_if_known<M>(&self, message: M) -> Result<M::Reply, ApiError>
-    where
-        M: Message<To = Central, Reply: Default>,
-    {
-        default_if_unknown(self.central(message).await)
     }
 
     /// Like [`Self::central`], for a call that follows a long upload.
@@ -192,18 +183,6 @@ impl Ctx {
         }
     }
 
-    /// Turns the refusal of a central that is too old for the caller's token into a 503 that the client can retry, and
-    /// says why central does not answer.
-    fn explain(&self, fault: Fault) -> Fault {
-        if fault.kind == UNREADABLE_FRAME && !fault.maybe_done && self.cx.caller.is_restricted() {
-            return Fault::unavailable(
-                fault_kinds::IDENTITY_UNAVAILABLE,
-                "A central of an earlier release refused this token",
-            );
-        }
-        self.api.with_cause(fault)
-    }
-
     fn from_prepared(request: &HttpRequest, offers: &[Media]) -> Result<Self, ApiError> {
         let prepared = request.extensions_mut().remove::<Prepared>();
         let api = request.app_data::<web::Data<Api>>();
@@ -227,15 +206,6 @@ impl Ctx {
             own_token: token.own,
             slot,
         })
-    }
-}
-
-/// Returns the default in place of the error of a central that is too old to know the message.
-pub(super) fn default_if_unknown<T: Default>(reply: Result<T, ApiError>) -> Result<T, ApiError> {
-    match reply {
-        Err(ApiError::Fault(fault)) if fault.code == FaultCode::UnknownSchema => Ok(T::default()),
-        Err(error) if error.is(UPGRADE_INCOMPLETE) => Ok(T::default()),
-        reply => reply,
     }
 }
 

@@ -28,7 +28,7 @@ const RETRY_SOON: HeaderValue = HeaderValue::from_static("1");
 /// `Retry-After`, in seconds, in maintenance mode.
 const RETRY_LATER: HeaderValue = HeaderValue::from_static("60");
 /// The error type for a message that its receiver is too old to know.
-pub(super) const UPGRADE_INCOMPLETE: &str = "upgrade_incomplete";
+const UPGRADE_INCOMPLETE: &str = "upgrade_incomplete";
 /// The 500 error types that clients know. All others are reported as `unknown`.
 const KNOWN_INTERNAL: [&str; 6] = [
     "no_servers_configured",

@@ -2,15 +2,9 @@
 
 use std::time::Duration;
 
-use ordain::actors::central::api::Central;
-use ordain::actors::central::api::propagation::{GetPropagation, PropagationStatus};
 use ordain::actors::central::pools::recheck::recheck;
-use ordain::deployment::ServiceName;
-use ordain::domain::dns::serial::Serial;
-use ordain::domain::zone::status::Status;
 use ordain::store::repo::pools;
 use ordain::testing::{ApiClient, ServerBehaviour, Spec, World, run};
-use ordain::transport::Fake;
 use serde_json::{Value, json};
 
 use crate::support::client::{Client as _, Scope as _};
@@ -194,25 +188,6 @@ fn warnings_that_cannot_be_read_fail_the_request() {
         world.store().transact(|tx| tx.execute(hide.into(), Vec::new())).await?;
         let reply = owner.in_zone(&zone).get("/nameservers/status").await;
         assert!(reply.status >= 500, "{reply:?}");
-        Ok(())
-    });
-}
-
-#[test]
-fn central_of_an_earlier_release_still_answers_for_the_status() {
-    run(async {
-        let world = World::start(Spec::all_in_one().only(&[ServiceName::Api])).await?;
-        let old = Fake::<Central>::on(|_: GetPropagation| {
-            Ok(PropagationStatus {
-                status: Status::Active,
-                serial: Serial::new(7),
-                reason: None,
-                nameservers: Vec::new(),
-            })
-        });
-        let _mounted = old.mount(&*world.deployment().transport()).await?;
-        let path = "/v2/zones/5f1e9c54-8f0a-4e65-8a6f-0b9d8d7c6b5a/nameservers/status";
-        assert_eq!(world.api().read(path).await["serial"], 7);
         Ok(())
     });
 }

@@ -97,28 +97,23 @@ fn queries_are_counted_by_response_code_for_an_hour() {
 }
 
 #[test]
-fn queries_name_an_old_and_a_silent_mdns_and_count_the_others() {
+fn queries_name_a_silent_mdns_and_count_the_others() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         world.advance(Duration::from_secs(30)).await;
-        let current = BTreeMap::from([("counts_queries".to_owned(), "true".to_owned())]);
-        for (hostname, health, capabilities) in [
-            ("old", Health::Up, BTreeMap::new()),
-            ("silent", Health::Up, current.clone()),
-            ("stopped", Health::Stopped, current),
-        ] {
+        for (hostname, health) in [("silent", Health::Up), ("stopped", Health::Stopped)] {
             let beat = Heartbeat {
                 service_name: "mdns".to_owned(),
                 hostname: hostname.to_owned(),
                 instance: InstanceId::random(),
                 health,
                 stats: BTreeMap::new(),
-                capabilities,
+                capabilities: BTreeMap::new(),
             };
             world.service::<Central>().call(&Cx::system(Duration::from_secs(5)), beat).await?;
         }
         let found = world.api().read("/v2/status/queries").await;
-        assert_eq!((&found["instances"], &found["missing"]), (&json!(1), &json!(["old", "silent"])));
+        assert_eq!((&found["instances"], &found["missing"]), (&json!(1), &json!(["silent"])));
         Ok(())
     });
 }

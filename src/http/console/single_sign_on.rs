@@ -25,7 +25,7 @@ use crate::domain::ids::ProjectId;
 use crate::domain::service::fault_kinds;
 use crate::http::auth::AUTH_TOKEN;
 use crate::http::auth::noauth::header;
-use crate::http::error::{ApiError, UPGRADE_INCOMPLETE, json};
+use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Streamed;
 use crate::http::openapi::{Body, Operation};
 use crate::http::routes::Routes;
@@ -148,7 +148,7 @@ async fn sign_in(
         return Err(ApiError::Maintenance);
     }
     let secret = SecretToken::for_api(rand::random());
-    let message = IssueSignInToken {
+    let token = IssueSignInToken {
         hash: TokenHash::of(secret.reveal()),
         user: user.id.clone(),
         project: ProjectId::new(*project),
@@ -156,12 +156,8 @@ async fn sign_in(
         expires_at: provider.clock.now().plus(config.token_lifetime),
     };
     let cx = Cx::system(api.settings.call_timeout);
-    let named = IssueSignInTokenTo { token: message.clone(), user_name: Some(user.name.clone()) };
-    let token = match api.central.call(&cx, named).await.map_err(ApiError::from) {
-        // A central of release 0.3.0 records no name.
-        Err(error) if error.is(UPGRADE_INCOMPLETE) => api.central.call(&cx, message).await?,
-        issued => issued?.into_inner(),
-    };
+    let message = IssueSignInTokenTo { token, user_name: Some(user.name.clone()) };
+    let token = api.central.call(&cx, message).await?.into_inner();
     let (name, roles) = (user.name.as_str(), token.roles.join(","));
     tracing::info!(user = user.id, name, project = *project, roles, token_id = %token.id, "user signed in");
     Ok(uncached(StatusCode::CREATED, &SignedIn { token: secret.reveal(), name, project_id: project }))

@@ -25,7 +25,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::ZoneChanges;
 use crate::http::context::Ctx;
-use crate::http::error::{ApiError, UPGRADE_INCOMPLETE, json};
+use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Streamed;
 use crate::http::v2::{HandlerResult, is_forced};
 
@@ -104,12 +104,8 @@ async fn find(ctx: &Ctx, name: Name) -> Result<ZoneSummary, ApiError> {
     Ok(ctx.central(GetPowerdnsZone { name, rrsets: Selection::Nothing }).await?.zone)
 }
 
-/// A central of release 0.3.0 chooses the zone as for a read.
 async fn find_for_change(ctx: &Ctx, name: Name) -> Result<ZoneSummary, ApiError> {
-    match ctx.central(ChoosePowerdnsZone { name: name.clone(), is_deletion: false }).await {
-        Err(error) if error.is(UPGRADE_INCOMPLETE) => find(ctx, name).await,
-        chosen => Ok(chosen?.into_inner()),
-    }
+    Ok(ctx.central(ChoosePowerdnsZone { name, is_deletion: false }).await?.into_inner())
 }
 
 fn name_parameter(ctx: &Ctx, parameter: &str) -> Result<Option<Name>, ApiError> {

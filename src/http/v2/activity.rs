@@ -8,7 +8,7 @@ use super::changes::SetView;
 use super::collection::filter;
 use super::plans::flag;
 use super::{HandlerResult, method_not_allowed};
-use crate::actors::central::api::activity::{FindChanges, FindChangesByOrigin};
+use crate::actors::central::api::activity::FindChangesByOrigin;
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::zone::activity::{Change, ChangeKind, OriginFilter, Position, Selection};
 use crate::domain::zone::edit_id::EditId;
@@ -56,12 +56,7 @@ async fn list(ctx: Ctx) -> HandlerResult {
         edit: edit_id(ctx.query.get("edit_id"))?,
         without_update_keys: !flag(&ctx.query, "update_keys", true)?,
     };
-    // A central of release 0.5.0 knows only the first message.
-    let page = if origin == OriginFilter::default() {
-        ctx.search(FindChanges { selection }).await?.into_inner()
-    } else {
-        ctx.search(FindChangesByOrigin { selection, origin }).await?.into_inner()
-    };
+    let page = ctx.search(FindChangesByOrigin { selection, origin }).await?.into_inner();
     let view = PageView {
         changes: page.items.iter().map(ChangeView::of).collect(),
         marker: page.next.map(|position| position.to_string()),

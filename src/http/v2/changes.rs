@@ -83,7 +83,7 @@ async fn find(ctx: Ctx, path: ZonePath) -> HandlerResult {
         events.extend(ctx.central(FindDnssecEvents { zone_id: path.zone_id, generations }).await?);
     }
     let generations = found.items.iter().map(|change| change.generation).collect();
-    let previous = ctx.central_if_known(FindPreviousSerials { zone_id: path.zone_id, generations }).await?;
+    let previous = ctx.central(FindPreviousSerials { zone_id: path.zone_id, generations }).await?;
     let previous: HashMap<Generation, Serial> = previous.into_iter().collect();
     let view = |change| View::of(change, &events, &previous);
     let list = List {

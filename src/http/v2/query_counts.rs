@@ -42,8 +42,7 @@ struct QueriesView {
     instances: u64,
     /// The hosts of those instances.
     hosts: Vec<String>,
-    /// The hosts of the running instances that are not counted: no broker leads to them, they do not answer, or they
-    /// are of an earlier release.
+    /// The hosts of the running instances that are not counted: no broker leads to them, or they do not answer.
     missing: Vec<String>,
     /// Oldest first. The last step ends now.
     steps: Vec<StepView>,
@@ -59,7 +58,7 @@ struct StepView {
 }
 
 async fn counts_of(ctx: &Ctx, status: &ServiceStatus) -> Option<Vec<Counts>> {
-    let mdns = ctx.api.mdns.as_ref().filter(|_| status.reported().counts_queries)?;
+    let mdns = ctx.api.mdns.as_ref()?;
     let cx = Cx::system(MDNS_TIMEOUT.min(ctx.api.settings.call_timeout));
     Some(mdns.at(status.instance).call(&cx, GetQueryCounts).await.ok()?.into_inner().steps)
 }

@@ -168,7 +168,7 @@ async fn findings(ctx: Ctx) -> HandlerResult {
         fix,
     };
     let findings = ctx.central(GetFindings).await?.into_iter().map(view).collect();
-    let last = ctx.central_if_known(GetLastBackup).await?.into_inner();
+    let last = ctx.central(GetLastBackup).await?.into_inner();
     let last_backup = last.map(|last| BackupView { at: ApiTime(last.at), place: last.place });
     Ok(json(&mut HttpResponse::Ok(), &FindingsView { findings, last_backup }))
 }

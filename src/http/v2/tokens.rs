@@ -25,7 +25,7 @@ use crate::domain::page::NamedSortKey;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::update::key::Grant;
 use crate::http::context::Ctx;
-use crate::http::error::{ApiError, UPGRADE_INCOMPLETE, json};
+use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
 use crate::http::extract::fields::{FieldSet, Input, field, put};
 use crate::http::extract::path_id::TokenPath;
@@ -151,14 +151,8 @@ async fn create(ctx: Ctx, object: Object) -> HandlerResult {
     let secret = SecretToken::for_api(rand::random());
     let hash = TokenHash::of(secret.reveal());
     let token = CreateToken { hash, name, roles, expires_at, networks, rules };
-    let message = CreateTokenBy { token: token.clone(), user_name };
-    let NewToken { token, creator_name } = match ctx.central(message).await {
-        // A central of release 0.3.0 records no name.
-        Err(error) if error.is(UPGRADE_INCOMPLETE) => {
-            NewToken { token: ctx.central(token).await?, creator_name: None }
-        }
-        created => created?.into_inner(),
-    };
+    let NewToken { token, creator_name } =
+        ctx.central(CreateTokenBy { token, user_name }).await?.into_inner();
     let view = View {
         token: Some(secret.reveal()),
         warnings: Some(warnings).filter(|all| !all.is_empty()),
@@ -247,7 +241,7 @@ async fn show(ctx: Ctx, path: TokenPath) -> HandlerResult {
 
 async fn creator_names(ctx: &Ctx, tokens: &[ApiToken]) -> Result<HashMap<StaticTokenId, String>, ApiError> {
     let ids = tokens.iter().map(|token| token.id).collect();
-    let creators = ctx.central_if_known(FindTokenCreators { ids }).await?.into_inner();
+    let creators = ctx.central(FindTokenCreators { ids }).await?.into_inner();
     Ok(creators.into_iter().map(|creator| (creator.token_id, creator.name)).collect())
 }
 

@@ -104,7 +104,7 @@ type Accepted = HashMap<TransferAcceptId, Inherited>;
 
 async fn accepted(ctx: &Ctx, accepts: &[TransferAccept]) -> Result<Accepted, ApiError> {
     let ids = accepts.iter().map(|accept| accept.id).collect();
-    Ok(ctx.central_if_known(FindAcceptedAccess { ids }).await?.into_inner().into_iter().collect())
+    Ok(ctx.central(FindAcceptedAccess { ids }).await?.into_inner().into_iter().collect())
 }
 
 async fn show(ctx: Ctx, path: TransferAcceptPath) -> HandlerResult {

@@ -153,7 +153,7 @@ type Offered = HashMap<TransferRequestId, Inherited>;
 
 async fn offered(ctx: &Ctx, requests: &[ShownRequest]) -> Result<Offered, ApiError> {
     let ids = requests.iter().map(|shown| shown.request.id).collect();
-    Ok(ctx.central_if_known(FindOfferedAccess { ids }).await?.into_inner().into_iter().collect())
+    Ok(ctx.central(FindOfferedAccess { ids }).await?.into_inner().into_iter().collect())
 }
 
 async fn show(ctx: Ctx, path: TransferRequestPath) -> HandlerResult {

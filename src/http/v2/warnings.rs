@@ -12,14 +12,14 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{HandlerResult, method_not_allowed};
-use crate::actors::central::api::warnings::{CheckChanges, CheckWrite, CheckZone, CheckedChange};
+use crate::actors::central::api::warnings::{CheckWrite, CheckZone, CheckedChange};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::changeset::{Applied, Effect, ItemOutcome};
 use crate::domain::zone::check::changes::{Call, Changed, Edit, MAX_CHANGES};
 use crate::domain::zone::check::{self, Site, Warning};
 use crate::domain::zone::recordset::Recordset;
-use crate::http::context::{Ctx, default_if_unknown};
+use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::path_id::ZonePath;
 use crate::http::openapi::{Operation, Parameter};
@@ -149,15 +149,7 @@ pub(super) async fn add_headers(
 
 async fn ask(ctx: &Ctx, write: CheckWrite) -> Vec<Warning> {
     let cx = ctx.cx.within(CHECK_TIMEOUT);
-    let changes = write.changes.iter().map(|change| change.after.clone()).collect();
-    let older = CheckChanges { zone_id: write.zone_id, changes };
     let reply = ctx.api.central.call(&cx, write).await;
-    let reply = match default_if_unknown(reply.map(Some).map_err(ApiError::from)) {
-        Ok(Some(found)) => Ok(found),
-        // A central of release 0.6.0 knows only the older message.
-        Ok(None) => ctx.api.central.call(&cx, older).await.map_err(ApiError::from),
-        Err(error) => Err(error),
-    };
     reply
         .inspect_err(|error| tracing::debug!(?error, "failed to check a write for mistakes"))
         .unwrap_or_default()

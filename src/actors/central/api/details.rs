@@ -27,12 +27,12 @@ rpcs! { @visibility pub(crate), Central;
     "find_bounded_page"     FindBoundedPage     => BoundedPage<Recordset>,     repeatable;
 }
 
-/// Like [`FindRecordsets`], but the page also ends at a budget of bytes. The released message cannot do that, because
-/// its callers take a short page for the end of the list.
+/// Lists recordsets. A page of many items also ends at a budget of bytes, which the reply to [`FindRecordsets`] cannot
+/// say.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FindBoundedPage {
     pub(crate) find: FindRecordsets,
-    /// See [`super::lookups::FindExactFirst`].
+    /// The recordsets whose name equals the name filter precede those that match it as a pattern.
     pub(crate) exact_first: bool,
 }
 

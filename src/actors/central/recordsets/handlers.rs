@@ -13,7 +13,7 @@ use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::Target;
 use crate::domain::ids::RecordsetId;
-use crate::domain::page::{BoundedPage, MAX_ITEMS, Page};
+use crate::domain::page::{BoundedPage, FEW_ITEMS, MAX_ITEMS, Page};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules;
 use crate::store::repo::recordsets::{Listing, Within};
@@ -65,7 +65,8 @@ impl Handle<FindExactFirst> for CentralService {
 impl Handle<FindBoundedPage> for CentralService {
     async fn handle(&self, cx: &Cx, mut m: FindBoundedPage) -> Result<BoundedPage<Recordset>, Fault> {
         m.find.page.limit = m.find.page.limit.min(MAX_ITEMS);
-        self.find_recordsets(cx, m.find, m.exact_first, true).await
+        let is_bounded = m.find.page.limit > FEW_ITEMS;
+        self.find_recordsets(cx, m.find, m.exact_first, is_bounded).await
     }
 }
 

@@ -18,7 +18,7 @@ use crate::domain::ids::{RecordsetId, ZoneId};
 use crate::domain::zone::changeset::{Applied, ItemOutcome};
 use crate::domain::zone::edit_id::EditId;
 use crate::domain::zone::generation::Generation;
-use crate::http::context::{Ctx, default_if_unknown};
+use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
 use crate::http::extract::path_id::ZonePath;
@@ -136,15 +136,8 @@ async fn apply(
     undoes: Option<Generation>,
 ) -> Result<Applied, ApiError> {
     if let Some(undoes) = undoes {
-        let reply = ctx
-            .write_unless_abandoned(ApplyUndo { changeset: changeset.clone(), undoes, is_from_file })
-            .await;
-        // A central of an earlier release restores only the data.
-        if let Some(applied) = default_if_unknown(reply.map(Some))? {
-            return Ok(applied);
-        }
-    }
-    if is_from_file {
+        ctx.write_unless_abandoned(ApplyUndo { changeset, undoes, is_from_file }).await
+    } else if is_from_file {
         ctx.write_unless_abandoned(ApplyFileChanges(changeset)).await
     } else {
         ctx.write_unless_abandoned(changeset).await

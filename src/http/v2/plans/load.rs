@@ -16,7 +16,7 @@ use crate::domain::tenancy::quota::{QuotaRules, Quotas};
 use crate::domain::zone::file_plan::Current;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind};
-use crate::http::context::{Ctx, default_if_unknown};
+use crate::http::context::Ctx;
 use crate::http::error::ApiError;
 use crate::transport::Fault;
 
@@ -34,10 +34,10 @@ pub(super) async fn by_name(ctx: &Ctx, name: &Name) -> Result<Option<Zone>, ApiE
     Ok(found.pop())
 }
 
-/// The quotas of a zone, or of one that the caller would create. None apply if central is too old to report them.
+/// The quotas of a zone, or of one that the caller would create. None apply without a project.
 pub(super) async fn quotas(ctx: &Ctx, zone: Option<&Zone>) -> Result<Quotas, ApiError> {
     let reply = ctx.central_with_new_deadline(GetZoneQuotas { zone_id: zone.map(|zone| zone.id) }).await;
-    Ok(default_if_unknown(reply)?.into_inner().unwrap_or(QuotaRules::UNLIMITED.defaults))
+    Ok(reply?.into_inner().unwrap_or(QuotaRules::UNLIMITED.defaults))
 }
 
 pub(super) async fn current(ctx: &Ctx, zone: Zone) -> Result<Current, ApiError> {
@@ -59,12 +59,8 @@ pub(super) async fn without_children(ctx: &Ctx, zone: Zone) -> Result<Current, A
     loop {
         let page = page(ctx, RecordsetSortKey::CreatedAt, sets.last().map(|set| set.id.uuid()));
         let filter = RecordsetFilter::default();
-        let message = FindRecordsets { zone_id: Some(zone.id), filter, page, count: false };
-        let bounded = FindBoundedPage { find: message.clone(), exact_first: false };
-        let found = match default_if_unknown(ctx.central_with_new_deadline(bounded).await.map(Some))? {
-            Some(found) => found,
-            None => ctx.central_with_new_deadline(message).await?.into(),
-        };
+        let find = FindRecordsets { zone_id: Some(zone.id), filter, page, count: false };
+        let found = ctx.central_with_new_deadline(FindBoundedPage { find, exact_first: false }).await?;
         if !add_page(ctx, &mut sets, found.page.items) && !found.is_cut {
             break;
         }

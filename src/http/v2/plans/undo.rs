@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::actors::central::api::activity::{FindChanges, FindChangesByOrigin};
+use crate::actors::central::api::activity::FindChangesByOrigin;
 use crate::domain::zone::Zone;
 use crate::domain::zone::activity::{OriginFilter, Selection};
 use crate::domain::zone::edit_id::EditId;
@@ -35,7 +35,8 @@ impl UndoEdit {
         let selection = Selection { zone_id: Some(zone.id), generation, limit: 1, ..Selection::default() };
         let caller = ctx.cx.caller.user.clone();
         let Some(edit) = edit_id(self.edit_id.as_deref())? else {
-            let mut found = ctx.central_with_new_deadline(FindChanges { selection }).await?.into_inner();
+            let find = FindChangesByOrigin { selection, origin: OriginFilter::default() };
+            let mut found = ctx.central_with_new_deadline(find).await?.into_inner();
             let number = generation.map(|number| format!("{number} ")).unwrap_or_default();
             let change = found.items.pop().ok_or_else(|| not_found(zone, &format!("{number}by a user")))?;
             return Ok(Undo { change, caller, undone_by: None, redone_in: None });

@@ -20,7 +20,6 @@ use self::access::Access;
 use self::view::RecordsetView;
 use super::{HandlerResult, method_not_allowed, warnings};
 use crate::actors::central::api::details::FindBoundedPage;
-use crate::actors::central::api::lookups::FindExactFirst;
 use crate::actors::central::api::recordsets::{
     DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset,
 };
@@ -29,10 +28,10 @@ use crate::actors::central::api::zones::GetZone;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
-use crate::domain::page::{BoundedPage, FEW_ITEMS, RecordsetFilter, RecordsetSortKey, is_large};
+use crate::domain::page::{BoundedPage, RecordsetFilter, RecordsetSortKey, is_large};
 use crate::domain::zone::ownership::{self, Editor, Verdict};
 use crate::domain::zone::recordset::Recordset;
-use crate::http::context::{AnyCtx, Ctx, default_if_unknown};
+use crate::http::context::{AnyCtx, Ctx};
 use crate::http::error::{ApiError, json};
 use crate::http::extract::accept::{TEXT, accepts};
 use crate::http::extract::body::Object;
@@ -139,7 +138,7 @@ async fn show(ctx: Ctx, path: RecordsetPath) -> HandlerResult {
     view.alias = alias::states(&ctx, std::slice::from_ref(&recordset)).await?.remove(&recordset.id);
     if recordset.kind == RecordType::DNAME {
         let message = GetZoneWarnings { zone_id: path.zone_id, dname: Some(recordset.name.clone()) };
-        view.warnings = Some(ctx.central_if_known(message).await?).filter(|all| !all.is_empty());
+        view.warnings = Some(ctx.central(message).await?).filter(|all| !all.is_empty());
     }
     Ok(json(&mut HttpResponse::Ok(), &view))
 }
@@ -247,27 +246,11 @@ pub(super) async fn read_page(
     find: FindRecordsets,
     exact_first: bool,
 ) -> Result<BoundedPage<Recordset>, ApiError> {
-    let found = fetch_page(ctx, find, exact_first).await?;
+    let found = ctx.search(FindBoundedPage { find, exact_first }).await?;
     if is_large(found.page.items.iter().flat_map(|set| &set.records).map(String::len)) {
         ctx.slot.count_as(Kind::LargePage, ctx.cx.deadline).await?;
     }
     Ok(found)
-}
-
-/// A page of many items ends at its budget of bytes, unless central is too old for that.
-async fn fetch_page(
-    ctx: &Ctx,
-    find: FindRecordsets,
-    exact_first: bool,
-) -> Result<BoundedPage<Recordset>, ApiError> {
-    if find.page.limit > FEW_ITEMS {
-        let reply = ctx.search(FindBoundedPage { find: find.clone(), exact_first }).await;
-        if let Some(page) = default_if_unknown(reply.map(Some))? {
-            return Ok(page);
-        }
-    }
-    let page = if exact_first { ctx.search(FindExactFirst(find)).await } else { ctx.search(find).await };
-    Ok(page?.into())
 }
 
 pub(in crate::http) fn zone_filter(text: Option<&str>) -> Result<Option<ZoneId>, ApiError> {

@@ -96,7 +96,7 @@ async fn show(ctx: Ctx, path: ZonePath) -> HandlerResult {
 
 async fn change(ctx: &Ctx, zone_id: ZoneId, request: Request, step: NamedStep) -> HandlerResult {
     let force = is_forced(ctx)?;
-    // A central of an earlier release knows only the plain message.
+    // A central of 0.7.0 knows only the plain message.
     let status = match force || step != NamedStep::default() {
         true => ctx.central(ChangeSigningAtStep { zone_id, request, step, force }).await?.into_inner(),
         false => ctx.central(ChangeSigning { zone_id, request }).await?,

@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::actors::central::api::parent::{GetZoneHealth, ZoneHealth};
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::Zone;
-use crate::http::context::{Ctx, default_if_unknown};
+use crate::http::context::Ctx;
 use crate::http::error::ApiError;
 use crate::http::timestamp::ApiTime;
 
@@ -38,10 +38,9 @@ impl HealthView {
     }
 }
 
-/// The health of zones that central has shown to the caller. Empty if central is too old to know it.
+/// The health of zones that central has shown to the caller.
 pub(super) async fn read(ctx: &Ctx, zones: &[Zone]) -> Result<HashMap<ZoneId, ZoneHealth>, ApiError> {
     let message = GetZoneHealth(zones.iter().map(|zone| zone.id).collect());
-    let reply = ctx.api.central.call(&ctx.cx.as_system(), message).await;
-    let found = default_if_unknown(reply.map_err(ApiError::from))?.into_inner();
+    let found = ctx.api.central.call(&ctx.cx.as_system(), message).await?.into_inner();
     Ok(found.into_iter().map(|health| (health.zone_id, health)).collect())
 }

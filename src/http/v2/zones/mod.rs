@@ -149,7 +149,7 @@ async fn find(ctx: Ctx) -> HandlerResult {
     let mut signing = HashMap::new();
     if include.is_some_and(|what| what.contains("dnssec")) {
         let zones = found.items.iter().map(|zone| zone.id).collect();
-        signing.extend(ctx.central_if_known(FindSigningStates { zones }).await?);
+        signing.extend(ctx.central(FindSigningStates { zones }).await?);
     }
     let mut checked = HashMap::new();
     if include.is_some_and(|what| what.contains("health")) {

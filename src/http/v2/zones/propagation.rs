@@ -4,18 +4,15 @@ use actix_web::HttpResponse;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::actors::central::api::details::GetNameserverNames;
-use crate::actors::central::api::propagation::{GetPropagation, ServerStatus};
-use crate::actors::central::api::warnings::GetZoneWarnings;
+use crate::actors::central::api::propagation::ServerStatus;
 use crate::actors::central::api::zone_status::{GetZoneStatus, ZoneStatus};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
 use crate::domain::pool::threshold::Answer as Polled;
 use crate::domain::zone::generation::Generation;
 use crate::http::context::Ctx;
-use crate::http::error::{ApiError, UPGRADE_INCOMPLETE, json};
+use crate::http::error::json;
 use crate::http::extract::path_id::ZonePath;
 use crate::http::openapi::{Operation, StatusSchema};
 use crate::http::routes::Routes;
@@ -109,10 +106,7 @@ impl<'a> ServerView<'a> {
 }
 
 async fn show(ctx: Ctx, path: ZonePath) -> HandlerResult {
-    let status = match ctx.central(GetZoneStatus { zone_id: path.zone_id }).await {
-        Err(error) if error.is(UPGRADE_INCOMPLETE) => status_from_older_central(&ctx, path.zone_id).await?,
-        reply => reply?.into_inner(),
-    };
+    let status = ctx.central(GetZoneStatus { zone_id: path.zone_id }).await?.into_inner();
     let ZoneStatus { propagation: found, warnings, server_names, generation, propagated } = status;
     let view = PropagationView {
         status: found.status.as_str(),
@@ -128,16 +122,4 @@ async fn show(ctx: Ctx, path: ZonePath) -> HandlerResult {
             .collect(),
     };
     Ok(json(&mut HttpResponse::Ok(), &view))
-}
-
-/// Collects the status from a central of a release up to 0.3.0, which does not know [`GetZoneStatus`]. The API can
-/// reach such a central during a rolling upgrade.
-async fn status_from_older_central(ctx: &Ctx, zone_id: ZoneId) -> Result<ZoneStatus, ApiError> {
-    Ok(ZoneStatus {
-        propagation: ctx.central(GetPropagation(zone_id)).await?,
-        warnings: ctx.central_if_known(GetZoneWarnings { zone_id, dname: None }).await?,
-        server_names: ctx.central_if_known(GetNameserverNames { zone_id }).await?,
-        generation: None,
-        propagated: None,
-    })
 }

@@ -13,8 +13,8 @@ use serde_json::Value;
 use crate::actors::central::api::creators::{
     CreateUpdateKeyBy, FindAllUpdateKeys, FindKeptUpdateKeys, FindUpdateKeyCreators, NewUpdateKey,
 };
-use crate::actors::central::api::update_keys::{CopyUpdateKey, ImportUpdateKey};
-use crate::actors::central::api::updates::{CreateUpdateKey, DeleteUpdateKey, FindUpdateKeys, GetUpdateKey};
+use crate::actors::central::api::update_keys::ImportUpdateKey;
+use crate::actors::central::api::updates::{DeleteUpdateKey, FindUpdateKeys, GetUpdateKey};
 use crate::domain::auth::creator::Creator;
 use crate::domain::dns::hostname::is_label;
 use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigSecret};
@@ -22,7 +22,7 @@ use crate::domain::ids::{ProjectId, UpdateKeyId, ZoneId};
 use crate::domain::page::NamedSortKey;
 use crate::domain::zone::update::key::{Grant, UpdateKey};
 use crate::http::context::Ctx;
-use crate::http::error::{ApiError, UPGRADE_INCOMPLETE, json};
+use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
 use crate::http::extract::fields::{FieldSet, Input, field, put};
 use crate::http::extract::path_id::{UpdateKeyPath, ZonePath};
@@ -120,11 +120,7 @@ async fn create(mut ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
     let zone_id = path.zone_id;
     let NewUpdateKey { key, secret, creator } = match (secret, algorithm) {
         (None, None | Some(TsigAlgorithm::HmacSha256)) => {
-            let message = CreateUpdateKeyBy { zone_id, name, grant, same_as, user_name };
-            match ctx.central(message.clone()).await {
-                Err(error) if error.is(UPGRADE_INCOMPLETE) => create_without_creator(&ctx, message).await?,
-                created => created?.into_inner(),
-            }
+            ctx.central(CreateUpdateKeyBy { zone_id, name, grant, same_as, user_name }).await?.into_inner()
         }
         (Some(secret), Some(algorithm)) if same_as.is_none() => ctx
             .central(ImportUpdateKey { zone_id, name, grant, algorithm, secret, user_name })
@@ -140,18 +136,6 @@ async fn create(mut ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
     link(&key, &ctx.base).locate(&mut response);
     response.insert_header(("Cache-Control", "no-store"));
     Ok(json(&mut response, &view))
-}
-
-/// For a central of a release up to 0.3.0.
-async fn create_without_creator(ctx: &Ctx, message: CreateUpdateKeyBy) -> Result<NewUpdateKey, ApiError> {
-    let CreateUpdateKeyBy { zone_id, name, grant, same_as, .. } = message;
-    let (key, secret) = if let Some(same_as) = same_as {
-        (ctx.central(CopyUpdateKey { zone_id, same_as, name, grant }).await?, None)
-    } else {
-        let (key, secret) = ctx.central(CreateUpdateKey { zone_id, name, grant }).await?;
-        (key, Some(secret))
-    };
-    Ok(NewUpdateKey { key, secret, creator: Creator::default() })
 }
 
 fn link<'a>(key: &UpdateKey, base: &'a str) -> Link<'a> {
@@ -197,11 +181,7 @@ async fn find_all(ctx: Ctx) -> HandlerResult {
     let page = page_request(&ctx, &SORT_KEYS, NamedSortKey::CreatedAt, &["deleted_zones"])?;
     let limit = page.limit;
     let reply = if flag(&ctx.query, "deleted_zones", false)? {
-        match ctx.central(FindKeptUpdateKeys { page: page.clone() }).await {
-            // A central of a release up to 0.6.0 deletes the keys with their zone.
-            Err(error) if error.is(UPGRADE_INCOMPLETE) => ctx.central(FindAllUpdateKeys { page }).await,
-            reply => reply,
-        }
+        ctx.central(FindKeptUpdateKeys { page }).await
     } else {
         ctx.central(FindAllUpdateKeys { page }).await
     };
@@ -225,7 +205,7 @@ async fn creators(
     keys: &[UpdateKey],
 ) -> Result<HashMap<UpdateKeyId, Creator>, ApiError> {
     let ids = keys.iter().map(|key| key.id).collect();
-    Ok(ctx.central_if_known(FindUpdateKeyCreators { zone_id, ids }).await?.into_inner().into_iter().collect())
+    Ok(ctx.central(FindUpdateKeyCreators { zone_id, ids }).await?.into_inner().into_iter().collect())
 }
 
 async fn show(ctx: Ctx, path: UpdateKeyPath) -> HandlerResult {

@@ -16,13 +16,13 @@ rpcs! { @visibility pub(crate), Central;
     "find_history_without_keys" FindHistoryWithoutKeys => Page<ZoneChange>, repeatable;
 }
 
-/// Lists the changes that have an author, newest first.
+/// A [`FindChangesByOrigin`] for all origins. Only 0.7.0 sends it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FindChanges {
     pub(crate) selection: Selection,
 }
 
-/// Like [`FindChanges`], with the filters that release 0.5.0 lacks.
+/// Lists the changes that have an author, newest first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FindChangesByOrigin {
     pub(crate) selection: Selection,
