@@ -5,11 +5,9 @@ use std::time::Duration;
 
 use crate::actors::central::api::Central;
 use crate::actors::central::api::deployment::{DescribeDatabase, GetTimeline};
-use crate::actors::central::api::services::FindServiceStatuses;
 use crate::clock::Clock;
 use crate::config::{Config, DatabaseUrl};
-use crate::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::database::{DatabaseState, Mismatch, ProcessDatabase, Timeline};
+use crate::domain::service::database::{Mismatch, ProcessDatabase, Timeline};
 use crate::domain::service::standing::ComparisonResult;
 use crate::store::repo::admin::{deployment, statuses};
 use crate::store::repo::identity;
@@ -55,7 +53,7 @@ impl Comparison {
     /// Compares `own`, whose state it reads, with the centrals that answer.
     pub(super) async fn run(&self, own: &ProcessDatabase) -> ComparisonResult {
         let mut answers = ComparisonResult::default();
-        for answer in futures::future::join_all([(); CALLS].map(|()| self.ask(&self.central))).await {
+        for answer in futures::future::join_all([(); CALLS].map(|()| ask(&self.central))).await {
             let compared = match answer {
                 Ok(central) if central.instance.is_some() && central.instance == own.instance => continue,
                 Ok(central) => self.confirmed_mismatch(own, &central).await,
@@ -82,15 +80,13 @@ impl Comparison {
         }
         let same =
             central.instance.map_or_else(|| self.central.clone(), |instance| self.central.at(instance));
-        let again = self.ask(&same).await.map_err(|fault| fault.to_string())?;
+        let again = ask(&same).await.map_err(|fault| fault.to_string())?;
         if again.instance != central.instance {
             return Err(String::from("another central answered"));
         }
         let Some(mismatch) = self.mismatch(own, &again).await? else { return Ok(None) };
-        let theirs = match same.call(&Cx::system(CALL_TIMEOUT), GetTimeline).await {
-            Err(fault) if fault.code == FaultCode::UnknownSchema => None,
-            answer => answer.map_err(|fault| fault.to_string())?.into_inner(),
-        };
+        let theirs = same.call(&Cx::system(CALL_TIMEOUT), GetTimeline).await;
+        let theirs = theirs.map_err(|fault| fault.to_string())?.into_inner();
         Ok(Some(mismatch.with_timelines(self.timeline().await?, theirs)))
     }
 
@@ -113,26 +109,8 @@ impl Comparison {
         let own = ProcessDatabase { state, ..own.clone() };
         Ok(Mismatch::between(&own, central, status.map(|status| status.heartbeated_at)))
     }
+}
 
-    async fn ask(&self, central: &ServiceRef<Central>) -> Result<ProcessDatabase, Fault> {
-        let cx = Cx::system(CALL_TIMEOUT);
-        match central.call(&cx, DescribeDatabase).await {
-            Err(fault) if fault.code == FaultCode::UnknownSchema => {}
-            answer => return answer,
-        }
-        // A central of an earlier release can still name its latest heartbeat.
-        let filter = ServiceFilter { status: Some(String::from("UP")), ..ServiceFilter::default() };
-        let page = PageRequest {
-            limit: 1,
-            marker: None,
-            sort_key: ServiceSortKey::UpdatedAt,
-            direction: Direction::Descending,
-        };
-        let latest = central.call(&cx, FindServiceStatuses { filter, page }).await?;
-        let heartbeat = latest.items.first().map(|status| (status.id, status.heartbeated_at));
-        Ok(ProcessDatabase {
-            state: DatabaseState { heartbeat, ..DatabaseState::default() },
-            ..ProcessDatabase::default()
-        })
-    }
+async fn ask(central: &ServiceRef<Central>) -> Result<ProcessDatabase, Fault> {
+    central.call(&Cx::system(CALL_TIMEOUT), DescribeDatabase).await
 }

@@ -74,7 +74,6 @@ pub(super) async fn raise_above_database(replica: &dyn Replica, central: &Servic
         match central.call(&Cx::system(CALL_TIMEOUT), FindGreatestToken {}).await {
             Ok(seen) => break seen,
             Err(fault) if fault.code.is_silence() => sleep(RETRY_DELAY).await,
-            // An older central lacks this method; wait for it to be upgraded.
             Err(fault) => {
                 tracing::info!(%fault, "failed to get the highest fencing token from central; retrying");
                 sleep(LONG_RETRY_DELAY).await;

@@ -57,14 +57,12 @@ pub(super) fn log_change(cx: &Cx, zone_id: ZoneId) {
     }
 }
 
-/// Returns the context of a wake-up. A caller whose token has restrictions is replaced by the system, because a worker
-/// of an earlier release cannot decode them.
+/// Returns the context of a wake-up, which outlasts the request.
 pub(super) fn context(cx: &Cx) -> Cx {
-    let cx = cx.detached(TIMEOUT);
-    if cx.caller.is_restricted() { cx.as_system() } else { cx }
+    cx.detached(TIMEOUT)
 }
 
-/// If the list is refused, for example by a worker of an earlier release, each zone gets its own message.
+/// If the list is refused, for example by a busy worker, each zone gets its own message, which the broker can queue.
 async fn send_list(worker: ServiceRef<Worker>, list: Vec<(ZoneId, Cx)>) {
     if list.len() > 1 {
         let zones = WakeZones(list.iter().map(|(zone, _)| *zone).collect());

@@ -8,7 +8,6 @@ use super::audit::{Listings, OutsideWatch};
 use super::backends::ZoneSpec;
 use super::backends::pool_cache::{BoundPool, PoolCache};
 use super::propagate::context::PropagationContext;
-use super::publish::announce::ListSupport;
 use super::publish::queue::PublishQueue;
 use super::publish::switch::PublishingSwitch;
 use super::publish::throttle::Throttle;
@@ -33,7 +32,6 @@ pub(super) struct WorkerContext {
     pub(super) pool_cache: PoolCache,
     pub(super) throttle: Throttle,
     pub(super) publish_queue: PublishQueue,
-    pub(super) list_support: ListSupport,
     pub(super) registry: Arc<TaskRegistry>,
     /// One permit per zone being propagated. Per pool, so that slow name servers do not delay other pools.
     pub(super) permits: FairLimit,

@@ -42,7 +42,6 @@ use self::propagate::context::PropagationContext;
 use self::propagate::master_health::MasterHealth;
 use self::propagate::outside_notify::AcceptedKeys;
 use self::propagate::tsig::SignerCache;
-use self::publish::announce::ListSupport;
 use self::publish::queue::PublishQueue;
 pub(crate) use self::publish::switch::PublishingSwitch;
 use self::publish::throttle::Throttle;
@@ -117,7 +116,6 @@ impl WorkerService {
             pool_cache: PoolCache::new(dependencies.backends),
             throttle,
             publish_queue: PublishQueue::default(),
-            list_support: ListSupport::default(),
             registry: TaskRegistry::new(limit.saturating_mul(TASKS_PER_PERMIT)),
             permits: FairLimit::new(Limits { running_per_key: limit, ..Limits::NONE }),
             secondaries,

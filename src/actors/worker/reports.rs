@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - If central does not store a report of a list, that report is sent again by itself. This happens if its zone is
-//!   locked, so that the list waits for no lock, and if central is of an earlier release.
+//!   locked, so that the list waits for no lock, and if the list fails.
 //! - A zone's task waits for the answer, so the reports on one zone stay in order.
 
 use futures::FutureExt as _;

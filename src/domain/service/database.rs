@@ -28,7 +28,7 @@ pub(crate) struct DatabaseState {
     pub(crate) is_standby: bool,
 }
 
-/// A process and its database. A central of an earlier release is known only by `state.heartbeat`.
+/// A process and its database.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "DatabaseUser")]
 pub(crate) struct ProcessDatabase {
@@ -52,10 +52,6 @@ impl ProcessDatabase {
 
     /// Returns a clause that says which database the process uses. `subject` names the process, as in "this process".
     fn describe(&self, subject: &str) -> String {
-        // A central of an earlier release reports neither its host nor its database.
-        if self.host.is_empty() {
-            return format!("{subject} of an earlier release uses another");
-        }
         // Health reports are public, and the whole id is the key of the beacon's MAC.
         let id = self.state.id.as_deref().and_then(|id| id.split('-').next()).unwrap_or("none");
         let zones = match self.state.zones {
@@ -265,8 +261,6 @@ mod tests {
             "another database: this process on host1 uses sqlite:x (id a, 1 zone), but the running central";
         let central = process(Some("b"), 2, 0);
         assert_eq!(problem(&central), format!("{start} on host2 uses sqlite:x (id b, 2 zones)"));
-        let earlier = ProcessDatabase { host: String::new(), ..central };
-        assert_eq!(problem(&earlier), format!("{start} of an earlier release uses another"));
     }
 
     #[test]

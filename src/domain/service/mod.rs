@@ -2,7 +2,6 @@
 
 pub mod activity;
 pub(crate) mod alarm;
-pub(crate) mod announcements;
 pub(crate) mod audit_cursor;
 pub(crate) mod beacon;
 pub(crate) mod capabilities;

@@ -27,7 +27,7 @@ use crate::actors::central::api::lists::ReportZones;
 use crate::actors::central::api::status::ReportZone;
 use crate::domain::ids::InstanceId;
 use crate::transport::{
-    Address, Endpoint, Fault, InProcess, Inbox, Message as _, Parcel, Payload, Serving, Transport,
+    Address, Endpoint, Fault, InProcess, Inbox, Message as _, Open, Parcel, Payload, Serving, Transport,
 };
 
 /// How often a partitioned process checks whether the partition has healed.
@@ -49,12 +49,12 @@ impl Network {
         Self { inner: InProcess::through_codec(), unreachable_ids: Mutex::default(), trace, oracle, without }
     }
 
-    /// The message that the repair which is switched off needs.
-    fn missing_message(&self) -> Option<&'static str> {
-        match self.without? {
-            Repair::Catalog => Some(RenewSerial::NAME),
-            Repair::KeyHold => Some(ReportNewerCopies::NAME),
-            Repair::Timeline => Some(GetTimeline::NAME),
+    /// The reply that switches a repair off, if `parcel` is the message that this repair needs.
+    fn ineffective_reply(&self, parcel: &Parcel) -> Option<Payload> {
+        match (self.without?, parcel.method.as_str()) {
+            (Repair::Catalog, RenewSerial::NAME) => Some(Payload::reply::<RenewSerial>((), 1)),
+            (Repair::KeyHold, ReportNewerCopies::NAME) => Some(Payload::reply::<ReportNewerCopies>((), 1)),
+            (Repair::Timeline, GetTimeline::NAME) => Some(Payload::reply::<GetTimeline>(Open(None), 1)),
             _ => None,
         }
     }
@@ -118,9 +118,8 @@ impl Transport for TransportLink {
             {
                 return Err(Fault::unreachable(service));
             }
-            if let Some(name) = self.network.missing_message().filter(|name| parcel.method.as_str() == *name)
-            {
-                return Err(Fault::unknown_method(to.service(), name));
+            if let Some(reply) = self.network.ineffective_reply(&parcel) {
+                return Ok(reply);
             }
             let parcel = self.mutated(parcel);
             self.life.while_alive(self.inner.send(to, parcel)).await

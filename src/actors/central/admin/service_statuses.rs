@@ -13,19 +13,17 @@ use crate::actors::central::api::services::{
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::{CentralService, refusals};
-use crate::actors::mdns::api::Mdns;
 use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::Target;
 use crate::domain::ids::ServiceStatusId;
 use crate::domain::page::Page;
-use crate::domain::service::announcements::all_read_lists;
 use crate::domain::service::status::ServiceStatus;
 use crate::domain::service::{places, setup};
 use crate::domain::time::Timestamp;
 use crate::store::repo::admin::statuses;
 use crate::store::repo::{fences, idempotency};
 use crate::store::{StoreError, Tx};
-use crate::transport::{Cx, Fault, Handle, Service as _};
+use crate::transport::{Cx, Fault, Handle};
 
 /// An instance with a heartbeat this recent may have got its lease after the list of leases was read.
 const LEASE_GRACE: Duration = Duration::from_secs(2);
@@ -90,8 +88,7 @@ impl Handle<Heartbeat> for CentralService {
 impl Handle<MdnsReadsLists> for CentralService {
     async fn handle(&self, cx: &Cx, _: MdnsReadsLists) -> Result<bool, Fault> {
         expect_worker(cx)?;
-        let instances = self.store.read(|tx| Box::pin(statuses::of_service(tx, Mdns::NAME))).await;
-        Ok(all_read_lists(&instances?))
+        Ok(true)
     }
 }
 

@@ -10,6 +10,6 @@ rpcs! { @visibility pub(crate), Worker;
     "wake_zones" WakeZones => (), repeatable;
 }
 
-/// Like [`super::PublishZone`] for each zone. It is sent as a call, so that the sender learns if the worker is too old.
+/// Has the effect of [`super::PublishZone`] for each zone. It is sent as a call, so that the sender learns of a refusal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct WakeZones(pub Vec<ZoneId>);

@@ -24,7 +24,7 @@ use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::outside::{Notified, Shown, Trouble};
 use crate::domain::service::finding::Finding;
-use crate::transport::{Fault, FaultCode, Open};
+use crate::transport::{Fault, Open};
 
 /// The zones of one server that wait for a check. The next audit finds the others again.
 const MAX_OPEN: usize = 1000;
@@ -150,12 +150,7 @@ impl WorkerService {
     pub(crate) async fn check_outside_servers(&self, grace: Duration) -> Result<Vec<Finding>, Fault> {
         let ctx = &self.core.ctx;
         let watch = &self.core.outside;
-        let servers = match ctx.central.call(FindOutsideServers).await {
-            Ok(Open(servers)) => servers,
-            // A central of an earlier release lacks the message.
-            Err(fault) if fault.code == FaultCode::UnknownSchema => Vec::new(),
-            Err(fault) => return Err(fault),
-        };
+        let Open(servers) = ctx.central.call(FindOutsideServers).await?;
         watch.0.lock().retain(|at, _| servers.iter().any(|server| server.at == *at));
         let findings = join_all(servers.into_iter().map(|server| watch.check(ctx, server, grace))).await;
         Ok(findings.into_iter().flatten().collect())

@@ -19,8 +19,7 @@ use crate::dns::client::{ExchangeError, PollAnswer};
 use crate::domain::service::alarm::Failure;
 use crate::domain::service::servers::ProbeFailure;
 use crate::sync::spawn::SpawnBoxed as _;
-use crate::transport::Open;
-use crate::transport::{Fault, FaultCode};
+use crate::transport::{Fault, Open};
 
 const HEARTBEATS_PER_PROBE: u32 = 2;
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
@@ -49,21 +48,10 @@ impl WorkerService {
 }
 
 async fn probe_all(core: &Arc<WorkerContext>, interval: Duration) -> Result<Next, Fault> {
-    match core.ctx.central.call(FindServerProbes).await {
-        Ok(Open(found)) => {
-            let probes: Vec<_> =
-                found.into_iter().map(|one| probe(Arc::clone(core), one, interval)).collect();
-            let pauses: Vec<_> =
-                stream::iter(probes).buffer_unordered(MAX_CONCURRENT_SERVERS).collect().await;
-            if let Some(pause) = pauses.into_iter().flatten().min() {
-                return Ok(Next::After(pause));
-            }
-        }
-        // A central of an earlier release lacks the message.
-        Err(fault) if fault.code == FaultCode::UnknownSchema => {}
-        Err(fault) => return Err(fault),
-    }
-    Ok(Next::AtTick)
+    let Open(found) = core.ctx.central.call(FindServerProbes).await?;
+    let probes: Vec<_> = found.into_iter().map(|one| probe(Arc::clone(core), one, interval)).collect();
+    let pauses: Vec<_> = stream::iter(probes).buffer_unordered(MAX_CONCURRENT_SERVERS).collect().await;
+    Ok(pauses.into_iter().flatten().min().map_or(Next::AtTick, Next::After))
 }
 
 /// Reports nothing if the answers prove nothing: a server need not have a zone that is not ACTIVE. Returns the time

@@ -15,7 +15,7 @@ use crate::domain::ids::{TsigKeyId, ZoneId};
 use crate::domain::pool::Pool;
 use crate::domain::pool::threshold::Answer;
 use crate::domain::zone::serial_check::{ahead_of, has_own_serials};
-use crate::transport::{Fault, FaultCode};
+use crate::transport::Fault;
 
 /// The time for a server that is down, or drops all queries, to delay a change.
 const SURVEY_TIMEOUT: Duration = Duration::from_secs(1);
@@ -103,11 +103,6 @@ impl PropagationContext {
         if zones.is_empty() {
             return Ok(());
         }
-        match self.central.call(ReportNewerCopies(zones)).await {
-            // A central of an earlier release lacks this message. It holds no zone back, so it does not need the
-            // copies.
-            Err(fault) if fault.code == FaultCode::UnknownSchema => Ok(()),
-            result => result,
-        }
+        self.central.call(ReportNewerCopies(zones)).await
     }
 }

@@ -59,7 +59,7 @@ impl PropagationContext {
             }
             self.accepted_keys.0.lock().remove(&subject);
         }
-        // A central of an earlier release lacks the message.
+        // If central does not answer, the NOTIFY is sent unsigned.
         let mut keys = self.central.call(FindNotifyKeys(zone)).await.map_or(vec![None], |Open(keys)| keys);
         let mut outcome = Notified::Silent;
         let mut timeout = policy.first_timeout;

@@ -154,7 +154,7 @@ pub(crate) async fn push(
 async fn objection_to_takeover(central: &CentralClient, zone: &ZoneSpec) -> Option<String> {
     match central.call(MayTakeOver(zone.id)).await {
         Ok(objection) => objection.into_inner(),
-        // A central of an earlier release does not know the message.
+        // A central of 0.7.0 does not know the message.
         Err(fault) if fault.code == FaultCode::UnknownSchema => None,
         Err(fault) => Some(format!("it is taken over once central has checked its DS records ({fault})")),
     }
@@ -177,7 +177,7 @@ async fn served(ctx: &PropagationContext, bound: &BoundTarget, zone: &ZoneSpec) 
 async fn report(central: &CentralClient, zone: &ZoneSpec, had: Option<Answer>) -> Result<(), BackendError> {
     match central.call(RenewSerial { zone: zone.id, answers: Vec::from_iter(had) }).await {
         Err(fault) if fault.code.is_silence() => Err(BackendError::Refused { reason: fault.to_string() }),
-        // A central of an earlier release does not know the message.
+        // A refusal does not hold up the push.
         _ => Ok(()),
     }
 }

@@ -6,11 +6,9 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use parking_lot::Mutex;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use super::evaluate::Evaluation;
-use crate::actors::central::api::lists::MdnsReadsLists;
 use crate::actors::central::api::work::ClaimedZone;
 use crate::actors::mdns::api::lists::ZonesPublished;
 use crate::actors::mdns::api::{Mdns, ZonePublished};
@@ -22,12 +20,6 @@ use crate::transport::{Cx, Message};
 /// an unreachable broker node, and the message is delivered to the others without it.
 const FANOUT_WAIT: Duration = Duration::from_millis(250);
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// How long central's answer to [`MdnsReadsLists`] is used.
-const ANSWER_LIFETIME: Duration = Duration::from_secs(5);
-
-/// Whether every mdns reads lists, and when central was last asked.
-#[derive(Debug, Default)]
-pub(crate) struct ListSupport(Mutex<(bool, Option<Instant>)>);
 
 /// Announces one zone.
 pub(crate) async fn announce(core: &WorkerContext, cx: &Cx, zone: &ClaimedZone) {
@@ -35,7 +27,7 @@ pub(crate) async fn announce(core: &WorkerContext, cx: &Cx, zone: &ClaimedZone) 
 }
 
 /// Announces the claimed zones of a batch in one message, and marks them as announced. Does nothing if there is only
-/// one, or if some mdns cannot read a list: each zone's task then announces its own.
+/// one, which its task announces.
 pub(super) async fn announce_all(core: &WorkerContext, found: &mut HashMap<ZoneId, Evaluation>) {
     let mut claimed = Vec::new();
     for evaluation in found.values_mut() {
@@ -43,7 +35,7 @@ pub(super) async fn announce_all(core: &WorkerContext, found: &mut HashMap<ZoneI
             claimed.push((announcement(zone), is_announced));
         }
     }
-    if claimed.len() > 1 && reads_lists(core).await {
+    if claimed.len() > 1 {
         // The zones are sorted because the order of a hash map is random, which would make two runs of one test seed
         // differ.
         claimed.sort_unstable_by_key(|(message, _)| message.zone);
@@ -64,18 +56,4 @@ async fn send<M: Message<To = Mdns, Reply = ()>>(core: &WorkerContext, cx: &Cx, 
     if let Ok(Err(fault)) = timeout(FANOUT_WAIT, core.mdns.fanout(cx, message)).await {
         tracing::debug!(%fault, "failed to notify mdns; it will pick up the change from the feed");
     }
-}
-
-/// Asks central whether every mdns reads lists. A central of an earlier release refuses the request, which counts as
-/// no. If no central answers, the previous answer is used.
-async fn reads_lists(core: &WorkerContext) -> bool {
-    let (answer, asked_at) = *core.list_support.0.lock();
-    if asked_at.is_some_and(|at| at.elapsed() < ANSWER_LIFETIME) {
-        return answer;
-    }
-    core.list_support.0.lock().1 = Some(Instant::now());
-    let asked = core.central.call(&Cx::system(FANOUT_WAIT), MdnsReadsLists).await;
-    let answer = asked.unwrap_or_else(|fault| answer && fault.code.is_silence());
-    core.list_support.0.lock().0 = answer;
-    answer
 }

@@ -57,7 +57,7 @@ pub(super) async fn attempt(
                     summary,
                     detail,
                 };
-                break store_failure(core, failure).await?;
+                break core.ctx.central.service.call(&Cx::system(upload::CALL_TIMEOUT), failure).await?;
             }
             Received::Result(Pending { result, central, timeout }) => {
                 if let RefreshResult::Transferred(zone) = &result {
@@ -117,17 +117,4 @@ async fn with_lease<T>(
             }
         }
     }
-}
-
-/// Has central store a failure with its reason.
-async fn store_failure(core: &WorkerContext, failure: FailRefresh) -> Result<RefreshOutcome, Fault> {
-    let (central, cx) = (&core.ctx.central.service, || Cx::system(upload::CALL_TIMEOUT));
-    match central.call(&cx(), failure.clone()).await {
-        Ok(outcome) => return Ok(outcome),
-        Err(fault) => tracing::debug!(%fault, "failed to store the reason of a failed refresh"),
-    }
-    // An older central knows only this message.
-    let FailRefresh { zone, held, min_interval, is_confirmed, detail, .. } = failure;
-    let result = if is_confirmed { RefreshResult::Behind } else { RefreshResult::Failed(detail) };
-    central.call(&cx(), FinishRefresh { zone, held, min_interval, result }).await
 }

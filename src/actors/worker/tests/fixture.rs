@@ -6,12 +6,15 @@ use std::time::Duration;
 
 use hickory_proto::rr::{RData, Record, RecordType as WireType};
 use parking_lot::Mutex;
+use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use crate::actors::central::ZoneWork;
+use crate::actors::central::api::audit::ReportNewerCopies;
 use crate::actors::central::api::pools::FindPools;
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::mdns::api::ZonePublished;
+use crate::actors::mdns::api::lists::ZonesPublished;
 use crate::actors::worker::api::{self, RecoverShards};
 use crate::actors::worker::*;
 use crate::config::{Config, WorkerConfig};
@@ -35,7 +38,7 @@ use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
 use crate::store::repo::{pools, recordsets, versions, zones};
 use crate::store::{Store, StoreError};
 use crate::transport::fake::{Fake, Faked};
-use crate::transport::{Executor, Host, HostConfig, InProcess, Serving, Transport as _};
+use crate::transport::{Direct, Executor, Host, HostConfig, InProcess, Serving, Transport as _};
 
 const START: Timestamp = Timestamp::from_micros(1_700_000_000_000_000);
 pub(super) const TIMEOUT: Duration = Duration::from_secs(3600);
@@ -68,6 +71,13 @@ impl TransferSource for Published {
     }
 }
 
+/// Accepts the report without effect, because a worker reports no outcome before it.
+impl Handle<ReportNewerCopies> for ZoneWork {
+    async fn handle(&self, _: &Cx, _: ReportNewerCopies) -> Result<(), Fault> {
+        Ok(())
+    }
+}
+
 /// A deployment without an API, with one pool of two name servers.
 pub(super) struct Fixture {
     pub(super) store: Store,
@@ -77,7 +87,9 @@ pub(super) struct Fixture {
     pub(super) pool: Pool,
     pub(super) reports: Arc<Mutex<Vec<ReportZone>>>,
     pub(super) central: Faked,
-    pub(super) mdns: Faked,
+    /// The number of versions that were announced to mdns, alone or in lists.
+    announcements: watch::Receiver<usize>,
+    _mdns: Faked,
 }
 
 pub(super) struct Mounted {
@@ -131,14 +143,24 @@ impl Fixture {
             Ok(())
         })
         .and(|_: FindPools| Ok(Page { items: vec![pool()], total: None }));
-        let mdns = Fake::<Mdns>::on(|_: ZonePublished| Ok(()));
+        let (singles, announcements) = watch::channel(0_usize);
+        let lists = singles.clone();
+        let mdns = Fake::<Mdns>::on(move |_: ZonePublished| {
+            singles.send_modify(|count| *count += 1);
+            Ok(())
+        })
+        .and(move |ZonesPublished(zones)| {
+            lists.send_modify(|count| *count += zones.len());
+            Ok(())
+        });
         let fx = Self {
             net: FakeNet::new(Arc::new(Published(store.clone()))),
             clock: Clock::following_tokio(START),
             pool: pool(),
             reports,
             central: central.mount(&transport).await.unwrap(),
-            mdns: mdns.mount(&transport).await.unwrap(),
+            announcements,
+            _mdns: mdns.mount(&transport).await.unwrap(),
             store,
             transport,
         };
@@ -166,7 +188,9 @@ impl Fixture {
 
     /// The part of central that reads and writes the database for workers.
     pub(super) fn work(&self, settings: &Settings) -> ServiceRef<Central> {
-        ZoneWork::from_settings(settings, self.store.clone(), self.clock, None).into_service()
+        let state = Arc::new(ZoneWork::from_settings(settings, self.store.clone(), self.clock, None));
+        let routes = crate::actors::central::api::work::routes::<ZoneWork>().route::<ReportNewerCopies>();
+        ServiceRef::new(Arc::new(Direct { state, routes }))
     }
 
     pub(super) async fn worker_on(&self, settings: &Settings, work: ServiceRef<Central>) -> Mounted {
@@ -288,6 +312,12 @@ impl Fixture {
         let message = recover_all(100);
         let worker = self.transport.service_ref::<Worker>();
         worker.call(&Cx::system(TIMEOUT), message).await.unwrap().zones
+    }
+
+    /// Waits until `count` versions have been announced to mdns.
+    pub(super) async fn announced(&self, count: usize) {
+        let mut announcements = self.announcements.clone();
+        timeout(TIMEOUT, announcements.wait_for(|seen| *seen >= count)).await.unwrap().unwrap();
     }
 
     /// Waits for the next report and applies it to the database as central does.

@@ -12,7 +12,6 @@ use tokio::time::{Instant, timeout};
 use self::fixture::{Fixture, TIMEOUT, nameserver, pool, recover_all};
 use super::*;
 use crate::actors::central::api::status::ReportZone;
-use crate::actors::mdns::api::ZonePublished;
 use crate::config::{Config, WorkerConfig};
 use crate::dns::fake_server::ServerBehaviour;
 use crate::domain::dns::record_type::RecordType;
@@ -37,7 +36,7 @@ fn new_zone_is_propagated_and_reported() {
         assert_eq!(fx.server(1).serial(&zone.name), Some(zone.serial));
         let stored = fx.zone(&zone).await.unwrap();
         assert_eq!((stored.serial, stored.progress.status), (zone.serial, Status::Active));
-        fx.mdns.answered::<ZonePublished>(1).await;
+        fx.announced(1).await;
         let answers = fx.reports.lock().last().unwrap().answers.clone();
         let servers = fx.pool.nameservers.iter().map(|server| server.id);
         assert_eq!(answers, servers.map(|id| (id, Answer::Serial(zone.serial))).collect::<Vec<_>>());
@@ -235,7 +234,7 @@ fn another_worker_resumes_after_a_stop() {
         fx.server(0).behave(ServerBehaviour::Silent);
         fx.change(&zone).await;
         fx.nudge(&zone).await;
-        fx.mdns.answered::<ZonePublished>(2).await;
+        fx.announced(2).await;
         first.leave().await;
 
         let _second = fx.worker().await;
@@ -260,7 +259,7 @@ fn publishing_does_not_wait_for_propagation_permits() {
         for zone in &all {
             fx.nudge(zone).await;
         }
-        fx.mdns.answered::<ZonePublished>(20).await;
+        fx.announced(20).await;
         assert!(fx.reports.lock().len() < 20);
         timeout(TIMEOUT, fx.central.answered::<ReportZone>(20)).await.unwrap();
         assert!(fx.reports.lock().iter().all(|report| report.outcome == Outcome::Propagated));
@@ -338,7 +337,7 @@ fn failing_pool_does_not_block_other_pools() {
             let bad = fx.create(&format!("bad{number}.example.")).await;
             fx.nudge(&bad).await;
         }
-        fx.mdns.answered::<ZonePublished>(3).await;
+        fx.announced(3).await;
         let start = Instant::now();
         fx.nudge(&good).await;
         assert_eq!(fx.report(&good).await, (1, Outcome::Propagated));
@@ -388,7 +387,7 @@ fn work_finished_by_another_worker_is_dropped() {
             fx.change(zone).await;
             fx.nudge(zone).await;
         }
-        fx.mdns.answered::<ZonePublished>(6).await;
+        fx.announced(6).await;
         let arrived = async |zone| {
             fx.alter(zone, |progress| progress.reported(Generation::new(2), Outcome::Propagated)).await;
         };

@@ -16,6 +16,6 @@ rpcs! { @visibility pub(crate), Central;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ReportZones(pub Vec<ReportZone>);
 
-/// Asks whether every running mdns accepts an announcement of several zones.
+/// Asks whether every running mdns accepts an announcement of several zones, as all do. Only 0.7.0 sends it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MdnsReadsLists;

@@ -17,7 +17,7 @@ rpcs! { @visibility pub(crate), Central;
     "work_fail_refresh" FailRefresh => RefreshOutcome;
 }
 
-/// Like [`super::work::FinishRefresh`], for a failure with a reason for the zone's owner.
+/// Ends a refresh that has failed, with a reason for the zone's owner.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FailRefresh {
     /// Zone ID.

@@ -268,9 +268,9 @@ pub enum RefreshResult {
     Transferred(Box<Transferred>),
     /// None that responded has a newer serial.
     UpToDate,
-    /// One has nothing newer; another has a newer serial, but its transfer failed.
+    /// One has nothing newer; another has a newer serial, but its transfer failed. Only 0.7.0 sends it.
     Behind,
-    /// None gave a usable response, for these reasons.
+    /// None gave a usable response, for these reasons. Only 0.7.0 sends it.
     Failed(String),
 }
 
