@@ -130,7 +130,7 @@ const fn log_messages(check: Check) -> (&'static str, &'static str) {
         Check::NameServer => ("name server is failing", "name server has recovered"),
         Check::Backup => ("backup is overdue", "backup is no longer overdue"),
         Check::Certificates => ("certificate needs renewal", "certificate no longer needs renewal"),
-        Check::Clock | Check::Policy | Check::PoolFile | Check::Updates => {
+        Check::Clock | Check::Policy | Check::PoolFile => {
             ("deployment is misconfigured", "problem has ended")
         }
         _ => ("deployment has a problem", "problem has ended"),

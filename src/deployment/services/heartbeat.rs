@@ -122,6 +122,7 @@ fn configured_capabilities(settings: &Settings, service: &str) -> Capabilities {
     }
     if service == Mdns::NAME {
         told.dns_addresses = Some(settings.mdns.listen.clone());
+        // Only 0.7.0 reads these three.
         told.applies_update_limits = true;
         told.counts_queries = true;
         told.reads_lists = true;

@@ -57,8 +57,6 @@ capabilities! {
     problems: Map = "problem.";
     /// The problems that the process has found by its own checks.
     findings: BTreeMap<String, Finding> = "finding.";
-    /// How release 0.4.0 reports a certificate: when it expires, by its configuration key.
-    certificates: Map = "certificate.";
     /// A digest of the policy files of an api or a central.
     policy: Option<String> = "policy";
     /// The digest of each pool in a central's pool file, or [`super::setup::OUTDATED`].
@@ -71,11 +69,11 @@ capabilities! {
     rate_limit: Option<u32> = "rate_limit";
     /// The burst that goes with `rate_limit`.
     rate_burst: Option<u32> = "rate_burst";
-    /// An mdns applies the apis' limits to dynamic updates.
+    /// An mdns applies the apis' limits to dynamic updates, as all do. Only 0.7.0 reads it.
     applies_update_limits: bool = "brakes_updates";
-    /// An mdns answers `get_query_counts`.
+    /// An mdns answers `get_query_counts`, as all do. Only 0.7.0 reads it.
     counts_queries: bool = "counts_queries";
-    /// An mdns reads a message that announces several zones.
+    /// An mdns reads a message that announces several zones, as all do. Only 0.7.0 reads it.
     reads_lists: bool = "reads_lists";
     /// The addresses on which an mdns listens.
     dns_addresses: Option<Vec<SocketAddr>> = "dns_addresses";
@@ -178,7 +176,6 @@ mod tests {
         let released = map(&[
             ("access", "open by default"),
             ("brakes_updates", "true"),
-            ("certificate.api.tls_cert", "has expired"),
             ("clock", "1800000000000000"),
             ("clock_offset", "-600"),
             ("clustered", "true"),
@@ -209,7 +206,6 @@ mod tests {
             settings: BTreeMap::from([("api.open".into(), map(&[("api.rate_limit", "5")]))]),
             problems: map(&[("database", "refused")]),
             findings: BTreeMap::new(),
-            certificates: map(&[("api.tls_cert", "has expired")]),
             policy: Some("0123456789ab".into()),
             pools: map(&[("default", "outdated")]),
             access: Some(Access::OpenByDefault),

@@ -126,7 +126,6 @@ checks! {
         PoolFile "pool file" Warning
             "A central's pool file is outdated, or has not been reloaded a minute after the pool has changed. Or a \
              file was edited although the database keeps the pools.";
-        Updates "updates" Warning "An mdns of an earlier release accepts dynamic updates despite maintenance mode or a rate limit.";
         Overdue "overdue" Warning
             "A change, the refresh of a secondary zone or the lookup of an ALIAS has waited five minutes for a worker.";
         SecondaryZones "secondary zones" Warning

@@ -11,7 +11,7 @@ use super::check::Check;
 use super::finding::Finding;
 use super::status::{Health, ServiceStatus};
 use super::verdict::MAX_MISSED_HEARTBEATS;
-use super::{causes, differences, open_apis, update_limits};
+use super::{causes, differences, open_apis};
 use crate::domain::time::Timestamp;
 
 /// The name of a coordinator that serves only its own process.
@@ -96,11 +96,6 @@ pub(crate) fn findings(
     let mut add = |finding: Finding| found.insert((finding.check, finding.subject.clone()), finding);
     for (one, reported) in &reports {
         let host = one.hostname.as_str();
-        for (setting, expiry) in &reported.certificates {
-            let finding =
-                Finding::new(Check::Certificates, format!("{setting} {expiry}"), "renew the certificate");
-            add(on_host(finding.about(setting), host));
-        }
         if let Some(offset) = reported.clock_offset {
             add(clock_finding(host, offset));
         }
@@ -139,7 +134,6 @@ pub(crate) fn findings(
              a Raft cluster of its own, also stop it, empty its state_path and start it",
         ));
     }
-    found.extend(update_limits::finding(&running));
     found
 }
 

@@ -7,8 +7,6 @@
 use std::time::Duration;
 
 use super::capabilities::Capabilities;
-use super::check::Check;
-use super::finding::Finding;
 use super::status::{Health, ServiceStatus};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -62,27 +60,6 @@ impl UpdateLimits {
         let running = apis.iter().filter(is_running).map(Self::reported_by).chain(own);
         Some(running.reduce(Self::strictest).unwrap_or_else(|| Self::reported_by(latest)))
     }
-}
-
-/// Names the mdns instances of earlier releases, if a limit is set.
-pub(super) fn finding(running: &[&ServiceStatus]) -> Option<Finding> {
-    // An mdns that still waits to start is WARNING, and reports no settings.
-    let ignores_limits = |one: &&&ServiceStatus| {
-        one.service_name == "mdns" && one.health == Health::Up && !one.reported().applies_update_limits
-    };
-    let mut hosts: Vec<&str> =
-        running.iter().filter(ignores_limits).map(|one| one.hostname.as_str()).collect();
-    hosts.sort_unstable();
-    hosts.dedup();
-    let is_set = running.iter().any(|one| UpdateLimits::reported_by(one) != UpdateLimits::default());
-    (is_set && !hosts.is_empty()).then(|| {
-        let hosts = hosts.join(", ");
-        Finding::new(
-            Check::Updates,
-            format!("mdns on {hosts} accepts dynamic updates despite [api] maintenance_mode or rate_limit"),
-            "upgrade it",
-        )
-    })
 }
 
 #[cfg(test)]
@@ -141,15 +118,5 @@ mod tests {
             assert_eq!(in_force(&apis, None), Some(expected), "{host} {until} {health:?}");
             assert_eq!(in_force(&apis[..1], None), Some(PAUSED));
         }
-    }
-
-    #[test]
-    fn earlier_mdns_is_a_finding_while_a_limit_is_set() {
-        let old = ServiceStatus { service_name: "mdns".into(), ..api("old", (0, 1), Health::Up, OFF) };
-        let capabilities = Capabilities { applies_update_limits: true, ..Capabilities::default() }.to_map();
-        let new = ServiceStatus { hostname: "new".into(), capabilities, ..old.clone() };
-        let [open, paused] = [OFF, PAUSED].map(|limits| api("a", (0, 1), Health::Up, limits));
-        assert!(finding(&[&old, &new, &paused]).unwrap().problem.starts_with("mdns on old accepts"));
-        assert!(finding(&[&old, &open]).is_none() && finding(&[&new, &paused]).is_none());
     }
 }

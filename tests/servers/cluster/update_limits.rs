@@ -49,11 +49,6 @@ async fn separate_mdns_follows_the_limits_of_the_api() {
     back.until_ready();
     assert_eq!(update().await, SERVFAIL, "a restarted mdns is paused from its first update on");
     front.until_ready();
-    let findings = api.get("/v2/status/findings").body;
-    assert!(
-        findings["findings"].as_array().unwrap().iter().all(|one| one["check"] != "updates"),
-        "{findings}"
-    );
 
     front.kill();
     let _front = start("limited", "api", "api.rate_limit = 1\napi.rate_burst = 2");
