@@ -22,7 +22,7 @@ use tokio_util::task::TaskTracker;
 use super::acks::{AckTracker, Writing};
 use super::age::AgeEstimator;
 use super::error;
-use super::parts::{self, MAX_MESSAGE, PART_BYTES, Part, RequestParts};
+use super::parts::{MAX_MESSAGE, PART_BYTES, Part, RequestParts};
 use super::properties::{self, ReturnAddress};
 use super::reply_batch::{self, ReadyReply, ReplyBatcher};
 use super::topology::{Topology, name};
@@ -227,13 +227,9 @@ impl DeliveryHandler {
         match (ReturnAddress::of(&received.delivery.properties), outcome) {
             (Some(address), outcome) => {
                 let tag = rerunnable.then_some(received.delivery.delivery_tag);
-                let mut frame = encode_reply(&received, &outcome);
+                let frame = encode_reply(&received, &outcome);
                 if frame.len() > PART_BYTES {
-                    if address.reads_parts {
-                        return self.reply_in_parts(&address, frame, tag).await;
-                    }
-                    let too_large = |fault: Fault| encode_reply(&received, &Err(fault.and_maybe_done()));
-                    frame = parts::within_limit(frame).unwrap_or_else(too_large);
+                    return self.reply_in_parts(&address, frame, tag).await;
                 }
                 return self.reply_batched(&address, frame, tag).await;
             }

@@ -5,7 +5,7 @@
 //! reply becomes a sequence of messages with the same correlation id.
 //!
 //! Invariants:
-//! - No message exceeds [`MAX_MESSAGE`]. A peer from release 0.1.0 gets whole frames up to that size.
+//! - No message exceeds [`MAX_MESSAGE`].
 //! - A request has no effect before its last part arrives.
 
 use std::sync::Arc;
@@ -67,7 +67,7 @@ impl Amqp {
         if whole.len() <= PART_BYTES || matches!(to, Address::All(_)) {
             return Ok((to, within_limit(whole)?));
         }
-        let (upload, mut rest, mut index) = (Uuid::new_v4(), whole.clone(), 0);
+        let (upload, mut rest, mut index) = (Uuid::new_v4(), whole, 0);
         loop {
             let bytes = rest.split_to(rest.len().min(PART_BYTES));
             let is_last = rest.is_empty();
@@ -81,9 +81,6 @@ impl Amqp {
             let request = Request { route: self.route(to), frame, stamp, method: Part::NAME, cx };
             to = match session.publisher.send(info, request).await {
                 Ok(reply) => Address::One(to.service(), reply.into_reply::<Part>()?),
-                Err(Unanswered::Fault(fault)) if fault.code == FaultCode::UnknownSchema && index == 0 => {
-                    return Ok((to, within_limit(whole)?));
-                }
                 Err(Unanswered::Fault(fault)) if index == 0 || fault.code != FaultCode::Unreachable => {
                     return Err(Fault { maybe_done: false, ..fault });
                 }
@@ -95,7 +92,7 @@ impl Amqp {
 }
 
 /// Returns a frame that must be sent whole, if the broker would accept it.
-pub(super) fn within_limit(frame: Bytes) -> Result<Bytes, Fault> {
+fn within_limit(frame: Bytes) -> Result<Bytes, Fault> {
     if frame.len() <= MAX_MESSAGE {
         return Ok(frame);
     }

@@ -19,7 +19,7 @@ use crate::transport::payload::Want;
 pub(super) const REPLY_TO: &str = "amq.rabbitmq.reply-to";
 /// Correlation id prefix that signals support for batched replies. The id still parses as a number with it.
 const BATCH_PREFIX: char = '+';
-/// The content type of a request whose sender reads replies in parts.
+/// The content type of a request whose sender reads replies in parts, as all do. Only 0.7.0 reads it.
 const READS_PARTS: &str = "ordain/2";
 /// Header with the reason for dead-lettering.
 pub(super) const REASON: &str = "x-ordain-reason";
@@ -67,8 +67,6 @@ pub(super) fn number(properties: &BasicProperties) -> Option<u64> {
 pub(super) struct ReturnAddress {
     pub(super) queue: ShortString,
     correlation: ShortString,
-    /// The caller accepts a reply in parts.
-    pub(super) reads_parts: bool,
 }
 
 impl ReturnAddress {
@@ -76,8 +74,7 @@ impl ReturnAddress {
     pub(super) fn of(request: &BasicProperties) -> Option<Self> {
         let queue = request.reply_to().clone()?;
         let correlation = request.correlation_id().clone().unwrap_or_default();
-        let reads_parts = request.content_type().as_ref().is_some_and(|kind| kind.as_str() == READS_PARTS);
-        Some(Self { queue, correlation, reads_parts })
+        Some(Self { queue, correlation })
     }
 
     /// The properties of a reply from instance `by`.
