@@ -21,7 +21,6 @@
 
 pub mod actors;
 pub mod clock;
-mod compat;
 pub mod config;
 pub mod deployment;
 #[doc(hidden)]

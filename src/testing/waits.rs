@@ -11,7 +11,7 @@ use super::queries::NotServed;
 use super::world::is_in_real_time;
 use super::{Failure, Method, Spec, Status, World};
 use crate::actors::central::api::Central;
-use crate::actors::central::api::propagation::GetPropagation;
+use crate::actors::central::api::zone_status::GetZoneStatus;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::status::Action;
 use crate::store::Store;
@@ -200,8 +200,11 @@ impl ZoneWait {
         let waited = self.wait.until(&format!("zone {id} to be {}", wanted.as_str()), is_reached).await;
         let Err(failure) = waited else { return Ok(()) };
         let Some((name, status)) = seen else { return Err(failure) };
-        let found = self.central.call(&Cx::system(REASON_TIMEOUT), GetPropagation(id)).await;
-        let reason = found.ok().and_then(|found| found.reason).map(|reason| format!(": {reason}"));
+        let found = self.central.call(&Cx::system(REASON_TIMEOUT), GetZoneStatus { zone_id: id }).await;
+        let reason = found
+            .ok()
+            .and_then(|found| found.into_inner().propagation.reason)
+            .map(|reason| format!(": {reason}"));
         Err(format!("{failure}; {name} is {}{}", status.as_str(), reason.unwrap_or_default()).into())
     }
 }

@@ -5,18 +5,18 @@ use std::time::Duration;
 
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::recordsets::{DeleteRecordset, GetRecordset};
-use ordain::actors::central::api::updates::CreateUpdateKey;
 use ordain::actors::central::api::zones::{DeleteZone, GetQuotas, GetZone};
 use ordain::config::Config;
 use ordain::domain::auth::identity::Identity;
-use ordain::domain::ids::ProjectId;
+use ordain::domain::ids::{ProjectId, UpdateKeyId, ZoneId};
 use ordain::domain::zone::update::key::Grant;
 use ordain::store::Store;
 use ordain::testing::run;
-use ordain::transport::{Cx, FaultCode, InProcess, OnceKey, Parcel, Want, frame};
+use ordain::transport::{Cx, FaultCode, InProcess, Message, OnceKey, Parcel, Want, frame};
+use serde::{Deserialize, Serialize};
 
 use super::{TokenWorld, txt};
-use crate::support::central::{member, rig};
+use crate::support::central::{member, new_zone, rig};
 
 /// An admin of `p1` whose token has one rule.
 fn caller(token: &str, zone: &str, names: &str) -> Identity {
@@ -85,15 +85,38 @@ fn stored_reply_goes_only_to_the_token_that_earned_it() {
     });
 }
 
+/// The wire form of central's private message.
+#[derive(Clone, Serialize, Deserialize)]
+struct CreateUpdateKeyBy {
+    zone_id: ZoneId,
+    name: String,
+    grant: Grant,
+    same_as: Option<UpdateKeyId>,
+    user_name: Option<String>,
+}
+
+impl Message for CreateUpdateKeyBy {
+    type To = Central;
+    type Reply = String;
+    const NAME: &'static str = "create_update_key_by";
+}
+
 #[test]
 fn revoked_token_that_an_api_still_accepts_makes_no_key() {
     run(async {
-        let site = TokenWorld::start().await;
-        let zone_id = site.zone("example.org.").await.parse()?;
+        let store = Store::open("sqlite::memory:").await.unwrap();
+        let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
+        let zone_id = rig.central.call(&member("p1"), new_zone("example.org.")).await?.id;
         let roles = vec![String::from("admin"), format!("\u{1f}token {}", uuid::Uuid::new_v4())];
         let cx = context(Identity { project: Some(ProjectId::new("p1")), roles, ..Identity::default() });
-        let create = CreateUpdateKey { zone_id, name: "k".into(), grant: Grant::default() };
-        let refusal = site.world.service::<Central>().call(&cx, create).await.unwrap_err();
+        let create = CreateUpdateKeyBy {
+            zone_id,
+            name: "k".into(),
+            grant: Grant::default(),
+            same_as: None,
+            user_name: None,
+        };
+        let refusal = rig.central.call(&cx, create).await.unwrap_err();
         assert_eq!(refusal.message.as_deref(), Some("This token has been revoked"));
         Ok(())
     });
@@ -105,7 +128,6 @@ fn restrictions_travel_in_a_header_schema_of_their_own() {
         let caller = caller("a", &uuid::Uuid::nil().to_string(), "*");
         let parcel = Parcel::new(context(caller.clone()), Want::Reply, GetQuotas { project: None });
         let written = frame::write_request(&parcel, u16::MAX)?;
-        // Earlier releases read schemas 1 and 2.
         assert_eq!(written[6..8], [0, 3]);
         assert_eq!(*frame::read_request(&written)?.cx.caller, caller);
         Ok(())

@@ -10,6 +10,5 @@ mod interrupted;
 mod raft_folder;
 mod slow;
 mod stored_data;
-mod superseded;
 mod upgraded;
 mod wrapping_backend;

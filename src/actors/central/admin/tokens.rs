@@ -11,7 +11,7 @@ use crate::actors::central::api::creators::{
     CreateTokenBy, FindTokenCreators, IssueSignInTokenTo, NewToken, TokenCreator,
 };
 use crate::actors::central::api::tokens::{
-    AuthenticateToken, CreateToken, FindTokens, GetToken, IssueSignInToken, RevokeSignInToken,
+    AuthenticateToken, CreateToken, FindTokens, GetToken, RevokeSignInToken,
 };
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
@@ -37,12 +37,9 @@ use crate::transport::{Cx, Fault, Handle, Open};
 const USE_RESOLUTION: Duration = Duration::from_secs(300);
 /// How long an authentication waits for that write.
 const USE_TIMEOUT: Duration = Duration::from_secs(1);
-
-impl Handle<CreateToken> for CentralService {
-    async fn handle(&self, cx: &Cx, token: CreateToken) -> Result<ApiToken, Fault> {
-        Ok(self.handle(cx, CreateTokenBy { token, user_name: None }).await?.into_inner().token)
-    }
-}
+// The names of the stored outcomes. They are not the messages' names, because a retry may reach a central of 0.7.0.
+const CREATE_OUTCOME: &str = "create_token";
+const SIGN_IN_OUTCOME: &str = "issue_sign_in_token";
 
 impl Handle<CreateTokenBy> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreateTokenBy) -> Result<Open<NewToken>, Fault> {
@@ -55,7 +52,7 @@ impl Handle<CreateTokenBy> for CentralService {
         let (m, max, now) = (&m, self.tokens.max_per_project, self.clock.now());
         let creator = self.creator(cx, user_name.as_deref()).await?;
         let creator_name = creator.name.as_deref();
-        let created = self.once::<CreateToken, _, _>(cx, |tx| {
+        let created = self.once_as(cx, CREATE_OUTCOME, |tx| {
             Box::pin(async move {
                 zones::lock_tokens(tx, project).await?;
                 let old = self.release_name(tx, cx, project, &m.name, now).await?;
@@ -243,12 +240,6 @@ impl Handle<AuthenticateToken> for CentralService {
     }
 }
 
-impl Handle<IssueSignInToken> for CentralService {
-    async fn handle(&self, cx: &Cx, token: IssueSignInToken) -> Result<ApiToken, Fault> {
-        self.handle(cx, IssueSignInTokenTo { token, user_name: None }).await.map(Open::into_inner)
-    }
-}
-
 impl Handle<IssueSignInTokenTo> for CentralService {
     async fn handle(&self, cx: &Cx, m: IssueSignInTokenTo) -> Result<Open<ApiToken>, Fault> {
         expect_service(cx)?;
@@ -267,7 +258,7 @@ impl Handle<IssueSignInTokenTo> for CentralService {
             last_used_at: None,
         };
         let (token, hash, user_name) = (&token, &m.hash, user_name.as_deref());
-        self.once::<IssueSignInToken, _, _>(cx, |tx| {
+        self.once_as(cx, SIGN_IN_OUTCOME, |tx| {
             Box::pin(async move {
                 api_tokens::insert(tx, token, hash, user_name).await?;
                 Ok(token.clone())

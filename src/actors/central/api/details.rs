@@ -4,8 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use super::Central;
 use super::recordsets::FindRecordsets;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
 use crate::domain::page::BoundedPage;
@@ -19,7 +17,6 @@ use crate::transport::Open;
 rpcs! { @visibility pub(crate), Central;
     "find_previous_serials" FindPreviousSerials => Vec<(Generation, Serial)>,  repeatable;
     "find_signing_states"   FindSigningStates   => Vec<(ZoneId, SigningState)>, repeatable;
-    "get_nameserver_names"  GetNameserverNames  => Vec<(HostPort, Name)>,      repeatable;
     "get_quota_usage"       GetQuotaUsage       => (Quotas, Usage),            repeatable;
     "get_zone_quotas"       GetZoneQuotas       => Open<Option<Quotas>>,       repeatable;
     "find_offered_access"   FindOfferedAccess   => Open<Vec<(TransferRequestId, Inherited)>>, repeatable;
@@ -50,13 +47,6 @@ pub(crate) struct FindPreviousSerials {
 pub(crate) struct FindSigningStates {
     /// The zones of one page of a list.
     pub zones: Vec<ZoneId>,
-}
-
-/// Returns the NS name of each name server of a zone's pool for which one is known.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct GetNameserverNames {
-    /// Zone ID.
-    pub zone_id: ZoneId,
 }
 
 /// Returns a project's effective quotas and what it uses of them.

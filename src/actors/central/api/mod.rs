@@ -39,8 +39,6 @@ pub use self::zone::zones;
 pub(crate) use self::zone::{apex, deleted_zones, make_primary, parent, warnings, zone_status};
 pub use self::zone_files::{imports, tasks};
 use crate::actors::tables::tables;
-#[doc(hidden)]
-pub use crate::compat::messages::*;
 use crate::transport::{Cx, Fault, Service};
 
 /// Marker type that addresses the central service.

@@ -10,17 +10,14 @@
 use super::activity::{FindChanges, FindChangesByOrigin, FindHistoryWithoutKeys};
 use super::apex::{GetZoneNs, GetZoneSoa};
 use super::changes::{ApplyChangeset, FindZoneChanges};
-use super::details::{
-    FindBoundedPage, FindPreviousSerials, FindSigningStates, GetNameserverNames, GetZoneQuotas,
-};
+use super::details::{FindBoundedPage, FindPreviousSerials, FindSigningStates, GetZoneQuotas};
 use super::dnssec::FindDnssecEvents;
 use super::file_changes::{ApplyFileChanges, ApplyUndo};
 use super::lookups::{CancelSearch, FindExactFirst};
 use super::outbox::EmitFault;
 use super::powerdns::{ChoosePowerdnsZone, FindPowerdnsZones, GetPowerdnsZone, PatchRrsets};
-use super::propagation::GetPropagation;
 use super::recordsets::{CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset};
-use super::warnings::{CheckChanges, CheckWrite, CheckZone, GetZoneWarnings};
+use super::warnings::{CheckWrite, CheckZone, GetZoneWarnings};
 use super::zone_status::GetZoneStatus;
 use super::zones::{FindZones, GetZone, GetZoneNameservers};
 use crate::domain::auth::identity::CallerFlags;
@@ -35,15 +32,12 @@ const WITHIN_RULES: &[&str] = &[
     GetZoneNameservers::NAME,
     GetZoneSoa::NAME,
     GetZoneNs::NAME,
-    GetNameserverNames::NAME,
     FindSigningStates::NAME,
     FindPreviousSerials::NAME,
     GetZoneWarnings::NAME,
     CheckZone::NAME,
-    CheckChanges::NAME,
     CheckWrite::NAME,
     GetZoneQuotas::NAME,
-    GetPropagation::NAME,
     GetZoneStatus::NAME,
     FindZoneChanges::NAME,
     FindChanges::NAME,

@@ -8,9 +8,7 @@ use std::collections::HashSet;
 
 use super::dependents::{self, MAX_SCANNED_SETS, SETS_PER_YIELD};
 use crate::actors::central::CentralService;
-use crate::actors::central::api::warnings::{
-    CheckChanges, CheckWrite, CheckZone, CheckedChange, CheckedPage,
-};
+use crate::actors::central::api::warnings::{CheckWrite, CheckZone, CheckedPage};
 use crate::actors::central::policy::authorize::has_direct_access;
 use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::Target;
@@ -19,7 +17,7 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::ns_addresses;
 use crate::domain::zone::alias::ADDRESS_TYPES;
-use crate::domain::zone::check::changes::{Call, Changed, Edit, MAX_CHANGES, MAX_WARNINGS, Reach};
+use crate::domain::zone::check::changes::{Changed, Edit, MAX_CHANGES, MAX_WARNINGS, Reach};
 use crate::domain::zone::check::dependents::Place;
 use crate::domain::zone::check::{self, Code, Excerpt, Set, Site, Warning, neighbours};
 use crate::domain::zone::recordset::Recordset;
@@ -60,16 +58,6 @@ impl Handle<CheckZone> for CentralService {
             })
         });
         checked.await.map(Open)
-    }
-}
-
-impl Handle<CheckChanges> for CentralService {
-    async fn handle(&self, cx: &Cx, m: CheckChanges) -> Result<Open<Vec<Warning>>, Fault> {
-        let changes = m.changes.into_iter().map(|after| CheckedChange { before: None, after }).collect();
-        let write = CheckWrite { zone_id: m.zone_id, call: Call::ChangeSet, changes, written_in: None };
-        let mut found = self.check_changed_sets(cx, &write).await?;
-        found.retain(|warning| !warning.is_note());
-        Ok(Open(found))
     }
 }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use super::claim::{CLAIM_TTL, taken_over};
 use super::import::{self, ImportOrder};
 use super::signing;
-use crate::actors::central::api::imports::AddImportPart;
+use crate::actors::central::api::imports::StartImport;
 use crate::actors::central::api::tasks::{
     CreateExport, CreateImport, DeleteTask, FindTasks, GetTask, RunTasks,
 };
@@ -23,7 +23,6 @@ use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::identity::Identity;
 use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::Target;
-use crate::domain::dns::name::Name;
 use crate::domain::dns::zonefile::Report;
 use crate::domain::dnssec::move_in::Choices;
 use crate::domain::ids::TaskId;
@@ -140,20 +139,19 @@ impl Handle<RunTasks> for CentralService {
 }
 
 impl CentralService {
-    /// Stores and starts an import. The file is in `request`, or else `last` completes its stored parts.
+    /// Stores and starts an import, whose `last` part completes the stored ones.
     pub(crate) async fn accept_import<M: Message>(
         &self,
         cx: &Cx,
-        request: CreateImport,
-        name: Option<Name>,
-        last: Option<AddImportPart>,
+        StartImport { name, attributes, last }: StartImport,
         choices: Option<Choices>,
         force: bool,
     ) -> Result<Task, Fault> {
         self.allow(cx, Rule::CreateZoneImport, &Target::owned_by(cx.caller.project.as_ref()))?;
-        let parts = last.as_ref().map_or(0, |last| last.part.saturating_add(1));
+        let request = CreateImport { zonefile: String::new(), attributes };
+        let parts = last.part.saturating_add(1);
         let mut task = self.new_task(cx, TaskKind::Import)?;
-        task.id = last.as_ref().map_or(task.id, |last| last.id);
+        task.id = last.id;
         let id = task.id;
         let signing = match &choices {
             Some(choices) => {
@@ -177,11 +175,9 @@ impl CentralService {
                     if !attributes.is_empty() {
                         admission::pool_for(tx, &limits, order.privileges, attributes).await?;
                     }
-                    if let Some(last) = &last {
-                        imports::add_part(tx, task.id, last.part, &last.bytes, task.created_at).await?;
-                        if imports::extent(tx, task.id).await?.0 != parts {
-                            return Err(refusals::bad_request("The upload took longer than an hour").into());
-                        }
+                    imports::add_part(tx, task.id, last.part, &last.bytes, task.created_at).await?;
+                    if imports::extent(tx, task.id).await?.0 != parts {
+                        return Err(refusals::bad_request("The upload took longer than an hour").into());
                     }
                     Ok(self.accept(tx, cx, &task, &body).await?)
                 })

@@ -5,7 +5,6 @@
 use crate::actors::central::api::imports::StartImport;
 use crate::actors::central::api::parent::ForceImport;
 use crate::actors::central::api::signing::StartSignedImport;
-use crate::actors::central::api::tasks::CreateImport;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::Target;
@@ -43,10 +42,7 @@ impl Handle<ForceImport> for CentralService {
         if let Some(choices) = choices {
             return self.start_signed_import(cx, import, choices, true).await.map(Open);
         }
-        let request = CreateImport { zonefile: String::new(), attributes: import.attributes };
-        self.accept_import::<StartImport>(cx, request, import.name, Some(import.last), None, true)
-            .await
-            .map(Open)
+        self.accept_import::<StartImport>(cx, import, None, true).await.map(Open)
     }
 }
 
@@ -66,9 +62,7 @@ impl CentralService {
         choices
             .check_for_import(import.name.as_ref(), self.clock.now())
             .map_err(|reason| refusals::bad_request(&reason))?;
-        let request = CreateImport { zonefile: String::new(), attributes: import.attributes };
-        let (name, last) = (import.name, Some(import.last));
-        self.accept_import::<StartSignedImport>(cx, request, name, last, Some(choices), force).await
+        self.accept_import::<StartSignedImport>(cx, import, Some(choices), force).await
     }
 
     /// The inverse of [`seal`].

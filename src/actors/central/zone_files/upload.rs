@@ -6,7 +6,7 @@ use crate::actors::central::CentralService;
 use crate::actors::central::api::imports::{
     AddImportPart, DiscardUpload, FindImports, GetImport, ImportTask, StartImport,
 };
-use crate::actors::central::api::tasks::{CreateImport, FindTasks, GetTask};
+use crate::actors::central::api::tasks::{FindTasks, GetTask};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::refusals;
 use crate::domain::auth::policy::Rule;
@@ -43,8 +43,7 @@ impl Handle<DiscardUpload> for CentralService {
 
 impl Handle<StartImport> for CentralService {
     async fn handle(&self, cx: &Cx, m: StartImport) -> Result<Task, Fault> {
-        let request = CreateImport { zonefile: String::new(), attributes: m.attributes };
-        self.accept_import::<StartImport>(cx, request, m.name, Some(m.last), None, false).await
+        self.accept_import::<StartImport>(cx, m, None, false).await
     }
 }
 

@@ -11,7 +11,6 @@
 use std::net::IpAddr;
 
 use crate::actors::central::api::apex::{GetZoneNs, UpdateZoneNs, ZoneNs};
-use crate::actors::central::api::details::GetNameserverNames;
 use crate::actors::central::delegations;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::writer::ZoneWriter;
@@ -60,15 +59,6 @@ impl Handle<UpdateZoneNs> for CentralService {
             self.nudge(cx, m.zone_id).await;
         }
         Ok(ns)
-    }
-}
-
-impl Handle<GetNameserverNames> for CentralService {
-    async fn handle(&self, cx: &Cx, m: GetNameserverNames) -> Result<Vec<(HostPort, Name)>, Fault> {
-        let zone = self.visible_zone(cx, m.zone_id).await?;
-        self.allow_zone(cx, Rule::GetZone, &zone)?;
-        let names = self.store.read(|tx| Box::pin(server_names(tx, zone.pool_id)));
-        Ok(names.await?)
     }
 }
 

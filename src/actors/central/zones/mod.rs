@@ -17,7 +17,7 @@
 //! | `src/actors/central/api/zone/example.rs` | An `rpcs!` table with two messages, and their structs. Mark the read `repeatable`, and the write `once, key = zone_id`. Wrap the reply in `Open`. | `apex.rs`; `zone_status.rs` for `Open` |
 //! | `src/actors/central/api/zone/mod.rs` | `pub(crate) mod example;` | |
 //! | `src/actors/central/api/mod.rs` | `example` in `pub(crate) use self::zone::{…}` and in `tables!`. | |
-//! | `src/actors/central/zones/example.rs` | Two `Handle` impls. The read calls `visible_zone` and `allow_zone`. The write runs in `self.once`, and calls `lock_visible`, `allow_zone` and `writable` before the store. Both return `Open(reply)`, which HTTP unwraps with `into_inner`. | `apex_ns.rs`: `GetNameserverNames` for the read and `UpdateZoneNs` for the write, but neither has `Open` |
+//! | `src/actors/central/zones/example.rs` | Two `Handle` impls. The read calls `visible_zone` and `allow_zone`. The write runs in `self.once`, and calls `lock_visible`, `allow_zone` and `writable` before the store. Both return `Open(reply)`, which HTTP unwraps with `into_inner`. | `apex_ns.rs`: `GetZoneNs` for the read and `UpdateZoneNs` for the write, but neither has `Open` |
 //! | this file | `mod example;` | |
 //! | `src/http/v2/zones/example.rs` | A `FieldSet`, the response, two handlers and `routes`. Leave out `within_rules`, and answer 200 unless the setting changes records. `src/http/v2/mod.rs` shows a text field. | `apex.rs` |
 //! | `src/http/v2/zones/mod.rs` | `mod example;`, and `example::routes(routes);` before the catch-all paths. | |

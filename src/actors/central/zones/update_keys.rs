@@ -13,8 +13,8 @@ use crate::actors::central::api::creators::{
     CreateUpdateKeyBy, FindAllUpdateKeys, FindKeptUpdateKeys, FindUpdateKeyCreators, ListedUpdateKey,
     NewUpdateKey,
 };
-use crate::actors::central::api::update_keys::{CopyUpdateKey, ImportUpdateKey};
-use crate::actors::central::api::updates::{CreateUpdateKey, DeleteUpdateKey, FindUpdateKeys, GetUpdateKey};
+use crate::actors::central::api::update_keys::ImportUpdateKey;
+use crate::actors::central::api::updates::{DeleteUpdateKey, FindUpdateKeys, GetUpdateKey};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::authorize::scope;
@@ -36,33 +36,20 @@ use crate::store::repo::zones::{self, deleted, update_keys};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 const MAX_KEYS_PER_ZONE: u64 = 100;
+// The names of the stored outcomes. They are not the message's name, because a retry may reach a central of 0.7.0.
+const CREATE_OUTCOME: &str = "create_update_key";
+const COPY_OUTCOME: &str = "copy_update_key";
 
 impl Handle<CreateUpdateKeyBy> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreateUpdateKeyBy) -> Result<Open<NewUpdateKey>, Fault> {
-        let CreateUpdateKeyBy { zone_id, name, grant, same_as, user_name } = m;
-        let creator = self.creator(cx, user_name.as_deref()).await?;
-        let (key, secret) = if let Some(same_as) = same_as {
-            (self.copy_update_key(cx, CopyUpdateKey { zone_id, same_as, name, grant }, &creator).await?, None)
+        let creator = self.creator(cx, m.user_name.as_deref()).await?;
+        let (key, secret) = if let Some(same_as) = m.same_as {
+            (self.copy_update_key(cx, &m, same_as, &creator).await?, None)
         } else {
-            let (key, secret) =
-                self.create_update_key(cx, CreateUpdateKey { zone_id, name, grant }, &creator).await?;
+            let (key, secret) = self.create_update_key(cx, &m, &creator).await?;
             (key, Some(secret))
         };
         Ok(Open(NewUpdateKey { key, secret, creator }))
-    }
-}
-
-impl Handle<CreateUpdateKey> for CentralService {
-    async fn handle(&self, cx: &Cx, m: CreateUpdateKey) -> Result<(UpdateKey, TsigSecret), Fault> {
-        let creator = self.creator(cx, None).await?;
-        self.create_update_key(cx, m, &creator).await
-    }
-}
-
-impl Handle<CopyUpdateKey> for CentralService {
-    async fn handle(&self, cx: &Cx, m: CopyUpdateKey) -> Result<UpdateKey, Fault> {
-        let creator = self.creator(cx, None).await?;
-        self.copy_update_key(cx, m, &creator).await
     }
 }
 
@@ -91,11 +78,11 @@ impl CentralService {
     async fn create_update_key(
         &self,
         cx: &Cx,
-        m: CreateUpdateKey,
+        m: &CreateUpdateKeyBy,
         creator: &Creator,
     ) -> Result<(UpdateKey, TsigSecret), Fault> {
         let secret = TsigSecret::new(STANDARD.encode(rand::random::<[u8; 32]>()));
-        let created = self.once::<CreateUpdateKey, _, _>(cx, |tx| {
+        let created = self.once_as(cx, CREATE_OUTCOME, |tx| {
             Box::pin(async {
                 let token = lock_token(tx, cx).await?;
                 let (_, key) = self.draft_update_key(tx, cx, m.zone_id, &m.name, &m.grant).await?;
@@ -112,10 +99,11 @@ impl CentralService {
     async fn copy_update_key(
         &self,
         cx: &Cx,
-        m: CopyUpdateKey,
+        m: &CreateUpdateKeyBy,
+        same_as: UpdateKeyId,
         creator: &Creator,
     ) -> Result<UpdateKey, Fault> {
-        self.once::<CopyUpdateKey, _, _>(cx, |tx| {
+        self.once_as(cx, COPY_OUTCOME, |tx| {
             Box::pin(async {
                 zones::hold_key_names(tx).await?;
                 let token = lock_token(tx, cx).await?;
@@ -124,7 +112,7 @@ impl CentralService {
                 let is_own = |(source, _): &(UpdateKey, TsigSecret)| {
                     source.project_id == draft.project_id && zones::is_own(&zone, &scope(cx))
                 };
-                let found = update_keys::with_secret(tx, m.same_as).await?.filter(is_own);
+                let found = update_keys::with_secret(tx, same_as).await?.filter(is_own);
                 let (source, secret) = found.ok_or_else(refusals::update_key_not_found)?;
                 let other = zones::get_any(tx, source.zone_id).await?;
                 let other = visible(tx, cx, other.ok_or_else(refusals::update_key_not_found)?).await?;

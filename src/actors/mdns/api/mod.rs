@@ -12,7 +12,7 @@ use crate::actors::tables::tables;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::generation::Generation;
 use crate::rpcs;
-use crate::transport::{Older, Service, codec};
+use crate::transport::Service;
 
 /// Marker type for addressing the mdns service.
 #[derive(Debug, Clone, Copy)]
@@ -25,7 +25,7 @@ impl Service for Mdns {
 tables!(self, lists, queries);
 
 rpcs! { Mdns;
-    "zone_published" ZonePublished => (), repeatable, key = zone, schema = 2, older = ZonePublishedV1;
+    "zone_published" ZonePublished => (), repeatable, key = zone, schema = 2;
 }
 
 /// Announces that a version of the zone was published or that the zone is being withdrawn.
@@ -36,29 +36,4 @@ pub struct ZonePublished {
     /// The published generation, or `None` for a withdrawal. An instance that has this generation or a newer one skips
     /// the database read.
     pub generation: Option<Generation>,
-}
-
-/// Schema version 1, without the generation.
-#[derive(Debug, Serialize, Deserialize)]
-struct ZonePublishedV1 {
-    zone: ZoneId,
-}
-
-impl Older<ZonePublished> for ZonePublishedV1 {
-    fn read(from: u16, body: &[u8]) -> Option<ZonePublished> {
-        let old: Self = (from == 1).then(|| codec::decode(body).ok()).flatten()?;
-        Some(ZonePublished { zone: old.zone, generation: None })
-    }
-
-    fn write(message: &ZonePublished, to: u16) -> Option<Vec<u8>> {
-        (to == 1).then(|| codec::encode(&Self { zone: message.zone }).ok()).flatten()
-    }
-
-    fn read_reply(_from: u16, _body: &[u8]) -> Option<()> {
-        Some(())
-    }
-
-    fn write_reply(_reply: &(), _to: u16) -> Option<Vec<u8>> {
-        codec::encode(&()).ok()
-    }
 }

@@ -8,7 +8,6 @@ pub(crate) mod audit;
 pub mod dnssec;
 pub(crate) mod lists;
 pub(crate) mod parent;
-pub(crate) mod take_zone;
 
 use serde::{Deserialize, Serialize};
 
@@ -28,7 +27,7 @@ impl Service for Worker {
     const NAME: &'static str = "worker";
 }
 
-tables!(self, aliases, audit, dnssec, lists, parent, take_zone);
+tables!(self, aliases, audit, dnssec, lists, parent);
 
 rpcs! { Worker;
     "publish_zone"   PublishZone   => (),        repeatable, key = zone;

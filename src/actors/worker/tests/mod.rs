@@ -3,7 +3,6 @@
 mod fixture;
 mod locked_zones;
 mod secondary;
-mod take_zone;
 
 use std::time::Duration;
 

@@ -15,18 +15,16 @@ use crate::rpcs;
 use crate::transport::Open;
 
 rpcs! { @visibility pub(crate), Central;
-    "create_token"         CreateToken       => ApiToken,         once;
     "find_tokens"          FindTokens        => Page<ApiToken>,   repeatable;
     "get_token"            GetToken          => ApiToken,         repeatable;
     "delete_token"         DeleteToken       => (),               once;
     "delete_token_keeping_keys" DeleteTokenKeepingKeys => (),     once;
     "find_token_keys"      FindTokenKeys     => Open<TokenKeys>,  repeatable;
     "authenticate_token"   AuthenticateToken => Option<ApiToken>, repeatable;
-    "issue_sign_in_token"  IssueSignInToken  => ApiToken,         once;
     "revoke_sign_in_token" RevokeSignInToken => bool,             repeatable;
 }
 
-/// Creates a token in the caller's project. In a renewal, each `None` stands for the old token's limit.
+/// A token to create in the caller's project. In a renewal, each `None` stands for the old token's limit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CreateToken {
     /// The hash of the new secret.
@@ -87,7 +85,7 @@ pub(crate) struct AuthenticateToken {
     pub hash: TokenHash,
 }
 
-/// Creates a sign-in token for a user whom the API has authenticated. Only services may send it.
+/// A sign-in token to create for a user whom the API has authenticated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct IssueSignInToken {
     /// The hash of the new secret.

@@ -1,4 +1,4 @@
-//! Messages for using one key in several zones, and for bringing one from another server.
+//! Messages for using one TSIG key in several zones, and for bringing an update key from another server.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,13 +6,12 @@ use super::Central;
 use super::creators::NewUpdateKey;
 use super::tsig_keys::CreateTsigKey;
 use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigSecret};
-use crate::domain::ids::{TsigKeyId, UpdateKeyId, ZoneId};
-use crate::domain::zone::update::key::{Grant, UpdateKey};
+use crate::domain::ids::{TsigKeyId, ZoneId};
+use crate::domain::zone::update::key::Grant;
 use crate::rpcs;
 use crate::transport::Open;
 
 rpcs! { @visibility pub(crate), Central;
-    "copy_update_key" CopyUpdateKey => UpdateKey, once, key = zone_id;
     "import_update_key" ImportUpdateKey => Open<NewUpdateKey>, once, key = zone_id;
     "select_tsigkey" SelectTsigKey => TsigKey, once;
     "find_tsigkey_zones" FindTsigKeyZones => Open<TsigKeyZones>, repeatable;
@@ -37,19 +36,6 @@ pub(crate) struct TsigKeyZones {
 /// Lets a secondary zone sign its transfers with the stored key that equals this one, or gives its present key this secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SelectTsigKey(pub(crate) CreateTsigKey);
-
-/// Creates a key with the name and secret of a key of another zone of the same owner. The reply has no secret.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct CopyUpdateKey {
-    /// The zone of the new key.
-    pub zone_id: ZoneId,
-    /// The existing key.
-    pub same_as: UpdateKeyId,
-    /// The name of both keys.
-    pub name: String,
-    /// What the new key may change.
-    pub grant: Grant,
-}
 
 /// Creates a key with a secret that its clients already have. The reply has no secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -10,11 +10,10 @@ use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::FloatingIpId;
 use crate::domain::zone::floating_ip::{FloatingIp, Ptr};
 use crate::rpcs;
-use crate::transport::{Older, codec};
 
 rpcs! { Central;
-    "find_ptrs" FindPtrs => Vec<Option<Ptr>>, repeatable, schema = 2, older = FindPtrsV1;
-    "set_ptr"   SetPtr   => Ptr,              once,       schema = 2, older = SetPtrV1;
+    "find_ptrs" FindPtrs => Vec<Option<Ptr>>, repeatable, schema = 2;
+    "set_ptr"   SetPtr   => Ptr,              once,       schema = 2;
     "unset_ptr" UnsetPtr => (),               once;
 }
 
@@ -61,65 +60,4 @@ pub struct SetPtr {
 pub struct UnsetPtr {
     /// The floating IP.
     pub ip: FloatingIp,
-}
-
-/// Age in milliseconds assumed for schema 1 messages; longer than any real lookup takes.
-const ASSUMED_AGE_MS: u64 = 10_000;
-
-/// Schema 1, which has no `age`.
-#[derive(Debug, Serialize, Deserialize)]
-struct FindPtrsV1 {
-    seen: Vec<FloatingIp>,
-    gone: Gone,
-}
-
-impl Older<FindPtrs> for FindPtrsV1 {
-    fn read(from: u16, body: &[u8]) -> Option<FindPtrs> {
-        let Self { seen, gone } = (from == 1).then(|| codec::decode(body).ok()).flatten()?;
-        Some(FindPtrs { seen, gone, age: ASSUMED_AGE_MS })
-    }
-
-    fn write(message: &FindPtrs, to: u16) -> Option<Vec<u8>> {
-        let FindPtrs { seen, gone, .. } = message.clone();
-        (to == 1).then(|| codec::encode(&Self { seen, gone }).ok()).flatten()
-    }
-
-    fn read_reply(_from: u16, body: &[u8]) -> Option<Vec<Option<Ptr>>> {
-        codec::decode(body).ok()
-    }
-
-    fn write_reply(reply: &Vec<Option<Ptr>>, _to: u16) -> Option<Vec<u8>> {
-        codec::encode(reply).ok()
-    }
-}
-
-/// Schema 1, which has no `age`.
-#[derive(Debug, Serialize, Deserialize)]
-struct SetPtrV1 {
-    ip: FloatingIp,
-    ptrdname: Name,
-    ttl: Option<Ttl>,
-    description: Option<String>,
-}
-
-impl Older<SetPtr> for SetPtrV1 {
-    fn read(from: u16, body: &[u8]) -> Option<SetPtr> {
-        let Self { ip, ptrdname, ttl, description } =
-            (from == 1).then(|| codec::decode(body).ok()).flatten()?;
-        // Age 0 never causes a rejection, so senders that are not yet upgraded keep working.
-        Some(SetPtr { ip, ptrdname, ttl, description, age: 0 })
-    }
-
-    fn write(message: &SetPtr, to: u16) -> Option<Vec<u8>> {
-        let SetPtr { ip, ptrdname, ttl, description, .. } = message.clone();
-        (to == 1).then(|| codec::encode(&Self { ip, ptrdname, ttl, description }).ok()).flatten()
-    }
-
-    fn read_reply(_from: u16, body: &[u8]) -> Option<Ptr> {
-        codec::decode(body).ok()
-    }
-
-    fn write_reply(reply: &Ptr, _to: u16) -> Option<Vec<u8>> {
-        codec::encode(reply).ok()
-    }
 }

@@ -3,30 +3,17 @@
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dns::tsig_key::TsigSecret;
 use crate::domain::ids::{UpdateKeyId, ZoneId};
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::zone::update::key::{Grant, UpdateKey};
+use crate::domain::zone::update::key::UpdateKey;
 use crate::domain::zone::update::{Update, UpdateError};
 use crate::rpcs;
 
 rpcs! { Central;
-    "create_update_key" CreateUpdateKey => (UpdateKey, TsigSecret), once, key = zone_id;
     "get_update_key"    GetUpdateKey    => UpdateKey,               repeatable;
     "find_update_keys"  FindUpdateKeys  => Page<UpdateKey>,         repeatable;
     "delete_update_key" DeleteUpdateKey => (),                      once, key = zone_id;
     "apply_update"      ApplyUpdate     => Option<UpdateError>,     together, key = zone_id;
-}
-
-/// Creates a key with a random secret, which no other message returns.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CreateUpdateKey {
-    /// Zone ID.
-    pub zone_id: ZoneId,
-    /// The key's name in TSIG records.
-    pub name: String,
-    /// What the key may change.
-    pub grant: Grant,
 }
 
 /// Returns one key of a zone.

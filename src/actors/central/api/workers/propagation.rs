@@ -17,7 +17,6 @@ use crate::rpcs;
 
 rpcs! { Central;
     "zone_problems"   ReportProblems => (),                repeatable, key = zone_id;
-    "get_propagation" GetPropagation => PropagationStatus, repeatable;
     "get_propagation_overview" GetPropagationOverview => PropagationOverview, repeatable;
     "get_activity" GetActivity => Vec<ActivityStep>, repeatable;
 }
@@ -35,11 +34,7 @@ pub struct ReportProblems {
     pub answers: Vec<(NameserverId, Answer)>,
 }
 
-/// Returns what workers last saw of a zone on its name servers.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GetPropagation(pub ZoneId);
-
-/// The reply to [`GetPropagation`].
+/// What workers last saw of a zone on its name servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PropagationStatus {
     /// The zone's status.

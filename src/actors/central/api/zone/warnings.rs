@@ -16,7 +16,6 @@ use crate::transport::Open;
 rpcs! { @visibility pub(crate), Central;
     "get_zone_warnings" GetZoneWarnings => Vec<String>,  repeatable;
     "check_zone"        CheckZone       => Open<CheckedPage>, repeatable;
-    "check_changes"     CheckChanges    => Open<Vec<Warning>>, repeatable;
     "check_write"       CheckWrite      => Open<Vec<Warning>>, repeatable;
     "find_zone_dependents" FindZoneDependents => Open<ZoneDependents>, repeatable;
 }
@@ -58,13 +57,6 @@ pub(crate) struct ZoneDependents {
     /// The first of them.
     pub(crate) records: Vec<DependentRecord>,
     pub(crate) total: usize,
-}
-
-/// What releases up to 0.6.0 have instead of [`CheckWrite`]. Its reply has no notes.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct CheckChanges {
-    pub(crate) zone_id: ZoneId,
-    pub(crate) changes: Vec<Changed>,
 }
 
 /// Runs the zone checker on changes that were made, or only tried. Returns the warnings, and then the notes.

@@ -14,7 +14,6 @@ use crate::domain::zone::task::{Task, TaskKind};
 use crate::rpcs;
 
 rpcs! { Central;
-    "create_import" CreateImport => Task,       once;
     "create_export" CreateExport => Task,       once;
     "get_task"      GetTask      => Task,       repeatable;
     "find_tasks"    FindTasks    => Page<Task>, repeatable;
@@ -23,10 +22,10 @@ rpcs! { Central;
     "read_export"   ReadExport   => ExportPart, repeatable;
 }
 
-/// Starts an asynchronous zone file import. Returns the job as PENDING.
+/// What an import job stores of its request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateImport {
-    /// Zone file text.
+    /// The zone file of a stored job that has no uploaded parts. Empty in new jobs.
     pub zonefile: String,
     /// Attributes for the pool scheduler.
     pub attributes: BTreeMap<String, String>,

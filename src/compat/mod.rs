@@ -1,4 +1,0 @@
-//! What exists only for processes and programs of earlier releases.
-
-pub(crate) mod messages;
-mod superseded;
