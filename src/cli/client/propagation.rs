@@ -1,7 +1,6 @@
 //! `--wait` for a zone's changes. A zone that others change all the time is never ACTIVE, so the wait also ends once the
 //! name servers have the changes that were made before it.
 
-use std::future::pending;
 use std::time::Duration;
 
 use tokio::time::sleep;
@@ -24,7 +23,6 @@ impl Client {
         }
     }
 
-    /// Never returns if the server does not show the zone's generations.
     async fn until_only_later_changes_are_pending(&self, zone: &str) {
         let mut delay = FIRST_STATUS_DELAY;
         let mut first = None;
@@ -32,9 +30,7 @@ impl Client {
             sleep(delay).await;
             delay = MAX_POLL_DELAY.min(delay * 2);
             let Some(status) = self.nameserver_status(zone).await else { continue };
-            let Some((newest, propagated)) = status.generation.zip(status.propagated_generation) else {
-                return pending().await;
-            };
+            let (newest, propagated) = (status.generation, status.propagated_generation);
             // The first generation that is read includes the command's own change.
             let goal = *first.get_or_insert(newest);
             if (goal..newest).contains(&propagated) {

@@ -49,7 +49,7 @@ pub(in crate::deployment) struct Listed {
 #[derive(Deserialize)]
 struct Reply {
     reasons: Vec<Condition>,
-    /// Releases up to 0.6.0 do not send it.
+    /// Missing unless the process has a name server with data.
     dns: Option<DnsState>,
 }
 

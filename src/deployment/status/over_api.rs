@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::report::{Backup, Details, Server, Status, Zone};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::service::causes;
-use crate::domain::service::check::{Check, Level};
+use crate::domain::service::check::Level;
 use crate::domain::service::finding::ShownFinding;
 
 #[derive(Deserialize)]
@@ -20,8 +20,7 @@ struct Findings {
 #[derive(Deserialize)]
 struct Entry {
     check: String,
-    /// Releases up to 0.4.0 do not send it.
-    level: Option<Level>,
+    level: Level,
     problem: String,
     fix: String,
 }
@@ -37,8 +36,6 @@ struct Propagation {
 struct Pool {
     name: String,
     nameservers: Vec<Lag>,
-    /// Releases up to 0.5.0 do not send it.
-    #[serde(default)]
     not_watched: Vec<String>,
 }
 
@@ -74,9 +71,11 @@ impl Status {
                 });
             }
         }
-        let shown = findings.into_iter().map(|Entry { check, level, problem, fix }| {
-            let level = level.unwrap_or_else(|| Check::from(check.clone()).level());
-            ShownFinding { check, level, problem, fix }
+        let shown = findings.into_iter().map(|Entry { check, level, problem, fix }| ShownFinding {
+            check,
+            level,
+            problem,
+            fix,
         });
         let details = Details {
             services: None,

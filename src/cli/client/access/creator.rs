@@ -20,8 +20,7 @@ const GONE: [&str; 3] = ["token_not_found", "update_key_not_found", "zone_not_fo
 
 /// A token or an update key. `T` has the fields that only that kind of credential has.
 ///
-/// Release 0.3.0 sends no creator's name, and no creator at all for an update key. A credential without a creator is
-/// selected for no user, so a missing field never leads to a revocation.
+/// A credential without a creator is selected for no user, so a missing field never leads to a revocation.
 #[derive(Debug, Clone, Deserialize)]
 pub(in crate::cli::client) struct Credential<T> {
     pub(in crate::cli::client) id: String,

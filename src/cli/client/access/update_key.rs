@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, ensure};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
-use hyper::{Method, StatusCode};
+use hyper::Method;
 use ordain::domain::ids::UpdateKeyId;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -15,7 +15,6 @@ use serde_json::json;
 use super::creator;
 use super::creator::Credential;
 use super::tsig_file::TsigFile;
-use crate::cli::client::api::refusal::Refusal;
 use crate::cli::client::api::reply::{Reply, Unread};
 use crate::cli::client::output::{Column, fields, printable, table};
 use crate::cli::client::{Client, Connection, absolute, path};
@@ -223,16 +222,8 @@ async fn kept_keys<T: DeserializeOwned>(
     client: &Client,
     sort_key: Option<&str>,
 ) -> anyhow::Result<Vec<Reply<T>>> {
-    let sorted = ("sort_key", sort_key);
-    let is_bad_request = |refusal: &Refusal| refusal.status == StatusCode::BAD_REQUEST;
-    match client.list("/update_keys", &[sorted, ("deleted_zones", Some("true"))], ("update_keys", "id")).await
-    {
-        // Releases up to 0.6.0 refuse the parameter, and keep no such keys.
-        Err(error) if error.downcast_ref().is_some_and(is_bad_request) => {
-            client.list("/update_keys", &[sorted], ("update_keys", "id")).await
-        }
-        keys => keys,
-    }
+    let filters = [("sort_key", sort_key), ("deleted_zones", Some("true"))];
+    client.list("/update_keys", &filters, ("update_keys", "id")).await
 }
 
 fn key_table(zone: Option<&str>, keys: &[UpdateKey]) -> String {

@@ -67,10 +67,10 @@ pub(in crate::cli::client) struct NameserverStatus {
     /// Missing if there are none.
     #[serde(default)]
     pub(in crate::cli::client) warnings: Vec<String>,
-    /// The number of the newest change. Missing in releases up to 0.6.0.
-    pub(in crate::cli::client) generation: Option<u64>,
-    /// The name servers have all changes up to this number. Missing in releases up to 0.6.0.
-    pub(in crate::cli::client) propagated_generation: Option<u64>,
+    /// The number of the newest change.
+    pub(in crate::cli::client) generation: u64,
+    /// The name servers have all changes up to this number.
+    pub(in crate::cli::client) propagated_generation: u64,
 }
 
 /// `record add` and `record remove` write the records, the TTL and the description back, and would clear a missing one.
@@ -111,12 +111,12 @@ pub(in crate::cli::client) struct Records {
 #[derive(Debug, Deserialize)]
 pub(in crate::cli::client) struct Applied {
     pub(in crate::cli::client) changes: Vec<AppliedChange>,
-    /// Missing unless the request named an edit, and in releases up to 0.5.0.
+    /// Missing unless the request named an edit.
     pub(in crate::cli::client) edit_id: Option<String>,
-    /// Missing if there are none, and in releases up to 0.3.0.
+    /// Missing if there are none.
     #[serde(default)]
     pub(in crate::cli::client) warnings: Vec<Warning>,
-    /// Missing if there are none, and in releases up to 0.6.0.
+    /// Missing if there are none.
     #[serde(default)]
     pub(in crate::cli::client) notes: Vec<Warning>,
 }
@@ -153,6 +153,6 @@ pub(in crate::cli::client) struct ServerFindings<'a> {
 pub(in crate::cli::client) struct Session {
     #[serde(deserialize_with = "nullable")]
     pub(in crate::cli::client) project_id: Option<String>,
-    /// Null unless the token was made through the API, and missing before release 0.3.0.
+    /// Null unless the token was made through the API.
     pub(in crate::cli::client) token_id: Option<String>,
 }

@@ -150,12 +150,7 @@ impl Merge {
         let file = self.snippet.display();
         let snippet = decode(bytes.with_context(|| format!("failed to read {file}"))?)
             .map_err(|error| anyhow!("{file}: {}", error.message))?;
-        // Release 0.5.0 refuses the member `replace`, even if it is false.
-        let merge = if self.replace {
-            json!({"snippet": snippet, "replace": true})
-        } else {
-            json!({"snippet": snippet})
-        };
+        let merge = json!({"snippet": snippet, "replace": self.replace});
         edit_all(&self.zones, json!({"merge": merge}), self.consent, self.options)
     }
 }

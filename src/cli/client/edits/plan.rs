@@ -1,6 +1,6 @@
 //! The plan that the API computes for a zone file or an edit, and its description.
 //!
-//! Invariant: every field but the notes and `pasted` is required. The plan decides whether a zone is created, changed
+//! Invariant: every field but `pasted` is required. The plan decides whether a zone is created, changed
 //! or left alone, and whether the change needs `--force`, so no default would be safe.
 
 use std::path::Path;
@@ -32,12 +32,9 @@ pub(in crate::cli::client) struct Plan {
     total_errors: usize,
     warnings: Vec<Finding>,
     total_warnings: usize,
-    /// Missing in releases up to 0.6.0.
-    #[serde(default)]
     notes: Vec<Finding>,
-    #[serde(default)]
     total_notes: usize,
-    /// Only a merge has it, and not on a server of release 0.6.0. It decides nothing.
+    /// Only a merge has it. It decides nothing.
     pasted: Option<Pasted>,
 }
 

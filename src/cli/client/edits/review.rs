@@ -217,14 +217,7 @@ impl Review<'_> {
         }
         if outcome.zone_id.is_some() {
             outcome.status = Status::Applied;
-            self.send(outcome, false, Some(id)).await?;
-            if outcome.edit_id.is_none() {
-                let zone = printable(&outcome.zone);
-                crate::cli::warn(format_args!(
-                    "an older server changed {zone}, so `--edit` cannot undo that"
-                ));
-            }
-            return Ok(());
+            return self.send(outcome, false, Some(id)).await;
         }
         let (url, body) = self.new_zone.clone().context("the plan names no zone")?;
         let zone = self.client.call::<Zone>(Method::POST, url, Some(body)).await?;

@@ -362,7 +362,7 @@ fn explain_missing_route(error: anyhow::Error) -> anyhow::Error {
         refusal.status == StatusCode::METHOD_NOT_ALLOWED || text(&refusal.body, "type") == "not_found"
     };
     match error.downcast_ref().is_some_and(is_missing) {
-        true => error.context("the server cannot compare zone files; it needs Ordain after release 0.2.0"),
+        true => error.context("the server cannot compare zone files; that needs Ordain"),
         false => error,
     }
 }

@@ -50,8 +50,7 @@ struct NsRecordset {
 
 #[derive(Debug, Deserialize)]
 struct Delegation {
-    /// Release 0.2.0 does not send this field. The field has no default, so that such a reply fails to parse, and
-    /// `confirm` asks the user instead of assuming that the parent has no DS record.
+    /// It has no default, so that `confirm` asks the user instead of assuming that the parent has no DS record.
     ds_was_offered: bool,
 }
 
@@ -104,7 +103,7 @@ pub(in crate::cli::client) async fn delete(
 async fn warn_of_dependents(client: &Client, zone: &Zone) {
     let found = match client.get_if_found::<Dependents>(&format!("{}/dependents", zone.path())).await {
         Ok(Some(found)) if found.total > 0 => found,
-        // Designate and releases up to 0.6.0 do not have the route.
+        // Designate does not have the route.
         Ok(_) => return,
         Err(error) => {
             crate::cli::warn(format_args!("failed to look for records that depend on the zone: {error}"));

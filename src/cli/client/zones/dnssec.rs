@@ -101,11 +101,7 @@ struct Status {
     keys: Vec<Reply<Key>>,
     /// The DS records that the parent zone must have.
     ds: Vec<String>,
-    /// Missing before release 0.3.0.
-    #[serde(default)]
     extra_dnskeys: Vec<String>,
-    /// Missing before release 0.3.0.
-    #[serde(default)]
     warnings: Vec<String>,
 }
 

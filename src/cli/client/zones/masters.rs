@@ -31,7 +31,7 @@ pub(in crate::cli::client) async fn use_key(
         };
         match error.downcast_ref::<Refusal>().map(|refusal| refusal.status) {
             Some(StatusCode::CONFLICT) if !selects => {}
-            // An earlier release, which has stored the key.
+            // Designate ignores `existing`, but has stored the key.
             Some(StatusCode::CONFLICT | StatusCode::NOT_FOUND) if is_stored => {}
             Some(StatusCode::CONFLICT | StatusCode::NOT_FOUND) if selects => {
                 bail!(

@@ -58,7 +58,7 @@ async fn read(client: &Client, name: Option<&str>) -> anyhow::Result<Vec<Reply<Z
         |include: Option<&'static str>| [("name", name), ("sort_key", Some("name")), ("include", include)];
     let is_bad_request = |refusal: &Refusal| refusal.status == StatusCode::BAD_REQUEST;
     match client.list("/zones", &filters(Some("health")), ("zones", "id")).await {
-        // Designate and releases up to 0.5.0 refuse the parameter.
+        // Designate refuses the parameter.
         Err(error) if error.downcast_ref().is_some_and(is_bad_request) => {
             client.list("/zones", &filters(None), ("zones", "id")).await
         }

@@ -92,7 +92,7 @@ fn serve(mut client: &TcpStream, routes: &[Route], requests: &Mutex<Vec<String>>
             ("200 OK", bodies[earlier.min(bodies.len() - 1)].to_string())
         }
         Some((_, body)) if body["code"] == 503 => ("503 Service Unavailable", body.to_string()),
-        // Designate and releases up to 0.5.0 refuse this parameter.
+        // Designate refuses this parameter.
         Some(_) if first_line.contains("include=health") => ("400 Bad Request", String::from("{}")),
         Some((_, body)) => ("200 OK", body.to_string()),
         None => ("404 Not Found", String::from("{}")),
@@ -120,6 +120,7 @@ fn plan() -> Value {
         "zone_id": "z1", "zone_name": "example.org.", "mass_deletion": true, "differences": [],
         "summary": {"create": 0, "replace": 0, "delete": 20, "unchanged": 1, "left_alone": 0},
         "changeset": {"changes": []}, "errors": [], "total_errors": 0, "warnings": [], "total_warnings": 0,
+        "notes": [], "total_notes": 0,
     })
 }
 
@@ -255,22 +256,6 @@ fn output_keeps_unknown_fields() {
 }
 
 #[test]
-fn fields_that_older_servers_lack_are_optional() {
-    let key = json!({"id": "k1", "zone_id": "z1", "project_id": "p1", "name": "certbot"});
-    let task = json!({"id": "t1", "status": "COMPLETE", "message": "imported", "zone_id": "z1"});
-    let api = MockApi::start([
-        ("GET /v2/zones/z1/update_keys", json!({"update_keys": [key], "links": {}})),
-        ("POST /v2/zones/tasks/imports", json!({"id": "t1"})),
-        ("GET /v2/zones/tasks/imports/t1", task),
-        (DNSSEC, json!({"state": "unsigned", "keys": [], "ds": []})),
-    ]);
-    assert!(api.run(0, "zone update-key list example.org").contains("certbot"));
-    assert!(api.run(1, "zone update-key delete example.org --created-by u1").contains("no update key"));
-    assert!(api.run(0, "zone dnssec show example.org").contains("unsigned"));
-    assert!(api.run(0, "zone import file").contains("COMPLETE"));
-}
-
-#[test]
 fn busy_server_is_asked_for_a_plan_again_and_then_fails_the_zone() {
     const EDIT: &str = "POST /v2/zones/z1/plans";
     let session = ("GET /v2/session", json!({"project_id": null}));
@@ -298,7 +283,4 @@ fn wait_on_a_busy_zone_ends_once_its_own_change_has_propagated() {
     let api = start(json!([status(7, 5), status(8, 6), status(9, 7)]));
     assert!(api.run(0, delete).contains("deleted"));
     assert_eq!(api.requests.lock().iter().filter(|request| *request == STATUS).count(), 3);
-
-    let older_server = start(json!({"reason": null}));
-    assert!(older_server.run(1, &format!("{delete} --timeout 1")).contains("still PENDING"));
 }
