@@ -166,7 +166,7 @@ export function recordTests() {
     assert.deepEqual([dark === light, await background()], [false, dark]);
   }));
 
-  test('a row offers what the server allows, and everything if an older server does not say', async () => {
+  test('a row offers what the server allows', async () => {
     const zone = await server.zone('verdict.example.', ['added', 'kept', 'own'].map((name) => [name, 'A', '192.0.2.1']));
     await open(server, zone, async (page) => {
       const controls = () => page.locator('main .records:visible').locator('button, input, .managed').evaluateAll((all) => all.map((one) => one.ariaLabel));
@@ -182,9 +182,6 @@ export function recordTests() {
       assert.deepEqual(await controls(), ['Edit added A', 'Managed by Ordain', 'Managed by Ordain', 'Select own A', 'Edit own A', 'Delete own A']);
       await click(page, 'Edit added A');
       assert.ok(await page.getByRole('dialog').getByLabel('Name').isDisabled());
-      await page.route(/include=access/, (route) => route.fulfill({ status: 400, json: { message: 'Invalid filters include' } }));
-      await page.reload();
-      await click(page, 'Delete kept A');
     });
   });
 }

@@ -137,8 +137,8 @@ export async function request(method, path, { query = {}, body, allProjects, sig
     }
     if (!isFromApi(response)) throw new ProxyError(method, url, response);
     const error = new ApiError(response.status, await response.json().catch(() => ({})));
-    // A 401 of another type is about the request, not the token. Release 0.5.0 sends none for a bad token.
-    const isBadToken = error.status === 401 && (error.type ?? 'unauthorized') === 'unauthorized';
+    // A 401 of another type is about the request, not the token.
+    const isBadToken = error.status === 401 && error.type === 'unauthorized';
     if (isBadToken && token === credential().token) dispatchEvent(new Event('unauthorized'));
     throw error;
   }

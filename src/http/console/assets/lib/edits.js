@@ -1,7 +1,7 @@
 // The ids of edits of many zones, and the requests for lists of changes.
 
 /** @import {UserChange} from '../../types.js' */
-import { ApiError, request } from './api.js';
+import { request } from './api.js';
 
 /** How many further pages of 100 changes are read to complete the edits of one page. */
 const MAX_EXTRA_PAGES = 20;
@@ -17,16 +17,10 @@ export const undoId = (id) => id.slice(0, 12) + ((parseInt(id.slice(12), 16) + 1
 export const isUndo = (id) => !id.endsWith('000');
 
 /**
- * Reads a list of changes, with or without those of update keys. Release 0.5.0 cannot leave them out, so during an
- * upgrade the list may have them anyway.
- * @template T
+ * The query for a list of changes with or without those of update keys.
  * @param {boolean} withKeys
- * @param {(filter: {update_keys?: string}) => Promise<T>} read
  */
-export const filteringKeys = (withKeys, read) => (withKeys ? read({}) : read({ update_keys: 'false' }).catch((error) => {
-  if (error instanceof ApiError && (error.status === 400 || error.type === 'upgrade_incomplete')) return read({});
-  throw error;
-}));
+export const keysFilter = (withKeys) => (withKeys ? {} : { update_keys: 'false' });
 
 /**
  * A page of the changes of all zones, which goes on until its edits are complete.

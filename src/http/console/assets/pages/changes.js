@@ -3,7 +3,7 @@
 /** @import {Change, Page, UserChange} from '../../types.js' */
 import { alike, effects, grouped } from '../lib/alike.js';
 import { diffs } from '../lib/diff.js';
-import { filteringKeys, isUndo, newEditId, pageOfChanges, undoId, zonesOfEdit } from '../lib/edits.js';
+import { isUndo, keysFilter, newEditId, pageOfChanges, undoId, zonesOfEdit } from '../lib/edits.js';
 import { h, icon } from '../lib/dom.js';
 import { author, count, pattern, shortened, time } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
@@ -107,8 +107,8 @@ export function changesPage({ session, query, signal }) {
     limit: 20,
     load: async (paging, own) => {
       const filter = { ...paging, name: pattern(search.text()), user: user.value.trim() };
-      const { changes, marker } = await filteringKeys(keys.checked || !!filter.user, (more) =>
-        pageOfChanges({ query: { ...filter, ...more }, allProjects: all.checked, signal: own }));
+      const query = { ...filter, ...keysFilter(keys.checked || !!filter.user) };
+      const { changes, marker } = await pageOfChanges({ query, allProjects: all.checked, signal: own });
       return { items: changes, body: { links: { next: marker && `?marker=${marker}` } } };
     },
     view: (changes) => (changes.length === 0 ? nothing() : h('ol', { class: 'history' }, entries(changes))),

@@ -84,10 +84,9 @@ export function pasteFields(zoneId, allProjects) {
   const status = h('div', { class: 'stack tight', role: 'status' });
   const list = h('div', { class: 'stack tight' });
 
-  // A server of release 0.6.0 refuses the member `corrections`, even if it is empty.
   const edit = () => {
     const corrections = [...editors.values()].flatMap((editor) => editor.corrections());
-    return { merge: { snippet: text.value, replace: replace.checked || undefined, corrections: corrections.length > 0 ? corrections : undefined } };
+    return { merge: { snippet: text.value, replace: replace.checked, corrections } };
   };
   const show = (/** @type {Plan} */ { pasted, errors }) => {
     const rows = pasted?.rows ?? [];

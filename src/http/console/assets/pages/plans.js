@@ -29,7 +29,6 @@ import { notesView, warningText } from '../zone/warnings.js';
  * @property {Warning[]} [notes]
  * @property {Plan} [plan]
  * @property {string} [error]
- * @property {boolean} [isOutsideEdit] The server was too old to record the edit's id.
  */
 
 const TONES = { Failed: 'bad', Planned: 'busy', Applied: 'good', Unchanged: '' };
@@ -68,7 +67,6 @@ async function send({ allProjects, editId }, outcome, isDryRun) {
   const done = await request('POST', `v2/zones/${plan.zone_id}/changesets`, { query: { edit_id: editId }, body, allProjects });
   outcome.warnings = done.warnings ?? [];
   outcome.notes = done.notes;
-  outcome.isOutsideEdit = !isDryRun && !done.edit_id;
 }
 
 /**
@@ -119,12 +117,11 @@ const distinct = (planned, checked) =>
   [...new Set([...planned.map((one) => sentence(one).replace(/ \[[a-z_]+\]$/, '.')), ...checked.map(warningText)])];
 
 /** @param {Outcome} outcome */
-function warningTexts({ plan, warnings, isOutsideEdit }) {
+function warningTexts({ plan, warnings }) {
   const unlisted = plan ? plan.total_warnings - plan.warnings.length : 0;
   return [
     ...distinct(plan?.warnings ?? [], warnings),
     ...(unlisted > 0 ? [`And ${count(unlisted, 'more warning')}.`] : []),
-    ...(isOutsideEdit ? ['An older server made this change, so it has its own entry in the history.'] : []),
   ];
 }
 

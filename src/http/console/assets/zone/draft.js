@@ -1,7 +1,6 @@
 // The edits of one zone that are not applied yet. They survive a reload of the tab and a new sign-in.
 
 /** @import {Content, Edit, Recordset, ZonePage} from '../../types.js' */
-import { ApiError } from '../lib/api.js';
 import { isSame } from '../lib/diff.js';
 import { literal } from '../lib/format.js';
 
@@ -19,17 +18,13 @@ export function itemOf({ name, type, old, new: now }) {
 }
 
 /**
- * One page of the zone's recordsets, with what the user may do with each. During an upgrade, an api may not say that yet.
+ * One page of the zone's recordsets, with what the user may do with each.
  * @param {ZonePage} page
  * @param {object} query
  * @param {AbortSignal} [signal]
  */
 export function listRecordsets({ call }, query, signal) {
-  const get = (include = '') => call('GET', '/recordsets', { query: { ...query, include }, signal });
-  return get('access').catch((error) => {
-    if (error instanceof ApiError && error.status === 400) return get();
-    throw error;
-  });
+  return call('GET', '/recordsets', { query: { ...query, include: 'access' }, signal });
 }
 
 /**

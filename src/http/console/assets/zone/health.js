@@ -1,7 +1,7 @@
 // What the last checks of a zone's delegation and aliases have found, for the list and the zone's header.
 
 /** @import {Zone, ZonePage} from '../../types.js' */
-import { ApiError, request } from '../lib/api.js';
+import { request } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { literal, time } from '../lib/format.js';
 import { live } from '../lib/live.js';
@@ -19,16 +19,12 @@ const PROBLEMS = {
 };
 
 /**
- * One page of zones with their DNSSEC state and health. During an upgrade, an api may not know the health yet.
+ * One page of zones with their DNSSEC state and health.
  * @param {object} query
  * @param {import('../lib/api.js').Options} options
  */
 export function listZones(query, options) {
-  const get = (/** @type {string} */ include) => request('GET', 'v2/zones', { ...options, query: { ...query, include } });
-  return get('dnssec,health').catch((error) => {
-    if (error instanceof ApiError && error.status === 400) return get('dnssec');
-    throw error;
-  });
+  return request('GET', 'v2/zones', { ...options, query: { ...query, include: 'dnssec,health' } });
 }
 
 /**

@@ -2,7 +2,7 @@
 
 /** @import {Change, Content, Difference, Recordset, Warning, ZonePage} from '../../types.js' */
 import { fill, h } from '../lib/dom.js';
-import { filteringKeys } from '../lib/edits.js';
+import { keysFilter } from '../lib/edits.js';
 import { time } from '../lib/format.js';
 import { paged } from '../lib/live.js';
 import { ask, badge, button, empty, toast } from '../lib/ui.js';
@@ -95,7 +95,7 @@ export function historyTab(page) {
     limit: 20,
     load: async (paging, own) => {
       const read = (/** @type {object} */ query) => call('GET', '/changes', { query: { ...query, sort_dir: 'desc' }, signal: own });
-      const body = await filteringKeys(keys.checked, (more) => read({ ...paging, ...more }));
+      const body = await read({ ...paging, ...keysFilter(keys.checked) });
       // The zone's newest change may be one that the list leaves out.
       const [newest] = (await read({ limit: 1 })).changes;
       const changes = /** @type {Change[]} */ (body.changes);
