@@ -6,7 +6,6 @@ use uuid::Uuid;
 
 /// Short-lived handle to the current thread's RNG.
 #[derive(Debug)]
-// The name is released, as the RNG type of `cluster::Runtime`.
 pub struct Chance(Source);
 
 #[derive(Debug)]

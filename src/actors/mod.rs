@@ -28,14 +28,15 @@
 //!
 //! # The files for a new message
 //!
-//! A public table, like the one above, cannot take another row, because that would change its released `Handlers` trait.
-//!
-//! 1. Add the struct and its row to a table that starts with `@visibility pub(crate),`, such as that in
-//!    `actors/central/api/zone/apex.rs`. Wrap the reply in `Open`, so that it can gain fields later.
+//! 1. Add the struct and its row to the table of its subject. Wrap the reply in `Open`, so that it can gain fields later.
+//!    Such a table starts with `@visibility pub(crate),`, as in `actors/central/api/zone/apex.rs`.
 //! 2. If the table is new, declare its file in the folder's `mod.rs`. In the service's `api/mod.rs`, re-export it and name
 //!    it in `tables!`.
 //! 3. Write the handler beside those of the same subject, such as in `actors/central/zones/apex_ns.rs`.
 //! 4. Run the tests with `ORDAIN_BLESS=1`, which records the layout in the repository's `tests/golden/wire_shapes.txt`.
+//!
+//! A rolling upgrade spans one release, whose processes refuse the new message. What stays only for them, such as a
+//! fallback or the handler of a replaced message, names that release in its comment. The next release deletes it.
 //!
 //! # Where the transport is chosen
 //!

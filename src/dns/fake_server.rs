@@ -254,7 +254,7 @@ impl FakeServer {
         let runtime = self.runtime.get().cloned().unwrap_or_else(Handle::current);
         runtime.spawn(async move {
             let lag = server.state.lock().lag;
-            // Released tests on the paused clock rely on the order of events without this copy.
+            // Users' tests on the paused clock rely on the order of events without this copy.
             let delays_each_change = !lag.is_zero() && server.runtime.get().is_some();
             let earlier = if delays_each_change { server.source.transfer(&zone).await } else { None };
             sleep(lag).await;

@@ -63,7 +63,7 @@ impl Failure {
 
     /// The response code (RFC 2136, section 2.2).
     pub(crate) const fn rcode(&self) -> u16 {
-        // `Rcode` is released without these, which only updates use.
+        // `Rcode` lacks these, which only updates use.
         const YXRRSET: u16 = 7;
         const NXRRSET: u16 = 8;
         const NOTZONE: u16 = 10;

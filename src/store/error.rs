@@ -111,7 +111,7 @@ impl StoreError {
         matches!(self, Self::Unique { constraint } if constraint == name)
     }
 
-    /// The error of a read that was stopped at its request's deadline. The released enum cannot gain a variant for it.
+    /// The error of a read that was stopped at its request's deadline.
     pub(crate) fn deadline_passed() -> Self {
         Self::Unavailable { reason: "the request's deadline has passed".into() }
     }

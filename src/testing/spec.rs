@@ -58,7 +58,7 @@ pub struct Spec {
     toml: Vec<String>,
 }
 
-// The sink's handlers would otherwise take away these auto traits, which release 0.1.0 has.
+// The sink's handlers would otherwise take away these auto traits, which users' tests may need.
 impl std::panic::UnwindSafe for Spec {}
 impl std::panic::RefUnwindSafe for Spec {}
 

@@ -11,8 +11,8 @@
 //! - Deadlines are sent as remaining time, so hosts need no synchronized clocks.
 //!
 //! The header has schema 2 for a token that is not project-scoped, and schema 3 for one that was made through the
-//! API, so that older processes refuse its restrictions and read all other headers. A golden file records every
-//! message's layout. A tracer of our own produces it, because serde-reflection misses enum variants inside lists.
+//! API, as a process of 0.7.0 expects. A golden file records every message's layout. A tracer of our own produces it,
+//! because serde-reflection misses enum variants inside lists.
 
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -53,8 +53,8 @@ impl CentralService {
         self.run_once(cx, M::NAME, ReplyCodec::JSON, work).await
     }
 
-    /// Like [`Self::once`], with the name given at run time. Change sets need this form, because it packs
-    /// their replies.
+    /// Like [`Self::once`], with the name given at run time. Change sets need this form, because it packs their
+    /// replies.
     pub(super) async fn once_as<'a, T, F>(&self, cx: &Cx, name: &'static str, work: F) -> Result<T, Fault>
     where
         T: Serialize + DeserializeOwned + Send + Sync + 'a,

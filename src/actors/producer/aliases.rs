@@ -13,7 +13,7 @@ use crate::actors::worker::api::aliases::ResolveAliases;
 use crate::transport::{Cx, Fault, ServiceRef};
 
 const ALIASES_PER_CALL: u32 = 100;
-/// Twice the time for which a worker of release 0.3.0 waits for lookups. It bounds the wait for a worker that has died.
+/// Bounds the wait for a worker that has died.
 const CALL_TIMEOUT: Duration = Duration::from_secs(20);
 /// The time between passes while central has no resolvers.
 const SWITCHED_OFF_PAUSE: Duration = Duration::from_secs(30);

@@ -127,7 +127,7 @@ impl<'a> Request<'a> {
         matches!(message, [_, _, high, _, ..] if u16::from_be_bytes([*high, 0]) & (flag::QR | flag::OPCODE) == 5 << 11)
     }
 
-    /// Parses the framing of an update, with its zone as the question. [`Opcode`] is released without UPDATE, so only
+    /// Parses the framing of an update, with its zone as the question. [`Opcode`] lacks UPDATE, so only
     /// `flags` tells it from a query.
     pub(crate) fn read_update(message: &'a [u8]) -> Result<Self, Unreadable<'a>> {
         Self::read_with(message, |_| Some(Opcode::Query), &mut &[][..])

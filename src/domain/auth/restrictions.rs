@@ -1,8 +1,8 @@
 //! The restrictions of a caller whose token was made through the API.
 //!
-//! `Identity` and `Cx` are released structs and cannot gain a field, so restrictions are entries of `Identity::roles`
-//! that begin with a control character. Whatever copies an identity therefore copies them too. Only this module reads
-//! or writes the entries:
+//! `Identity` and `Cx` have fixed layouts on the wire, so restrictions are entries of `Identity::roles` that begin with
+//! a control character. Whatever copies an identity therefore copies them too. Only this module reads or writes the
+//! entries:
 //!
 //! ```text
 //! token ID            every token made through the API
@@ -13,7 +13,7 @@
 //! ```
 //!
 //! A request that creates a key also has the entry `presented ID`, for any of Ordain's own tokens. It restricts nothing,
-//! so earlier releases may ignore it.
+//! so 0.7.0 may ignore it.
 //!
 //! Invariants:
 //! - An entry only takes permissions away, except that policy rules can name a token's id. No client can forge one: a

@@ -18,7 +18,7 @@ pub(crate) struct Finding {
     /// The key or command that corrects it.
     pub(crate) fix: String,
     /// Tells the findings of one check apart, and stays the same while their text changes. It is not sent, because the
-    /// released layout has no field for it.
+    /// layout on the wire has no field for it.
     #[serde(skip)]
     pub(crate) subject: String,
 }

@@ -14,7 +14,7 @@ pub(crate) const RELOAD: &str = "run `systemctl reload ordain` (or `ordain@centr
 /// How a stored [`ProbeFailure`] says that it is about the key.
 const BAD_KEY: &str = "cannot be queried with its TSIG key";
 
-/// Why the probe of a name server has failed. It is sent and stored as one text, as in earlier releases.
+/// Why the probe of a name server has failed. It is sent and stored as one text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ProbeFailure {
     /// What is wrong, as a predicate.

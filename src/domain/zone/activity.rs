@@ -103,7 +103,7 @@ pub(crate) struct Selection {
     pub(crate) limit: u64,
 }
 
-/// Narrows a [`Selection`], whose layout is released, by how the changes were made.
+/// Narrows a [`Selection`], whose layout on the wire is fixed, by how the changes were made.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct OriginFilter {
     pub(crate) edit: Option<EditId>,

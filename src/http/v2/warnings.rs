@@ -151,7 +151,7 @@ async fn ask(ctx: &Ctx, write: CheckWrite) -> Vec<Warning> {
     let cx = ctx.cx.within(CHECK_TIMEOUT);
     let reply = ctx.api.central.call(&cx, write).await;
     reply
-        .inspect_err(|error| tracing::debug!(?error, "failed to check a write for mistakes"))
+        .inspect_err(|fault| tracing::debug!(%fault, "failed to check a write for mistakes"))
         .unwrap_or_default()
         .into_inner()
 }

@@ -207,7 +207,7 @@ impl CentralService {
             parent_verdicts::put(tx, id, &last, warn_until).await?;
         }
         if verdict.alarm.is_none() {
-            // A central of release 0.5.0 raises and reports this alarm instead.
+            // A database of release 0.5.0 can have this alarm in place of the verdict.
             alarms::clear(tx, &format!("delegation {id}")).await?;
         }
         alarms::clear(tx, NO_ANSWER).await

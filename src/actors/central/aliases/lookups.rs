@@ -40,7 +40,7 @@ impl Handle<FindDueAliases> for CentralService {
         let (ranges, now) = (&m.leases.iter().map(ShardLease::range).collect::<Vec<_>>(), self.clock.now());
         let times = (now, self.alias.intervals().horizon(now));
         let mut due = self.store.read(|tx| Box::pin(aliases::due(tx, ranges, times, m.limit))).await?;
-        // A worker of release 0.3.0 sends few queries concurrently after a timeout, so dead targets come last.
+        // Dead targets come last, so that their timeouts delay no others.
         due.sort_by_key(|one| one.failures);
         let mut targets: Vec<DueTarget> = Vec::new();
         for one in due {

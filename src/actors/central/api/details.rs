@@ -1,4 +1,4 @@
-//! Reads that add to the replies of released messages, whose layouts are fixed.
+//! Reads that add to the replies of other messages, whose layouts are fixed.
 
 use serde::{Deserialize, Serialize};
 

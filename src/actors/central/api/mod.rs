@@ -1,7 +1,7 @@
 //! Messages handled by central, which owns the business rules and quotas, and makes the writes of all services.
 //!
-//! Each file has one table of messages, and the folders group the files by subject. The folders are private because the
-//! paths of the tables are released: `admin/tlds.rs` is imported as `api::tlds`.
+//! Each file has one table of messages, and the folders group the files by subject. The folders are private, so
+//! `admin/tlds.rs` is imported as `api::tlds`.
 //!
 //! Invariants:
 //! - Message values are already syntactically valid.

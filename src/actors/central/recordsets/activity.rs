@@ -49,7 +49,7 @@ impl CentralService {
                 page.items.retain(|change| change.position.zone_id != zone.id);
             }
         }
-        // An api of release 0.5.0 would plan an undo from the shortened change, so central refuses.
+        // Only an undo selects one zone, and a plan from a shortened change would be incomplete.
         if m.selection.zone_id.is_some() && page.items.iter().any(|change| is_shortened(&change.sets)) {
             let message = "The change is too large to undo; roll the zone back instead";
             return Err(Fault::too_large("change_too_large", message));

@@ -130,7 +130,7 @@ impl Handle<UnsetPtr> for CentralService {
     async fn handle(&self, cx: &Cx, m: UnsetPtr) -> Result<(), Fault> {
         let project = &own_project(cx)?;
         self.allow(cx, Rule::Default, &Target::owned_by(Some(project)))?;
-        // The stored reply has room for one zone, and older releases read it too.
+        // The stored reply has room for one zone, and a central of 0.7.0 reads it too.
         let before = self.store.read(|tx| Box::pin(own_records(tx, project, &m.ip))).await?;
         let closest =
             self.once::<UnsetPtr, _, _>(cx, |tx| Box::pin(self.unset_ptr_in(tx, cx, project, &m.ip))).await?;

@@ -2,7 +2,7 @@
 //!
 //! # Adding a per-zone setting
 //!
-//! `Zone` is a released struct and part of many messages, so a setting gets a table of its own. A setting `example`
+//! `Zone` is part of many messages, whose layouts are fixed, so a setting gets a table of its own. A setting `example`
 //! with `GET` and `PUT /v2/zones/{zone_id}/example` takes **13 files**: two migrations and 11 Rust files, of which
 //! four are new. The third column names the code of a zone's extra NS records, which you can follow.
 //!

@@ -1,7 +1,7 @@
 //! The plan that the API computes for a zone file or an edit, and its description.
 //!
-//! Invariant: every field but `pasted` is required. The plan decides whether a zone is created, changed
-//! or left alone, and whether the change needs `--force`, so no default would be safe.
+//! Invariant: every field but `pasted` is required. The plan decides whether a zone is created, changed or left alone,
+//! and whether the change needs `--force`, so no default would be safe.
 
 use std::path::Path;
 

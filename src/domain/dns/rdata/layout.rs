@@ -4,7 +4,8 @@
 //!
 //! # Adding a record type
 //!
-//! `RecordType` and `RData` are released enums, so a new type is an `Other`, which the database stores as `TYPEnnn`.
+//! `RecordType` and `RData` have fixed layouts on the wire, so a new type is an `Other`, which the database stores as
+//! `TYPEnnn`.
 //!
 //! 1. Add its mnemonic to `src/domain/dns/record_type.rs`.
 //! 2. List its fields in this file, which derives the parser, the printer and the check of wire data. Describe its

@@ -88,7 +88,7 @@ pub(crate) fn into_derived(set: Recordset) -> Recordset {
     Recordset { managed: true, description: Some(description.to_owned()), ..set }
 }
 
-/// The target in the records of an ALIAS at `name`. The generic format is refused, since an older mdns would serve it.
+/// The target in the records of an ALIAS at `name`. The generic format is refused.
 pub(crate) fn target(name: &Name, records: &[String]) -> Result<Name, AliasError> {
     let [text] = records else { return Err(AliasError::NotSingle) };
     let target = Name::parse(text).ok().filter(|target| !target.is_root()).ok_or(AliasError::NotAName)?;

@@ -36,7 +36,7 @@ pub(crate) struct Parent {
     pub(crate) servers: Servers,
     /// The data of the DS records.
     pub(crate) ds: BTreeSet<String>,
-    /// Their greatest TTL. An older worker does not report it.
+    /// Their greatest TTL. A worker of 0.7.0 does not report it.
     #[serde(default)]
     pub(crate) ds_ttl: Option<u32>,
     /// Every server that answered also hosts the zone. `servers` are then the zone's own NS records, without glue.

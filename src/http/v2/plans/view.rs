@@ -193,11 +193,11 @@ fn changeset(plan: &Plan<'_>, limits: Limits) -> Result<serde_json::Map<String, 
         )));
     }
     let mut body = serde_json::Map::from_iter([("changes".to_owned(), changes)]);
-    // Only if it is needed, because a process of release 0.3.0 refuses the member.
+    // The member loosens the checks of names and data, so it is set only if it is needed.
     if plan.differences.iter().any(needs_rules_of_import) {
         body.insert("from_zone_file".to_owned(), true.into());
     }
-    // Likewise, a process of release 0.6.0 refuses this one. A deletion restores nothing but a managed delegation.
+    // A deletion restores nothing but a managed delegation.
     let restores = |one: &Difference<'_>| one.new.is_some() || one.kind == RecordType::Ns;
     if let Some(generation) = plan.undoes.filter(|_| plan.differences.iter().any(restores)) {
         body.insert("undoes".to_owned(), generation.number().into());

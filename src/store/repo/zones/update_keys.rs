@@ -1,7 +1,7 @@
 //! The update keys of zones.
 //!
 //! Invariants:
-//! - A key is returned only while its project owns the zone. A transfer by a central of an earlier release leaves its
+//! - A key is returned only while its project owns the zone. A transfer under an earlier release has left its
 //!   rows behind.
 //! - The rows of a deleted zone stay until its purge, for an undelete. They can only be listed on request, and deleted.
 //! - Secrets are stored encrypted, and errors never contain them.

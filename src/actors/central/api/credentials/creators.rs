@@ -1,4 +1,4 @@
-//! Messages that record and return who made tokens and update keys, for which the released ones have no fields.
+//! Messages that create tokens and update keys, and that record and return who made them.
 
 use serde::{Deserialize, Serialize};
 

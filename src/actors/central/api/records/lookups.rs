@@ -16,7 +16,7 @@ rpcs! { Central;
     "cancel_search" CancelSearch => (), repeatable;
 }
 
-/// A [`super::details::FindBoundedPage`] with `exact_first`, for a page of few items. Only 0.7.0 sends it.
+/// A `FindBoundedPage` with `exact_first`, for a page of few items. Only 0.7.0 sends it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindExactFirst(pub FindRecordsets);
 

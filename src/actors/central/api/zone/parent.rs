@@ -1,7 +1,7 @@
 //! The messages that compare a zone with its parent, return what earlier checks have found, or override the check of the
 //! parent's DS records.
 //!
-//! The layouts of the plain messages are released, so `force` has messages of its own.
+//! A central of 0.7.0 knows only the plain messages, so `force` has messages of its own.
 
 use serde::{Deserialize, Serialize};
 

@@ -29,10 +29,8 @@ pub(crate) struct ZoneStatus {
     pub(crate) warnings: Vec<String>,
     /// The NS name of each name server of the zone's pool for which one is known.
     pub(crate) server_names: Vec<(HostPort, Name)>,
-    /// The zone's newest change. Missing in releases up to 0.6.0.
-    #[serde(default)]
+    /// The zone's newest change.
     pub(crate) generation: Option<Generation>,
-    /// The newest change that the name servers have confirmed. Missing in releases up to 0.6.0.
-    #[serde(default)]
+    /// The newest change that the name servers have confirmed.
     pub(crate) propagated: Option<Generation>,
 }
