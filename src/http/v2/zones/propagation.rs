@@ -35,10 +35,10 @@ struct PropagationView<'a> {
     status: &'static str,
     /// The serial that the name servers should have.
     serial: u32,
-    /// The number of the zone's newest change. It can be missing during an upgrade.
+    /// The number of the zone's newest change.
     #[serde(skip_serializing_if = "Option::is_none")]
     generation: Option<u64>,
-    /// The name servers have all changes up to this number. It can be missing during an upgrade.
+    /// The name servers have all changes up to this number.
     #[serde(skip_serializing_if = "Option::is_none")]
     propagated_generation: Option<u64>,
     /// Why the zone is not ACTIVE. Null if nothing is wrong.
