@@ -24,7 +24,7 @@ use ordain::domain::dns::ttl::Ttl;
 use ordain::domain::ids::{PoolId, RecordsetId, ZoneId};
 use ordain::domain::time::Timestamp;
 use ordain::domain::zone::generation::Generation;
-use ordain::domain::zone::recordset::Recordset;
+use ordain::domain::zone::recordset::{Recordset, Source};
 use ordain::domain::zone::status::{Action, Progress, Status};
 use ordain::domain::zone::{SoaTimers, Zone, ZoneKind};
 use ordain::store::repo::{recordsets, zones};
@@ -172,6 +172,7 @@ fn stored_set(zone: &Zone, name: Name, kind: RecordType, record: String) -> Reco
         description: None,
         records: vec![record],
         managed: false,
+        source: Source::default(),
         generation: Generation::FIRST,
         change: Action::Create,
         action: Action::Create,

@@ -10,7 +10,7 @@ use ordain::domain::dns::serial::Serial;
 use ordain::domain::dns::ttl::Ttl;
 use ordain::domain::ids::{PoolId, RecordsetId, ZoneId};
 use ordain::domain::zone::generation::Generation;
-use ordain::domain::zone::recordset::Recordset;
+use ordain::domain::zone::recordset::{Recordset, Source};
 use ordain::domain::zone::status::{Action, Progress, Status};
 use ordain::domain::zone::{SoaTimers, Zone, ZoneKind};
 use ordain::store::repo::{recordsets, versions, zones};
@@ -101,6 +101,7 @@ pub(crate) fn set(zone: &Zone, name: &str, kind: RecordType, data: &str, managed
         description: None,
         records: vec![data.to_owned()],
         managed,
+        source: Source::default(),
         generation: Generation::FIRST,
         change: Action::Create,
         action: Action::None,

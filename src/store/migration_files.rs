@@ -60,6 +60,7 @@ const ALL: &[Files] = files![
     "V0035__recordsets_to_owners",
     "V0036__keys_of_tokens",
     "V0037__lowered_ttls",
+    "V0038__recordset_sources",
 ];
 
 /// The latest schema version in this build.

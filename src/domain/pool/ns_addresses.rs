@@ -25,7 +25,7 @@ use crate::domain::suggestion::suggest;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::managed::Write;
-use crate::domain::zone::ownership::NAME_SERVER_ADDRESS;
+use crate::domain::zone::ownership::{give_to_pool, is_open_to_pool, release_from_pool};
 use crate::domain::zone::recordset::Recordset;
 
 const ATTRIBUTE_PREFIX: &str = "ns_addresses_";
@@ -170,7 +170,7 @@ pub(crate) fn correction(zone: &Name, name: &Name, kind: RecordType, listed: &BT
     format!("run `{command}`, or correct `ns_addresses` of the pool")
 }
 
-/// Marks a recordset that the pool has released. It lists the addresses, so that the owner's edit ends the mark.
+/// Describes a recordset that the pool has released. Release 0.7.0 and migration V0038 recognise it by this text.
 fn former_description(set: &Recordset) -> Option<String> {
     let addresses = Vec::from_iter(BTreeSet::from_iter(set.records.iter().map(String::as_str)));
     let text = format!("A former name server of the pool had {}", addresses.join(" "));
@@ -188,12 +188,7 @@ pub(crate) struct Host {
 
 impl Host {
     fn pools_set(&self, kind: RecordType) -> Option<&Recordset> {
-        let is_pools = |set: &&Recordset| match &set.description {
-            Some(text) if set.managed => text == NAME_SERVER_ADDRESS,
-            Some(_) => set.description == former_description(set),
-            None => false,
-        };
-        self.sets.iter().filter(is_pools).find(|set| set.kind == kind)
+        self.sets.iter().find(|set| set.kind == kind && is_open_to_pool(set))
     }
 
     /// A recordset without records gives no address, so the pool may take it over.
@@ -222,7 +217,7 @@ impl Host {
             let before = self.pools_set(kind).cloned();
             let Some(addresses) = addresses else {
                 let released =
-                    |set| Recordset { managed: false, description: former_description(&set), ..set };
+                    |set| release_from_pool(Recordset { description: former_description(&set), ..set });
                 let after = before.clone().map(released);
                 return Write { before, after };
             };
@@ -232,13 +227,8 @@ impl Host {
             let before = before.or_else(|| self.empty_set(kind).filter(|_| is_needed).cloned());
             let new = || is_needed.then(|| Recordset::managed(zone, self.name.clone(), kind, now));
             let base = before.clone().or_else(new).filter(|_| !records.is_empty());
-            let after = base.map(|set| Recordset {
-                records,
-                managed: true,
-                project_id: zone.project_id.clone(),
-                description: Some(NAME_SERVER_ADDRESS.to_owned()),
-                ..set
-            });
+            let after = base
+                .map(|set| give_to_pool(Recordset { records, project_id: zone.project_id.clone(), ..set }));
             Write { before, after }
         };
         KINDS.into_iter().map(write).filter(|write| write.before != write.after).collect()

@@ -7,6 +7,7 @@
 
 use super::delta::{JournalEntry, RrSet};
 use super::generation::Generation;
+use super::ownership::with_source_after_write;
 use super::recordset::Recordset;
 use super::status::{Action, Status};
 use super::{Zone, ZoneKind};
@@ -76,7 +77,7 @@ pub(crate) fn journal_entry(
     })
 }
 
-/// Returns `after` as it is written in the zone's newest generation, with its action and status.
+/// Returns `after` as it is written in the zone's newest generation, with its source, action and status.
 pub(crate) fn written(zone: &Zone, before: Option<&Recordset>, after: Recordset) -> Recordset {
     let change = match before {
         None => Action::Create,
@@ -86,7 +87,7 @@ pub(crate) fn written(zone: &Zone, before: Option<&Recordset>, after: Recordset)
     };
     let generation = zone.progress.generation;
     let (action, status) = zone.progress.of_recordset(generation, change, !after.records.is_empty());
-    Recordset { generation, change, action, status, ..after }
+    Recordset { generation, change, action, status, ..with_source_after_write(before, after) }
 }
 
 /// Returns the last state of a deleted recordset, as responses and notifications show it.

@@ -3,10 +3,11 @@
 //! Invariants: records keep their original text and order; status and action are derived from generations and never
 //! stored.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::Zone;
 use super::generation::Generation;
+pub use super::ownership::Source;
 use super::status::{Action, Status};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
@@ -15,6 +16,8 @@ use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
 use crate::domain::time::Timestamp;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+// The derived code becomes inherent functions, which the impls below call.
+#[serde(remote = "Self")]
 pub struct Recordset {
     pub id: RecordsetId,
     pub zone_id: ZoneId,
@@ -30,6 +33,9 @@ pub struct Recordset {
     pub records: Vec<String>,
     /// True for recordsets that the service manages, such as SOA, apex NS and floating IP PTR.
     pub managed: bool,
+    /// For the ownership rule. It is not encoded, because the layout of messages and stored outcomes is fixed.
+    #[serde(skip)]
+    pub source: Source,
     /// The zone generation in which the recordset last changed.
     pub generation: Generation,
     /// The kind of the last change: CREATE or UPDATE.
@@ -57,6 +63,7 @@ impl Recordset {
             description: None,
             records: Vec::new(),
             managed: false,
+            source: Source::default(),
             generation: zone.progress.generation,
             change: Action::Create,
             action: Action::None,
@@ -70,6 +77,19 @@ impl Recordset {
     /// Like [`Self::empty`], for a recordset that the service manages.
     pub(crate) fn managed(zone: &Zone, name: Name, kind: RecordType, now: Timestamp) -> Self {
         Self { managed: true, ..Self::empty(RecordsetId::made_at(now), zone, name, kind, now) }
+    }
+}
+
+impl Serialize for Recordset {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        Self::serialize(self, serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Recordset {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let set = Self::deserialize(deserializer)?;
+        Ok(Self { source: Source::of_decoded(&set), ..set })
     }
 }
 

@@ -17,7 +17,7 @@ use crate::domain::dns::zonefile::{parse_zone_file_rdata, read_stored};
 use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::Recordset;
+use crate::domain::zone::recordset::{Recordset, Source};
 use crate::domain::zone::status::{Action, Status};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::migration::MigrationError;
@@ -178,6 +178,7 @@ impl SourceSet {
             description: self.description,
             records: Vec::with_capacity(self.records.len()),
             managed: self.records.iter().any(|record| record.managed),
+            source: Source::default(),
             generation: if self.pending.is_some() { GENERATION } else { Generation::FIRST },
             change: self.pending.unwrap_or(Action::Create),
             action: Action::None,

@@ -15,7 +15,7 @@ use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool, Target};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::delta::{JournalEntry, RrSet};
 use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::Recordset;
+use crate::domain::zone::recordset::{Recordset, Source};
 use crate::domain::zone::status::{Action, Progress, Status};
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
 
@@ -91,6 +91,7 @@ pub fn set(zone: &Zone, text: &str, kind: RecordType, records: &[&str]) -> Recor
         description: None,
         records: records.iter().map(ToString::to_string).collect(),
         managed: false,
+        source: Source::default(),
         generation: Generation::FIRST,
         change: Action::Create,
         action: if records.is_empty() { Action::None } else { Action::Create },

@@ -20,6 +20,7 @@ use crate::domain::tenancy::ownership_transfer::{TransferKey, TransferStatus};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::ZoneKind;
 use crate::domain::zone::generation::Generation;
+use crate::domain::zone::recordset::Source;
 use crate::domain::zone::status::{Action, Status};
 use crate::domain::zone::task::{TaskKind, TaskStatus};
 use crate::store::error::StoreError;
@@ -67,6 +68,8 @@ stored! {
     Name => Row::name, |name| name.as_str().into();
     ProjectId => |row, column| row.text(column).map(Self::new), |project| project.into();
     TransferKey => |row, column| row.text(column).map(Self::new), |key| key.reveal().into();
+    Source => |row, column| Ok(row.text_opt(column)?.as_deref().map(Self::from_text).unwrap_or_default()),
+        |source| source.as_str().into();
     Action, Health, Status, TaskKind, TaskStatus, TransferStatus, TsigAlgorithm, TsigScope, ZoneKind =>
         |row, column| row.parsed(column, Self::from_text), |variant| variant.as_str().into();
 }

@@ -4,7 +4,7 @@ use ordain::domain::dns::name::Name;
 use ordain::domain::dns::record_type::RecordType;
 use ordain::domain::ids::{ProjectId, RecordsetId};
 use ordain::domain::zone::generation::Generation;
-use ordain::domain::zone::recordset::Recordset;
+use ordain::domain::zone::recordset::{Recordset, Source};
 use ordain::domain::zone::status::{Action, Outcome, Status};
 use ordain::store::StoreError;
 use ordain::store::repo::recordsets;
@@ -377,6 +377,7 @@ fn editing_managed_recordsets_requires_flag(wire: &Wire) {
             description: None,
             records: vec!["host.example.net.".into()],
             managed: true,
+            source: Source::default(),
             generation: Generation::FIRST,
             change: Action::Create,
             action: Action::None,

@@ -20,7 +20,7 @@ use ordain::domain::dns::ttl::Ttl;
 use ordain::domain::ids::{PoolId, RecordsetId, TsigKeyId, ZoneId};
 use ordain::domain::zone::delta::{JournalEntry, RrSet};
 use ordain::domain::zone::generation::Generation;
-use ordain::domain::zone::recordset::Recordset;
+use ordain::domain::zone::recordset::{Recordset, Source};
 use ordain::domain::zone::status::{Action, Progress, Status};
 use ordain::domain::zone::{SoaTimers, Zone, ZoneKind};
 use ordain::store::repo::admin::tsig_keys;
@@ -159,6 +159,7 @@ fn row(zone: &Zone, name: &Name, kind: RecordType, record: &str) -> Recordset {
         description: None,
         records: vec![record.into()],
         managed: false,
+        source: Source::default(),
         generation: zone.progress.generation,
         change: Action::Create,
         action: Action::Create,

@@ -44,10 +44,19 @@ pub(crate) async fn assert_derived(store: &Store, after: &str) {
     assert_eq!(expected.symmetric_difference(&keys).next(), None, "after {after}");
 }
 
+/// The store's statements name a column that an earlier schema lacks, so a test adds it while it writes.
+async fn alter_recordsets(store: &Store, action: &str) {
+    let mut tx = store.begin(Mode::Write).await.unwrap();
+    tx.execute(format!("ALTER TABLE recordsets {action}").into(), Vec::new()).await.unwrap();
+    tx.commit().await.unwrap();
+}
+
 #[tokio::test]
 async fn migration_derives_from_existing_rows() {
     let database = Database::at_version(15).await;
+    alter_recordsets(&database.store, "ADD COLUMN source TEXT").await;
     Sample::write(&database.store).await;
+    alter_recordsets(&database.store, "DROP COLUMN source").await;
     database.store.migrate().await.unwrap();
     assert_derived(&database.store, "the migration").await;
 }
@@ -62,6 +71,7 @@ async fn migration_gives_an_admins_recordsets_to_the_zones_owner() {
             let set = set(&zone, &format!("{owner}.one.example."), RecordType::A, &["192.0.2.1"]);
             Recordset { project_id: Some(project(owner)), managed, ..set }
         });
+    alter_recordsets(store, "ADD COLUMN source TEXT").await;
     let mut tx = store.begin(Mode::Write).await.unwrap();
     zones::insert(&mut *tx, &zone, at(1)).await.unwrap();
     recordsets::add(&mut *tx, &sets.each_ref()).await.unwrap();
@@ -69,6 +79,7 @@ async fn migration_gives_an_admins_recordsets_to_the_zones_owner() {
                  VALUES ($1, $1, 'owner', 'guest', 1)";
     tx.execute(share.into(), vec![zone.id.into()]).await.unwrap();
     tx.commit().await.unwrap();
+    alter_recordsets(store, "DROP COLUMN source").await;
 
     store.migrate().await.unwrap();
     for (set, expected) in sets.iter().zip(["owner", "guest", "owner", "sink"]) {

@@ -1,4 +1,4 @@
-//! Tests of the zone and recordset lists that each database engine must pass.
+//! Tests of the zone and recordset lists, and of the triggers on their tables, that each database engine must pass.
 //!
 //! A test binary includes this module beside a module `engine`, which provides `Database`.
 
@@ -6,3 +6,4 @@ mod cost;
 pub(crate) mod derived;
 mod results;
 pub(crate) mod sample;
+mod sources;

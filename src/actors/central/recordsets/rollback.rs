@@ -32,7 +32,7 @@ use crate::domain::zone::alias;
 use crate::domain::zone::changeset::{Applied, Item, Step, Subject};
 use crate::domain::zone::delta::{self, JournalEntry};
 use crate::domain::zone::generation::Generation;
-use crate::domain::zone::ownership::{Editor, Operation, Verdict};
+use crate::domain::zone::ownership::{Editor, Manager, Operation, Verdict};
 use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::recordsets::{self, ChangesetContext, RecordsetKey};
 use crate::store::repo::{history, journal};
@@ -106,11 +106,11 @@ impl CentralService {
         };
         let wanted = differences.into_iter().filter(|entry| {
             let apex_ns = entry.kind == RecordType::Ns && entry.name == zone.name;
-            let (exists, is_managed) = stored(entry).map_or((false, false), |set| (true, set.managed));
-            let is_managed = is_managed && !takes_over(entry);
+            let manager = stored(entry).map(Manager::of);
+            let is_managed = manager.is_some_and(|manager| manager != Manager::User) && !takes_over(entry);
             // A set that did not exist then and does not exist now needs no change.
             !(apex_ns || is_managed || is_service_zone && entry.kind == RecordType::Ptr)
-                && (entry.before.is_some() || exists)
+                && (entry.before.is_some() || manager.is_some())
         });
         let wanted: Vec<JournalEntry> = wanted.collect();
         let conflicting = conflicting(&existing, &wanted);
@@ -160,7 +160,9 @@ fn conflicting(existing: &ChangesetContext, wanted: &[JournalEntry]) -> Vec<Subj
     let conflicts = |set: &Recordset| {
         let others = if set.kind == RecordType::Cname { &names } else { &cnames };
         let is_beside_alias = alias::ADDRESS_TYPES.contains(&set.kind) && aliases.contains(&set.name.key());
-        set.records.is_empty() && !set.managed && (others.contains(&set.name.key()) || is_beside_alias)
+        set.records.is_empty()
+            && Manager::of(set) == Manager::User
+            && (others.contains(&set.name.key()) || is_beside_alias)
     };
     let rows = existing.rows.iter().filter(|(key, set)| conflicts(set) && !keys.contains(key));
     let mut found: Vec<&Recordset> = rows.map(|(_, set)| set).collect();

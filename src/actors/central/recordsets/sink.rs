@@ -22,6 +22,7 @@ use crate::domain::sink::{self, Claim, MAX_RECORDSET_RECORDS, Record, Resource, 
 use crate::domain::time::Timestamp;
 use crate::domain::zone::ZoneKind;
 use crate::domain::zone::managed::Wanted;
+use crate::domain::zone::ownership::Manager;
 use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::occlusion::has_dname;
 use crate::store::repo::recordsets::{self, ChangeContext, managed, sink as resources};
@@ -198,8 +199,15 @@ impl ZoneEdit<'_> {
         new: &Recordset,
         claims: &[Claim],
     ) -> Result<Option<String>, CentralError> {
-        if old.is_some_and(|old| !old.managed) {
-            return Ok(Some(String::from("a user's recordset has this name and type")));
+        match old.map(Manager::of) {
+            Some(Manager::User) => {
+                return Ok(Some(String::from("a user's recordset has this name and type")));
+            }
+            Some(Manager::Pool) => {
+                return Ok(Some(String::from("the recordset belongs to a name server of the pool")));
+            }
+            // The validation below refuses an address beside an ALIAS.
+            Some(Manager::Alias | Manager::Other) | None => {}
         }
         if claims.iter().any(|claim| claim.resource.kind == managed::FLOATING_IP) {
             return Ok(Some(String::from("the recordset belongs to a floating IP")));

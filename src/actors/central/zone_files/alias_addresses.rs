@@ -16,6 +16,7 @@ use crate::domain::dns::serial::Serial;
 use crate::domain::dns::zonefile::import::ImportedSet;
 use crate::domain::ids::RecordsetId;
 use crate::domain::zone::alias;
+use crate::domain::zone::ownership::give_to_alias;
 use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::{aliases, recordsets};
 use crate::store::{StoreError, Tx};
@@ -68,7 +69,7 @@ impl CentralService {
                 let records: Vec<String> = of_family.map(ToString::to_string).collect();
                 if !records.is_empty() {
                     let derived = ImportedSet { name: set.name.clone(), kind, ttl: set.ttl, records };
-                    found.rows.push(alias::into_derived(row(derived)));
+                    found.rows.push(give_to_alias(row(derived)));
                 }
             }
             found.aliases.push(set);

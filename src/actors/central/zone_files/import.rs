@@ -34,7 +34,8 @@ use crate::domain::dns::zonefile::{Finding, Report, decode, needs_conversion};
 use crate::domain::ids::{ProjectId, RecordsetId, TaskId, ZoneId};
 use crate::domain::tenancy::quota::Quotas;
 use crate::domain::tenancy::record_bytes;
-use crate::domain::zone::alias::{self, AliasError};
+use crate::domain::zone::alias::AliasError;
+use crate::domain::zone::ownership::give_to_alias;
 use crate::domain::zone::parent::key_check::{Answer, HOW_TO_FORCE_IMPORT};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::task::{TaskOutcome, TaskStatus};
@@ -315,9 +316,7 @@ impl CentralService {
                 .skip(skipped)
                 .zip(ids)
                 .map(|((set, description), id)| match file.aliases().ttl_for(&set) {
-                    Some(ttl) => {
-                        alias::into_derived(imported::row(ImportedSet { ttl, ..set }, new, &zone, id))
-                    }
+                    Some(ttl) => give_to_alias(imported::row(ImportedSet { ttl, ..set }, new, &zone, id)),
                     None => Recordset { description, ..imported::row(set, new, &zone, id) },
                 })
                 .collect();

@@ -21,7 +21,7 @@ use crate::domain::pool::visibility::ALL_POOLS;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::delta::{JournalEntry, RrSet};
 use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::Recordset;
+use crate::domain::zone::recordset::{Recordset, Source};
 use crate::domain::zone::status::{Action, Progress, Status};
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
 use crate::store::repo::{journal, recordsets, versions, zones};
@@ -188,6 +188,7 @@ fn set(zone: &Zone, name: &Name, kind: RecordType, record: &str) -> Recordset {
         description: None,
         records: vec![record.into()],
         managed: false,
+        source: Source::default(),
         generation: zone.progress.generation,
         change: Action::Create,
         action: Action::Create,

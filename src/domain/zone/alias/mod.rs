@@ -17,6 +17,7 @@ use std::net::IpAddr;
 use thiserror::Error;
 
 use super::managed::{self, Wanted, Write};
+use super::ownership::{Manager, give_to_alias};
 use super::recordset::Recordset;
 use super::{Zone, ZoneKind};
 use crate::domain::dns::name::Name;
@@ -33,8 +34,6 @@ pub(crate) const DERIVED_TYPES: [RecordType; 3] = [RecordType::A, RecordType::Aa
 pub(crate) const PLACEHOLDER: &str = "alias-without-addresses.invalid.";
 /// Maximum addresses of each type.
 pub(crate) const MAX_ADDRESSES: usize = 64;
-const DESCRIPTION: &str = "Addresses of the ALIAS record";
-const PLACEHOLDER_DESCRIPTION: &str = "Keeps the name of the ALIAS record in existence";
 
 /// Why a recordset may not be written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -67,11 +66,6 @@ impl AliasError {
     }
 }
 
-/// Whether a recordset holds the addresses of an ALIAS.
-pub(crate) fn is_addresses(set: &Recordset) -> bool {
-    set.managed && ADDRESS_TYPES.contains(&set.kind) && set.description.as_deref() == Some(DESCRIPTION)
-}
-
 /// Whether these are the records of a placeholder.
 pub(crate) fn is_placeholder(kind: RecordType, records: &[String]) -> bool {
     kind == RecordType::Ptr && records == [PLACEHOLDER]
@@ -79,13 +73,7 @@ pub(crate) fn is_placeholder(kind: RecordType, records: &[String]) -> bool {
 
 /// Whether this is one of the managed recordsets of an ALIAS.
 pub(crate) fn is_derived(set: &Recordset) -> bool {
-    is_addresses(set) || set.managed && is_placeholder(set.kind, &set.records)
-}
-
-/// Marks a recordset as managed by the ALIAS at its name.
-pub(crate) fn into_derived(set: Recordset) -> Recordset {
-    let description = if set.kind == RecordType::Ptr { PLACEHOLDER_DESCRIPTION } else { DESCRIPTION };
-    Recordset { managed: true, description: Some(description.to_owned()), ..set }
+    Manager::of(set) == Manager::Alias
 }
 
 /// The target in the records of an ALIAS at `name`. The generic format is refused.
@@ -180,7 +168,7 @@ pub(crate) fn writes(
         wanted.push(Wanted { ttl: alias.ttl, ..placeholder });
     }
     stored.retain(|set| !is_other_ptr(set));
-    let own = |set| Recordset { project_id: alias.project_id.clone(), ..into_derived(set) };
+    let own = |set| Recordset { project_id: alias.project_id.clone(), ..give_to_alias(set) };
     let planned = managed::plan(zone, stored, wanted, now);
     planned.into_iter().map(|write| Write { before: write.before, after: write.after.map(own) }).collect()
 }

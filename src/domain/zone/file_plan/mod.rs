@@ -20,7 +20,7 @@ use std::collections::{HashMap, HashSet};
 pub(crate) use self::ignore::Ignore;
 use super::changeset::Step;
 use super::generation::Generation;
-use super::ownership::{Editor, Operation, Verdict};
+use super::ownership::{Editor, Manager, Operation, Verdict};
 use super::recordset::Recordset;
 use super::recordset_rules::is_delegation;
 use super::{Zone, alias};
@@ -290,7 +290,7 @@ pub(crate) fn plan<'a>(file: &Import, current: Option<&'a Current>, options: &Op
             skip(&format!("it belongs in the child zone {child}"));
         } else {
             // An old export has the records that the service had then.
-            if old.is_some_and(|old| old.managed) {
+            if old.is_some_and(|old| Manager::of(old) != Manager::User) {
                 let message = format!(
                     "{name} {kind} replaces the recordset that the service has added and keeps current; to keep \
                      that one, remove these records from the file"
@@ -310,7 +310,7 @@ pub(crate) fn plan<'a>(file: &Import, current: Option<&'a Current>, options: &Op
 /// False for the recordsets that the service manages or that an import skips.
 fn is_users(set: &Recordset, zone: &Zone) -> bool {
     let is_apex = set.name == zone.name && matches!(set.kind, RecordType::Soa | RecordType::Ns);
-    !set.managed && !is_apex && !set.kind.is_signing_data()
+    Manager::of(set) == Manager::User && !is_apex && !set.kind.is_signing_data()
 }
 
 const fn is_address(kind: RecordType) -> bool {

@@ -8,21 +8,23 @@
 //! - Whether a caller may write in a zone at all is for the policy to decide.
 
 mod refusal;
+mod source;
 #[cfg(test)]
 mod tests;
 
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::refusal::Refusal;
+pub use self::source::Source;
+pub(crate) use self::source::{
+    Manager, give_to_alias, give_to_pool, is_open_to_pool, release_from_pool, with_source_after_write,
+};
 use super::recordset::Recordset;
-use super::{Zone, ZoneKind, alias};
+use super::{Zone, ZoneKind};
 use crate::domain::auth::identity::Identity;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ProjectId, RecordsetId};
-
-/// Tells the addresses of a pool's name servers apart from the managed recordsets of other sources.
-pub(crate) const NAME_SERVER_ADDRESS: &str = "Address of a name server of the pool";
 
 /// The project that owns a recordset, or the source from which the service derives it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -197,9 +199,11 @@ impl Editor {
             RecordType::Ns => Holder::Delegation,
             RecordType::DS => Holder::ChildKeys,
             kind if kind.is_signing_data() => Holder::Signer,
-            _ if alias::is_derived(set) => Holder::Alias,
-            _ if set.description.as_deref() == Some(NAME_SERVER_ADDRESS) => Holder::NameServerAddress,
-            _ => Holder::Resource,
+            _ => match Manager::of(set) {
+                Manager::Alias => Holder::Alias,
+                Manager::Pool => Holder::NameServerAddress,
+                Manager::User | Manager::Other => Holder::Resource,
+            },
         }
     }
 

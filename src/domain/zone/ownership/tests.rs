@@ -3,7 +3,7 @@
 use super::*;
 use crate::domain::auth::identity::CallerFlags;
 use crate::domain::time::Timestamp;
-use crate::domain::zone::edit;
+use crate::domain::zone::{alias, edit};
 
 const OPERATIONS: [Operation; 6] = [
     Operation::Create { has_records: true },
@@ -45,8 +45,12 @@ fn recordset(which: &str, zone: &Zone) -> Recordset {
         "ds" => below(RecordType::DS),
         "nsec" => below(RecordType::Other(47)),
         "sink" => below(RecordType::A),
-        "alias" => alias::into_derived(below(RecordType::A)),
-        "address" => Recordset { description: Some(NAME_SERVER_ADDRESS.into()), ..below(RecordType::A) },
+        "alias" => give_to_alias(below(RecordType::A)),
+        "placeholder" => {
+            give_to_alias(Recordset { records: vec![alias::PLACEHOLDER.into()], ..below(RecordType::Ptr) })
+        }
+        "address" => give_to_pool(below(RecordType::A)),
+        "former address" => release_from_pool(give_to_pool(below(RecordType::A))),
         project => {
             Recordset { managed: false, project_id: Some(ProjectId::new(project)), ..below(RecordType::Ns) }
         }
@@ -75,6 +79,10 @@ fn verdict_depends_on_caller_zone_recordset_and_operation() {
         ("owner", "secondary", "delegation", "------"),
         ("owner", "plain", "ds", "-----I"),
         ("owner", "plain", "alias", "-----I"),
+        ("privileged", "plain", "alias", "--WWWW"),
+        ("owner", "plain", "placeholder", "-----I"),
+        ("owner", "plain", "former address", "--WWWW"),
+        ("guest", "shared", "former address", "--FFFF"),
         ("owner", "plain", "nsec", "------"),
         ("owner", "plain", "sink", "------"),
         ("privileged", "plain", "sink", "--WWWW"),
@@ -97,6 +105,64 @@ fn verdict_depends_on_caller_zone_recordset_and_operation() {
             }
         };
         assert_eq!(String::from_iter(OPERATIONS.map(letter)), expected, "{caller}, {zone_kind}, {existing}");
+    }
+}
+
+#[test]
+fn description_decides_nothing() {
+    let zone = zone("plain");
+    let owner = editor("owner", &zone);
+    let judged = |set: &Recordset| {
+        (Manager::of(set), is_open_to_pool(set), OPERATIONS.map(|operation| owner.decide(set, operation)))
+    };
+    let sets = ["owner", "sink", "alias", "placeholder", "address", "former address"]
+        .map(|which| recordset(which, &zone));
+    for set in &sets {
+        for other in &sets {
+            let described = Recordset { description: other.description.clone(), ..set.clone() };
+            assert_eq!(judged(&described), judged(set), "{described:?}");
+        }
+    }
+}
+
+#[test]
+fn source_after_a_write() {
+    let zone = zone("plain");
+    for (existing, change, source, keeps_description) in [
+        ("alias", "description", "alias", true),
+        ("address", "description", "name_server", true),
+        ("address", "records", "name_server", true),
+        ("address", "holder", "other", true),
+        ("sink", "description", "other", false),
+        ("former address", "nothing", "former_name_server", true),
+        ("former address", "records", "other", true),
+        ("former address", "description", "other", false),
+    ] {
+        let old = recordset(existing, &zone);
+        let mut new = old.clone();
+        match change {
+            "description" => new.description = Some("edited".into()),
+            "records" => new.records.push("more".into()),
+            "holder" => new.managed = false,
+            _ => {}
+        }
+        let new = edit::written(&zone, Some(&old), new);
+        assert_eq!(
+            (new.source.as_str(), new.description == old.description),
+            (source, keeps_description),
+            "{existing}, {change}"
+        );
+    }
+}
+
+#[test]
+fn manager_is_the_same_after_encoding() {
+    for which in ["owner", "sink", "alias", "placeholder", "address", "former address"] {
+        let set = recordset(which, &zone("plain"));
+        let text = serde_json::to_string(&set).unwrap();
+        let decoded: Recordset = serde_json::from_str(&text).unwrap();
+        assert!(!text.contains("source"), "{text}");
+        assert_eq!(Manager::of(&decoded), Manager::of(&set), "{which}");
     }
 }
 

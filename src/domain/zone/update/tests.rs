@@ -5,6 +5,7 @@ use crate::domain::dns::zonefile::read_stored;
 use crate::domain::ids::{RecordsetId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::changeset::Subject;
+use crate::domain::zone::recordset::Source;
 use crate::domain::zone::status::{Action, Progress, Status};
 
 use Operation::{DeleteName, DeleteRecord, DeleteSet};
@@ -38,6 +39,7 @@ fn zone() -> Vec<Recordset> {
         description: None,
         records: records.iter().map(|text| (*text).to_owned()).collect(),
         managed: matches!(kind, Soa | Ns | NSEC),
+        source: Source::default(),
         generation: Progress::created().generation,
         change: Action::Create,
         action: Action::None,

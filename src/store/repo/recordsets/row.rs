@@ -17,7 +17,7 @@ pub(in crate::store::repo) const FROM: &str =
 columns! {
     Recordset in "recordsets" as "r", versioned "recordset";
     fixed { name, kind, version, created_at, updated_at }
-    mutable { project_id, ttl, description, records, managed, generation, change }
+    mutable { project_id, ttl, description, records, managed, source, generation, change }
     inserted(set) { zone_id = set.zone_id, name_key = set.name.key() }
     given { zone_id: ZoneId, zone_name: Name, action: Action, status: Status }
 }

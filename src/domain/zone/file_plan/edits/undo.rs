@@ -10,12 +10,11 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::Finding;
 use crate::domain::suggestion::suggest;
 use crate::domain::zone::activity::Change;
-use crate::domain::zone::alias;
 use crate::domain::zone::check::Remark;
 use crate::domain::zone::delta::RrSet;
 use crate::domain::zone::edit_id::EditId;
 use crate::domain::zone::history::{Author, ChangedSet};
-use crate::domain::zone::ownership::{Editor, Operation, Verdict};
+use crate::domain::zone::ownership::{Editor, Manager, Operation, Verdict};
 use crate::domain::zone::recordset::Recordset;
 
 /// A request to undo a change.
@@ -83,7 +82,8 @@ fn reverse<'a>(current: &'a Current, change: &Change) -> Result<Plan<'a>, Findin
     for changed in &change.sets {
         let ChangedSet { name, kind, before, after } = changed;
         // The addresses of an alias go with the ALIAS, which the same undo deletes.
-        if let Some(set) = stored(changed).filter(|set| set.managed && !alias::is_derived(set))
+        if let Some(set) =
+            stored(changed).filter(|set| matches!(Manager::of(set), Manager::Pool | Manager::Other))
             && let Verdict::Refuse(why) = owner.decide(set, Operation::Create { has_records: true })
         {
             return Err(refusal(&format!("the service manages {name} {kind} now: {}", why.explanation())));

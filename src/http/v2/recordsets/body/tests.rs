@@ -7,6 +7,7 @@ use crate::domain::ids::{ProjectId, RecordsetId};
 use crate::domain::time::Timestamp;
 use crate::domain::violation::PathElement;
 use crate::domain::zone::generation::Generation;
+use crate::domain::zone::recordset::Source;
 use crate::domain::zone::status::{Action, Status};
 
 fn object(value: &Value) -> Object {
@@ -69,6 +70,7 @@ fn recordset(kind: RecordType, records: &[&str]) -> Recordset {
         description: Some("d".into()),
         records: records.iter().map(|record| (*record).to_owned()).collect(),
         managed: false,
+        source: Source::default(),
         generation: Generation::FIRST,
         change: Action::Create,
         action: Action::None,
