@@ -21,6 +21,7 @@ use crate::support::events::{
     enveloped, floating_ip_deleted, floating_ip_deletion_requested, floating_ip_updated, instance_created,
     instance_deleted,
 };
+use crate::support::zones::apply_pools;
 
 /// A world whose handlers both write to `vm.example.`.
 struct Cloud {
@@ -106,6 +107,20 @@ fn name_below_a_dname_is_a_conflict() {
         let problems = cloud.problems(&instance_created("a", "web", &["10.0.0.1"])).await?;
         assert!(problems.contains("below the DNAME record at vm.example."), "{problems}");
         assert_eq!(cloud.records().await?, [""; 0]);
+        Ok(())
+    });
+}
+
+#[test]
+fn address_of_a_name_server_is_a_conflict() {
+    run(async {
+        let cloud = Cloud::start().await?;
+        let pool = json!([{"name": "default", "ns_records": [{"hostname": "ns1.vm.example."}],
+            "attributes": {"ns_addresses_1": "ns1.vm.example. 192.0.2.1"}}]);
+        apply_pools(&cloud.world, &pool.to_string()).await?;
+        let problems = cloud.problems(&instance_created("a", "ns1", &["10.0.0.1"])).await?;
+        assert!(problems.contains("belongs to a name server of the pool"), "{problems}");
+        assert_eq!(cloud.records().await?, ["ns1 192.0.2.1"]);
         Ok(())
     });
 }
