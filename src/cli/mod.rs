@@ -271,6 +271,5 @@ fn read(path: &Path) -> anyhow::Result<String> {
 /// Like [`read`], for a file that an editor on Windows may have saved: with a byte-order mark, or as UTF-16.
 fn read_text(path: &Path) -> anyhow::Result<String> {
     let read = || decode(std::fs::read(path)?).map_err(|finding| anyhow::anyhow!(finding.to_string()));
-    let text = read().with_context(|| format!("failed to read {}", path.display()))?;
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
+    read().with_context(|| format!("failed to read {}", path.display()))
 }

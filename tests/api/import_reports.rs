@@ -63,6 +63,7 @@ fn encodings_and_large_files_are_imported(wire: &Wire) {
                 format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect(),
                 "\\195\\169",
             ),
+            ("marked.example.", format!("\u{feff}{text}").into_bytes(), "\\195\\169"),
             ("latin1.example.", text.chars().map(|c| u8::try_from(c).unwrap()).collect(), "\\233"),
             ("large.example.", padded.into_bytes(), "\\195\\169"),
         ] {
@@ -71,6 +72,10 @@ fn encodings_and_large_files_are_imported(wire: &Wire) {
             let sets = rig.member().get(&format!("/v2/recordsets?name=t.{name}")).await;
             assert_eq!(sets.body["recordsets"][0]["records"], json!([format!("\"{expected}\"")]));
         }
+        let unmarked: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let reply = rig.member().upload("POST", IMPORTS, "text/dns", &unmarked).await;
+        assert!(reply.body["message"].as_str().unwrap().contains("UTF-16 without a byte order mark"));
+        reply.refused(400, "bad_request");
         let binary = [vec![b';'; 2 << 20], vec![0]].concat();
         rig.member().upload("POST", IMPORTS, "text/dns", &binary).await.refused(400, "bad_request");
         let mut tx = rig.store.begin(Mode::Read).await.unwrap();

@@ -1,27 +1,25 @@
-//! Decodes the bytes of a zone file: UTF-8, UTF-16, or an 8-bit encoding such as Latin-1.
+//! Decodes the bytes of a zone file. It is UTF-16 if a byte order mark says so, and otherwise octets, as in BIND.
 //!
-//! Invariants: line numbers are preserved; in an 8-bit file every octet keeps its value, as it does in BIND; the result
+//! Invariants: line numbers are preserved; unless the file is UTF-16, every octet keeps its value; the result
 //! is at most 1.5 times as long as the input, plus a constant.
+
+use encoding_rs::{DecoderResult, Encoding, UTF_8};
 
 use super::report::Finding;
 
 /// Bytes by which escapes may lengthen a file beyond half its size.
 const SLACK: usize = 1 << 20;
+const NUL_CHARACTER: &str = "the file contains a NUL character, as binary files and UTF-16 without a byte order mark do; save it as UTF-8";
 
-/// Returns the reader of code units if a file that begins with `start` is UTF-16: it has a byte order mark, or begins
-/// with two ASCII characters.
-fn utf16_order(start: &[u8]) -> Option<fn([u8; 2]) -> u16> {
-    match start {
-        [0xff, 0xfe, ..] | [1..=127, 0, 1..=127, 0, ..] => Some(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=127, 0, 1..=127, ..] => Some(u16::from_be_bytes),
-        _ => None,
-    }
+/// Returns the encoding of a file that begins with `start`, and the length of its byte order mark.
+fn encoding_of(start: &[u8]) -> (&'static Encoding, usize) {
+    Encoding::for_bom(start).unwrap_or((UTF_8, 0))
 }
 
-/// Returns true if a file that begins with these four or more bytes is UTF-16.
+/// Returns true if a file that begins with `start` is UTF-16.
 #[must_use]
 pub fn is_utf16(start: &[u8]) -> bool {
-    utf16_order(start).is_some()
+    encoding_of(start).0 != UTF_8
 }
 
 /// Returns true if [`decode`] makes a converted copy of the file.
@@ -29,8 +27,13 @@ pub(crate) fn needs_conversion(bytes: &[u8]) -> bool {
     is_utf16(bytes) || str::from_utf8(bytes).is_err()
 }
 
+/// The error for a file that begins with `start`, has a NUL octet, and is not UTF-16.
+pub(crate) fn explain_nul(start: &[u8]) -> &'static str {
+    binary_format(start).unwrap_or(NUL_CHARACTER)
+}
+
 /// Says what to do about a file that begins with `start`, if it is in one of BIND's binary formats.
-pub(crate) fn binary_format(start: &[u8]) -> Option<&'static str> {
+fn binary_format(start: &[u8]) -> Option<&'static str> {
     match start {
         [0, 0, 0, 2, 0, 0, 0, 0 | 1, ..] => Some(
             "the file is in BIND's raw format; take the zone from the running server with `ordain zone import --from \
@@ -44,20 +47,23 @@ pub(crate) fn binary_format(start: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// Converts a file to text. Valid UTF-8 is not copied.
+/// Converts a file to text without a byte order mark. Valid UTF-8 is not copied.
 ///
 /// # Errors
 /// Fails if the bytes are not text.
-pub fn decode(bytes: Vec<u8>) -> Result<String, Finding> {
+pub fn decode(mut bytes: Vec<u8>) -> Result<String, Finding> {
     if let Some(message) = binary_format(&bytes) {
         return Err(Finding { line: None, message: message.into() });
     }
-    let mut text = match utf16_order(&bytes) {
-        Some(unit) => from_utf16(&bytes, unit)?,
-        None => String::from_utf8(bytes).or_else(|error| escape_octets(error.as_bytes()))?,
+    let (encoding, mark_length) = encoding_of(&bytes);
+    bytes.drain(..mark_length);
+    let mut text = if encoding == UTF_8 {
+        String::from_utf8(bytes).or_else(|error| escape_octets(error.as_bytes()))?
+    } else {
+        convert(&bytes, encoding)?
     };
     if let Some((before, _)) = text.split_once('\0') {
-        return Err(after(before, "the file contains a NUL character"));
+        return Err(after(before, NUL_CHARACTER));
     }
     // DOS tools end a file with Ctrl-Z.
     if text.ends_with('\u{1a}') {
@@ -66,18 +72,16 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, Finding> {
     Ok(text)
 }
 
-fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, Finding> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let chars = || char::decode_utf16(pairs.iter().copied().map(unit));
-    let mut text = String::with_capacity(chars().map(|c| c.map_or(0, char::len_utf8)).sum());
-    for c in chars() {
-        text.push(c.map_err(|_| after(&text, "the file is not valid UTF-16"))?);
+fn convert(bytes: &[u8], encoding: &'static Encoding) -> Result<String, Finding> {
+    let mut decoder = encoding.new_decoder_without_bom_handling();
+    let capacity = decoder.max_utf8_buffer_length_without_replacement(bytes.len());
+    let mut text = String::with_capacity(capacity.unwrap_or_default());
+    let (result, _) = decoder.decode_to_string_without_replacement(bytes, &mut text, true);
+    if result != DecoderResult::InputEmpty {
+        return Err(after(&text, "the file is not valid UTF-16"));
     }
-    if rest.is_empty() {
-        Ok(text)
-    } else {
-        Err(after(&text, "the file ends in the middle of a UTF-16 character"))
-    }
+    text.shrink_to_fit();
+    Ok(text)
 }
 
 /// Rewrites the octets that are not UTF-8 as `\DDD`.
@@ -109,14 +113,36 @@ fn after(text: &str, message: &str) -> Finding {
 mod tests {
     use super::*;
 
+    const TEXT: &str = "a TXT \"ü𝄞\"\r\n";
+
+    fn utf16(text: &str) -> [Vec<u8>; 2] {
+        [u16::to_le_bytes, u16::to_be_bytes].map(|order| text.encode_utf16().flat_map(order).collect())
+    }
+
     #[test]
-    fn utf16_is_recognised_with_and_without_a_mark() {
-        for text in ["\u{feff}a TXT \"ü𝄞\"\r\n", "a TXT \"ü𝄞\"\r\n"] {
-            for order in [u16::to_le_bytes, u16::to_be_bytes] {
-                assert_eq!(decode(text.encode_utf16().flat_map(order).collect()).unwrap(), text);
-            }
+    fn byte_order_mark_names_the_encoding_and_is_removed() {
+        let marked = format!("\u{feff}{TEXT}");
+        for file in utf16(&marked).into_iter().chain([marked.into_bytes(), TEXT.into()]) {
+            assert_eq!(decode(file).unwrap(), TEXT);
         }
-        assert_eq!(decode(b"\xff\xfea\0\n\0\0\xd8".to_vec()).unwrap_err().line, Some(2));
+        assert_eq!(decode(b"\xef\xbb\xbfa TXT \xfc".to_vec()).unwrap(), "a TXT \\252");
+    }
+
+    #[test]
+    fn broken_utf16_is_refused_with_its_line() {
+        for file in [&b"\xff\xfea\0\n\0\0\xd8"[..], b"\xff\xfea\0\n\0\0\xdc\n\0", b"\xfe\xff\0a\0\n\0"] {
+            let error = decode(file.to_vec()).unwrap_err();
+            assert_eq!((error.line, error.message.as_str()), (Some(2), "the file is not valid UTF-16"));
+        }
+    }
+
+    #[test]
+    fn utf16_without_a_mark_is_refused_with_the_cause() {
+        for file in utf16(TEXT) {
+            assert!(!is_utf16(&file));
+            assert_eq!(explain_nul(&file), NUL_CHARACTER);
+            assert_eq!(decode(file).unwrap_err().message, NUL_CHARACTER);
+        }
     }
 
     #[test]

@@ -68,7 +68,6 @@ impl Joined {
     /// before its first record or `$INCLUDE`. A later `$ORIGIN` is only for a part of the zone.
     #[must_use]
     pub fn naming_part(text: &str) -> &str {
-        let text = text.trim_start_matches('\u{feff}');
         let (mut lexer, mut fields, mut end) = (Lexer::in_file(text, 0, 1), Vec::new(), None);
         loop {
             let entry = match lexer.next_entry(&mut fields) {
@@ -136,7 +135,7 @@ impl Joined {
         open: &mut Vec<PathBuf>,
         read: &mut Read<'_>,
     ) -> Result<(), String> {
-        let (text, file) = (text.trim_start_matches('\u{feff}'), self.files.len());
+        let file = self.files.len();
         self.files.push(path.to_owned());
         open.push(path.to_owned());
         let (mut lexer, mut fields) = (Lexer::in_file(text, 0, 1), Vec::new());
@@ -253,7 +252,7 @@ mod tests {
     fn join(main: &str) -> Result<Joined, String> {
         let mut read = |name: &str, _: &Path| {
             let text = match name {
-                "hosts" => "\u{feff}a A 192.0.2.1\r\n$ORIGIN deep\r\nb A 192.0.2.2",
+                "hosts" => "a A 192.0.2.1\r\n$ORIGIN deep\r\nb A 192.0.2.2",
                 "nested" => "\n$include \"hosts\" lab\n",
                 "ownerless" => " MX 10 mail\n$ORIGIN z.example\n",
                 "ttl" => "$TTL 1\n",

@@ -30,8 +30,8 @@ use super::name::Name;
 use super::rdata::{RData, Soa};
 use super::ttl::Ttl;
 
-pub(crate) use self::encoding::{binary_format, needs_conversion};
 pub use self::encoding::{decode, is_utf16};
+pub(crate) use self::encoding::{explain_nul, needs_conversion};
 pub use self::error::{Problem, ZoneFileError};
 pub use self::joined::Joined;
 pub(crate) use self::lexer::{ALIAS_COMMENT, split_record};

@@ -10,7 +10,7 @@ use crate::actors::central::api::imports::{AddImportPart, DiscardUpload, StartIm
 use crate::actors::central::api::parent::ForceImport;
 use crate::actors::central::api::signing::StartSignedImport;
 use crate::domain::dns::name::Name;
-use crate::domain::dns::zonefile::{binary_format, is_utf16};
+use crate::domain::dns::zonefile::{explain_nul, is_utf16};
 use crate::domain::dnssec::move_in::Choices;
 use crate::domain::ids::TaskId;
 use crate::domain::zone::task::Task;
@@ -75,9 +75,7 @@ impl<'c> Upload<'c> {
         self.parts += 1;
         self.is_utf16 |= part == 0 && is_utf16(&bytes);
         if !self.is_utf16 && bytes.contains(&0) {
-            return Err(ApiError::bad_request(
-                binary_format(&bytes).unwrap_or("the zone file contains a NUL character and is not UTF-16"),
-            ));
+            return Err(ApiError::bad_request(explain_nul(&bytes)));
         }
         Ok(AddImportPart { id: self.id, part, bytes })
     }
