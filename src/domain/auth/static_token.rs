@@ -7,6 +7,7 @@ use std::fmt;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -79,7 +80,7 @@ impl TokenHash {
     #[must_use]
     pub fn of(token: &str) -> Self {
         let hash = Sha256::new().chain_update("ordain static token 1\0").chain_update(token).finalize();
-        Self(hash.iter().map(|byte| format!("{byte:02x}")).collect())
+        Self(HEXLOWER.encode(&hash))
     }
 
     #[must_use]

@@ -3,8 +3,9 @@
 //! Invariants: a key covers the task, the shards and their tokens, the assignment epoch and a run number unique to the
 //! lease holder. It is recorded in the same transaction as the run's effect.
 
-use std::fmt::{self, Write as _};
+use std::fmt;
 
+use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -24,13 +25,8 @@ impl Tick {
                 shards.update(part.to_be_bytes());
             }
         }
-        let mut name = format!("tick/{task}/{epoch}/");
-        for byte in shards.finalize().iter().take(8) {
-            // Writing to a string cannot fail.
-            let _ = write!(name, "{byte:02x}");
-        }
-        let _ = write!(name, "/{number}");
-        Self(name)
+        let digest = HEXLOWER.encode(shards.finalize().get(..8).unwrap_or_default());
+        Self(format!("tick/{task}/{epoch}/{digest}/{number}"))
     }
 
     #[must_use]

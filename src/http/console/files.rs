@@ -8,6 +8,7 @@ use actix_web::http::header::{
     IF_NONE_MATCH, LOCATION, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
 };
 use actix_web::{HttpRequest, HttpResponse, web};
+use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 
 use crate::http::Api;
@@ -110,7 +111,7 @@ pub(super) async fn serve(request: HttpRequest, api: web::Data<Api>) -> HttpResp
     let Some((_, content)) = FILES.iter().find(|(one, _)| *one == name) else {
         return not_found_page().await;
     };
-    let digest: String = Sha256::digest(content).iter().take(16).map(|byte| format!("{byte:02x}")).collect();
+    let digest = HEXLOWER.encode(Sha256::digest(content).get(..16).unwrap_or_default());
     let tag = format!("\"{digest}\"");
     let cached = request.headers().get(IF_NONE_MATCH).and_then(|value| value.to_str().ok());
     let is_cached = cached.is_some_and(|tags| tags.contains(&tag));

@@ -18,6 +18,7 @@ use actix_web::http::header::{
     CACHE_CONTROL, CONTENT_TYPE, ETAG, EntityTag, HeaderValue, IF_NONE_MATCH, VARY,
 };
 use actix_web::{HttpRequest, HttpResponse, web};
+use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
@@ -80,7 +81,7 @@ async fn serve(request: HttpRequest, api: web::Data<Api>) -> HttpResponse {
     }
     let base = api.link_base(&request);
     let text = api.document.text(&base, || api.tables(), api.doc_options());
-    let digest: String = Sha256::digest(&text).iter().take(16).map(|byte| format!("{byte:02x}")).collect();
+    let digest = HEXLOWER.encode(Sha256::digest(&text).get(..16).unwrap_or_default());
     let tag = EntityTag::new_strong(digest).to_string();
     let known = request.headers().get(IF_NONE_MATCH).and_then(|value| value.to_str().ok());
     let known = known.is_some_and(|known| known.split(',').any(|one| one.trim() == "*" || one.trim() == tag));
