@@ -3,6 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use subtle::ConstantTimeEq as _;
 
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
@@ -56,8 +57,7 @@ impl TransferKey {
     /// Compares with `text`, in constant time for inputs of equal length.
     #[must_use]
     pub fn is(&self, text: &str) -> bool {
-        let (own, given) = (self.0.as_bytes(), text.as_bytes());
-        own.len() == given.len() && own.iter().zip(given).fold(0, |all, (a, b)| all | (a ^ b)) == 0
+        self.0.as_bytes().ct_eq(text.as_bytes()).into()
     }
 }
 

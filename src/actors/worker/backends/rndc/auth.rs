@@ -11,6 +11,7 @@ use std::str::FromStr;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, Mac};
+use subtle::ConstantTimeEq as _;
 use thiserror::Error;
 
 const MD5_WIDTH: usize = 22;
@@ -135,9 +136,7 @@ impl Key {
 
     /// Returns true if `field` is this key's signature of `data`.
     pub(super) fn verifies(&self, data: &[u8], field: &[u8]) -> bool {
-        let expected = self.signature(data);
-        expected.len() == field.len()
-            && expected.iter().zip(field).fold(0, |diff, (a, b)| diff | (a ^ b)) == 0
+        self.signature(data).as_slice().ct_eq(field).into()
     }
 
     fn digest(&self, data: &[u8]) -> Vec<u8> {
