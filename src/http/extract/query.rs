@@ -8,8 +8,6 @@ use std::collections::HashSet;
 use std::fmt;
 use std::hash::Hash;
 
-use percent_encoding::percent_decode_str;
-
 use crate::domain::url;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -20,15 +18,7 @@ pub(crate) struct Query {
 impl Query {
     /// Parses `a=1&b=2`. Empty parts are skipped, and a part without `=` has an empty value.
     pub(crate) fn parse(text: &str) -> Self {
-        let pairs = text
-            .split('&')
-            .filter(|part| !part.is_empty())
-            .map(|part| {
-                let (name, value) = part.split_once('=').unwrap_or((part, ""));
-                (decode(name), decode(value))
-            })
-            .collect();
-        Self { pairs }
+        Self { pairs: form_urlencoded::parse(text.as_bytes()).into_owned().collect() }
     }
 
     /// Returns the first value of `name`.
@@ -106,10 +96,6 @@ impl fmt::Display for Encoded<'_> {
 
 fn encode(text: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     url::encode(text).try_for_each(|part| f.write_str(if part == "%20" { "+" } else { part }))
-}
-
-fn decode(text: &str) -> String {
-    percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned()
 }
 
 #[cfg(test)]
