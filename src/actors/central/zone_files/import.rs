@@ -111,6 +111,18 @@ fn decode_within(bytes: Vec<u8>, quotas: &Quotas) -> Result<String, Finding> {
     decode(bytes)
 }
 
+/// Adds the reason why `zone` may not be created. `line` is where the file names it.
+fn report_refusal(report: &mut Report, fault: &Fault, zone: &Name, line: Option<u32>) {
+    let cause = message(fault);
+    match fault.kind.as_ref() {
+        "invalid_zone_name" => {
+            report.errors.add(line, format!("the zone's name {zone} is not allowed: {cause}"));
+        }
+        "illegal_child" | "illegal_parent" => report.errors.add(line, cause),
+        _ => report.errors.add(None, cause),
+    }
+}
+
 impl CentralService {
     /// Runs an import that this instance has claimed. On failure, `report` holds what was found.
     pub(crate) async fn import(
@@ -133,17 +145,7 @@ impl CentralService {
         let project = caller.project.clone().ok_or_else(refusals::missing_project)?;
         let bytes =
             if parts == 0 { zonefile.into_bytes() } else { self.uploaded(held.task.id, parts).await? };
-        let allowed = Arc::clone(&self.zones);
-        let quotas =
-            self.store.read(|tx| Box::pin(quotas::effective(tx, &project, self.limits().quotas))).await?;
-        let named = run_blocking(move |_| {
-            let text = decode_within(bytes, &quotas)?;
-            Apex::find_allowing(&text, name.as_ref(), |name| allowed.lists(name)).map(|apex| (text, apex))
-        });
-        let (text, apex) = named.await?.map_err(|Finding { line, message }| {
-            report.errors.add(line, message);
-            refused()
-        })?;
+        let (text, apex) = self.find_apex(&project, bytes, name, report).await?;
         self.allow_imported_zone(&caller, apex.name()).await?;
         let mut request = CreateZone {
             name: apex.name().clone(),
@@ -170,18 +172,7 @@ impl CentralService {
         };
         let (file, signing);
         (file, signing, *report) = run_blocking(check).await?;
-        let admitted = admitted.inspect_err(|fault| {
-            let cause = message(fault);
-            match fault.kind.as_ref() {
-                "invalid_zone_name" => {
-                    report
-                        .errors
-                        .add(line, format!("the zone's name {} is not allowed: {cause}", request.name));
-                }
-                "illegal_child" | "illegal_parent" => report.errors.add(line, cause),
-                _ => report.errors.add(None, cause),
-            }
-        })?;
+        let admitted = admitted.inspect_err(|fault| report_refusal(report, fault, &request.name, line))?;
         let file = file.ok_or_else(refused)?;
         if let Some(line) = file.aliases().first_line.filter(|_| !self.alias.is_enabled()) {
             report.errors.add(Some(line), AliasError::SwitchedOff.to_string());
@@ -226,6 +217,27 @@ impl CentralService {
             self.ask_parent(&cx.detached(2 * parent_check::MAX_WAIT), &new.request.name, force).await?;
         new.now = self.clock.now();
         self.complete_import(&cx, held, &new, &addresses, report).await
+    }
+
+    /// Decodes the file and finds its zone. `name` is the zone's name, if the request gives it.
+    async fn find_apex(
+        &self,
+        project: &ProjectId,
+        bytes: Vec<u8>,
+        name: Option<Name>,
+        report: &mut Report,
+    ) -> Result<(String, Apex), Fault> {
+        let allowed = Arc::clone(&self.zones);
+        let quotas =
+            self.store.read(|tx| Box::pin(quotas::effective(tx, project, self.limits().quotas))).await?;
+        let named = run_blocking(move |_| {
+            let text = decode_within(bytes, &quotas)?;
+            Apex::find_allowing(&text, name.as_ref(), |name| allowed.lists(name)).map(|apex| (text, apex))
+        });
+        named.await?.map_err(|Finding { line, message }| {
+            report.errors.add(line, message);
+            refused()
+        })
     }
 
     /// Fails unless the rule `create_zone` allows the zone. A job is no message handler, so it asks a policy server
