@@ -107,24 +107,11 @@ pub(crate) async fn push(
             Some(_turn) => bound.within(limit, call).await.unwrap_or_else(|| late("no answer within")),
             None => late("busy with other zones for"),
         };
-        let error = match result {
-            Ok(()) => {
-                *bound.succeeded_at.lock() = Some(Instant::now());
-                if adds {
-                    bound.remember(zone.id);
-                } else {
-                    bound.forget(zone.id);
-                }
-                return Ok(());
-            }
-            Err(error) => error,
+        let Err(error) = result else {
+            record_success(&bound, &zone, adds);
+            return Ok(());
         };
-        let error = match (error, &objection) {
-            (BackendError::Conflict { name, .. }, Some(reason)) => {
-                BackendError::Conflict { name, reason: reason.clone() }
-            }
-            (error, _) => error,
-        };
+        let error = with_objection(error, objection.as_deref());
         if matches!(error, BackendError::Conflict { .. })
             && plan.adoption != Adoption::Any
             && objection.is_none()
@@ -135,18 +122,41 @@ pub(crate) async fn push(
             plan.adoption = Adoption::Any;
             continue;
         }
-        // Warn only once: an unreachable server is retried many times for every zone.
-        if attempt == 1 {
-            tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "failed to update pool target");
-        } else {
-            tracing::debug!(zone_id = %zone.id, target_id = %bound.target.id, attempt, %error, "pool target retry failed");
-        }
+        log_failure(&bound, &zone, attempt, &error);
         if !error.is_retryable() {
             return Err(error);
         }
         *last_error.lock() = Some(error);
         attempt = attempt.saturating_add(1);
         sleep(jitter(backoff.next_delay())).await;
+    }
+}
+
+fn record_success(bound: &BoundTarget, zone: &ZoneSpec, was_added: bool) {
+    *bound.succeeded_at.lock() = Some(Instant::now());
+    if was_added {
+        bound.remember(zone.id);
+    } else {
+        bound.forget(zone.id);
+    }
+}
+
+/// Gives a conflict the objection to the takeover as its reason.
+fn with_objection(error: BackendError, objection: Option<&str>) -> BackendError {
+    match (error, objection) {
+        (BackendError::Conflict { name, .. }, Some(reason)) => {
+            BackendError::Conflict { name, reason: reason.to_owned() }
+        }
+        (error, _) => error,
+    }
+}
+
+fn log_failure(bound: &BoundTarget, zone: &ZoneSpec, attempt: u32, error: &BackendError) {
+    // Warn only once: an unreachable server is retried many times for every zone.
+    if attempt == 1 {
+        tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "failed to update pool target");
+    } else {
+        tracing::debug!(zone_id = %zone.id, target_id = %bound.target.id, attempt, %error, "pool target retry failed");
     }
 }
 
