@@ -24,7 +24,7 @@ use super::shared_warnings::SharedWarnings;
 use super::source::{Source, SourceOptions};
 use super::together::{DryRun, Together};
 use crate::cli::client::api::refusal::Refusal;
-use crate::cli::client::api::resources::Applied;
+use crate::cli::client::api::resources::{Applied, AppliedChange};
 use crate::cli::client::edits::plan::Plan;
 use crate::cli::client::output::{items, printable, table, text};
 use crate::cli::client::{Changing, Client, names, path, print_note};
@@ -253,55 +253,18 @@ impl<'a> Run<'a> {
             if dry_run {
                 return Ok(("PLANNED", format!("a new zone: {}", plan.summary.describe())));
             }
-            let task = files::import(self.client, &local, Some(name), &Map::new(), false).await?;
-            self.show_further(&local, local.remarks_in(task.findings(), rules).warnings);
-            ensure!(task.is_complete(), "{}", local.localized(task.message()));
-            let hidden = files::hidden_in_parent(self.client, &task, &self.request.reading).await;
-            self.show_further(&local, hidden);
-            self.ensure_no_warnings("the zone was created")?;
-            if self.wait {
-                files::until_imported(self.client, &task).await?;
-            }
-            return Ok((
-                "CREATED",
-                if self.client.json { task.message().to_owned() } else { files::imported(&task) },
-            ));
+            return Ok(("CREATED", self.create_zone(&local, name, rules).await?));
         };
         let zone = path("/zones", id);
         let mut written = Vec::new();
-        if let Some(mut body) = plan.changeset.clone() {
+        if let Some(body) = plan.changeset.clone() {
             ensure!(
                 force || !plan.mass_deletion,
                 "the plan deletes {} recordsets, a large part of the zone; check that the file is complete, then use \
                  --ignore, --no-delete or --force",
                 plan.summary.delete
             );
-            // Only the server knows some warnings, so a dry run must find them before anything is changed.
-            let checks_first = self.request.reading.fails(1) && !dry_run;
-            let mut notes = Vec::new();
-            for dry_run in checks_first.then_some(true).into_iter().chain([dry_run]) {
-                body.insert("dry_run".into(), dry_run.into());
-                let sent = self
-                    .client
-                    .call::<Applied>(Method::POST, &format!("{zone}/changesets"), Some(body.clone().into()))
-                    .await;
-                let done = sent.map_err(|error| locate(error, &plan, &local))?;
-                written.clone_from(&done.changes);
-                for note in done.notes.iter().filter(|_| !self.is_rehearsal) {
-                    if self.request.reading.shows(&note.message) && !notes.contains(&note.message) {
-                        notes.push(note.message.clone());
-                        print_note(note);
-                    }
-                }
-                let warnings = done.warnings.iter().map(|warning| warning.message.clone());
-                let warnings = warnings.filter(|text| self.request.reading.shows(text)).collect();
-                self.show_further(&local, warnings);
-                self.ensure_no_warnings(if dry_run {
-                    "nothing was changed"
-                } else {
-                    "the zone was changed"
-                })?;
-            }
+            written = self.send_changeset(&zone, body, &plan, &local, dry_run).await?;
         }
         // The command also waits if nothing differed, because the change of an earlier run may not have reached the
         // name servers yet.
@@ -314,6 +277,59 @@ impl<'a> Run<'a> {
             (false, false) => "APPLIED",
         };
         Ok((status, plan.summary.describe()))
+    }
+
+    /// Imports the file of a zone that does not exist yet, and returns the message.
+    async fn create_zone(
+        &mut self,
+        local: &LocalZone<'_>,
+        name: &str,
+        rules: Rules,
+    ) -> anyhow::Result<String> {
+        let task = files::import(self.client, local, Some(name), &Map::new(), false).await?;
+        self.show_further(local, local.remarks_in(task.findings(), rules).warnings);
+        ensure!(task.is_complete(), "{}", local.localized(task.message()));
+        let hidden = files::hidden_in_parent(self.client, &task, &self.request.reading).await;
+        self.show_further(local, hidden);
+        self.ensure_no_warnings("the zone was created")?;
+        if self.wait {
+            files::until_imported(self.client, &task).await?;
+        }
+        Ok(if self.client.json { task.message().to_owned() } else { files::imported(&task) })
+    }
+
+    /// Sends the change set of a plan to the zone at the path `zone`, and prints its notes and warnings.
+    async fn send_changeset(
+        &mut self,
+        zone: &str,
+        mut body: Map<String, Value>,
+        plan: &Plan,
+        local: &LocalZone<'_>,
+        dry_run: bool,
+    ) -> anyhow::Result<Vec<AppliedChange>> {
+        // Only the server knows some warnings, so a dry run must find them before anything is changed.
+        let checks_first = self.request.reading.fails(1) && !dry_run;
+        let (mut written, mut notes) = (Vec::new(), Vec::new());
+        for dry_run in checks_first.then_some(true).into_iter().chain([dry_run]) {
+            body.insert("dry_run".into(), dry_run.into());
+            let sent = self
+                .client
+                .call::<Applied>(Method::POST, &format!("{zone}/changesets"), Some(body.clone().into()))
+                .await;
+            let done = sent.map_err(|error| locate(error, plan, local))?;
+            written.clone_from(&done.changes);
+            for note in done.notes.iter().filter(|_| !self.is_rehearsal) {
+                if self.request.reading.shows(&note.message) && !notes.contains(&note.message) {
+                    notes.push(note.message.clone());
+                    print_note(note);
+                }
+            }
+            let warnings = done.warnings.iter().map(|warning| warning.message.clone());
+            let warnings = warnings.filter(|text| self.request.reading.shows(text)).collect();
+            self.show_further(local, warnings);
+            self.ensure_no_warnings(if dry_run { "nothing was changed" } else { "the zone was changed" })?;
+        }
+        Ok(written)
     }
 
     /// The name of the zone that `--zone` gives.
