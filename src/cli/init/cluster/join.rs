@@ -12,7 +12,7 @@ use ordain::domain::auth::made_key::KeyFate;
 use ordain::domain::auth::static_token::SecretToken;
 use ordain::domain::suggestion::suggest;
 
-use super::hosts::Hosts;
+use super::hosts::{Host, Hosts};
 use super::join_file::{JoinFile, RENEW};
 use super::{UNCHANGED, check_listeners, host_token, is_set_up, settings_of};
 use crate::cli::config_file::ConfigFile;
@@ -28,17 +28,7 @@ pub(super) fn run(init: &Init, file: &Path) -> anyhow::Result<String> {
     let local = LocalAddresses::read()?;
     let own = join.hosts.own(init.own_name.as_ref(), |ip| local.has(ip))?;
     if is_set_up(&init.config)? {
-        let settings = settings_of(&init.config)?;
-        let id = run_in_system(host_setup::deployment_id(&settings))?;
-        ensure!(
-            id == join.deployment,
-            "{UNCHANGED}: this host is set up, and the join file is another cluster's"
-        );
-        ensure!(
-            settings.node.host == own.name(),
-            "{UNCHANGED}: this host is set up as {}",
-            settings.node.host
-        );
+        expect_same_host(&init.config, &join, own)?;
         return super::already_set_up(&init.config);
     }
     let folder = init.config.with_file_name("");
@@ -74,13 +64,7 @@ pub(super) fn run(init: &Init, file: &Path) -> anyhow::Result<String> {
     run_in_system(check(&settings, &join.deployment)).context(UNCHANGED)?;
     check_listeners(&settings)?;
     check_certificate(&settings)?;
-    let pool = PoolEditor::open(&settings)?;
-    let pools = match pool.file() {
-        Some(file) => read_pools(&read(file)?)?,
-        None => vec![pool.spec()?],
-    };
-    let mut ns_records = pools.iter().flat_map(|pool| pool.ns_records.iter().flatten());
-    let is_in_ns_records = ns_records.any(|ns| ns.hostname == own.server.name);
+    let is_in_ns_records = has_ns_record(&settings, own)?;
 
     let token = SecretToken::of(rand::random());
     let token_file = init.config.with_file_name("admin.token");
@@ -115,19 +99,46 @@ pub(super) fn run(init: &Init, file: &Path) -> anyhow::Result<String> {
         text += advice;
     }
     if !is_in_ns_records {
-        text += &format!(
-            "It is in no NS record yet. Once it runs, run this on each host in turn:\n  \
-             {} && systemctl restart ordain\n",
-            suggest(
-                "ordain cluster add-host {} --peer {}",
-                &[&String::from(own.server.clone()), &format!("{}={}", own.name(), own.raft)]
-            )
-        );
+        text += &how_to_add(own);
     }
     if !init.start {
         text += "If the cluster has run without this host, repeat this command after the start: it makes it a voter.\n";
     }
     Ok(text + "\n")
+}
+
+/// Fails unless this host, which is set up, is `own` in the join file's cluster.
+fn expect_same_host(config_file: &Path, join: &JoinFile, own: &Host) -> anyhow::Result<()> {
+    let settings = settings_of(config_file)?;
+    let id = run_in_system(host_setup::deployment_id(&settings))?;
+    ensure!(
+        id == join.deployment,
+        "{UNCHANGED}: this host is set up, and the join file is another cluster's"
+    );
+    ensure!(settings.node.host == own.name(), "{UNCHANGED}: this host is set up as {}", settings.node.host);
+    Ok(())
+}
+
+fn has_ns_record(settings: &Settings, own: &Host) -> anyhow::Result<bool> {
+    let pool = PoolEditor::open(settings)?;
+    let pools = match pool.file() {
+        Some(file) => read_pools(&read(file)?)?,
+        None => vec![pool.spec()?],
+    };
+    let mut ns_records = pools.iter().flat_map(|pool| pool.ns_records.iter().flatten());
+    Ok(ns_records.any(|ns| ns.hostname == own.server.name))
+}
+
+/// The advice for a host that is in no NS record.
+fn how_to_add(own: &Host) -> String {
+    format!(
+        "It is in no NS record yet. Once it runs, run this on each host in turn:\n  \
+         {} && systemctl restart ordain\n",
+        suggest(
+            "ordain cluster add-host {} --peer {}",
+            &[&String::from(own.server.clone()), &format!("{}={}", own.name(), own.raft)]
+        )
+    )
 }
 
 /// False for a file that the operator has provided already.
