@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
+use ordain::config::Config;
 use ordain::config::files::pool_file::PoolSpec;
 use ordain::deployment::open_store;
 use ordain::domain::dns::host_port::HostPort;
@@ -110,35 +111,18 @@ impl AddServer {
             let needs_restart = new_config.is_some() || !pool.is_changed();
             systemd::run(&[if needs_restart { "restart" } else { "reload-or-restart" }])?;
         }
-        let (host, dns) = (server.host(), host_port(code.dns));
-        let mut problems = 0;
-        if is_packaged || pool.file().is_none() {
+        let dns = host_port(code.dns);
+        let problems = if is_packaged || pool.file().is_none() {
+            let limit = Duration::from_secs(self.timeout.into());
             crate::cli::database_name::print(&config.database.url);
             run_in_system(async {
-                let (store, limit) = (open_store(config).await?, Duration::from_secs(self.timeout.into()));
-                await_zones(&store, config, &server, &dns, old_token, has_copies, limit).await?;
-                if has_copies {
-                    problems = report_unknown_zones(store, config).await?;
-                }
-                Ok(())
-            })?;
-        } else if has_copies {
-            run_in_system(async {
                 let store = open_store(config).await?;
-                if pool.is_changed() || !renew_copies(&store, config, &server, &dns).await? {
-                    return print_stdout(format_args!(
-                        "{host} already has zones, which may be outdated. Restart this server, and then run this \
-                         command again to replace them.\n"
-                    ));
-                }
-                problems = report_unknown_zones(store, config).await?;
-                Ok(())
-            })?;
+                await_zones(&store, config, &server, &dns, old_token, has_copies, limit).await?;
+                if has_copies { report_unknown_zones(store, config).await } else { Ok(0) }
+            })?
         } else {
-            print_stdout(format_args!(
-                "Restart this server. {host} then gets every zone, and after that its NS records.\n"
-            ))?;
-        }
+            advise_restart(config, &server, &dns, has_copies, pool.is_changed())?
+        };
         print_stdout(format_args!(
             "At the registrar, add this name server:\n{}",
             summary::registrar_line(&server)
@@ -146,10 +130,40 @@ impl AddServer {
         own_records::expect_current(&config_file, &settings, &[pool.spec()?])?;
         ensure!(
             problems == 0,
-            "{host} is in the pool, but may give wrong answers until the problems above are solved"
+            "{} is in the pool, but may give wrong answers until the problems above are solved",
+            server.host()
         );
         Ok(())
     }
+}
+
+/// Ends the command if it does not control the service: says whether a restart is needed, or else renews the new
+/// server's copies. Returns the number of problems with those.
+fn advise_restart(
+    config: &Config,
+    server: &NameServer,
+    dns: &HostPort,
+    has_copies: bool,
+    is_pool_changed: bool,
+) -> anyhow::Result<u64> {
+    let host = server.host();
+    if !has_copies {
+        print_stdout(format_args!(
+            "Restart this server. {host} then gets every zone, and after that its NS records.\n"
+        ))?;
+        return Ok(0);
+    }
+    run_in_system(async {
+        let store = open_store(config).await?;
+        if is_pool_changed || !renew_copies(&store, config, server, dns).await? {
+            print_stdout(format_args!(
+                "{host} already has zones, which may be outdated. Restart this server, and then run this \
+                 command again to replace them.\n"
+            ))?;
+            return Ok(0);
+        }
+        report_unknown_zones(store, config).await
+    })
 }
 
 /// Returns the address that the new server transfers from. A server of release 0.6.0 accepts only the IP address
