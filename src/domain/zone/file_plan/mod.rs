@@ -129,13 +129,46 @@ impl Difference<'_> {
     }
 }
 
-impl Plan<'_> {
+impl<'a> Plan<'a> {
     pub(crate) fn count(&self, step: Step) -> usize {
         self.counts.get(&step).copied().unwrap_or(0)
     }
 
     pub(crate) fn total(&self) -> usize {
         self.counts.values().sum()
+    }
+
+    /// Starts the plan with the deletions of the recordsets that the file lacks.
+    fn add_deletions(
+        &mut self,
+        current: &'a Current,
+        in_file: &InFile<'_>,
+        no_delete: bool,
+        is_in_scope: impl Fn(&Recordset) -> bool,
+    ) {
+        let mut in_scope = 0;
+        for set in current.sets.iter().filter(|set| is_users(set, &current.zone)) {
+            in_scope += usize::from(is_in_scope(set) && !set.records.is_empty());
+            // No file can show a recordset without records, so it goes only if it is in the way.
+            let is_surplus = !in_file.has(&set.name, set.kind)
+                && (!set.records.is_empty() || in_file.conflicts_with_cname(set));
+            if is_surplus && is_in_scope(set) && !no_delete {
+                self.differences.push(Difference {
+                    name: set.name.clone(),
+                    kind: set.kind,
+                    old: Some(set),
+                    new: None,
+                });
+            } else if is_surplus {
+                self.left_alone += 1;
+            }
+        }
+        self.differences
+            .sort_by(|one, other| (&one.name, one.kind.number()).cmp(&(&other.name, other.kind.number())));
+        let deleted = self.differences.len();
+        self.counts.insert(Step::Delete, deleted);
+        self.is_mass_deletion = deleted > 0 && !in_file.has_any
+            || in_scope >= MIN_GUARDED_SETS && deleted * 100 > in_scope * MAX_DELETED_PERCENT;
     }
 
     /// Counts a creation or a replacement, and returns its content if it is to be listed.
@@ -206,20 +239,8 @@ impl<'a> InFile<'a> {
 
 /// Plans the changes. Without a zone, they are what an import of the file would create.
 pub(crate) fn plan<'a>(file: &Import, current: Option<&'a Current>, options: &Options) -> Plan<'a> {
+    let Some(current) = current else { return plan_import(file, options.limits) };
     let mut plan = Plan::default();
-    let Some(current) = current else {
-        for set in file.located_sets() {
-            if let Some(new) = plan.add(Step::Create, options.limits, || content(&set, None, None)) {
-                plan.differences.push(Difference {
-                    name: set.name,
-                    kind: set.kind,
-                    old: None,
-                    new: Some(new),
-                });
-            }
-        }
-        return plan;
-    };
     let Current { zone, sets, .. } = current;
     apex::warn(file, zone, sets, &mut plan.warnings);
     let ignore: Vec<_> = options.ignore.iter().map(|pattern| pattern.within(&zone.name)).collect();
@@ -234,29 +255,7 @@ pub(crate) fn plan<'a>(file: &Import, current: Option<&'a Current>, options: &Op
     let is_in_scope = |set: &Recordset| !is_ignored(&set.name, set.kind) && !is_foreign(set);
 
     let in_file = InFile::read(file, current);
-    let mut in_scope = 0;
-    for set in sets.iter().filter(|set| is_users(set, zone)) {
-        in_scope += usize::from(is_in_scope(set) && !set.records.is_empty());
-        // No file can show a recordset without records, so it goes only if it is in the way.
-        let is_surplus = !in_file.has(&set.name, set.kind)
-            && (!set.records.is_empty() || in_file.conflicts_with_cname(set));
-        if is_surplus && is_in_scope(set) && !options.no_delete {
-            plan.differences.push(Difference {
-                name: set.name.clone(),
-                kind: set.kind,
-                old: Some(set),
-                new: None,
-            });
-        } else if is_surplus {
-            plan.left_alone += 1;
-        }
-    }
-    plan.differences
-        .sort_by(|one, other| (&one.name, one.kind.number()).cmp(&(&other.name, other.kind.number())));
-    let deleted = plan.differences.len();
-    plan.counts.insert(Step::Delete, deleted);
-    plan.is_mass_deletion = deleted > 0 && !in_file.has_any
-        || in_scope >= MIN_GUARDED_SETS && deleted * 100 > in_scope * MAX_DELETED_PERCENT;
+    plan.add_deletions(current, &in_file, options.no_delete, is_in_scope);
 
     // The addresses of a deleted ALIAS go with it, so the file's own are new.
     let former_aliases: HashSet<Name> = plan
@@ -304,6 +303,17 @@ pub(crate) fn plan<'a>(file: &Import, current: Option<&'a Current>, options: &Op
         }
     }
     plan.differences.append(&mut creations);
+    plan
+}
+
+/// What an import of the file would create.
+fn plan_import<'a>(file: &Import, limits: Option<Limits>) -> Plan<'a> {
+    let mut plan = Plan::default();
+    for set in file.located_sets() {
+        if let Some(new) = plan.add(Step::Create, limits, || content(&set, None, None)) {
+            plan.differences.push(Difference { name: set.name, kind: set.kind, old: None, new: Some(new) });
+        }
+    }
     plan
 }
 
