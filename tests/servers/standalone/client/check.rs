@@ -48,6 +48,25 @@ fn every_command_prints_every_warning_and_can_fail_on_them() {
 }
 
 #[test]
+fn included_files_are_decoded_like_the_main_file() {
+    let shell = Shell::new();
+    let write = |file: &str, bytes: &[u8]| std::fs::write(shell.folder.path().join(file), bytes).unwrap();
+    let utf16 = |text: &str| Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    write("example.org.zone", &utf16(&format!("\u{feff}{SOA}$INCLUDE latin1\r\n$INCLUDE marked\r\n")));
+    write("latin1", b"a TXT \"caf\xe9\" ; caf\xe9\r\n$GENERATE 1-1 g$ TXT \xe9$\r\n");
+    write("marked", "\u{feff}b TXT \"café\"\r\n".as_bytes());
+    shell.run(0, "zone import example.org.zone");
+    // The data as `named-compilezone` writes it.
+    let records = "a TXT \"caf\\233\"\ng1 TXT \"\\2331\"\nb TXT \"caf\\195\\169\"\n";
+    shell.write("example.org.zone", &format!("{SOA}{records}"));
+    shell.expect(0, "zone apply example.org.zone --exit-code", "3 unchanged");
+
+    write("marked", &utf16("b TXT \"café\"\r\n"));
+    shell.write("example.org.zone", &format!("{SOA}$INCLUDE marked\n"));
+    shell.expect(1, "zone apply example.org.zone", "UTF-16 without a byte order mark");
+}
+
+#[test]
 fn included_files_are_read_here_and_keep_their_lines() {
     let shell = Shell::new();
     shell.write("zones/example.org.zone", &format!("{SOA}$INCLUDE parts/hosts.zone lab\nwww A 192.0.2.1\n"));
