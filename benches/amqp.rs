@@ -17,7 +17,7 @@ use lapin::options::{
 };
 use lapin::types::{FieldTable, ShortString};
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties};
-use ordain::config::{AmqpConfig, BrokerUrl, Config};
+use ordain::config::{AmqpConfig, BrokerUrl, Settings};
 use ordain::transport::{
     Amqp, Cx, Executor, Fault, Handle, Host, HostConfig, QueueLimits, RetryPolicy, Service, ServiceRef,
     Transport,
@@ -156,7 +156,7 @@ async fn compare(url: &str, only: Option<&str>, callers: &[usize]) -> anyhow::Re
     let config = AmqpConfig {
         urls: vec![BrokerUrl::parse(url).context("invalid broker URL")?],
         exchange_prefix: String::from("bench"),
-        ..Config::default().transport.amqp
+        ..Settings::default().transport.amqp
     };
     // Separate connections for serving and calling, as two processes would have.
     let (serving, calling) = (Amqp::start(config.clone()).await?, Amqp::start(config).await?);

@@ -39,7 +39,7 @@ pub(crate) struct MasterRule {
 
 impl MasterGuard {
     pub(crate) fn new(settings: &Settings) -> Self {
-        let listed = settings.masters.allow_masters.clone();
+        let listed = settings.worker.xfr.allow_masters.clone();
         let mut blocks = match &listed {
             Some(_) => vec!["…"],
             None => OUTSIDE_MASTERS.to_vec(),

@@ -11,7 +11,7 @@ use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context as _, anyhow, ensure};
 use ordain::clock::Clock;
-use ordain::config::Config;
+use ordain::config::Settings;
 use ordain::deployment::read_pools;
 use rusqlite::{Connection, OpenFlags, params};
 use toml::{Table, Value};
@@ -34,7 +34,7 @@ pub(super) struct Archive {
 }
 
 impl Archive {
-    pub(super) fn collect(config_file: &Path, config: &Config) -> anyhow::Result<Self> {
+    pub(super) fn collect(config_file: &Path, config: &Settings) -> anyhow::Result<Self> {
         let text = with_keys(&super::read(config_file)?, &[])?;
         let mut named = BTreeSet::from_iter(config.pools_file.iter().chain(&config.policy.file).cloned());
         named_files(&parse(&text)?, &mut named);

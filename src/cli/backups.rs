@@ -103,7 +103,7 @@ impl Drill {
     pub(super) fn run(self) -> anyhow::Result<()> {
         // This does not call `load`, which would print the name of the configured database although a drill does not
         // open it.
-        let config = self.from.settings(Needs::DATABASE)?.config;
+        let config = self.from.settings(Needs::DATABASE)?;
         match self.backup.contains("://") {
             true => database_name::print_argument("backup", &self.backup),
             false => database_name::print_as("backup", &self.backup),

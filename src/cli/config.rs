@@ -2,8 +2,8 @@
 
 use clap::Subcommand;
 use ordain::actors::sink::Handlers;
+use ordain::config::Settings;
 use ordain::config::designate::Needs;
-use ordain::config::{Config, Settings};
 use ordain::deployment::former_defaults::{self, Checked};
 use ordain::deployment::{ServiceName, SinkOptions, check_certificate, check_files, doctor};
 
@@ -47,7 +47,7 @@ impl ConfigCommand {
             }
             Self::Show(from) => super::print_stdout(from.show()?),
             Self::Convert(from) => super::print_stdout(from.convert()?),
-            Self::Sample => super::print_stdout(Config::sample()),
+            Self::Sample => super::print_stdout(Settings::sample()),
         }
     }
 }
@@ -78,13 +78,13 @@ fn check(from: &Configured, services: Option<&[ServiceName]>) -> anyhow::Result<
     // The host need not have the certificates of other services.
     let (lacks, unset) = (|one| services.is_some_and(|all| !all.contains(&one)), Settings::default());
     if lacks(ServiceName::Api) {
-        settings.api_tls = unset.api_tls;
+        settings.api.tls = unset.api.tls;
     }
     if lacks(ServiceName::Mdns) {
-        settings.mdns_tls = unset.mdns_tls;
+        settings.mdns.tls = unset.mdns.tls;
     }
     if lacks(ServiceName::Worker) {
-        settings.masters = unset.masters;
+        settings.worker.xfr = unset.worker.xfr;
     }
     check_certificate(&settings).map_err(InvalidConfigFile)?;
     if !lacks(ServiceName::Sink) {

@@ -13,7 +13,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use ordain::config::designate::{Files, Input, Loaded, Needs};
 use ordain::config::load::{ConfigError, Sources};
-use ordain::config::{Config, DatabaseUrl, Settings, ValidationError};
+use ordain::config::{DatabaseUrl, Settings, ValidationError};
 use ordain::deployment::ServiceName;
 use ordain::store::Store;
 
@@ -96,12 +96,7 @@ impl Configured {
     }
 
     /// Loads the configuration for a command that opens the database, and prints which database that is.
-    pub(super) fn load(&self) -> Result<Config, ConfigError> {
-        Ok(self.load_settings()?.config)
-    }
-
-    /// Like [`Self::load`], with all keys.
-    pub(super) fn load_settings(&self) -> Result<Settings, ConfigError> {
+    pub(super) fn load(&self) -> Result<Settings, ConfigError> {
         let (settings, warnings) = self.read(Needs::DATABASE, true)?;
         super::database_name::print(&settings.database.url);
         warnings.iter().for_each(super::warn);
@@ -134,7 +129,7 @@ impl Configured {
         };
         settings.is_for_testing = self.data_dir.is_some();
         if !with_database {
-            settings.database = Config::default().database;
+            settings.database = Settings::default().database;
         }
         if let DatabaseUrl::Postgres(url) = &settings.database.url
             && let Some(problem) = Store::url_problem(url.secret())
@@ -151,7 +146,7 @@ impl Configured {
 
     /// Fails if a command on a cluster's host would fall back to the built-in database, which no service there uses.
     fn expect_cluster_database(&self, settings: &Settings) -> Result<(), ConfigError> {
-        let is_built_in = settings.database.url == Config::default().database.url;
+        let is_built_in = settings.database.url == Settings::default().database.url;
         let is_meant = self.own_file().is_some_and(|file| !unit_files::is_read_by(&file, ServiceName::ALL));
         let is_in_use = self.own_file().is_some_and(|file| unit_files::is_read_by(&file, WITH_DATABASE));
         if !is_built_in

@@ -71,7 +71,7 @@ pub(super) struct CopyTo {
 impl Db {
     pub(super) fn run(self) -> anyhow::Result<()> {
         match self {
-            Self::Migrate(from) => with_store(&from.load_settings()?, print_schema),
+            Self::Migrate(from) => with_store(&from.load()?, print_schema),
             Self::Status(from) => {
                 let config = from.load()?;
                 super::run_in_system(async {
@@ -79,7 +79,7 @@ impl Db {
                 })
             }
             Self::Seal(from) => {
-                let config = from.load_settings()?;
+                let config = from.load()?;
                 anyhow::ensure!(
                     !config.secrets.keys.is_empty(),
                     "no encryption key is configured in [secrets] keys; if the services get theirs from \
@@ -87,7 +87,7 @@ impl Db {
                 );
                 with_store(&config, seal)
             }
-            Self::ForgetKey(key) => with_store(&key.from.load_settings()?, |store| key.forget(store)),
+            Self::ForgetKey(key) => with_store(&key.from.load()?, |store| key.forget(store)),
             Self::Backup(backup) => backup.run(),
             Self::Restore(restore) => restore.run(),
             Self::Drill(drill) => drill.run(),

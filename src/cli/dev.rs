@@ -42,7 +42,7 @@ impl Dev {
             .with_context(|| format!("failed to create directory {}", self.data_dir.display()))?;
         let _lock = self.lock()?;
         let config = self.settings(&Sources::dev(&self.data_dir))?;
-        let has_console = config.console.enabled;
+        let has_console = config.api.console;
         let _logging = super::logging::start(&config, "ordain")?;
         super::database_name::log(&config.database.url);
         super::run_in_system(async move {

@@ -2,14 +2,14 @@
 //!
 //! Invariant: neither a file nor a schema is created. A database that does not exist yet reads as an empty one.
 
-use ordain::config::{Config, DatabaseUrl};
+use ordain::config::{DatabaseUrl, Settings};
 use ordain::deployment::open_store;
 use ordain::store::Store;
 
 use super::default_files::may_exist;
 
 /// Opens the database, whatever its schema.
-pub(super) async fn open_unchecked(config: &Config) -> anyhow::Result<Store> {
+pub(super) async fn open_unchecked(config: &Settings) -> anyhow::Result<Store> {
     match &config.database.url {
         DatabaseUrl::SqliteFile(path) if !may_exist(path) => Ok(open_store(&in_memory()).await?),
         _ => Ok(open_store(config).await?),
@@ -17,7 +17,7 @@ pub(super) async fn open_unchecked(config: &Config) -> anyhow::Result<Store> {
 }
 
 /// Opens the database, and checks its schema's version.
-pub(super) async fn open(config: &Config) -> anyhow::Result<Store> {
+pub(super) async fn open(config: &Settings) -> anyhow::Result<Store> {
     let store = open_unchecked(config).await?;
     if store.schema_version().await?.is_some() || !config.database.migrate {
         store.expect_schema().await?;
@@ -30,8 +30,8 @@ pub(super) async fn open(config: &Config) -> anyhow::Result<Store> {
     Ok(empty)
 }
 
-fn in_memory() -> Config {
-    let mut config = Config::default();
+fn in_memory() -> Settings {
+    let mut config = Settings::default();
     config.database.url = DatabaseUrl::SqliteMemory;
     config
 }

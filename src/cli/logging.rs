@@ -17,7 +17,7 @@ use super::lossy_log::{LastLines, LossyLog};
 
 /// `program` names the file if only a directory is configured.
 pub(super) fn start(settings: &Settings, program: &str) -> anyhow::Result<Logging> {
-    let Some(path) = settings.log_file.path(program) else { return Ok(telemetry::init(&settings.log)?) };
+    let Some(path) = settings.log.path(program) else { return Ok(telemetry::init(&settings.log)?) };
     let mut file = LogFile { path, open: None, is_failing: false };
     file.append(&[]).with_context(|| format!("failed to open the log file {}", file.path.display()))?;
     Ok(telemetry::init_with_writer(&settings.log, file)?)
@@ -28,7 +28,7 @@ pub(super) fn start_for_child(
     settings: &Settings,
     program: &str,
 ) -> anyhow::Result<(Logging, Option<LastLines>)> {
-    if settings.log_file.path(program).is_some() || io::stderr().is_terminal() {
+    if settings.log.path(program).is_some() || io::stderr().is_terminal() {
         return Ok((start(settings, program)?, None));
     }
     let (writer, last_lines) = LossyLog::to_stderr().context("failed to start the log")?;

@@ -42,7 +42,7 @@ pub(super) struct Designate {
 impl MigrateCommand {
     pub(super) fn run(self) -> anyhow::Result<()> {
         let Self::Designate(command) = self;
-        let config = command.target.load_settings()?;
+        let config = command.target.load()?;
         // Not parsed by clap, whose error would quote the password.
         let from: SourceUrl =
             command.from.parse().map_err(|problem: String| anyhow!(problem)).context("invalid --from")?;

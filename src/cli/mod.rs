@@ -48,8 +48,8 @@ use actix_rt::System;
 use anyhow::Context;
 use clap::{Parser, Subcommand};
 use futures::future::LocalBoxFuture;
+use ordain::config::Settings;
 use ordain::config::load::ConfigError;
-use ordain::config::{Config, Settings};
 use ordain::deployment::doctor::UnreadableFiles;
 use ordain::deployment::{StartError, former_defaults, singleton};
 use ordain::domain::dns::zonefile::decode;
@@ -195,7 +195,7 @@ fn format_error_chain(error: &anyhow::Error) -> String {
 
 /// Creates the schema in an empty database if `database.migrate` is set; otherwise checks its version. Upgrades are
 /// left to `db migrate` and service start-up, because other processes may still use the old schema.
-async fn prepare(config: &Config, store: &Store) -> Result<(), StartError> {
+async fn prepare(config: &Settings, store: &Store) -> Result<(), StartError> {
     let is_new = store.schema_version().await?.is_none();
     if config.database.migrate && is_new {
         migrate(config, store).await
@@ -211,7 +211,7 @@ async fn upgrade(settings: &Settings, store: &Store) -> Result<(), StartError> {
 }
 
 /// Migrates an outdated schema under the cluster's schema lock.
-async fn migrate(config: &Config, store: &Store) -> Result<(), StartError> {
+async fn migrate(config: &Settings, store: &Store) -> Result<(), StartError> {
     if store.schema_version().await? >= Some(Store::latest_version()) {
         return Ok(store.expect_schema().await?);
     }

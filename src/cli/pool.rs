@@ -13,7 +13,7 @@ use ordain::actors::central::pools::{catalog, recheck};
 use ordain::clock::Clock;
 use ordain::config::files::pool_file::{CatalogSpec, PoolSpec};
 use ordain::config::files::pool_text;
-use ordain::config::{Config, DatabaseUrl};
+use ordain::config::{DatabaseUrl, Settings};
 use ordain::deployment::verify::Verifier;
 use ordain::deployment::{
     Dependencies, StartError, open_store, read_pools, record_pool_file, singleton, stored_pools,
@@ -182,7 +182,7 @@ impl PoolCommand {
 }
 
 impl Verify {
-    async fn run(&self, config: &Config) -> anyhow::Result<()> {
+    async fn run(&self, config: &Settings) -> anyhow::Result<()> {
         let pool = self.pool.pool_id.unwrap_or(config.central.default_pool_id);
         let verifier =
             Verifier::new(super::inspect::open(config).await?, config, Dependencies::real(), pool).await?;
@@ -197,7 +197,7 @@ impl Verify {
 }
 
 impl Update {
-    async fn apply(&self, config: &Config) -> anyhow::Result<()> {
+    async fn apply(&self, config: &Settings) -> anyhow::Result<()> {
         let file = self.file.as_ref().or(config.pools_file.as_ref()).with_context(|| {
             format!("no pool file: pass --file or set one in [pools] of the configuration; {EDIT}")
         })?;
@@ -238,7 +238,7 @@ impl Update {
 }
 
 /// Moves the files that the stored pools name into the database, and has every host ignore its pool file.
-async fn use_database(config: &Config) -> anyhow::Result<()> {
+async fn use_database(config: &Settings) -> anyhow::Result<()> {
     anyhow::ensure!(
         matches!(config.database.url, DatabaseUrl::Postgres(_)),
         "a server on SQLite has only one pool file, and keeps it"
@@ -259,7 +259,7 @@ async fn use_database(config: &Config) -> anyhow::Result<()> {
 /// Applies pools under the cluster's lock, and records the `file` that they come from. With `delete`, other pools are
 /// deleted.
 pub(super) async fn apply_specs(
-    config: &Config,
+    config: &Settings,
     file: Option<&Path>,
     specs: &[PoolSpec],
     dry_run: bool,
@@ -289,7 +289,7 @@ pub(super) async fn apply_specs(
 }
 
 /// Renders one pool, by default the default one, or all of them. Secrets are masked.
-pub(super) async fn show(config: &Config, id: Option<PoolId>, all: bool) -> anyhow::Result<String> {
+pub(super) async fn show(config: &Settings, id: Option<PoolId>, all: bool) -> anyhow::Result<String> {
     let wanted = id.unwrap_or(config.central.default_pool_id);
     let known = list(config).await?.into_iter();
     let shown: Vec<_> = known.filter(|(pool, _)| all || pool.id == wanted).map(masked).collect();
@@ -298,7 +298,7 @@ pub(super) async fn show(config: &Config, id: Option<PoolId>, all: bool) -> anyh
 }
 
 /// Renders all pools with their secrets.
-pub(super) async fn generate(config: &Config) -> anyhow::Result<String> {
+pub(super) async fn generate(config: &Settings) -> anyhow::Result<String> {
     Ok(pool_text::print_with_catalogs(&list(config).await?))
 }
 
@@ -324,17 +324,17 @@ pub(super) fn write_private(path: &Path, text: &str) -> std::io::Result<()> {
     file.write_all(text.as_bytes())
 }
 
-async fn open(config: &Config) -> anyhow::Result<Store> {
+async fn open(config: &Settings) -> anyhow::Result<Store> {
     let store = open_store(config).await?;
     super::prepare(config, &store).await?;
     Ok(store)
 }
 
-async fn open_for_update(config: &Config, dry_run: bool) -> anyhow::Result<Store> {
+async fn open_for_update(config: &Settings, dry_run: bool) -> anyhow::Result<Store> {
     if dry_run { super::inspect::open(config).await } else { open(config).await }
 }
 
-pub(super) async fn list(config: &Config) -> anyhow::Result<Vec<(Pool, Option<CatalogSpec>)>> {
+pub(super) async fn list(config: &Settings) -> anyhow::Result<Vec<(Pool, Option<CatalogSpec>)>> {
     let store = super::inspect::open(config).await?;
     let mut found = Vec::new();
     for pool in store.read(|tx| Box::pin(repo::pools::list(tx))).await? {

@@ -51,7 +51,7 @@ impl Serve {
         if names.contains(&ServiceName::Mdns) {
             super::state_folder::provide(&mut settings);
         }
-        self.log.apply(&mut settings.config.log);
+        self.log.apply(&mut settings.log);
         let program = self.program.as_deref().unwrap_or("ordain");
         let _logging = super::logging::start(&settings, program)?;
         if names.iter().any(|name| name.needs_database()) {
@@ -60,7 +60,7 @@ impl Serve {
         for warning in warnings {
             tracing::warn!(warning, "Designate option not applied as written");
         }
-        let has_file = settings.log_file.path(program).is_some();
+        let has_file = settings.log.path(program).is_some();
         Self::launch(settings, &names, all).inspect_err(|error| {
             // The caller prints it to standard error only.
             if has_file {

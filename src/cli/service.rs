@@ -60,7 +60,7 @@ fn call_api<M: Message<To = Api, Reply = Traffic>>(
     Addressed { instance, from }: &Addressed,
     message: M,
 ) -> anyhow::Result<()> {
-    let config = from.settings(Needs::NOTHING)?.config;
+    let config = from.settings(Needs::NOTHING)?;
     anyhow::ensure!(
         config.transport.kind == TransportKind::Amqp,
         "this command needs a broker to reach the service: [transport] kind is not \"amqp\". Without one, set \

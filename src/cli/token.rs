@@ -12,7 +12,7 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches, Subcommand};
 use ordain::actors::central::pools::apply::Notices;
 use ordain::clock::Clock;
-use ordain::config::{AuthStrategy, Config, DatabaseUrl};
+use ordain::config::{AuthStrategy, DatabaseUrl, Settings};
 use ordain::deployment::{open_store, policy};
 use ordain::domain::auth::made_key::KeyFate;
 use ordain::domain::auth::static_token::{SecretToken, StaticToken, TokenHash};
@@ -160,10 +160,10 @@ impl Location {
     }
 
     /// Fails if a static token would go into a new SQLite file that the caller has not asked for. No server would know it.
-    fn expect_database(&self, config: &Config) -> anyhow::Result<()> {
+    fn expect_database(&self, config: &Settings) -> anyhow::Result<()> {
         let DatabaseUrl::SqliteFile(path) = &config.database.url else { return Ok(()) };
         let is_configured = self.from.own_file().is_some()
-            || config.database.url != Config::default().database.url
+            || config.database.url != Settings::default().database.url
             || config.auth.strategy == AuthStrategy::Token;
         let has_url = default_files::variable("ORDAIN_URL").is_some();
         ensure!(
@@ -342,7 +342,7 @@ fn revoke(name: &str, from: &Configured, keep_keys: bool) -> anyhow::Result<bool
 /// Revokes a static token, prints what became of its keys, and returns whether it existed.
 pub(super) async fn revoke_static(
     store: &Store,
-    config: &Config,
+    config: &Settings,
     name: &str,
     fate: KeyFate<'_>,
 ) -> anyhow::Result<bool> {

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::config::designate::Needs;
 use crate::config::parse::reader::read_tree;
-use crate::config::{Config, Settings, ValidationError, format_errors};
+use crate::config::{Settings, ValidationError, format_errors};
 
 /// Only the API logs in to Keystone.
 const KEYSTONE_CREDENTIALS: [&str; 2] =
@@ -101,7 +101,7 @@ impl Sources {
     /// See [`ConfigError`]. An invalid configuration is not rendered.
     pub fn show(&self) -> Result<String, ConfigError> {
         self.settings(Needs::EVERYTHING)?;
-        Ok(Config::show(self.tree()?))
+        Ok(Settings::show(self.tree()?))
     }
 
     fn tree(&self) -> Result<Value, ConfigError> {
@@ -222,9 +222,9 @@ mod tests {
 
     #[test]
     fn empty_sources_set_only_host_name() {
-        let config = Sources::default().settings(Needs::EVERYTHING).unwrap().config;
+        let config = Sources::default().settings(Needs::EVERYTHING).unwrap();
         assert!(!config.node.host.is_empty());
-        assert_eq!(Config { node: Config::default().node, ..config }, Config::default());
+        assert_eq!(Settings { node: Settings::default().node, ..config }, Settings::default());
     }
 
     #[test]

@@ -1,87 +1,86 @@
-//! The whole configuration, including the keys that [`Config`] has no field for.
-//!
-//! Programs can build [`Config`] and its sections with struct literals, so those cannot gain fields. New keys go into
-//! the `non_exhaustive` structs of [`Settings`].
+//! The whole configuration. Each key is a field of its section's struct.
 
-use std::ops::{Deref, DerefMut};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use serde_json::Value;
 
 use super::compared::Written;
-use super::messaging::{notifications, sink};
-use super::parse::reader::{Section, defaults, read_tree};
+use super::messaging::sink;
+use super::parse::print;
+use super::parse::reader::{Line, Section, defaults, read_tree};
 use super::{
-    AliasConfig, ApiConfig, ApiTls, AuditConfig, AuthConfig, AuthStrategy, BackupConfig, CentralConfig,
-    Config, ConsoleConfig, CoordinatorConfig, CorsConfig, DatabaseConfig, DelegationConfig, DnssecConfig,
-    HealthConfig, KeystoneOptions, LogConfig, LogFileConfig, MastersConfig, MdnsConfig, MdnsOptions,
-    MdnsTlsConfig, MetricsConfig, NeutronConfig, NodeConfig, NotificationsConfig, OidcConfig, PolicyConfig,
-    PowerdnsConfig, ProducerConfig, ProxyConfig, SearchConfig, SecretsConfig, SinkConfig, ThresholdConfig,
-    TokenConfig, TracesConfig, TransportConfig, ValidationError, WorkerConfig, ZonesConfig,
+    AliasConfig, ApiConfig, AuthConfig, BackupConfig, CentralConfig, CoordinatorConfig, CoordinatorKind,
+    CorsConfig, DatabaseConfig, DatabaseUrl, DelegationConfig, DnssecConfig, HealthConfig, LogConfig,
+    MdnsConfig, MetricsConfig, NeutronConfig, NodeConfig, NotificationsConfig, PolicyConfig, ProducerConfig,
+    SecretsConfig, SinkConfig, TracesConfig, TransportConfig, TransportKind, ValidationError, WorkerConfig,
 };
 
-/// The complete configuration. Dereferences to [`Config`].
+/// The complete configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Settings {
-    /// The keys of release 0.1.0.
-    pub config: Config,
-    /// The resolvers and limits for ALIAS records.
-    pub alias: AliasConfig,
-    /// How zones are compared with their parents.
-    pub delegation: DelegationConfig,
-    /// The certificate of the API, if it serves TLS.
-    pub api_tls: Option<ApiTls>,
-    /// The comparison of zones with their name servers.
-    pub audit: AuditConfig,
-    /// How often backups are expected.
-    pub backup: BackupConfig,
-    /// The web console.
-    pub console: ConsoleConfig,
+    /// Process identity and shutdown.
+    pub node: NodeConfig,
+    /// REST API.
+    pub api: ApiConfig,
+    /// The /healthcheck endpoint.
+    pub health: HealthConfig,
+    /// Cross-origin (CORS) access to the API.
+    pub cors: CorsConfig,
+    /// API authentication.
+    pub auth: AuthConfig,
+    /// API authorization.
+    pub policy: PolicyConfig,
+    /// Zone defaults, limits and quotas.
+    pub central: CentralConfig,
+    /// Neutron client, used for floating IP PTR records.
+    pub neutron: NeutronConfig,
+    /// Publishing zone changes to name servers.
+    pub worker: WorkerConfig,
+    /// Periodic tasks.
+    pub producer: ProducerConfig,
+    /// Built-in name server and hidden primary.
+    pub mdns: MdnsConfig,
+    /// Database connection.
+    pub database: DatabaseConfig,
+    /// Encryption of secrets in the database.
+    pub secrets: SecretsConfig,
+    /// Messaging between services.
+    pub transport: TransportConfig,
+    /// Event notifications about zones and recordsets.
+    pub notifications: NotificationsConfig,
+    /// Leases and group membership.
+    pub coordinator: CoordinatorConfig,
+    /// Interval between service heartbeats.
+    pub heartbeat_interval: Duration,
+    /// The format and level of the log.
+    pub log: LogConfig,
+    /// The default pool file.
+    pub pools_file: Option<PathBuf>,
+    /// Interval between the checks that the pools' servers can take changes.
+    pub pool_check_interval: Duration,
+    /// Records from the notifications of other services.
+    pub sink: SinkConfig,
     /// Key lifetimes, and the checks of parent zones.
     pub dnssec: DnssecConfig,
+    /// How zones are compared with their parents.
+    pub delegation: DelegationConfig,
+    /// The resolvers and limits for ALIAS records.
+    pub alias: AliasConfig,
+    /// How often backups are expected.
+    pub backup: BackupConfig,
+    /// Prometheus metrics.
+    pub metrics: MetricsConfig,
+    /// OpenTelemetry traces.
+    pub traces: TracesConfig,
     /// Set by `ordain dev` and test worlds, and by no key. While the API listens only on loopback, the defaults then
     /// admit every client, every master and every native pool.
     pub is_for_testing: bool,
-    /// The further keys of `[auth.keystone]`.
-    pub keystone: KeystoneOptions,
-    /// The further keys of `[log]`.
-    pub log_file: LogFileConfig,
-    /// The further keys of `[worker.xfr]`.
-    pub masters: MastersConfig,
-    /// The further keys of `[mdns]`.
-    pub mdns_options: MdnsOptions,
     /// The state folder of mdns if `[coordinator] state_path` is unset. No key sets it; the binary takes it from systemd.
     pub mdns_state_path: Option<PathBuf>,
-    /// The encrypted listeners of the built-in name server.
-    pub mdns_tls: MdnsTlsConfig,
-    /// Prometheus metrics.
-    pub metrics: MetricsConfig,
-    /// `[notifications] quorum_queue`: create missing queues as quorum or as classic queues, or not at all.
-    pub notification_quorum_queue: Option<bool>,
-    /// Single sign-on to the web console.
-    pub(crate) oidc: OidcConfig,
-    /// `[pools] check_interval`
-    pub(crate) pool_check_interval: Duration,
-    /// The PowerDNS API.
-    pub powerdns: PowerdnsConfig,
-    /// The forwarding header that the API trusts.
-    pub(crate) proxies: ProxyConfig,
-    /// The limits on lists that must scan.
-    pub searches: SearchConfig,
-    /// Records from the notifications of other services.
-    pub sink: SinkConfig,
-    /// How long a change waits for all name servers.
-    pub(crate) threshold: ThresholdConfig,
-    /// The tokens that users make through the API.
-    pub tokens: TokenConfig,
-    /// OpenTelemetry traces.
-    pub traces: TracesConfig,
     /// What other processes compare with their own configuration.
     pub(crate) written: Written,
-    /// The names and SOA timers that owners may choose.
-    pub zones: ZonesConfig,
 }
 
 impl Settings {
@@ -96,129 +95,55 @@ impl Settings {
 
     /// Declares the sections, in the order of the sample file.
     pub(super) fn read(root: &mut Section<'_>) -> Self {
-        // These two belong to subsections, and are filled by the readers of `[auth]` and `[worker]`.
-        let mut keystone = KeystoneOptions::default();
-        let mut masters = MastersConfig::default();
-        let mut lacks_strategy = false;
-
         let node = root.section("node", "Process identity and shutdown.", NodeConfig::read);
-        let (api, proxies, api_tls, console, powerdns) = root.section("api", "REST API.", |s| {
-            (
-                ApiConfig::read(s),
-                ProxyConfig::read(s),
-                ApiTls::read(s),
-                ConsoleConfig::read(s),
-                PowerdnsConfig::read(s),
-            )
-        });
+        let api = root.section("api", "REST API.", ApiConfig::read);
         let cors = root.section("cors", "Cross-origin (CORS) access to the API.", CorsConfig::read);
         let health = root.section("health", "The /healthcheck endpoint.", HealthConfig::read);
-        let (auth, tokens, oidc) = root.section("auth", "API authentication.", |s| {
-            lacks_strategy = !s.has("strategy");
-            let auth = AuthConfig::read(s, &mut keystone);
-            let tokens = s.section("tokens", "Tokens that users make through the API.", TokenConfig::read);
-            let has_console_with_tokens = console.enabled && auth.strategy == AuthStrategy::Token;
-            let about = "Single sign-on to the web console with OpenID Connect.";
-            (auth, tokens, s.section("oidc", about, |s| OidcConfig::read(s, has_console_with_tokens)))
+        let (lacks_strategy, auth) = root.section("auth", "API authentication.", |s| {
+            (!s.has("strategy"), AuthConfig::read(s, api.console))
         });
         let policy = root.section("policy", "API authorization.", PolicyConfig::read);
-        let (central, searches, zones) = root.section("central", "Zone defaults, limits and quotas.", |s| {
-            let about = "Limits of each central on lists that read far more rows than they return.";
-            (
-                CentralConfig::read(s),
-                s.section("searches", about, SearchConfig::read),
-                s.section("zones", "The names and SOA timers that owners may choose.", ZonesConfig::read),
-            )
-        });
+        let central = root.section("central", "Zone defaults, limits and quotas.", CentralConfig::read);
         let neutron =
             root.section("neutron", "Neutron client, used for floating IP PTR records.", NeutronConfig::read);
-        let (threshold, worker) = root.section("worker", "Publishing zone changes to name servers.", |s| {
-            let threshold = ThresholdConfig::read(s);
-            let worker = WorkerConfig::read(s, &mut masters);
-            s.check("threshold_wait", threshold.threshold_wait <= worker.propagation_timeout, || {
-                String::from("must not exceed propagation_timeout")
-            });
-            (threshold, worker)
-        });
-        let (producer, audit) = root.section("producer", "Periodic tasks.", |s| {
-            let about = "Compares the serial of every zone with its name servers, and repairs differences. \
-                         It runs wherever the task recovery does.";
-            (ProducerConfig::read(s), s.section("audit", about, AuditConfig::read))
-        });
-        let (mdns, mdns_options, mdns_tls) =
-            root.section("mdns", "Built-in name server and hidden primary.", |s| {
-                let read_tls = |s: &mut Section<'_>| MdnsTlsConfig::read(s).checked(s);
-                (
-                    MdnsConfig::read(s),
-                    MdnsOptions::read(s),
-                    s.section("tls", "DNS over TLS, HTTPS and QUIC.", read_tls),
-                )
-            });
+        let worker = root.section("worker", "Publishing zone changes to name servers.", WorkerConfig::read);
+        let producer = root.section("producer", "Periodic tasks.", ProducerConfig::read);
+        let mdns = root.section("mdns", "Built-in name server and hidden primary.", MdnsConfig::read);
         let database = root.section("database", "Database connection.", DatabaseConfig::read);
         let secrets = root.section("secrets", "Encryption of secrets in the database.", SecretsConfig::read);
         let transport = root.section("transport", "Messaging between services.", TransportConfig::read);
-        let (notifications, notification_quorum_queue) =
-            root.section("notifications", "Event notifications about zones and recordsets.", |s| {
-                (NotificationsConfig::read(s), notifications::read_quorum_queue(s))
-            });
+        let notifications = root.section(
+            "notifications",
+            "Event notifications about zones and recordsets.",
+            NotificationsConfig::read,
+        );
         let coordinator =
             root.section("coordinator", "Leases and group membership.", CoordinatorConfig::read);
-        let heartbeat_interval = root.section("heartbeat", "Service heartbeats.", |s| {
-            let about = "Interval between the heartbeats that update a service's status. Must not be zero.";
-            s.nonzero("interval", Duration::from_secs(10), about)
-        });
-        let (log, log_file) =
-            root.section("log", "Logging.", |s| (LogConfig::read(s), LogFileConfig::read(s)));
-        let (pools_file, pool_check_interval) = root.section("pools", "Name server pools.", |s| {
-            let about = "Pool file, applied when central starts and on SIGHUP. Also the default file of \
-                         `ordain pool update`.";
-            let file = s.optional("file", "/etc/ordain/pools.yaml", about);
-            let about =
-                "Interval between the checks that the pools' servers can take changes. 0s turns them off.";
-            (file, s.get("check_interval", Duration::from_secs(3600), about))
-        });
+        let heartbeat_interval = root.section("heartbeat", "Service heartbeats.", read_heartbeat);
+        let log = root.section("log", "Logging.", LogConfig::read);
+        let (pools_file, pool_check_interval) = root.section("pools", "Name server pools.", read_pools);
         Self {
-            config: Config {
-                node,
-                api,
-                health,
-                cors,
-                auth,
-                policy,
-                central,
-                neutron,
-                worker,
-                producer,
-                mdns,
-                database,
-                secrets,
-                transport,
-                notifications,
-                coordinator,
-                heartbeat_interval,
-                log,
-                pools_file,
-            },
-            api_tls,
-            audit,
-            console,
-            is_for_testing: false,
-            keystone,
-            log_file,
-            masters,
-            mdns_options,
-            mdns_state_path: None,
-            mdns_tls,
-            notification_quorum_queue,
-            oidc,
+            node,
+            api,
+            cors,
+            health,
+            auth,
+            policy,
+            central,
+            neutron,
+            worker,
+            producer,
+            mdns,
+            database,
+            secrets,
+            transport,
+            notifications,
+            coordinator,
+            heartbeat_interval,
+            log,
+            pools_file,
             pool_check_interval,
-            powerdns,
-            proxies,
-            searches,
-            threshold,
-            zones,
             sink: root.section("sink", "Records from the notifications of Nova and Neutron.", sink::read),
-            tokens,
             dnssec: root.section("dnssec", "Key rollovers of signed zones.", DnssecConfig::read),
             delegation: root.section(
                 "delegation",
@@ -229,9 +154,33 @@ impl Settings {
             backup: root.section("backup", "Backups of the database.", BackupConfig::read),
             metrics: root.section("metrics", "Prometheus metrics.", MetricsConfig::read),
             traces: root.section("traces", "OpenTelemetry traces.", TracesConfig::read),
+            is_for_testing: false,
+            mdns_state_path: None,
             // Last, because it needs all keys.
             written: Written::new(root.lines(), lacks_strategy),
         }
+    }
+
+    /// True if no other process can be a part of this deployment, which takes a broker, or Raft and PostgreSQL.
+    pub(crate) fn is_single_process(&self) -> bool {
+        self.transport.kind != TransportKind::Amqp && !self.has_raft_and_postgres()
+    }
+
+    pub(crate) fn has_raft_and_postgres(&self) -> bool {
+        self.coordinator.kind == CoordinatorKind::Raft
+            && matches!(self.database.url, DatabaseUrl::Postgres(_))
+    }
+
+    /// Renders a sample file with every key described and commented out at its default.
+    #[must_use]
+    pub fn sample() -> String {
+        print::sample(&lines(Value::Object(serde_json::Map::new())))
+    }
+
+    /// Renders the effective values of a tree as TOML.
+    #[must_use]
+    pub fn show(tree: Value) -> String {
+        print::show(&lines(tree))
     }
 }
 
@@ -242,23 +191,120 @@ impl Default for Settings {
     }
 }
 
-/// Leaves all other keys at their defaults.
-impl From<Config> for Settings {
-    fn from(config: Config) -> Self {
-        Self { config, ..Self::default() }
-    }
+fn read_heartbeat(s: &mut Section<'_>) -> Duration {
+    let about = "Interval between the heartbeats that update a service's status. Must not be zero.";
+    s.nonzero("interval", Duration::from_secs(10), about)
 }
 
-impl Deref for Settings {
-    type Target = Config;
-
-    fn deref(&self) -> &Config {
-        &self.config
-    }
+/// Returns `file` and `check_interval`.
+fn read_pools(s: &mut Section<'_>) -> (Option<PathBuf>, Duration) {
+    let about = "Pool file, applied when central starts and on SIGHUP. Also the default file of \
+                 `ordain pool update`.";
+    let file = s.optional("file", "/etc/ordain/pools.yaml", about);
+    let about = "Interval between the checks that the pools' servers can take changes. 0s turns them off.";
+    (file, s.get("check_interval", Duration::from_secs(3600), about))
 }
 
-impl DerefMut for Settings {
-    fn deref_mut(&mut self) -> &mut Config {
-        &mut self.config
+fn lines(tree: Value) -> Vec<Line> {
+    read_tree(tree, Settings::read).1.lines
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn empty_config_equals_default() {
+        assert_eq!(Settings::from_tree(json!({})), Ok(Settings::default()));
+    }
+
+    #[test]
+    fn reports_all_errors() {
+        let tree = json!({
+            "api": {"listen": ["nowhere"], "default_limit_v2": 50, "max_limit_v2": 10, "colour": "red"},
+            "central": {"soa": {"refresh_min": 10, "refresh_max": 5}, "supported_record_type": ["A", "B"]},
+            "producer": {"enabled_tasks": ["recovery", "dance"], "zone_purge": {"interval": "0s"}},
+            "database": {"url": "mysql://u:password@db/ordain"},
+            "auth": {"strategy": "kerberos"},
+            "transport": {"call_timeout": "0s"},
+            "log": {"level": "loud=very=much"},
+            "apu": {},
+        });
+        let errors = Settings::from_tree(tree).unwrap_err();
+        let paths: Vec<&str> = errors.iter().map(|error| error.path.as_str()).collect();
+        assert_eq!(
+            paths,
+            [
+                "api.listen",
+                "api.default_limit_v2",
+                "api.colour",
+                "auth.strategy",
+                "central.supported_record_type",
+                "central.soa.refresh_min",
+                "producer.enabled_tasks",
+                "producer.zone_purge.interval",
+                "database.url",
+                "transport.call_timeout",
+                "log.level",
+                "apu",
+            ]
+        );
+        assert!(errors.iter().all(|error| !error.problem.contains("password")));
+    }
+
+    /// The sample file with every key uncommented.
+    fn uncommented() -> Value {
+        let sample = Settings::sample();
+        let lines: Vec<&str> = sample
+            .lines()
+            .map(|line| match line.strip_prefix('#') {
+                Some(key) if !key.starts_with(' ') => key,
+                _ => line,
+            })
+            .collect();
+        let table: toml::Table = lines.join("\n").parse().unwrap();
+        serde_json::to_value(table).unwrap()
+    }
+
+    #[test]
+    fn sample_is_valid_and_matches_defaults() {
+        let table: toml::Table = Settings::sample().parse().unwrap();
+        assert_eq!(Settings::from_tree(serde_json::to_value(table).unwrap()), Ok(Settings::default()));
+
+        // The placeholder for a redacted secret must not be accepted as a secret.
+        let mut whole = uncommented();
+        let errors = Settings::from_tree(whole.clone()).unwrap_err();
+        assert_eq!(errors.iter().map(|one| &one.path).collect::<Vec<_>>(), ["coordinator.raft.secret"]);
+        whole["coordinator"]["raft"]["secret"] = "0123456789abcdef".into();
+        let with_examples = Settings::from_tree(whole.clone()).unwrap();
+        assert_ne!(with_examples, Settings::default());
+
+        // The sample shows an example for each key that is unset by default.
+        for line in lines(json!({})) {
+            if let Line::Key { path, value: None, .. } = line {
+                let (section, key) = path.rsplit_once('.').unwrap();
+                let section = whole.pointer_mut(&format!("/{}", section.replace('.', "/"))).unwrap();
+                section.as_object_mut().unwrap().remove(key).unwrap();
+            }
+        }
+        assert_eq!(Settings::from_tree(whole), Ok(Settings::default()));
+    }
+
+    #[test]
+    fn sample_covers_every_key() {
+        let keys = lines(json!({})).iter().filter(|line| matches!(line, Line::Key { .. })).count();
+        fn leaves(value: &Value) -> usize {
+            value.as_object().map_or(1, |table| table.values().map(leaves).sum())
+        }
+        assert_eq!(leaves(&uncommented()), keys);
+    }
+
+    #[test]
+    fn show_round_trips() {
+        let tree = json!({"central": {"quotas": {"zones": -1}}, "policy": {"file": "/p"}});
+        let shown: toml::Table = Settings::show(tree.clone()).parse().unwrap();
+        assert_eq!(Settings::from_tree(serde_json::to_value(shown).unwrap()), Settings::from_tree(tree));
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::deployment::{DescribeDatabase, GetTimeline};
 use crate::clock::Clock;
-use crate::config::{Config, DatabaseUrl};
+use crate::config::{DatabaseUrl, Settings};
 use crate::domain::service::database::{Mismatch, ProcessDatabase, Timeline};
 use crate::domain::service::standing::ComparisonResult;
 use crate::store::repo::admin::{deployment, statuses};
@@ -19,7 +19,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 const CALLS: usize = 3;
 
 /// Describes this process, without reading its database.
-pub(super) fn own_user(config: &Config) -> ProcessDatabase {
+pub(super) fn own_user(config: &Settings) -> ProcessDatabase {
     let location = match &config.database.url {
         DatabaseUrl::SqliteFile(path) => format!("sqlite:{}", path.display()),
         DatabaseUrl::SqliteMemory => String::from("sqlite::memory:"),

@@ -17,7 +17,7 @@ use super::StartError;
 use super::cluster::Cluster;
 use super::peers::Peers;
 use crate::clock::Clock;
-use crate::config::{Config, CoordinatorKind, DatabaseUrl, TransportKind};
+use crate::config::{CoordinatorKind, DatabaseUrl, Settings, TransportKind};
 use crate::domain::service::conditions;
 use crate::health::Health;
 use crate::store::driver::postgres_url;
@@ -32,13 +32,13 @@ pub(super) const TOKEN_FILE: &str = "tokens";
 ///
 /// # Errors
 /// If it cannot be opened. A PostgreSQL server need not be reachable yet.
-pub async fn open_store(config: &Config) -> Result<Store, StartError> {
+pub async fn open_store(config: &Settings) -> Result<Store, StartError> {
     open_store_boxed(config).await
 }
 
 /// Boxed, so that a calling crate does not compile it again.
 #[inline(never)]
-fn open_store_boxed(config: &Config) -> BoxFuture<'_, Result<Store, StartError>> {
+fn open_store_boxed(config: &Settings) -> BoxFuture<'_, Result<Store, StartError>> {
     Box::pin(async move {
         if let DatabaseUrl::SqliteFile(path) = &config.database.url {
             // The file exists, or else opening it reports the cause.
@@ -61,7 +61,7 @@ fn create_for_owner(path: &Path) -> std::io::Result<()> {
 }
 
 /// With `only_reads`, a PostgreSQL standby is used while there is no primary, unless the URL says otherwise.
-pub(super) async fn open_database(config: &Config, only_reads: bool) -> Result<Store, StartError> {
+pub(super) async fn open_database(config: &Settings, only_reads: bool) -> Result<Store, StartError> {
     let url = match &config.database.url {
         DatabaseUrl::SqliteFile(path) => {
             if let Some(folder) = path.parent().filter(|folder| !folder.as_os_str().is_empty()) {
@@ -77,7 +77,7 @@ pub(super) async fn open_database(config: &Config, only_reads: bool) -> Result<S
     Ok(Store::open_with(&url, connections(config)).await?.with_vault(Vault::new(keys)))
 }
 
-pub(super) const fn connections(config: &Config) -> Connections {
+pub(super) const fn connections(config: &Settings) -> Connections {
     let database = &config.database;
     Connections {
         readers: database.readers,
@@ -104,7 +104,7 @@ impl OpenedCoordinator {
     }
 }
 
-pub(super) async fn open_coordinator(config: &Config) -> Result<OpenedCoordinator, StartError> {
+pub(super) async fn open_coordinator(config: &Settings) -> Result<OpenedCoordinator, StartError> {
     // The database remembers tokens even if the coordinator's state is lost. Fewer than one token is issued per
     // millisecond, so the current time is a safe floor.
     let millis = Clock::system().now().millis();
@@ -129,7 +129,7 @@ pub(super) async fn open_coordinator(config: &Config) -> Result<OpenedCoordinato
 /// Opens the configured transport. The broker need not be reachable yet. Also returns the broker's transport, if
 /// there is one.
 pub(super) async fn open_transport(
-    config: &Config,
+    config: &Settings,
     health: &Health,
     metrics: &Metrics,
 ) -> Result<(Arc<dyn Transport>, Option<Peers>), StartError> {

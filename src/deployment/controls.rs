@@ -20,7 +20,7 @@ use crate::actors::producer::table::DNSSEC;
 use crate::actors::reconcile::TaskWatch;
 use crate::actors::worker::PublishingSwitch;
 use crate::clock::{Clock, Shift};
-use crate::config::Config;
+use crate::config::Settings;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::publishing::Publishing;
 use crate::http::Interceptor;
@@ -161,7 +161,7 @@ impl Controls {
 
     /// Undoes every control of a deployment that has stopped, and returns the database for its next start. That is a
     /// new one below `parent`, so that no late write of the stopped services reaches it.
-    pub(crate) async fn reset(&self, config: &Config, old: &Store, parent: &Path) -> Result<Store, String> {
+    pub(crate) async fn reset(&self, config: &Settings, old: &Store, parent: &Path) -> Result<Store, String> {
         let seed = self.seed()?;
         self.interceptor.clear_faults();
         self.interceptor.clear_requests();
@@ -178,7 +178,7 @@ async fn pending_zones(store: &Store) -> Result<HashSet<ZoneId>, StoreError> {
 }
 
 /// Writes the chosen ports into the configuration, for the next start.
-pub(crate) fn keep_ports(config: &mut Config, deployment: &Deployment) {
+pub(crate) fn keep_ports(config: &mut Settings, deployment: &Deployment) {
     let bound = [deployment.api_address(), deployment.dns_address()];
     for (listen, bound) in [&mut config.api.listen, &mut config.mdns.listen].into_iter().zip(bound) {
         if let Some((first, bound)) = listen.first_mut().zip(bound) {
@@ -188,7 +188,7 @@ pub(crate) fn keep_ports(config: &mut Config, deployment: &Deployment) {
 }
 
 /// Waits until the name server's ports can be bound. After the timeout, start-up reports the one that cannot.
-pub(crate) async fn await_free_ports(config: &Config) {
+pub(crate) async fn await_free_ports(config: &Settings) {
     let is_free =
         |at: &SocketAddr| at.port() == 0 || TcpListener::bind(at).is_ok() && UdpSocket::bind(at).is_ok();
     let deadline = Instant::now() + CLOSE_TIMEOUT;

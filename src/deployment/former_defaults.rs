@@ -41,10 +41,10 @@ pub(super) fn of_configuration(settings: &Settings, services: Option<&[ServiceNa
     let mut warnings = Vec::new();
     let has_own_tokens = match settings.auth.strategy {
         AuthStrategy::Token => true,
-        AuthStrategy::Keystone => settings.tokens.accept_with_keystone,
+        AuthStrategy::Keystone => settings.auth.tokens.accept_with_keystone,
         AuthStrategy::None => false,
     };
-    let trusts_no_proxy = settings.proxies.links_from_any_address && settings.api.trusted_proxies.is_empty();
+    let trusts_no_proxy = settings.api.links_from_any_address && settings.api.trusted_proxies.is_empty();
     if may_run(ServiceName::Api) && has_own_tokens && trusts_no_proxy {
         warnings.push(format!(
             "no proxy is listed, so a token's networks are compared with the proxy's address; add {}",
@@ -182,7 +182,7 @@ async fn hidden_pools(
     store: &Store,
     pools: &[Pool],
 ) -> Result<Option<Reliance>, StartError> {
-    if settings.mdns_options.pools.is_some() {
+    if settings.mdns.pools.is_some() {
         return Ok(None);
     }
     let with_zones = store.read(|tx| Box::pin(pools::with_zones(tx))).await?;
@@ -224,7 +224,7 @@ async fn pools_of_other_processes(
             further.push(pool.name.as_str());
         }
     }
-    if further.is_empty() || settings.mdns_options.pools.is_some() {
+    if further.is_empty() || settings.mdns.pools.is_some() {
         return Ok(None);
     }
     shown.extend_from_slice(&further);
@@ -250,7 +250,8 @@ async fn masters(settings: &Settings, store: &Store, pools: &[Pool]) -> Result<O
     let mut needed = BTreeSet::new();
     for (name, masters) in &zones {
         let of_zone = masters.iter().filter_map(|master| addresses.get(&master.host)).flatten().copied();
-        let formerly_allowed = Vec::from_iter(of_zone.filter(|address| settings.masters.lists(*address)));
+        let formerly_allowed =
+            Vec::from_iter(of_zone.filter(|address| settings.worker.xfr.lists_master(*address)));
         if rule.refuses_all(&formerly_allowed) {
             names.push(name.as_str());
             needed.extend(formerly_allowed);
@@ -259,7 +260,7 @@ async fn masters(settings: &Settings, store: &Store, pools: &[Pool]) -> Result<O
     if names.is_empty() {
         return Ok(None);
     }
-    let listed = settings.masters.allow_masters.as_ref();
+    let listed = settings.worker.xfr.allow_masters.as_ref();
     let mut blocks = match listed {
         Some(blocks) => blocks.iter().map(ToString::to_string).collect(),
         None => OUTSIDE_MASTERS.map(String::from).to_vec(),

@@ -36,7 +36,7 @@ pub(super) fn check_addresses_free(listen: &[SocketAddr]) -> Result<(), StartErr
 
 /// Loads the API's certificate, if it has one.
 pub(super) fn load_api_certificate(settings: &Settings) -> Result<Option<Certificate>, StartError> {
-    let tls = settings.api_tls.as_ref();
+    let tls = settings.api.tls.as_ref();
     let loaded = tls.map(|tls| Certificate::load_as("api.tls_", &tls.cert_file, &tls.key_file));
     loaded.transpose().map_err(|error| invalid_certificate(&error))
 }
@@ -59,7 +59,7 @@ impl Assembly {
         self.state.lock().api_certificate = load_api_certificate(&self.config)?.map(Arc::new);
         let auth = self.authentication()?;
         let neutron = Neutron::new(self.config.neutron.clone(), self.runtime().clone())?;
-        for mapping in &self.config.oidc.groups {
+        for mapping in &self.config.auth.oidc.groups {
             for warning in self.enforcer.role_warnings(&mapping.roles) {
                 tracing::warn!(group = mapping.group, warning, "doubtful role in [auth.oidc] groups");
             }
@@ -85,8 +85,8 @@ impl Assembly {
         let auth = match config.strategy {
             AuthStrategy::None => Authentication::none(),
             AuthStrategy::Keystone => {
-                let auth = Authentication::keystone_with(config, &self.config.keystone, clock, runtime)?;
-                match self.config.tokens.accept_with_keystone {
+                let auth = Authentication::keystone(config, clock, runtime)?;
+                match self.config.auth.tokens.accept_with_keystone {
                     true => auth.with_api_tokens(config, self.transport.service_ref(), clock),
                     false => auth,
                 }

@@ -74,7 +74,7 @@ pub use self::services::sink::SinkOptions;
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
 use crate::config::files::pool_file::PoolSpec;
-use crate::config::{AuthStrategy, Config, DatabaseUrl, Settings};
+use crate::config::{AuthStrategy, DatabaseUrl, Settings};
 use crate::dns::client::{Exchange, SocketExchange, Transfers};
 use crate::dns::server::Responder;
 use crate::domain::service::check::Check;
@@ -185,7 +185,7 @@ impl Deployment {
         let services = &services.names;
         let mut config = config;
         if !services.iter().any(|service| service.needs_database()) {
-            config.database = Settings::default().config.database;
+            config.database = Settings::default().database;
         }
         check_files_with(&config, &dependencies.backends)?;
         log_policy_warnings(&config)?;
@@ -333,11 +333,11 @@ impl Deployment {
 ///
 /// # Errors
 /// The first error found.
-pub fn check_files(config: &Config) -> Result<(), StartError> {
+pub fn check_files(config: &Settings) -> Result<(), StartError> {
     check_files_with(config, &Backends::standard(Clock::system()))
 }
 
-fn check_files_with(config: &Config, backends: &Backends) -> Result<(), StartError> {
+fn check_files_with(config: &Settings, backends: &Backends) -> Result<(), StartError> {
     if let DatabaseUrl::Postgres(url) = &config.database.url {
         Store::check_url(url.secret())?;
     }
@@ -350,7 +350,7 @@ fn check_files_with(config: &Config, backends: &Backends) -> Result<(), StartErr
 ///
 /// # Errors
 /// See [`check_files`].
-pub fn file_warnings(config: &Config) -> Result<Vec<String>, StartError> {
+pub fn file_warnings(config: &Settings) -> Result<Vec<String>, StartError> {
     let mut warnings = policy::warnings(config)?;
     let specs = pools::specs(config, &Backends::standard(Clock::system()))?.unwrap_or_default();
     warnings.extend(specs.iter().flat_map(PoolSpec::warnings));
@@ -392,7 +392,7 @@ fn open_api_finding(config: &Settings) -> Option<Finding> {
     })
 }
 
-fn log_policy_warnings(config: &Config) -> Result<(), StartError> {
+fn log_policy_warnings(config: &Settings) -> Result<(), StartError> {
     for warning in policy::warnings(config)? {
         tracing::warn!(warning, "doubtful policy rule");
     }

@@ -6,7 +6,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use crate::config::Config;
+use crate::config::Settings;
 use crate::config::files::pool_file::{NameserverSpec, NsRecordSpec, PoolSpec, TargetSpec};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -22,7 +22,7 @@ pub(super) const NAMESERVER: &str = "ns1.ordain.test.";
 /// Returns the spec of the default pool, or nothing if other pools exist or this process has no DNS listener.
 pub(super) async fn desired_specs(
     store: &Store,
-    config: &Config,
+    config: &Settings,
     listening: &[SocketAddr],
 ) -> Result<Vec<PoolSpec>, StoreError> {
     let known = store.read(|tx| Box::pin(pools::list(tx))).await?;

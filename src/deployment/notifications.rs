@@ -21,7 +21,7 @@ pub(super) fn open(config: &Settings) -> Option<OutboxSettings> {
         };
         let kind =
             |quorum| if quorum { QueueKind::Quorum } else { QueueKind::Classic { durable: to.durable } };
-        let kind = config.notification_quorum_queue.map(kind);
+        let kind = config.notifications.quorum_queue.map(kind);
         Arc::new(AmqpPublisher::new(Notifier::new(broker, to).creating(kind), enveloped))
     };
     let outlet: Arc<dyn NotificationPublisher> = match notifications.driver {

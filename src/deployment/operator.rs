@@ -17,7 +17,7 @@ use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
 use super::{StartError, cluster};
-use crate::config::{Config, CoordinatorKind};
+use crate::config::{CoordinatorKind, Settings};
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Long, because a membership change may have to wait for a new node to catch up.
@@ -103,7 +103,7 @@ impl Operator {
     ///
     /// # Errors
     /// If no cluster is configured or its certificates cannot be loaded.
-    pub async fn new(config: &Config, at: Option<String>) -> Result<Self, OperatorError> {
+    pub async fn new(config: &Settings, at: Option<String>) -> Result<Self, OperatorError> {
         if config.coordinator.kind != CoordinatorKind::Raft {
             return Err(OperatorError::NoCluster);
         }

@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::StartError;
-use crate::config::Config;
+use crate::config::Settings;
 use crate::config::files::policy_file::{self, RuleLine};
 use crate::domain::auth::policy::{Defaults, Policy, PolicyWarning};
 use crate::domain::service::setup;
@@ -30,7 +30,7 @@ impl fmt::Display for Origin {
 ///
 /// # Errors
 /// If a file cannot be read or is not a YAML or JSON map. Doubtful rules are loaded; see [`warnings`].
-pub fn load(config: &Config) -> Result<Policy, StartError> {
+pub fn load(config: &Settings) -> Result<Policy, StartError> {
     load_with_origins(config).map(|(policy, _)| policy)
 }
 
@@ -38,13 +38,13 @@ pub fn load(config: &Config) -> Result<Policy, StartError> {
 ///
 /// # Errors
 /// See [`load`].
-pub fn load_with_origins(config: &Config) -> Result<(Policy, BTreeMap<String, Origin>), StartError> {
+pub fn load_with_origins(config: &Settings) -> Result<(Policy, BTreeMap<String, Origin>), StartError> {
     read(config).map(|loaded| (loaded.policy, loaded.origins))
 }
 
 /// Like [`load`], with a digest of what the operator has set. The built-in rules, which differ between releases, and the
 /// layout of the files do not count.
-pub(super) fn load_with_digest(config: &Config) -> Result<(Policy, String), StartError> {
+pub(super) fn load_with_digest(config: &Settings) -> Result<(Policy, String), StartError> {
     read(config).map(|loaded| (loaded.policy, loaded.digest))
 }
 
@@ -52,7 +52,7 @@ pub(super) fn load_with_digest(config: &Config) -> Result<(Policy, String), Star
 ///
 /// # Errors
 /// See [`load`].
-pub fn warnings(config: &Config) -> Result<Vec<String>, StartError> {
+pub fn warnings(config: &Settings) -> Result<Vec<String>, StartError> {
     read(config).map(|loaded| loaded.warnings)
 }
 
@@ -63,7 +63,7 @@ struct Loaded {
     digest: String,
 }
 
-fn read(config: &Config) -> Result<Loaded, StartError> {
+fn read(config: &Settings) -> Result<Loaded, StartError> {
     let (mut texts, mut origins, mut warnings) = (Vec::new(), BTreeMap::new(), Vec::new());
     for file in files(config)? {
         let text = std::fs::read_to_string(&file).map_err(|source| unreadable(&file, source))?;
@@ -91,7 +91,7 @@ fn read(config: &Config) -> Result<Loaded, StartError> {
 }
 
 /// Lists the policy files in load order.
-fn files(config: &Config) -> Result<Vec<PathBuf>, StartError> {
+fn files(config: &Settings) -> Result<Vec<PathBuf>, StartError> {
     let mut files: Vec<PathBuf> = config.policy.file.iter().cloned().collect();
     for folder in &config.policy.dirs {
         let entries = std::fs::read_dir(folder).and_then(Iterator::collect::<io::Result<Vec<_>>>);
@@ -121,15 +121,15 @@ mod tests {
     use crate::domain::auth::identity::Identity;
     use crate::domain::auth::policy::{Rule, Target};
 
-    fn with(folder: &Path, files: &[(&str, &str)]) -> Config {
+    fn with(folder: &Path, files: &[(&str, &str)]) -> Settings {
         let dir = folder.join("policy.d");
         std::fs::create_dir_all(&dir).unwrap();
         for (name, text) in files {
             std::fs::write(folder.join(name), text).unwrap();
         }
         let file = Some(folder.join("policy.yaml"));
-        let policy = PolicyConfig { file, dirs: vec![dir], ..Config::default().policy };
-        Config { policy, ..Config::default() }
+        let policy = PolicyConfig { file, dirs: vec![dir], ..Settings::default().policy };
+        Settings { policy, ..Settings::default() }
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use crate::actors::central::pools::apply::{self, Change, Options, PoolUpdateError};
 use crate::clock::Clock;
-use crate::config::Config;
+use crate::config::Settings;
 use crate::config::files::pool_file::PoolSpec;
 use crate::config::files::pool_text::is_secret_option;
 use crate::domain::pool::definition::Definition;
@@ -33,7 +33,7 @@ pub(super) fn digest(spec: &PoolSpec) -> String {
     setup::digest(&serde_json::to_string(&spec).unwrap_or_default())
 }
 
-fn definition(config: &Config, file: &Path, digest: String) -> Definition {
+fn definition(config: &Settings, file: &Path, digest: String) -> Definition {
     let real = |path: &Path| std::fs::canonicalize(path).ok();
     let configured = config.pools_file.as_deref().filter(|configured| real(configured) == real(file));
     let modified = std::fs::metadata(file).ok().filter(|metadata| metadata.mtime() > EARLIEST_REAL_TIME);
@@ -56,7 +56,7 @@ pub(super) async fn was_applied(store: &Store, spec: &PoolSpec) -> Result<bool, 
 /// Whether `spec`, from the configured `file`, must be skipped because its pool has a newer definition.
 pub(super) async fn is_outdated(
     store: &Store,
-    config: &Config,
+    config: &Settings,
     file: &Path,
     spec: &PoolSpec,
 ) -> Result<bool, PoolUpdateError> {
@@ -93,7 +93,7 @@ pub(super) async fn is_outdated(
 /// If the database is unavailable.
 pub async fn record_pool_file(
     store: &Store,
-    config: &Config,
+    config: &Settings,
     file: &Path,
     specs: &[PoolSpec],
     changes: &[Change],

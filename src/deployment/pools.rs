@@ -15,7 +15,7 @@ use crate::actors::central::pools::apply::{self, Change, Notices, Options, PoolU
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
 use crate::config::files::pool_file::{self, PoolFileError, PoolSpec};
-use crate::config::{Config, SchedulerFilter, ValidationError};
+use crate::config::{SchedulerFilter, Settings, ValidationError};
 use crate::domain::ids::PoolId;
 use crate::domain::pool;
 use crate::domain::service::check::Check;
@@ -28,7 +28,7 @@ use crate::store::{Store, StoreError};
 const MAX_ATTEMPTS: usize = 5;
 
 /// Reads the pool file, if one is configured.
-pub(super) fn specs(config: &Config, backends: &Backends) -> Result<Option<Vec<PoolSpec>>, StartError> {
+pub(super) fn specs(config: &Settings, backends: &Backends) -> Result<Option<Vec<PoolSpec>>, StartError> {
     let Some(path) = &config.pools_file else { return Ok(None) };
     let text = std::fs::read_to_string(path)
         .map_err(|source| StartError::PoolFile { path: path.display().to_string(), source })?;
@@ -65,7 +65,7 @@ pub fn read_with(text: &str, backends: &Backends) -> Result<Vec<PoolSpec>, PoolF
 pub(super) async fn reconcile(
     store: &Store,
     dependencies: &Dependencies,
-    config: &Config,
+    config: &Settings,
     listening: &[SocketAddr],
     token: Option<u64>,
 ) -> Result<BTreeMap<String, String>, StartError> {
@@ -99,7 +99,7 @@ pub(super) async fn reconcile(
 async fn ignore_file(
     store: &Store,
     dependencies: &Dependencies,
-    config: &Config,
+    config: &Settings,
 ) -> Result<BTreeMap<String, String>, StartError> {
     let mut digests = BTreeMap::new();
     for spec in specs(config, &dependencies.backends)?.unwrap_or_default() {
@@ -116,7 +116,7 @@ async fn ignore_file(
 async fn apply_specs(
     store: &Store,
     dependencies: &Dependencies,
-    config: &Config,
+    config: &Settings,
     specs: &[PoolSpec],
     token: Option<u64>,
 ) -> Result<bool, StartError> {
@@ -170,7 +170,7 @@ async fn apply_specs(
 }
 
 /// The warning if the scheduler needs the default pool, and there are only other pools.
-pub(super) fn missing_default(config: &Config, ids: &[PoolId], place: &str) -> Option<Finding> {
+pub(super) fn missing_default(config: &Settings, ids: &[PoolId], place: &str) -> Option<Finding> {
     let (default, first) = (config.central.default_pool_id, ids.first()?);
     let needs_it = |filter| matches!(filter, &SchedulerFilter::DefaultPool | &SchedulerFilter::Fallback);
     (config.central.scheduler_filters.iter().any(needs_it) && !ids.contains(&default)).then(|| {

@@ -59,8 +59,7 @@ pub(super) fn state_folder(settings: &Settings) -> Option<&PathBuf> {
 
 /// Where an mdns keeps its local copy, if it has one.
 pub(super) fn copy_place(settings: &Settings) -> Option<Place> {
-    let is_wanted =
-        settings.mdns_options.local_copy && matches!(settings.database.url, DatabaseUrl::Postgres(_));
+    let is_wanted = settings.mdns.local_copy && matches!(settings.database.url, DatabaseUrl::Postgres(_));
     let ServedDatabase { folder, id, .. } = ServedDatabase::load(settings);
     Some(Place { folder: folder.filter(|_| is_wanted)?, served: id })
 }

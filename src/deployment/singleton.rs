@@ -24,7 +24,7 @@ use coordinator::{Client, CoordError, Coordinator, Lease, LockName, Terms};
 use tokio::time::Instant;
 
 use super::{StartError, cluster};
-use crate::config::{Config, CoordinatorKind};
+use crate::config::{CoordinatorKind, Settings};
 use crate::store::Store;
 
 /// Lock held during a schema migration.
@@ -44,7 +44,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 ///
 /// # Errors
 /// If the cluster's certificates cannot be loaded.
-pub async fn arbiter(config: &Config) -> Result<Option<Arc<dyn Coordinator>>, StartError> {
+pub async fn arbiter(config: &Settings) -> Result<Option<Arc<dyn Coordinator>>, StartError> {
     if config.coordinator.kind != CoordinatorKind::Raft {
         return Ok(None);
     }

@@ -60,7 +60,7 @@ use self::middleware::traffic::Counters;
 use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::producer::api::Producer;
-use crate::config::{Network, ProxyConfig, Settings};
+use crate::config::{Network, Settings};
 use crate::remote::neutron::Neutron;
 use crate::remote::oidc::Provider;
 use crate::remote::policy::PolicyEnforcer;
@@ -91,7 +91,6 @@ pub struct Api {
     serves_powerdns: bool,
     /// Limits the warning about a sign-in through an untrusted proxy to one.
     proxy_warning: Once,
-    proxies: ProxyConfig,
     /// See [`Settings::serves_only_local_clients`].
     pub(crate) serves_only_local_clients: bool,
     /// Reports the state of the coordinator.
@@ -140,16 +139,15 @@ impl Api {
             auth,
             neutron,
             limiter: RateLimiter::new(settings.api.rate_limit, settings.api.rate_burst),
-            settings: ApiSettings::from(&settings.config),
+            settings: ApiSettings::from(settings),
             health,
             counters,
             document: openapi::Document::default(),
             telemetry,
             served_metrics,
             console: Console::new(settings, oidc),
-            serves_powerdns: settings.powerdns.enabled,
+            serves_powerdns: settings.api.powerdns,
             proxy_warning: Once::new(),
-            proxies: settings.proxies,
             serves_only_local_clients: settings.serves_only_local_clients(),
             producer,
             mdns,
@@ -168,10 +166,10 @@ impl Api {
     /// The client of a request and the URL that it used, as far as trusted proxies report them.
     fn origin<'h>(&self, request: &'h RequestHead) -> Origin<'h> {
         let through = |proxies: &[Network]| {
-            Origin::of(request.headers(), request.peer_addr, proxies, self.proxies.trusted_proxy_header)
+            Origin::of(request.headers(), request.peer_addr, proxies, self.settings.trusted_proxy_header)
         };
         let trusted = through(&self.settings.trusted_proxies);
-        if self.proxies.links_from_any_address {
+        if self.settings.links_from_any_address {
             return Origin { client: trusted.client, ..through(&Network::everywhere()) };
         }
         trusted

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use crate::config::{AdminExtension, Config, CorsConfig, Network};
+use crate::config::{AdminExtension, CorsConfig, Network, ProxyHeader, Settings};
 use crate::domain::dns::record_type::RecordType;
 
 /// Body size allowance per changeset item.
@@ -21,6 +21,10 @@ pub struct ApiSettings {
     pub enable_host_header: bool,
     /// Proxies whose `Forwarded` and `X-Forwarded-*` headers are trusted.
     pub trusted_proxies: Vec<Network>,
+    /// The header in which those proxies name the client, if only one is read.
+    pub trusted_proxy_header: Option<ProxyHeader>,
+    /// Whether the forwarding headers of any address shape the links in a response.
+    pub links_from_any_address: bool,
     /// Page size when the request has no `limit`.
     pub default_limit: u64,
     /// Page size for `limit=max`.
@@ -71,8 +75,8 @@ pub struct ApiSettings {
     pub max_recordset_name_length: usize,
 }
 
-impl From<&Config> for ApiSettings {
-    fn from(config: &Config) -> Self {
+impl From<&Settings> for ApiSettings {
+    fn from(config: &Settings) -> Self {
         let (api, central) = (&config.api, &config.central);
         Self {
             base_uri: api.api_base_uri.trim_end_matches('/').to_owned(),
@@ -81,6 +85,8 @@ impl From<&Config> for ApiSettings {
                 true => api.trusted_proxies.clone(),
                 false => Vec::new(),
             },
+            trusted_proxy_header: api.trusted_proxy_header,
+            links_from_any_address: api.links_from_any_address,
             default_limit: api.default_limit_v2.into(),
             max_limit: api.max_limit_v2.into(),
             max_body: api.max_request_body_size,
@@ -135,6 +141,6 @@ impl ApiSettings {
 
 impl Default for ApiSettings {
     fn default() -> Self {
-        Self::from(&Config::default())
+        Self::from(&Settings::default())
     }
 }

@@ -17,7 +17,7 @@ use super::{MigrationError, drivers};
 use crate::actors::central::pools::apply::{Options, apply};
 use crate::clock::Clock;
 use crate::config::files::pool_file::PoolFileError;
-use crate::config::{Config, DatabaseUrl};
+use crate::config::{DatabaseUrl, Settings};
 use crate::deployment::{open_store, read_pools};
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::pool::Pool;
@@ -36,7 +36,7 @@ impl Pools {
     /// Reads and stages the pools. The keys of each pool in the pool file `overrides` replace Designate's.
     pub(super) async fn read(
         source: &mut Source,
-        config: &Config,
+        config: &Settings,
         keys: &Keys,
         overrides: Option<&str>,
         findings: &Findings<'_>,
@@ -198,7 +198,7 @@ async fn read_map(
 }
 
 /// Reports what would keep the pools from working with this configuration.
-fn check_config(pools: &[Pool], config: &Config, keys: &Keys, findings: &Findings<'_>) {
+fn check_config(pools: &[Pool], config: &Settings, keys: &Keys, findings: &Findings<'_>) {
     let default = config.central.default_pool_id;
     if !pools.iter().any(|pool| pool.id == default) {
         findings.warn("configuration", format!("no pool has the id {default} of [central] default_pool_id"));

@@ -14,7 +14,7 @@ use super::findings::Findings;
 use super::pools::Pools;
 use super::zones::{GENERATION, ZoneIndex};
 use crate::clock::Clock;
-use crate::config::{Config, DatabaseUrl};
+use crate::config::{DatabaseUrl, Settings};
 use crate::deployment::open_store;
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
@@ -76,7 +76,7 @@ pub(super) struct Target {
 }
 
 /// Opens a database for one long transaction.
-pub(super) async fn open_for_bulk(config: &Config) -> Result<Store, MigrationError> {
+pub(super) async fn open_for_bulk(config: &Settings) -> Result<Store, MigrationError> {
     let mut config = config.clone();
     config.database.statement_timeout = BULK_TIMEOUT;
     config.database.idle_in_transaction_timeout = BULK_TIMEOUT;
@@ -108,7 +108,7 @@ pub(super) fn refused(reason: impl Into<String>) -> MigrationError {
 
 impl Target {
     /// Opens the database, and creates or completes its schema if no deployment has used it.
-    pub(super) async fn open(config: &Config, dry_run: bool) -> Result<Self, MigrationError> {
+    pub(super) async fn open(config: &Settings, dry_run: bool) -> Result<Self, MigrationError> {
         let mut target = Self { store: None, tx: None, dry_run };
         match &config.database.url {
             DatabaseUrl::SqliteMemory if !dry_run => {

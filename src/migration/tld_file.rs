@@ -4,7 +4,7 @@
 
 use crate::actors::central::pools::apply::Notices;
 use crate::clock::Clock;
-use crate::config::Config;
+use crate::config::Settings;
 use crate::domain::dns::hostname::check_tld;
 use crate::domain::ids::TldId;
 use crate::domain::tenancy::tld::Tld;
@@ -18,7 +18,7 @@ const MAX_DESCRIPTION_CHARS: usize = 160;
 /// # Errors
 /// If the database fails. The TLDs added until then stay.
 pub async fn import_tlds(
-    config: &Config,
+    config: &Settings,
     store: &Store,
     text: &str,
     delimiter: u8,

@@ -4,7 +4,7 @@ use super::MigrationError;
 use super::source::unreadable;
 use super::target::{needs_schema, open_for_bulk, refused, running_services};
 use crate::clock::Clock;
-use crate::config::{Config, DatabaseUrl, PostgresUrl};
+use crate::config::{DatabaseUrl, PostgresUrl, Settings};
 use crate::store::bulk::BulkLoad;
 use crate::store::repo::identity;
 use crate::store::{Mode, Store, StoreError, copy};
@@ -15,7 +15,7 @@ use crate::store::{Mode, Store, StoreError, copy};
 /// # Errors
 /// If a database fails, the source is in use or has an outdated schema, or the target is not empty.
 pub async fn to_postgres(
-    config: &Config,
+    config: &Settings,
     url: &str,
     mut copied: impl FnMut(&str, u64) + Send,
 ) -> Result<(), MigrationError> {

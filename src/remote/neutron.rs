@@ -302,7 +302,7 @@ mod tests {
     #[tokio::test]
     async fn unknown_region_is_an_error() {
         let endpoints = vec![RegionUrl { region: "R1".into(), url: "http://127.0.0.1:1".into() }];
-        let config = NeutronConfig { endpoints, ..crate::config::Config::default().neutron };
+        let config = NeutronConfig { endpoints, ..crate::config::Settings::default().neutron };
         let neutron = Neutron::new(config, Handle::current()).unwrap();
         let caller = Asker { token: None, catalogue: Arc::default(), project: ProjectId::new("p") };
         let outcome = neutron.floating_ip(caller, "R9", FloatingIpId::random()).await;

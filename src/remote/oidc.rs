@@ -81,7 +81,7 @@ struct ErrorResponse {
 impl Provider {
     /// Returns `None` if single sign-on is off. Makes no request.
     pub(crate) fn new(settings: &Settings, clock: Clock) -> Result<Option<Self>, TrustError> {
-        let config = settings.oidc.clone();
+        let config = settings.auth.oidc.clone();
         if !config.is_on() {
             return Ok(None);
         }

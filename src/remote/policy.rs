@@ -236,13 +236,13 @@ fn encode_check(question: &Question, form: QuestionForm) -> (&'static str, Bytes
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Config;
+    use crate::config::Settings;
     use crate::domain::auth::policy::Policy;
 
     #[tokio::test(start_paused = true)]
     async fn result_outlasts_the_other_queries_of_its_request() {
         let policy = PolicyInForce::new(Policy::defaults().unwrap());
-        let enforcer = PolicyEnforcer::new(policy, &Config::default().policy, Handle::current()).unwrap();
+        let enforcer = PolicyEnforcer::new(policy, &Settings::default().policy, Handle::current()).unwrap();
         let remote = enforcer.remote.as_ref().unwrap();
         let [ours, other] = ["ours", "other"].map(|url| Question {
             url: url.to_owned(),

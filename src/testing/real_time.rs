@@ -21,7 +21,7 @@ impl World {
     #[expect(clippy::expect_used, reason = "a panic fails the test")]
     pub fn api_url(&self) -> String {
         let address = self.deployment().api_address().expect("api_url needs a world with Spec::real_time");
-        format!("{}://{address}", if self.spec.settings.api_tls.is_some() { "https" } else { "http" })
+        format!("{}://{address}", if self.spec.settings.api.tls.is_some() { "https" } else { "http" })
     }
 
     /// Where the deployment's mdns answers over UDP and TCP. In a cluster, that is mdns 1.
@@ -88,7 +88,7 @@ pub(super) fn raise_file_limit() {
 
 /// Lets the system choose the ports that the configuration does not name.
 pub(super) fn listen_on_loopback(spec: &mut Spec) {
-    let config = &mut spec.settings.config;
+    let config = &mut spec.settings;
     for listen in [&mut config.api.listen, &mut config.mdns.listen] {
         if listen.is_empty() {
             listen.push(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));

@@ -8,7 +8,7 @@ use super::client::SignIn;
 use super::{Failure, Wire};
 use crate::actors::sink::Handlers;
 use crate::config::load::ConfigError;
-use crate::config::{Config, Settings, TransportKind};
+use crate::config::{Settings, TransportKind};
 use crate::deployment::ServiceName;
 use crate::domain::time::Timestamp;
 
@@ -195,18 +195,17 @@ impl Spec {
         self
     }
 
-    /// Modifies the keys of [`Config`]. Use [`Self::with_toml`] for the others.
+    /// Sets keys through their fields, such as `settings.mdns.rate_limit.slip` for `[mdns.rate_limit] slip`.
     #[must_use]
-    pub fn configured(mut self, change: impl FnOnce(&mut Config)) -> Self {
+    pub fn configured(mut self, change: impl FnOnce(&mut Settings)) -> Self {
         change(&mut self.settings);
         self
     }
 
-    /// Modifies the public fields of [`Settings`], which has the keys of [`Config`] and newer ones.
+    /// The same as [`Self::configured`].
     #[must_use]
-    pub fn with_settings(mut self, change: impl FnOnce(&mut Settings)) -> Self {
-        change(&mut self.settings);
-        self
+    pub fn with_settings(self, change: impl FnOnce(&mut Settings)) -> Self {
+        self.configured(change)
     }
 
     /// Sets how long a wait such as [`super::World::zone_reaches`] lasts before it fails. The default is five minutes in

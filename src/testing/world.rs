@@ -99,7 +99,7 @@ impl World {
         if spec.real_time {
             real_time::listen_on_loopback(&mut spec);
         }
-        let config = spec.settings.config.clone();
+        let config = spec.settings.clone();
         let store = host.run(move || async move {
             let store = open_store(&config).await?;
             if has_foreign_zones(&store).await? {

@@ -12,7 +12,7 @@ const FILE: &str = "$ORIGIN lan.\n$TTL 300\n@ SOA ns admin 1 3600 600 86400 60\n
 
 fn spec() -> Spec {
     Spec::all_in_one()
-        .with_settings(|settings| settings.zones.one_label_names = vec!["LAN".into(), "corp.".into()])
+        .with_settings(|settings| settings.central.zones.one_label_names = vec!["LAN".into(), "corp.".into()])
 }
 
 fn zone(name: &str) -> Value {

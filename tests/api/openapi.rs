@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use ordain::config::{AdminExtension, Config};
+use ordain::config::{AdminExtension, Settings};
 use ordain::testing::{Wire, conforms};
 use serde_json::Value;
 
@@ -22,7 +22,7 @@ on_every_wire!(
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "TRACE"];
 const ID: &str = "a86dba58-0043-4cc6-a1bb-69d5e86f3ca3";
 
-fn with_admin(config: &mut Config) {
+fn with_admin(config: &mut Settings) {
     config.api.enable_api_admin = true;
     config.api.enabled_extensions_admin = AdminExtension::ALL.to_vec();
 }

@@ -7,7 +7,7 @@ use ordain::actors::central::api::Central;
 use ordain::actors::central::api::recordsets::GetRecordset;
 use ordain::actors::central::api::services::Heartbeat;
 use ordain::actors::central::api::zones::{FindZones, GetQuotas, GetZone, GetZoneNameservers};
-use ordain::config::Config;
+use ordain::config::Settings;
 use ordain::deployment::ServiceName;
 use ordain::domain::page::Page;
 use ordain::domain::tenancy::quota::Quotas;
@@ -45,7 +45,7 @@ pub(crate) struct FakedApi {
 }
 
 impl FakedApi {
-    pub(crate) async fn configured(wire: &Wire, change: impl FnOnce(&mut Config)) -> Self {
+    pub(crate) async fn configured(wire: &Wire, change: impl FnOnce(&mut Settings)) -> Self {
         let spec = Spec::all_in_one().only(&[ServiceName::Api]).over(wire).configured(change);
         let world = World::start(spec).await.unwrap();
         let not_found = || Fault::not_found("zone_not_found", "Could not find Zone");

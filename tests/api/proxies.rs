@@ -62,7 +62,7 @@ fn only_a_browser_is_sent_from_the_root_to_the_console() {
     const FIREFOX: &str = "Mozilla/5.0 (X11; Linux x86_64) Gecko/20100101 Firefox/140.0";
     run(async {
         for is_on in [true, false] {
-            let spec = Spec::held().with_settings(|settings| settings.console.enabled = is_on);
+            let spec = Spec::held().with_settings(|settings| settings.api.console = is_on);
             let world = World::start(spec).await.unwrap();
             for (agent, accept, is_redirected) in [
                 (FIREFOX, "text/html,application/xhtml+xml,*/*;q=0.8", is_on),

@@ -49,7 +49,7 @@ fn timers_are_served_and_outlast_rollback_and_undeletion() {
 fn bad_timers_name_their_cause() {
     run(async {
         let spec = Spec::all_in_one().with_settings(|settings| {
-            settings.zones.max_soa_retry = 1000;
+            settings.central.zones.max_soa_retry = 1000;
             settings.central.min_ttl = 120;
         });
         let world = World::start(spec).await?;
@@ -87,8 +87,8 @@ fn bad_timers_name_their_cause() {
 fn import_keeps_its_timers_unless_the_operator_limits_them() {
     for (is_limited, timers) in [(false, "2 3 4 60"), (true, "300 60 86400 60")] {
         run(async {
-            let spec =
-                Spec::all_in_one().with_settings(|settings| settings.zones.limit_imported_soa = is_limited);
+            let spec = Spec::all_in_one()
+                .with_settings(|settings| settings.central.zones.limit_imported_soa = is_limited);
             let world = World::start(spec).await?;
             let (owner, _) = callers(&world);
             let task = import(&world, &owner, FILE).await?;

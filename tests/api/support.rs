@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::services::Heartbeat;
-use ordain::config::{Config, NotificationDriver};
+use ordain::config::{NotificationDriver, Settings};
 use ordain::domain::ids::{InstanceId, NameserverId};
 use ordain::domain::pool::threshold::Answer;
 use ordain::domain::service::status::Health;
@@ -70,7 +70,7 @@ impl Rig {
         Self::configured(wire, |_| ()).await
     }
 
-    pub(crate) async fn configured(wire: &Wire, change: impl FnOnce(&mut Config)) -> Self {
+    pub(crate) async fn configured(wire: &Wire, change: impl FnOnce(&mut Settings)) -> Self {
         let spec = Spec::held()
             .over(wire)
             .ns_records(&["ns1.example.net.", "ns2.example.net."])

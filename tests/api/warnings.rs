@@ -139,7 +139,7 @@ fn costly_recordsets_end_a_page_early_and_lose_no_warning(wire: &Wire) {
 fn check_of_a_zone_counts_as_a_search(wire: &Wire) {
     wire.run(async {
         let spec = Spec::held().over(wire).with_settings(|settings| {
-            settings.searches.max_accepted_per_project = 0;
+            settings.central.searches.max_accepted_per_project = 0;
             settings.transport.call_timeout = std::time::Duration::from_secs(10);
         });
         let world = World::start(spec).await.unwrap();

@@ -9,7 +9,7 @@ use ordain::actors::api::api::FrontEnd as _;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::tasks::{ExportPart, ReadExport};
 use ordain::actors::central::api::zones::FindZones;
-use ordain::config::{Config, Settings};
+use ordain::config::Settings;
 use ordain::domain::auth::policy::{Policy, PolicyInForce};
 use ordain::domain::page::Page;
 use ordain::http::{
@@ -47,7 +47,7 @@ async fn listen(settings: ApiSettings) -> Listening {
         policy: PolicyInForce::new(Policy::defaults().unwrap()).into(),
         auth: Authentication::none(),
         oidc: None,
-        neutron: Neutron::new(Config::default().neutron, tokio::runtime::Handle::current()).unwrap(),
+        neutron: Neutron::new(Settings::default().neutron, tokio::runtime::Handle::current()).unwrap(),
         health: HealthCheck::default(),
         telemetry: Telemetry::default(),
     };

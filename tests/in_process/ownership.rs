@@ -25,7 +25,7 @@ struct Site {
 impl Site {
     async fn start() -> Result<Self, Failure> {
         let spec = Spec::all_in_one().nameservers(1).with_aliases();
-        let world = World::start(spec.with_settings(|settings| settings.powerdns.enabled = true)).await?;
+        let world = World::start(spec.with_settings(|settings| settings.api.powerdns = true)).await?;
         let attributes = json!({"ns_addresses_1": format!("{NS1} 192.0.2.53")});
         let pool = json!([{"name": "default", "ns_records": [{"hostname": NS1}], "attributes": attributes}]);
         apply_pools(&world, &pool.to_string()).await?;

@@ -340,7 +340,7 @@ fn producer_finishes_interrupted_pool_update() {
 #[test]
 fn interrupted_pool_update_resumes_at_cursor() {
     run(async {
-        let unlimited = |config: &mut ordain::config::Config| config.central.quotas.zones = -1;
+        let unlimited = |config: &mut ordain::config::Settings| config.central.quotas.zones = -1;
         let world = World::start(Spec::all_in_one().configured(unlimited)).await?;
         let mut ids = Vec::new();
         for number in 0..120 {
@@ -378,7 +378,7 @@ fn interrupted_pool_update_resumes_at_cursor() {
 fn pool_file_changes_emit_notifications() {
     run(async {
         let world = World::start(Spec::held()).await?;
-        let mut config = ordain::config::Config::default().notifications;
+        let mut config = ordain::config::Settings::default().notifications;
         config.driver = ordain::config::NotificationDriver::Log;
         let notices = Notices::new(&config, "host1");
         let options = Options { delete_absent: true, notices, ..Options::default() };

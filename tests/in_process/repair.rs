@@ -130,7 +130,7 @@ fn audit_publishes_above_servers_after_an_unnoticed_restore() {
 #[test]
 fn audit_runs_soon_after_a_start() {
     run(async {
-        let spec = Spec::all_in_one().with_settings(|settings| settings.audit.interval = 100 * HOUR);
+        let spec = Spec::all_in_one().with_settings(|settings| settings.producer.audit.interval = 100 * HOUR);
         let (world, id) = start(spec).await?;
         lose_a_change(&world, &id).await?;
         assert_eq!(hosts(&world, 1), ["first", "lost"]);
@@ -145,7 +145,8 @@ fn audit_runs_soon_after_a_start() {
 fn audit_follows_the_configured_interval() {
     for (interval, expected) in [(100 * HOUR, vec!["first", "lost"]), (60 * SECOND, vec!["first"])] {
         run(async move {
-            let spec = Spec::all_in_one().with_settings(|settings| settings.audit.interval = interval);
+            let spec =
+                Spec::all_in_one().with_settings(|settings| settings.producer.audit.interval = interval);
             let (world, id) = start(spec).await?;
             lose_a_change(&world, &id).await?;
             world.advance(180 * SECOND).await;

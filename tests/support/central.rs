@@ -44,7 +44,7 @@ pub(crate) async fn rig(store: Store, transport: Arc<dyn Transport>, config: Cen
     let worker = Fake::<Worker>::on(|_: PublishZone| Ok(())).mount(&*transport).await.unwrap();
     let policy = PolicyInForce::new(Policy::defaults().unwrap());
     let mut settings = Settings::default();
-    settings.config.central = config;
+    settings.central = config;
     let dependencies = CentralDependencies::new(store.clone(), clock, policy.into(), transport.service_ref());
     let state = CentralService::from_settings(&settings, dependencies);
     let routes = CentralService::routes();

@@ -137,7 +137,7 @@ impl Region {
         let operator = folder.path().join("operator.toml");
         std::fs::write(&operator, format!("database.url = \"{database}\"\n{cluster}")).unwrap();
         let sources = Sources { file: Some(operator.clone()), ..Sources::default() };
-        let config = sources.settings(Needs::EVERYTHING).unwrap().config;
+        let config = sources.settings(Needs::EVERYTHING).unwrap();
         let network = network(&config).await.unwrap();
         let peer = |address: &SocketAddr| Peer { name: address.to_string(), address: address.to_string() };
         let peers = listen.iter().map(peer).collect();

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use lapin::{Channel, Connection, ConnectionProperties};
-use ordain::config::{AmqpConfig, BrokerUrl, Config};
+use ordain::config::{AmqpConfig, BrokerUrl, Settings};
 use ordain::transport::{
     Amqp, Cx, Executor, Fault, Handle, Host, HostConfig, RetryPolicy, Service, ServiceRef, Serving,
     Transport, run_threaded,
@@ -198,7 +198,7 @@ pub(crate) async fn by_deadline<F: Future>(budget: Duration, call: F) -> F::Outp
 pub(crate) fn config(urls: &[&str]) -> AmqpConfig {
     let urls = urls.iter().map(|url| BrokerUrl::parse(url).unwrap()).collect();
     let exchange_prefix = unique_prefix();
-    AmqpConfig { urls, exchange_prefix, ..Config::default().transport.amqp }
+    AmqpConfig { urls, exchange_prefix, ..Settings::default().transport.amqp }
 }
 
 pub(crate) fn at(address: SocketAddr) -> String {

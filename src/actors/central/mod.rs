@@ -144,7 +144,7 @@ impl CentralService {
             host_lookups: Arc::default(),
             dnssec: Arc::new(settings.dnssec.clone()),
             alias: Arc::new(settings.alias.clone()),
-            zones: Arc::new(settings.zones.clone()),
+            zones: Arc::new(settings.central.zones.clone()),
             worker,
             wakeups: wakeups::Wakeups::default(),
             emitter: Emitter::new(&settings.notifications, &settings.node.host).map(Arc::new),
@@ -155,8 +155,8 @@ impl CentralService {
             new_zones: zones::create_batch::queues(),
             lookups: batched_reads::queue(),
             reports: zones::status::queues(),
-            searches: Arc::new(Searches::new(settings.searches)),
-            tokens: settings.tokens,
+            searches: Arc::new(Searches::new(settings.central.searches)),
+            tokens: settings.auth.tokens,
             membership: membership.map(Arc::new),
         }
     }

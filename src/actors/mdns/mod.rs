@@ -106,12 +106,12 @@ impl MdnsService {
         (worker, central): (Option<ServiceRef<Worker>>, Option<ServiceRef<Central>>),
         place: Option<Place>,
     ) -> Self {
-        let (config, options) = (settings.mdns.clone(), &settings.mdns_options);
+        let config = settings.mdns.clone();
         // The `[api]` section of this process applies until the deployment has found a running API.
         let limiter = Arc::<UpdateLimiter>::default();
         limiter.set(settings.api.update_limits());
-        let visibility = Visibility::new(settings.central.default_pool_id, options.pools.clone(), Vec::new());
-        let zone_table = Arc::new(ZoneTable::bounded(options.max_memory, visibility));
+        let visibility = Visibility::new(settings.central.default_pool_id, config.pools.clone(), Vec::new());
+        let zone_table = Arc::new(ZoneTable::bounded(config.max_memory, visibility));
         let loader = Arc::new(Loader::new(
             store,
             Arc::clone(&zone_table),
@@ -119,7 +119,7 @@ impl MdnsService {
             PoolRule::new(settings),
         ));
         let updates = central.map(|central| {
-            let catch_up = CatchUp::new(Arc::clone(&loader), options.update_wait);
+            let catch_up = CatchUp::new(Arc::clone(&loader), config.update_wait);
             Arc::new(UpdateForwarder::new(
                 loader.store().clone().with_own_pause(),
                 central,
@@ -169,8 +169,8 @@ impl MdnsService {
         let transfers = config.max_transfers.min(transfers);
         let mut responder = Responder::new(authority, backing, transfers, config.max_message_size)
             .with_clock(clock)
-            .with_options(options)
-            .with_listed(config.allow_transfer.iter().chain(&options.rate_limit.exempt))
+            .configured(&config)
+            .with_listed(config.allow_transfer.iter().chain(&config.rate_limit.exempt))
             .with_sources(|| OnDemand::new(Arc::clone(&loader), copy.clone()))
             .with_expiries(Arc::new(ExpiryReader::new(loader.store().clone(), clock, copy.clone())))
             .with_updates(updates);

@@ -36,7 +36,7 @@ impl PoolRule {
         Self {
             listen: settings.mdns.listen.clone(),
             default: settings.central.default_pool_id,
-            has_list: settings.mdns_options.pools.is_some(),
+            has_list: settings.mdns.pools.is_some(),
             shows_every_native_pool: settings.has_open_defaults(),
             allows_pool_servers: settings.mdns.allow_pool_servers,
             addresses: ServerAddresses::default(),

@@ -194,8 +194,13 @@ pub(super) fn enabled_tasks(
     coordinator: &Arc<dyn Coordinator>,
     peers: &Peers,
 ) -> Vec<Periodic> {
-    let context =
-        Context { config: task_config(settings), audit: settings.audit, ownership, coordinator, peers };
+    let context = Context {
+        config: task_config(settings),
+        audit: settings.producer.audit,
+        ownership,
+        coordinator,
+        peers,
+    };
     TASKS.iter().filter(|row| row.is_on(&context.config)).filter_map(|row| row.build(&context)).collect()
 }
 

@@ -105,7 +105,7 @@ impl WorkerService {
             masters: MasterHealth::default(),
             accepted_keys: AcceptedKeys::default(),
             config: config.clone(),
-            threshold_wait: settings.threshold.threshold_wait,
+            threshold_wait: settings.worker.threshold_wait,
             tasks: TaskTracker::new(),
             stop: CancellationToken::new(),
         });

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::{Parser, Subcommand};
 use ordain::actors::central::pools::apply::Change;
+use ordain::config::Settings;
 use ordain::config::files::pool_file::PoolSpec;
-use ordain::config::{Config, Settings};
 use ordain::deployment::{open_store, read_pools};
 use ordain::domain::ids::PoolId;
 use ordain::migration::import_tlds;
@@ -131,8 +131,8 @@ impl Manage {
         let from = self.log.configure(self.from.with_designate_defaults());
         // The command reads the configuration again, and reports all its errors and warnings.
         let mut settings = from.of_services(&[]).map(|(settings, _)| settings).unwrap_or_default();
-        self.log.apply(&mut settings.config.log);
-        let has_log = self.log.is_debug() || settings.log_file.path(NAME).is_some();
+        self.log.apply(&mut settings.log);
+        let has_log = self.log.is_debug() || settings.log.path(NAME).is_some();
         let _logging = has_log.then(|| cli::logging::start(&settings, NAME)).transpose()?;
         match self.category {
             Category::Tlds(action) => {
@@ -141,7 +141,7 @@ impl Manage {
             }
             Category::Service(ServiceAction::Clean) => service::list_or_clean(&from, true),
             Category::Database(action) => {
-                let config = from.load_settings()?;
+                let config = from.load()?;
                 cli::run_in_system(action.run(&config))
             }
             Category::Pool(action) => {
@@ -191,7 +191,7 @@ impl Database {
 }
 
 impl TldAction {
-    async fn run(self, config: &Config) -> anyhow::Result<()> {
+    async fn run(self, config: &Settings) -> anyhow::Result<()> {
         let Self::Import { input_file, delimiter } = self;
         let (text, store) = (cli::read(&input_file)?, open_store(config).await?);
         cli::prepare(config, &store).await?;
@@ -206,7 +206,7 @@ impl TldAction {
 }
 
 impl PoolAction {
-    async fn run(self, config: &Config) -> anyhow::Result<()> {
+    async fn run(self, config: &Settings) -> anyhow::Result<()> {
         match self {
             Self::Update { file, delete, dry_run, .. } => update(config, &file, delete, dry_run).await,
             Self::ShowConfig { pool_id, all_pools } => {
@@ -221,7 +221,7 @@ impl PoolAction {
     }
 }
 
-async fn update(config: &Config, file: &Path, delete: bool, dry_run: bool) -> anyhow::Result<()> {
+async fn update(config: &Settings, file: &Path, delete: bool, dry_run: bool) -> anyhow::Result<()> {
     let mut specs = read_pools(&cli::read(file)?)?;
     // The first new pool gets the default pool's id, which in Designate belongs to the pool of this name.
     specs.sort_by_key(|spec| spec.name != "default");

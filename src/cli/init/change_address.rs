@@ -37,7 +37,7 @@ impl ChangeAddress {
         );
         let config_text = read(&config_file)?;
         let settings = cluster::settings_of_any_site(&config_file)?;
-        let config = &settings.config;
+        let config = &settings;
         // The database may have moved with the host.
         let moved = cluster::settings_after(&config_file, &replaced(&config_text, old, new))
             .context("nothing was changed")?;

@@ -32,7 +32,7 @@ pub(super) fn allow_transfer(
 ) -> anyhow::Result<Option<String>> {
     const KEY: &str = "mdns.allow_transfer";
     let mut config = ConfigFile::parse(text)?;
-    let allowed = config.settings()?.config.mdns.allow_transfer;
+    let allowed = config.settings()?.mdns.allow_transfer;
     let entry = |ip: &IpAddr| IpNet::from(*ip).to_string();
     let missing = sources.iter().filter(|ip| !allowed.iter().any(|network| network.contains(**ip)));
     let missing = Vec::from_iter(missing.map(entry));

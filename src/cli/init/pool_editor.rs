@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use ordain::config::files::pool_file::PoolSpec;
-use ordain::config::{Config, DatabaseUrl};
+use ordain::config::{DatabaseUrl, Settings};
 use ordain::deployment::{read_pools, stored_pools};
 
 use super::{edit, files, remove};
@@ -23,7 +23,7 @@ pub(super) enum PoolEditor {
 
 /// Returns the pool file, or `None` if the database alone keeps the pools. A site with a file can be edited while its
 /// database is down.
-pub(super) fn file_of(config: &Config) -> anyhow::Result<Option<&Path>> {
+pub(super) fn file_of(config: &Settings) -> anyhow::Result<Option<&Path>> {
     let file = config.pools_file.as_deref();
     if matches!(config.database.url, DatabaseUrl::Postgres(_)) {
         let ignores_files = run_in_system(async {
@@ -41,7 +41,7 @@ pub(super) fn file_of(config: &Config) -> anyhow::Result<Option<&Path>> {
 }
 
 impl PoolEditor {
-    pub(super) fn open(config: &Config) -> anyhow::Result<Self> {
+    pub(super) fn open(config: &Settings) -> anyhow::Result<Self> {
         if let Some(path) = file_of(config)? {
             return Self::of_file(path);
         }
@@ -110,7 +110,7 @@ impl PoolEditor {
     }
 
     /// A pool in the database takes effect at once, and a file at the next reload.
-    pub(super) fn save(&self, config: &Config) -> anyhow::Result<()> {
+    pub(super) fn save(&self, config: &Settings) -> anyhow::Result<()> {
         match self {
             _ if !self.is_changed() => Ok(()),
             Self::File { path, text, .. } => files::write_like(path, text, path),

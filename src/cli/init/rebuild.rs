@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
-use ordain::config::{Config, DatabaseUrl};
+use ordain::config::{DatabaseUrl, Settings};
 use ordain::deployment::backups::{RestoreOptions, restore};
 use ordain::domain::auth::static_token::SecretToken;
 use ordain::domain::suggestion::suggest;
@@ -37,7 +37,7 @@ pub(super) fn run(init: &Init, backup: &Path) -> anyhow::Result<String> {
 
     let text = String::from_utf8(own.content).context("the backup's configuration is not UTF-8")?;
     let text = archive::with_keys(&text, &keys(&prompt("Secrets key of the lost server: ")?))?;
-    let config = ConfigFile::parse(&text)?.settings()?.config;
+    let config = ConfigFile::parse(&text)?.settings()?;
     let file = match &config.database.url {
         DatabaseUrl::SqliteFile(file) if file.parent() == Some(init.data_dir.as_path()) => file.clone(),
         other => {
@@ -84,7 +84,7 @@ pub(super) fn run(init: &Init, backup: &Path) -> anyhow::Result<String> {
 }
 
 /// A server that joined after the backup would get no changes, and nothing could notice that.
-fn name_servers(config: &Config) -> Option<String> {
+fn name_servers(config: &Settings) -> Option<String> {
     let pool = edit::only_pool(&crate::cli::read(config.pools_file.as_ref()?).ok()?).ok()?;
     let names = Vec::from_iter(pool.ns_records?.iter().map(|ns| ns.hostname.to_string())).join(" ");
     Some(format!(
@@ -100,7 +100,7 @@ fn keys(line: &str) -> Vec<String> {
 
 /// Returns the content of the new database, which also accepts `token`.
 fn restored(
-    config: &Config,
+    config: &Settings,
     backup: &Path,
     ignores_secrets: bool,
     token: &SecretToken,

@@ -25,7 +25,7 @@ pub(in crate::cli) struct RemoveServer {
 impl RemoveServer {
     pub(in crate::cli) fn run(self) -> anyhow::Result<()> {
         let config_file = absolute(&self.config)?;
-        let config = cluster::settings_of_any_site(&config_file)?.config;
+        let config = cluster::settings_of_any_site(&config_file)?;
         let name = &self.name;
         let host = name_server::host_of(name);
         let mut pool = PoolEditor::open(&config)?;

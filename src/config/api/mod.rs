@@ -2,15 +2,14 @@
 //!
 //! Invariants: the default page size does not exceed the maximum; there is at least one listen address.
 
-pub(super) mod console;
 pub(super) mod cors;
-pub(super) mod powerdns;
 pub(super) mod proxies;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use self::proxies::ProxyHeader;
 use crate::config::parse::network::Network;
 use crate::config::parse::reader::Section;
 use crate::config::parse::section::section;
@@ -40,12 +39,8 @@ pub struct ApiTls {
 }
 
 impl ApiTls {
-    pub(super) fn read(s: &mut Section<'_>) -> Option<Self> {
-        let cert_file = s.optional(
-            "tls_cert_file",
-            "/etc/ordain/api-chain.pem",
-            "PEM certificate chain. If set, the API accepts only TLS. Reloaded on SIGHUP.",
-        );
+    fn read(s: &mut Section<'_>, about_cert: &'static str) -> Option<Self> {
+        let cert_file = s.optional("tls_cert_file", "/etc/ordain/api-chain.pem", about_cert);
         let key_file =
             s.optional("tls_key_file", "/etc/ordain/api-key.pem", "PEM private key for tls_cert_file.");
         let (has_cert, has_key) = (cert_file.is_some(), key_file.is_some());
@@ -113,6 +108,25 @@ section! {
         pub enable_api_admin: bool = get(false);
         /// Enabled extensions of the /admin API: any of reports, quotas and zones.
         pub enabled_extensions_admin: Vec<AdminExtension> = get(Vec::new());
+        /// The header in which trusted_proxies name the client: X-Forwarded-For or Forwarded. The other one is
+        /// then never trusted. If this is unset, either is read, and a request in which they disagree has an
+        /// unknown client.
+        pub trusted_proxy_header: Option<ProxyHeader> = optional(ProxyHeader::XForwardedFor);
+        /// Let the forwarding headers of any address shape the links in the response, as Designate does. A client's
+        /// address still counts only from trusted_proxies.
+        pub links_from_any_address: bool = get(false);
+        /// PEM certificate chain. If set, the API accepts only TLS. Reloaded on SIGHUP.
+        pub tls: Option<ApiTls> = custom(|s, _, about| ApiTls::read(s, about));
+        /// Serve the web console at /console/. `ordain dev` turns it on.
+        pub console: bool = get(false);
+        /// Host names under which a browser may use the API over plain HTTP when [auth] strategy is none. IP
+        /// addresses, localhost and the host of api_base_uri are always accepted; other names could be DNS
+        /// rebinding.
+        pub browser_hosts: Vec<String> = get(Vec::new());
+        check("browser_hosts", browser_hosts.iter().all(|name| is_host_name(name)),
+            "must be host names without a scheme, port or wildcard");
+        /// Serve the zones and recordsets of the PowerDNS HTTP API at /api/v1, with a token in X-API-Key.
+        pub powerdns: bool = get(false);
     }
 }
 
@@ -121,4 +135,8 @@ impl ApiConfig {
     pub(crate) fn update_limits(&self) -> UpdateLimits {
         UpdateLimits::new(self.maintenance_mode, self.rate_limit, self.rate_burst)
     }
+}
+
+fn is_host_name(name: &str) -> bool {
+    !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
 }

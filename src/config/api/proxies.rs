@@ -1,13 +1,12 @@
-//! The keys of `[api]` that say which forwarding headers are used.
+//! The values of `[api] trusted_proxy_header`.
 
 use serde_json::Value;
 
-use crate::config::parse::section::section;
 use crate::config::parse::setting::{Setting, expected};
 
 /// A header in which a proxy names its client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ProxyHeader {
+pub enum ProxyHeader {
     /// With `X-Forwarded-Proto`, `-Host` and `-Port`.
     XForwardedFor,
     /// RFC 7239.
@@ -34,19 +33,5 @@ impl Setting for ProxyHeader {
 
     fn print(&self) -> String {
         format!("\"{}\"", self.name())
-    }
-}
-
-section! {
-    /// Further keys of `[api]`.
-    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-    pub(crate) struct ProxyConfig {
-        /// The header in which trusted_proxies name the client: X-Forwarded-For or Forwarded. The other one is
-        /// then never trusted. If this is unset, either is read, and a request in which they disagree has an
-        /// unknown client.
-        pub(crate) trusted_proxy_header: Option<ProxyHeader> = optional(ProxyHeader::XForwardedFor);
-        /// Let the forwarding headers of any address shape the links in the response, as Designate does. A client's
-        /// address still counts only from trusted_proxies.
-        pub(crate) links_from_any_address: bool = get(false);
     }
 }

@@ -12,6 +12,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use self::oidc::OidcConfig;
+use self::tokens::TokenConfig;
 use crate::config::parse::reader::Section;
 use crate::config::parse::section::section;
 use crate::config::parse::setting::{Setting, choices, expected};
@@ -33,7 +35,7 @@ choices! {
 section! {
     /// `[auth]`
     #[derive(Debug, Clone, PartialEq, Eq)]
-    pub struct AuthConfig using (options: &mut KeystoneOptions) {
+    pub struct AuthConfig using (has_console: bool) {
         /// Authentication strategy. none: trust the project, user and roles in request headers; keystone:
         /// validate Keystone tokens; token: accept the tokens that Ordain itself issues (`ordain token create`).
         /// If this is unset, it is none, and the API serves only clients on loopback that use no proxy.
@@ -50,9 +52,14 @@ section! {
         /// tokens get no such grace.
         pub outage_grace: Duration = get(Duration::from_secs(300));
         /// Keystone client settings, used by the keystone strategy.
-        pub keystone: KeystoneConfig = subsection(|s| read_keystone(s, strategy, options));
+        pub keystone: KeystoneConfig = subsection(|s| read_keystone(s, strategy));
         check("cache_ttl", cache_ttl <= Duration::from_secs(3600), "must be at most 1h");
         check("cache_negative_ttl", cache_negative_ttl <= Duration::from_secs(300), "must be at most 5m");
+        /// Tokens that users make through the API.
+        pub tokens: TokenConfig = subsection(TokenConfig::read);
+        /// Single sign-on to the web console with OpenID Connect.
+        pub oidc: OidcConfig =
+            subsection(|s| OidcConfig::read(s, has_console && strategy == AuthStrategy::Token));
     }
 }
 
@@ -93,29 +100,6 @@ section! {
         check("www_authenticate_uri", www_authenticate_uri.as_deref().is_none_or(is_absolute),
             "must begin with http:// or https://");
         check("timeout", !timeout.is_zero(), "must not be zero");
-    }
-}
-
-impl KeystoneConfig {
-    /// The base URL of the Identity v3 API, without a trailing slash.
-    #[must_use]
-    pub fn base(&self) -> String {
-        let url = self.auth_url.trim_end_matches('/');
-        if url.ends_with("/v3") { url.to_owned() } else { format!("{url}/v3") }
-    }
-
-    /// The `WWW-Authenticate` header value for 401 responses.
-    #[must_use]
-    pub fn challenge(&self) -> String {
-        format!("Keystone uri=\"{}\"", self.www_authenticate_uri.as_deref().unwrap_or(&self.auth_url))
-    }
-}
-
-section! {
-    /// The keys of `[auth.keystone]` that [`KeystoneConfig`] has no field for.
-    #[derive(Debug, Clone, PartialEq, Eq)]
-    #[non_exhaustive]
-    pub struct KeystoneOptions {
         /// ID of the service user, instead of username and its domain.
         pub user_id: Option<String> = optional(EXAMPLE_ID);
         /// ID of the user's domain, instead of user_domain_name.
@@ -139,10 +123,22 @@ section! {
         pub service_token_roles_required: bool = get(false);
         check("key_file", key_file.is_none() || cert_file.is_some(), "requires cert_file");
     }
-    impl Default;
 }
 
-impl KeystoneOptions {
+impl KeystoneConfig {
+    /// The base URL of the Identity v3 API, without a trailing slash.
+    #[must_use]
+    pub fn base(&self) -> String {
+        let url = self.auth_url.trim_end_matches('/');
+        if url.ends_with("/v3") { url.to_owned() } else { format!("{url}/v3") }
+    }
+
+    /// The `WWW-Authenticate` header value for 401 responses.
+    #[must_use]
+    pub fn challenge(&self) -> String {
+        format!("Keystone uri=\"{}\"", self.www_authenticate_uri.as_deref().unwrap_or(&self.auth_url))
+    }
+
     /// Whether the service user logs in with an application credential.
     #[must_use]
     pub const fn has_application_credential(&self) -> bool {
@@ -150,16 +146,11 @@ impl KeystoneOptions {
     }
 }
 
-/// Reads both structs of `[auth.keystone]`, and checks that `strategy` has the secret that it needs.
-fn read_keystone(
-    s: &mut Section<'_>,
-    strategy: AuthStrategy,
-    options: &mut KeystoneOptions,
-) -> KeystoneConfig {
+/// Reads `[auth.keystone]`, and checks that `strategy` has the secret that it needs.
+fn read_keystone(s: &mut Section<'_>, strategy: AuthStrategy) -> KeystoneConfig {
     let config = KeystoneConfig::read(s);
-    *options = KeystoneOptions::read(s);
-    let (key, secret) = match options.has_application_credential() {
-        true => ("application_credential_secret", &options.application_credential_secret),
+    let (key, secret) = match config.has_application_credential() {
+        true => ("application_credential_secret", &config.application_credential_secret),
         false => ("password", &config.password),
     };
     s.check(key, strategy != AuthStrategy::Keystone || !secret.secret().is_empty(), || {
@@ -215,7 +206,7 @@ impl Setting for Password {
 mod tests {
     use serde_json::json;
 
-    use crate::config::{Config, Settings};
+    use crate::config::Settings;
 
     #[test]
     fn keystone_password_is_required_and_redacted() {
@@ -232,7 +223,7 @@ mod tests {
             Err(vec!["auth.keystone.auth_url".to_owned()])
         );
         let tree = json!({"auth": {"keystone": {"password": "hunter2"}}});
-        assert!(!Config::show(tree.clone()).contains("hunter2"));
+        assert!(!Settings::show(tree.clone()).contains("hunter2"));
         assert!(!format!("{:?}", Settings::from_tree(tree).unwrap()).contains("hunter2"));
     }
 

@@ -21,47 +21,47 @@ const TOKEN_LIFETIMES: std::ops::RangeInclusive<Duration> =
 section! {
     /// `[auth.oidc]`
     #[derive(Debug, Clone, PartialEq, Eq)]
-    pub(crate) struct OidcConfig using (has_console_with_tokens: bool) {
+    pub struct OidcConfig using (has_console_with_tokens: bool) {
         /// Issuer URL of the identity provider, exactly as in its discovery document, such as
         /// https://id.example.org/realms/staff. Empty turns single sign-on off. Requires [auth] strategy token
         /// and [api] console.
-        pub(crate) issuer: String = get(String::new());
+        pub issuer: String = get(String::new());
         check("issuer", issuer.is_empty() || is_issuer(&issuer),
             "must be an https:// URL without a query or fragment; http:// is allowed only on loopback");
         check("issuer", issuer.is_empty() || has_console_with_tokens,
             "requires [auth] strategy = \"token\" and [api] console = true");
         /// Client id registered at the provider. Its redirect URI is [api] api_base_uri followed by console/.
-        pub(crate) client_id: String = get("ordain".into());
+        pub client_id: String = get("ordain".into());
         check("client_id", !client_id.is_empty(), "must not be empty");
         /// Client secret. Empty for a public client.
-        pub(crate) client_secret: Password = get(Password::default());
+        pub client_secret: Password = get(Password::default());
         /// How the client secret is sent: client_secret_basic or client_secret_post. It must be the method that
         /// the client is registered for. By default it is the first of these that the provider supports.
-        pub(crate) token_endpoint_auth_method: Option<String> = optional("client_secret_post");
+        pub token_endpoint_auth_method: Option<String> = optional("client_secret_post");
         check("token_endpoint_auth_method",
             matches!(token_endpoint_auth_method.as_deref(), None | Some("client_secret_basic" | "client_secret_post")),
             "must be client_secret_basic or client_secret_post");
         /// Scopes to request. Some providers send groups only with a further scope, such as groups.
-        pub(crate) scopes: Vec<String> = get(vec!["openid".into(), "profile".into(), "email".into()]);
+        pub scopes: Vec<String> = get(vec!["openid".into(), "profile".into(), "email".into()]);
         check("scopes", scopes.iter().any(|scope| scope == "openid"), "must be a list that includes openid");
         /// Claim that lists the user's groups, in the ID token or the userinfo response. May be a path, such as
         /// realm_access.roles.
-        pub(crate) groups_claim: String = get("groups".into());
+        pub groups_claim: String = get("groups".into());
         /// Projects and roles of groups, such as [{ group = "dns-admins", project = "ops", roles = ["admin"] }].
-        pub(crate) groups: Vec<GroupMapping> = get(Vec::new());
+        pub groups: Vec<GroupMapping> = get(Vec::new());
         /// Form of group names that contain a project id and the role member or reader. Without {role}, the
         /// role is member. It never gives admin.
-        pub(crate) group_pattern: Option<String> = optional("dns-{project}-{role}");
+        pub group_pattern: Option<String> = optional("dns-{project}-{role}");
         check("group_pattern", group_pattern.as_deref().is_none_or(is_pattern),
             "must contain {project} once, {role} at most once, and no other braces");
         check("groups", issuer.is_empty() || !groups.is_empty() || group_pattern.is_some(),
             "must not be empty unless group_pattern is set");
         /// How long a sign-in lasts. A change of the user's groups applies from the next one. At most 7d.
-        pub(crate) token_lifetime: Duration = within(Duration::from_secs(8 * 3600), TOKEN_LIFETIMES);
+        pub token_lifetime: Duration = within(Duration::from_secs(8 * 3600), TOKEN_LIFETIMES);
         /// PEM file of CA certificates trusted for the provider, instead of the system's.
-        pub(crate) ca_file: Option<PathBuf> = optional("/etc/ordain/oidc-ca.pem");
+        pub ca_file: Option<PathBuf> = optional("/etc/ordain/oidc-ca.pem");
         /// Timeout for one request to the provider. Must not be zero.
-        pub(crate) timeout: Duration = nonzero(Duration::from_secs(10));
+        pub timeout: Duration = nonzero(Duration::from_secs(10));
     }
 }
 
@@ -134,7 +134,7 @@ impl Setting for GroupMapping {
 mod tests {
     use serde_json::{Value, json};
 
-    use crate::config::{Config, Settings};
+    use crate::config::Settings;
 
     fn tree(key: &str, value: Value) -> Value {
         let mut oidc = json!({"issuer": "https://id.example/", "group_pattern": "dns-{project}"});
@@ -178,12 +178,15 @@ mod tests {
     #[test]
     fn groups_round_trip_and_the_secret_is_redacted() {
         let given = tree("groups", json!(r#"[{ group = "a, \"b\"", project = "p", roles = ["admin"] }]"#));
-        let oidc = Settings::from_tree(given.clone()).unwrap().oidc;
+        let oidc = Settings::from_tree(given.clone()).unwrap().auth.oidc;
         assert_eq!(oidc.groups[0].group, "a, \"b\"");
-        assert_eq!(Settings::from_tree(toml::from_str(&Config::show(given)).unwrap()).unwrap().oidc, oidc);
+        assert_eq!(
+            Settings::from_tree(toml::from_str(&Settings::show(given)).unwrap()).unwrap().auth.oidc,
+            oidc
+        );
         let secret = tree("client_secret", json!("hunter2"));
         assert!(
-            !format!("{} {:?}", Config::show(secret.clone()), Settings::from_tree(secret))
+            !format!("{} {:?}", Settings::show(secret.clone()), Settings::from_tree(secret))
                 .contains("hunter2")
         );
     }
@@ -191,7 +194,7 @@ mod tests {
     #[test]
     fn https_issuer_has_only_https_endpoints() {
         let allows = |issuer: &str, url: &str| {
-            Settings::from_tree(tree("issuer", json!(issuer))).unwrap().oidc.allows_endpoint(url)
+            Settings::from_tree(tree("issuer", json!(issuer))).unwrap().auth.oidc.allows_endpoint(url)
         };
         assert!(allows("https://id.example", "https://other.example/token?policy=1"));
         assert!(allows("http://localhost:8080", "http://127.0.0.1:8080/token"));

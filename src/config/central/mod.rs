@@ -9,6 +9,8 @@ pub(super) mod neutron;
 pub(super) mod searches;
 pub(super) mod zones;
 
+use self::searches::SearchConfig;
+use self::zones::ZonesConfig;
 use crate::config::parse::reader::Section;
 use crate::config::parse::section::section;
 use crate::config::parse::setting::choices;
@@ -108,6 +110,10 @@ section! {
         pub soa: SoaConfig = subsection(SoaConfig::read);
         /// Default quotas for projects without overrides; -1 means unlimited.
         pub quotas: Quotas = subsection(read_quotas);
+        /// Limits of each central on lists that read far more rows than they return.
+        pub searches: SearchConfig = subsection(SearchConfig::read);
+        /// The names and SOA timers that owners may choose.
+        pub zones: ZonesConfig = subsection(ZonesConfig::read);
     }
 }
 

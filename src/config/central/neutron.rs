@@ -93,7 +93,7 @@ mod tests {
     fn endpoint_requires_region_and_url() {
         let endpoints = |list: serde_json::Value| {
             Settings::from_tree(json!({"neutron": {"endpoints": list}}))
-                .map(|settings| settings.config.neutron.endpoints)
+                .map(|settings| settings.neutron.endpoints)
         };
         let read = endpoints(json!(["R1|http://n:9696", "R2|https://n/networking"])).unwrap();
         assert_eq!((read[0].region.as_str(), read[1].url.as_str()), ("R1", "https://n/networking"));

@@ -25,7 +25,7 @@ use self::options::Options;
 pub(super) use self::services::own_option;
 use super::load::{ConfigError, Sources, host_name};
 use super::parse::reader::read_tree;
-use super::{Config, Settings, ValidationError};
+use super::{Settings, ValidationError};
 
 /// One argument of the command line.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -233,7 +233,7 @@ impl Loaded {
     /// Renders the effective value of every key, without secrets.
     #[must_use]
     pub fn show(&self) -> String {
-        Config::show(with_host(self.tree.clone()))
+        Settings::show(with_host(self.tree.clone()))
     }
 }
 

@@ -75,11 +75,11 @@ fn maps_a_shared_file() {
     let api = &settings.api;
     assert_eq!(api.listen, ["127.0.0.1:9011".parse().unwrap(), "[::1]:9001".parse().unwrap()]);
     assert_eq!((api.api_base_uri.as_str(), api.enable_host_header), ("https://dns.example.net/", false));
-    assert!(api.trusted_proxies.is_empty() && settings.proxies.links_from_any_address);
+    assert!(api.trusted_proxies.is_empty() && settings.api.links_from_any_address);
     assert_eq!(settings.auth.strategy, AuthStrategy::Keystone);
     assert_eq!(settings.auth.keystone.password.secret(), "s3$cret # kept");
-    assert_eq!(settings.keystone.user_domain_id.as_deref(), Some("default"));
-    assert!(settings.keystone.service_token_roles_required);
+    assert_eq!(settings.auth.keystone.user_domain_id.as_deref(), Some("default"));
+    assert!(settings.auth.keystone.service_token_roles_required);
     let DatabaseUrl::Postgres(url) = &settings.database.url else { panic!("{:?}", settings.database.url) };
     assert_eq!(url.secret(), "postgresql://dns:a%2Fb%23c%3F@db.example.net/dns?sslmode=require");
     assert_eq!((settings.central.quotas.zones, settings.central.soa.refresh_max), (40, 7200));
@@ -88,7 +88,7 @@ fn maps_a_shared_file() {
     let tasks = &settings.producer.enabled_tasks;
     assert!(tasks.contains(&TaskName::ZonePurge) && tasks.contains(&TaskName::InboxTrim));
     assert!(!tasks.contains(&TaskName::PeriodicExists));
-    assert_eq!(settings.log_file.path("designate-api"), Some("/var/log/dns/designate-api.log".into()));
+    assert_eq!(settings.log.path("designate-api"), Some("/var/log/dns/designate-api.log".into()));
     let [nova] = settings.sink.handlers.as_slice() else { panic!("{:?}", settings.sink) };
     assert_eq!((nova.formatv4.len(), nova.formatv6.len()), (2, 1));
     let expected = [
@@ -143,7 +143,7 @@ fn log_file_is_found_as_in_oslo_log() {
         ("log_file = /a.log\nlog_dir = /logs", Some("/a.log")),
     ] {
         let settings = load(&format!("[DEFAULT]\n{options}"), Needs::NOTHING).unwrap().settings;
-        assert_eq!(settings.log_file.path("ordain"), expected.map(PathBuf::from), "{options}");
+        assert_eq!(settings.log.path("ordain"), expected.map(PathBuf::from), "{options}");
     }
 }
 
@@ -180,7 +180,7 @@ fn later_inputs_and_variables_win() {
         files.load(&Sources { environment, ..Sources::default() }, Needs::NOTHING).unwrap().settings
     };
     let values = |inputs: &[Input], variables: &[(&str, &str)]| {
-        let central = load(inputs, variables).config.central;
+        let central = load(inputs, variables).central;
         (central.quotas.zones, central.default_ttl)
     };
     let both = [Input::Directory(at("more")), Input::File(at("own.conf"))];
@@ -195,7 +195,7 @@ fn later_inputs_and_variables_win() {
 
 #[test]
 fn substitutes_references() {
-    let url = |text: &str| load(text, Needs::DATABASE).map(|loaded| loaded.settings.config.database.url);
+    let url = |text: &str| load(text, Needs::DATABASE).map(|loaded| loaded.settings.database.url);
     let file = |path: &str| Ok(DatabaseUrl::SqliteFile(path.into()));
     let connection = "[storage:sqlalchemy]\nconnection = sqlite:///";
     assert_eq!(url(&format!("{connection}$state_path/d$1.db$")), file("/var/lib/designate/d$1.db$"));
@@ -240,7 +240,7 @@ fn errors_name_the_file_line_and_option() {
 #[test]
 fn ssl_section_turns_tls_on() {
     let text = "[service:api]\nauth_strategy = noauth\n[ssl]\ncert_file = /c\nkey_file = /k";
-    let tls = load(text, Needs::CHECK).unwrap().settings.api_tls.unwrap();
+    let tls = load(text, Needs::CHECK).unwrap().settings.api.tls.unwrap();
     assert_eq!((tls.cert_file.to_str(), tls.key_file.to_str()), (Some("/c"), Some("/k")));
 }
 
@@ -248,7 +248,7 @@ fn ssl_section_turns_tls_on() {
 fn a_producer_finds_itself_in_the_raft_url() {
     let raft = |host: &str, url: &str| {
         let text = format!("[DEFAULT]\nhost = {host}\n[coordination]\nbackend_url = raft://{url}");
-        load(&text, Needs::of_services(&["producer"])).map(|loaded| loaded.settings.config.coordinator.raft)
+        load(&text, Needs::of_services(&["producer"])).map(|loaded| loaded.settings.coordinator.raft)
     };
     let peers = "127.0.0.1:9005,127.0.0.2:9006,127.0.0.3:9007";
     let (second, third) = (raft("127.0.0.2", peers).unwrap(), raft("127.0.0.3", peers).unwrap());
@@ -266,7 +266,7 @@ fn application_credential_needs_no_password() {
     let text = "[keystone_authtoken]\nauth_section = Login\n[login]\nauth_type = v3applicationcredential\n\
                 application_credential_id = 17\napplication_credential_secret = s";
     let Loaded { settings, warnings, .. } = load(text, Needs::CHECK).unwrap();
-    assert_eq!(settings.keystone.application_credential_id.as_deref(), Some("17"));
+    assert_eq!(settings.auth.keystone.application_credential_id.as_deref(), Some("17"));
     assert_eq!(warnings, Vec::<String>::new());
 }
 

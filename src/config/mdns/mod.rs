@@ -2,12 +2,14 @@
 //!
 //! Invariants: there is at least one listen address; message size limits are at least 512 bytes.
 
-pub(super) mod options;
 pub(super) mod tls;
+pub(super) mod values;
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use self::tls::MdnsTlsConfig;
+use self::values::{Bytes, CookieSecret};
 use crate::config::parse::network::Network;
 use crate::config::parse::section::section;
 
@@ -54,5 +56,49 @@ section! {
         pub max_transfers: usize = within(100, 1..=usize::MAX);
         /// Window in which NOTIFY messages for a SECONDARY zone are coalesced into one refresh.
         pub notify_window: Duration = get(Duration::from_millis(500));
+        /// Memory budget for zones, in bytes or with a unit such as MB or GiB. Zones that do not fit are read
+        /// from the database when they are queried.
+        pub max_memory: usize = custom(|s, key, about| s.get(key, Bytes(1 << 30), about).0);
+        check("max_memory", max_memory >= 1 << 16, "must be at least 64KiB");
+        /// On PostgreSQL, keep a copy of all zones in [coordinator] state_path, and answer from it while the
+        /// database is down.
+        pub local_copy: bool = get(true);
+        /// Names or ids of the pools whose zones requests without TSIG see, or "*" for all. If unset, the
+        /// pool of [central] default_pool_id and the native pools whose nameservers name this mdns at every address of listen.
+        pub pools: Option<Vec<String>> = optional([String::from("default")]);
+        /// How long the response to a dynamic update waits until this server serves the change. After that, an
+        /// update that is stored gets NOERROR all the same. Keep it below the clients' timeout, which is often 2s.
+        pub update_wait: Duration = get(Duration::from_millis(1500));
+        /// Answer DNS cookies (RFC 7873).
+        pub cookies: bool = get(true);
+        /// Secrets for server cookies, each 32 hexadecimal digits (openssl rand -hex 16). The first makes
+        /// cookies, all verify them. Servers behind one address need the same secrets. If empty, each process
+        /// uses a random one.
+        pub cookie_secrets: Vec<CookieSecret> = get(Vec::new());
+        /// This server's identifier, for clients that send the EDNS option NSID (RFC 5001), such as dig +nsid.
+        /// It tells apart the servers behind one address. If unset, none is sent.
+        pub nsid: Option<String> = optional(String::from("ns1-fra"));
+        check("nsid", nsid.as_ref().is_none_or(|nsid| (1..=128).contains(&nsid.len())), "must have 1 to 128 bytes");
+        /// Response rate limiting over UDP.
+        pub rate_limit: RateLimitConfig = subsection(RateLimitConfig::read);
+        /// DNS over TLS, HTTPS and QUIC.
+        pub tls: MdnsTlsConfig = subsection(|s| MdnsTlsConfig::read(s).checked(s));
+    }
+}
+
+section! {
+    /// `[mdns.rate_limit]`
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub struct RateLimitConfig {
+        /// Equivalent responses per second to one IPv4 /24 or IPv6 /56; 0 disables limiting. TCP, correctly
+        /// signed queries and valid cookies are never limited.
+        pub responses_per_second: u32 = get(0);
+        /// One in this many limited responses is sent empty and truncated, so that real clients retry; the
+        /// others are dropped. 0 drops all.
+        pub slip: u32 = get(2);
+        /// CIDR blocks that are never limited. List the workers and the pools' name servers. They also get a
+        /// share of the database of their own, even if limiting is disabled.
+        pub exempt: Vec<Network> = get(Vec::new());
     }
 }

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use crate::config::BrokerUrl;
-use crate::config::parse::reader::Section;
 use crate::config::parse::section::section;
 use crate::config::parse::setting::choices;
 
@@ -68,6 +67,10 @@ section! {
             "needs at least one topic, each 1 to 200 octets long");
         check("interval", !interval.is_zero(), "must not be zero");
         check("outbox_age", !outbox_age.is_zero(), "must not be zero");
+        /// Create missing notification queues, as quorum queues (true) or classic queues (false). Must match
+        /// rabbit_quorum_queue of the services that share them. If unset, notifications wait until a listener
+        /// has created its queue.
+        pub quorum_queue: Option<bool> = optional(true);
     }
 }
 
@@ -77,16 +80,6 @@ impl NotificationsConfig {
     pub const fn is_on(&self) -> bool {
         !matches!(self.driver, NotificationDriver::Noop)
     }
-}
-
-pub(in crate::config) fn read_quorum_queue(s: &mut Section<'_>) -> Option<bool> {
-    s.optional(
-        "quorum_queue",
-        true,
-        "Create missing notification queues, as quorum queues (true) or classic queues (false). Must match \
-         rabbit_quorum_queue of the services that share them. If unset, notifications wait until a listener \
-         has created its queue.",
-    )
 }
 
 /// Whether all names fit AMQP's limit, with room for a suffix.

@@ -31,10 +31,8 @@
 //!
 //! A new value type implements `Setting`, and `choices!` declares an enum of keywords.
 //!
-//! Only a `#[non_exhaustive]` struct can take a new row. New keys of `[mdns]` go into `MdnsOptions`, those of
-//! `[auth.keystone]` into `KeystoneOptions` and those of `[worker.xfr]` into `MastersConfig`. For a new section, or
-//! one that has no such struct yet, declare a struct with `section!`, add a field to `Settings` and read it in
-//! `Settings::read`.
+//! For a new section, declare a struct with `section!`, and give it a `subsection` row in its parent or a field in
+//! `Settings`.
 //!
 //! Each service has one constructor, `from_settings`, which gets the whole `Settings`. Copy a new section into the
 //! service there. A test world sets any key with `Spec::with_toml`.

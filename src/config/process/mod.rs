@@ -88,14 +88,6 @@ section! {
         /// Log filter: a level, or per-module levels such as "info,ordain::actors=debug". RUST_LOG overrides
         /// it.
         pub level: String = custom(read_level);
-    }
-}
-
-section! {
-    /// `[log] file` and `dir`
-    #[derive(Debug, Clone, PartialEq, Eq)]
-    #[non_exhaustive]
-    pub struct LogFileConfig {
         /// File that the log is appended to, instead of standard error. It is reopened after a rotation.
         pub file: Option<PathBuf> = optional("/var/log/ordain/ordain.log");
         /// Directory of a relative log.file. Without log.file, the log is COMMAND.log there.
@@ -103,7 +95,7 @@ section! {
     }
 }
 
-impl LogFileConfig {
+impl LogConfig {
     /// The log file of `program` by oslo.log's rules, or `None` for standard error.
     #[must_use]
     pub fn path(&self, program: &str) -> Option<PathBuf> {

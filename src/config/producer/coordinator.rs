@@ -163,7 +163,7 @@ impl RaftConfig {
 mod tests {
     use serde_json::json;
 
-    use crate::config::{Config, Settings};
+    use crate::config::Settings;
 
     fn errors(coordinator: &serde_json::Value) -> Vec<String> {
         let errors = Settings::from_tree(json!({ "coordinator": coordinator })).err().unwrap_or_default();
@@ -190,7 +190,7 @@ mod tests {
     #[test]
     fn secret_is_redacted() {
         let tree = json!({"coordinator": {"raft": {"secret": "0123456789abcdef"}}});
-        assert!(!Config::show(tree.clone()).contains("0123"));
+        assert!(!Settings::show(tree.clone()).contains("0123"));
         assert!(!format!("{:?}", Settings::from_tree(tree).unwrap()).contains("0123"));
         let short = Settings::from_tree(json!({"coordinator": {"raft": {"secret": "t00short"}}}));
         assert!(!format!("{:?}", short.unwrap_err()).contains("t00short"));

@@ -7,6 +7,7 @@ pub(super) mod coordinator;
 
 use std::time::Duration;
 
+use self::audit::AuditConfig;
 use crate::config::parse::reader::Section;
 use crate::config::parse::section::section;
 use crate::config::parse::setting::choices;
@@ -96,6 +97,9 @@ section! {
             (100, UNUSED),
             (DAY * 7, "Time without a heartbeat after which a status row is removed."),
         ));
+        /// Compares the serial of every zone with its name servers, and repairs differences. It runs wherever the
+        /// task recovery does.
+        pub audit: AuditConfig = subsection(AuditConfig::read);
     }
 }
 

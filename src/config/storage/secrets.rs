@@ -68,7 +68,7 @@ impl Setting for SecretKey {
 mod tests {
     use serde_json::json;
 
-    use crate::config::{Config, Settings};
+    use crate::config::Settings;
 
     #[test]
     fn keys_are_validated_and_redacted() {
@@ -77,7 +77,7 @@ mod tests {
         let config = config_with(json!([format!("new:{key}"), format!("old:{key}")])).unwrap();
         assert_eq!(config.secrets.keys[0].name, "new");
         assert!(!format!("{config:?}").contains("115, 101"));
-        assert!(!Config::show(json!({"secrets": {"keys": [format!("new:{key}")]}})).contains(key));
+        assert!(!Settings::show(json!({"secrets": {"keys": [format!("new:{key}")]}})).contains(key));
         for wrong in [
             json!([key]),
             json!(["a:short"]),

@@ -4,7 +4,7 @@ use futures::future::LocalBoxFuture;
 
 use super::BackupError;
 use crate::actors::central::repair::restore;
-use crate::config::Config;
+use crate::config::Settings;
 use crate::deployment::{Dependencies, original};
 use crate::store::Store;
 use crate::store::repo::admin::deployment;
@@ -15,7 +15,7 @@ use crate::store::repo::admin::deployment;
 /// If the database fails or, without `force`, its pools still have the original's masters.
 #[inline(never)]
 pub fn detach<'a>(
-    config: &'a Config,
+    config: &'a Settings,
     store: &'a Store,
     force: bool,
 ) -> LocalBoxFuture<'a, Result<(), BackupError>> {

@@ -10,7 +10,7 @@ use futures::future::LocalBoxFuture;
 use super::{BackupError, Print, PrivateCopy};
 use crate::actors::mdns::MdnsService;
 use crate::clock::Clock;
-use crate::config::{Config, DatabaseUrl, PostgresUrl, Settings};
+use crate::config::{DatabaseUrl, PostgresUrl, Settings};
 use crate::deployment::{StartError, open_store};
 use crate::dns::server::Server;
 use crate::dns::zone::RrSet;
@@ -46,7 +46,7 @@ impl Drill {
 /// If the backup cannot be opened, or `listen` is not a free loopback address.
 #[inline(never)]
 pub fn drill<'a>(
-    config: &'a Config,
+    config: &'a Settings,
     source: &'a str,
     listen: Option<SocketAddr>,
     print: Print<'a>,
@@ -69,8 +69,8 @@ pub fn drill<'a>(
         if let Some(at) = listen {
             // A drill serves the zones of every pool, whatever the deployment's name servers are set to.
             let mut settings = Settings::default();
-            settings.config.mdns.listen = vec![at];
-            settings.mdns_options.pools = Some(vec![ALL_POOLS.to_owned()]);
+            settings.mdns.listen = vec![at];
+            settings.mdns.pools = Some(vec![ALL_POOLS.to_owned()]);
             let service = MdnsService::from_settings(&settings, store, Clock::system(), None, None);
             service.load().await?;
             let listening = service.listen().await.map_err(StartError::from)?;
@@ -84,7 +84,7 @@ pub fn drill<'a>(
     })
 }
 
-async fn open(config: &Config, source: &str) -> Result<(Store, Option<PrivateCopy>), BackupError> {
+async fn open(config: &Settings, source: &str) -> Result<(Store, Option<PrivateCopy>), BackupError> {
     // An error about a file names it, and a URL of any kind may contain a password.
     if !source.contains("://") {
         let copy = PrivateCopy::of(config, Path::new(source), &std::env::temp_dir()).await?;

@@ -21,7 +21,7 @@ pub use self::export_copy::export_copy;
 pub use self::record::record_backup;
 pub use self::restore::{KeyChoice, RestoreOptions, restore};
 use super::{StartError, open_store};
-use crate::config::{Config, DatabaseUrl};
+use crate::config::{DatabaseUrl, Settings};
 use crate::store::{Store, StoreError, backup_sqlite, sqlite_file};
 
 /// Receives the lines that a command prints.
@@ -70,7 +70,7 @@ impl PrivateCopy {
     }
 
     /// Copies `file` to a new folder in `parent`.
-    async fn of(config: &Config, file: &Path, parent: &Path) -> Result<Self, BackupError> {
+    async fn of(config: &Settings, file: &Path, parent: &Path) -> Result<Self, BackupError> {
         sqlite_file::check(file).map_err(failed("use the backup", file))?;
         let mut builder = tempfile::Builder::new();
         let folder = builder.prefix(Self::PREFIX).tempdir_in(parent).map_err(failed("write to", parent))?;

@@ -1,7 +1,7 @@
 //! Notes in the live database that a backup has succeeded.
 
 use crate::clock::Clock;
-use crate::config::Config;
+use crate::config::Settings;
 use crate::deployment::{StartError, open_store};
 use crate::domain::time::Timestamp;
 use crate::store::repo::admin::{backups, statuses};
@@ -12,7 +12,7 @@ use crate::store::{StoreError, Tx};
 ///
 /// # Errors
 /// If the database cannot be written.
-pub async fn record_backup(config: &Config, place: &str) -> Result<(), StartError> {
+pub async fn record_backup(config: &Settings, place: &str) -> Result<(), StartError> {
     let store = open_store(config).await?;
     if store.schema_version().await? >= Some(backups::FIRST_VERSION) {
         let own = Clock::system().now();

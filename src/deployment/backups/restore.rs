@@ -12,7 +12,7 @@ use super::record::record_restored;
 use super::{BackupError, Print, PrivateCopy, failed};
 use crate::actors::central::take_over_keys;
 use crate::clock::Clock;
-use crate::config::{Config, DatabaseUrl};
+use crate::config::{DatabaseUrl, Settings};
 use crate::domain::dns::serial::Serial;
 use crate::domain::dnssec::newer_copy::breaks_validation;
 use crate::domain::ids::ZoneId;
@@ -52,7 +52,7 @@ pub struct RestoreOptions {
 /// If the backup is unusable, a service uses the database, or a file cannot be written. The database is then unchanged.
 #[inline(never)]
 pub fn restore<'a>(
-    config: &'a Config,
+    config: &'a Settings,
     file: &'a Path,
     options: RestoreOptions,
     print: Print<'a>,

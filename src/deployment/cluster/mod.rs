@@ -20,7 +20,7 @@ use tokio::time::timeout;
 use self::formation::bootstrap_or_join;
 use super::StartError;
 use super::stale_sessions::{self, SessionRecorder};
-use crate::config::{Config, RaftConfig};
+use crate::config::{RaftConfig, Settings};
 use crate::sync::spawn::spawn_boxed;
 
 /// Short, because a host that is down delays the start of the others by this time.
@@ -46,7 +46,7 @@ struct MemberParts {
 
 impl Cluster {
     /// Starts a Raft node if a listen address and a state path are configured, otherwise a client.
-    pub(super) async fn open(config: &Config) -> Result<Self, StartError> {
+    pub(super) async fn open(config: &Settings) -> Result<Self, StartError> {
         let raft = &config.coordinator.raft;
         let name = raft.name.clone().unwrap_or_else(|| config.node.host.clone());
         let network = network(config).await?;
@@ -127,7 +127,7 @@ impl Cluster {
 
 /// Opens the node, unless it has the identity of one that runs.
 async fn open_unless_copy(
-    config: &Config,
+    config: &Settings,
     disk: Folder,
     me: Peer,
     link: Arc<dyn Link>,
@@ -156,7 +156,7 @@ async fn open_unless_copy(
 ///
 /// # Errors
 /// If the configured certificates are unreadable or invalid.
-pub async fn network(config: &Config) -> Result<Network, StartError> {
+pub async fn network(config: &Settings) -> Result<Network, StartError> {
     let raft = &config.coordinator.raft;
     let name = raft.name.clone().unwrap_or_else(|| config.node.host.clone());
     let files = (raft.ca_file.clone(), raft.cert_file.clone(), raft.key_file.clone());

@@ -31,22 +31,26 @@ pub(super) fn check(settings: &Settings, services: &[ServiceName]) -> Report {
     let (amqp, raft, api) = (&settings.transport.amqp, &settings.coordinator.raft, runs(ServiceName::Api));
     let has_raft = settings.coordinator.kind == CoordinatorKind::Raft;
     let has_keystone = api && settings.auth.strategy == AuthStrategy::Keystone;
-    let keystone = settings.keystone.cert_file.as_deref();
+    let keystone = settings.auth.keystone.cert_file.as_deref();
     let pairs = [
-        (api, "api.tls_", settings.api_tls.as_ref().map(|tls| (&*tls.cert_file, &*tls.key_file))),
-        (runs(ServiceName::Mdns), "mdns.tls.", settings.mdns_tls.files()),
+        (api, "api.tls_", settings.api.tls.as_ref().map(|tls| (&*tls.cert_file, &*tls.key_file))),
+        (runs(ServiceName::Mdns), "mdns.tls.", settings.mdns.tls.files()),
         (true, "transport.amqp.", amqp.cert_file.as_deref().zip(amqp.key_file.as_deref())),
         (has_raft, "coordinator.raft.", raft.cert_file.as_deref().zip(raft.key_file.as_deref())),
-        (has_keystone, "auth.keystone.", keystone.zip(settings.keystone.key_file.as_deref().or(keystone))),
+        (
+            has_keystone,
+            "auth.keystone.",
+            keystone.zip(settings.auth.keystone.key_file.as_deref().or(keystone)),
+        ),
     ];
     let authorities = [
         (true, "transport.amqp.ca_file", &amqp.ca_file),
         (has_raft, "coordinator.raft.ca_file", &raft.ca_file),
         (has_keystone, "auth.keystone.ca_file", &settings.auth.keystone.ca_file),
-        (api && settings.oidc.is_on(), "auth.oidc.ca_file", &settings.oidc.ca_file),
+        (api && settings.auth.oidc.is_on(), "auth.oidc.ca_file", &settings.auth.oidc.ca_file),
         (api, "neutron.ca_file", &settings.neutron.ca_file),
         (true, "policy.remote_ca_file", &settings.policy.remote_ca_file),
-        (runs(ServiceName::Worker), "worker.xfr.tls_ca_file", &settings.masters.tls_ca_file),
+        (runs(ServiceName::Worker), "worker.xfr.tls_ca_file", &settings.worker.xfr.tls_ca_file),
         (true, "traces.ca_file", &settings.traces.ca_file),
     ];
     let now = Duration::from_millis(Clock::system().now().millis());

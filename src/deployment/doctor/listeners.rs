@@ -93,7 +93,7 @@ fn address_fix(Listener { key, at, .. }: &Listener) -> String {
 
 fn configured(settings: &Settings, services: &[ServiceName]) -> Vec<Listener> {
     let (api, mdns) = (services.contains(&ServiceName::Api), services.contains(&ServiceName::Mdns));
-    let tls = &settings.mdns_tls;
+    let tls = &settings.mdns.tls;
     let keys = [
         (api, "[api] listen", TCP, &settings.api.listen),
         (mdns, "[mdns] listen", TCP, &settings.mdns.listen),

@@ -57,7 +57,7 @@ async fn may_transfer(settings: &Settings, survey: &PoolSurvey, target: &Target)
     let name = pool.name.trim_end_matches(super::pools::UNAPPLIED).to_owned();
     let summaries = PoolRule::new(settings).summaries(&[Pool { name, ..pool.clone() }]).await;
     let visibility =
-        Visibility::new(settings.central.default_pool_id, settings.mdns_options.pools.clone(), summaries);
+        Visibility::new(settings.central.default_pool_id, settings.mdns.pools.clone(), summaries);
     if visibility.rank(pool.id).is_none() {
         for master in &target.masters {
             if is_own_address(settings, master).await {

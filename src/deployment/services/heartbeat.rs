@@ -149,7 +149,7 @@ fn group_of(settings: &Settings, service: &str) -> String {
         Api::NAME if settings.auth.strategy == AuthStrategy::None => format!("{service}.open"),
         // A hidden primary, or the server of another pool, has other clients.
         Mdns::NAME => {
-            let role = format!("{} {:?}", settings.mdns.answer_queries, settings.mdns_options.pools);
+            let role = format!("{} {:?}", settings.mdns.answer_queries, settings.mdns.pools);
             format!("{service}.{}", digest(&role))
         }
         Sink::NAME => format!("{service}.{}", digest(&format!("{:?}", settings.sink.listener_pool_name))),

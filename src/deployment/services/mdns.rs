@@ -137,7 +137,7 @@ impl Assembly {
 
     fn listen_encrypted(&self, responder: &Arc<Responder>) -> Result<(), StartError> {
         let Some(certificate) = load_certificate(&self.config)?.map(Arc::new) else { return Ok(()) };
-        let (tls, limits) = (&self.config.mdns_tls, Limits::from(&self.config.mdns));
+        let (tls, limits) = (&self.config.mdns.tls, Limits::from(&self.config.mdns));
         let listen =
             EncryptedAddresses { tls: &tls.listen_tls, https: &tls.listen_https, quic: &tls.listen_quic };
         let server = Server::bind_encrypted(listen, &(Arc::clone(&certificate) as _), responder, limits)?;
@@ -171,7 +171,7 @@ pub fn check_certificate(settings: &Settings) -> Result<(), StartError> {
 }
 
 fn load_certificate(settings: &Settings) -> Result<Option<Certificate>, StartError> {
-    let loaded = settings.mdns_tls.files().map(|(cert, key)| Certificate::load(cert, key)).transpose();
+    let loaded = settings.mdns.tls.files().map(|(cert, key)| Certificate::load(cert, key)).transpose();
     loaded.map_err(|error| StartError::Service {
         service: Mdns::NAME,
         fault: Fault::invalid("certificate", error.to_string()),

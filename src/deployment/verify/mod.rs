@@ -22,7 +22,7 @@ use crate::actors::central::pools::recheck;
 use crate::actors::central::repair::newer_copies;
 use crate::actors::central::repair::serials::examine;
 use crate::actors::worker::backends::{Backend, BackendError, ZoneSpec};
-use crate::config::{Config, WorkerConfig};
+use crate::config::{Settings, WorkerConfig};
 use crate::dns::client::{PollAnswer, Signed, TransferLimits, poll_serial, served_keys};
 use crate::dns::tsig::{Key, SignedBy};
 use crate::domain::dns::name::Name;
@@ -90,7 +90,7 @@ impl Verifier {
     /// If the database fails, or a name server's TSIG key is missing or invalid.
     pub async fn new(
         store: Store,
-        config: &Config,
+        config: &Settings,
         dependencies: Dependencies,
         id: PoolId,
     ) -> Result<Option<Self>, StoreError> {

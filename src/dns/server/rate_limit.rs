@@ -83,7 +83,7 @@ mod tests {
     fn limiter(keys: Value) -> RateLimiter {
         let mut tree = json!({"mdns": {}});
         tree["mdns"]["rate_limit"] = keys;
-        RateLimiter::new(&Settings::from_tree(tree).unwrap().mdns_options.rate_limit).unwrap()
+        RateLimiter::new(&Settings::from_tree(tree).unwrap().mdns.rate_limit).unwrap()
     }
 
     #[test]

@@ -10,7 +10,7 @@ use super::edns::Client;
 use super::rate_limit::{RateLimiter, Verdict};
 use super::responder::Responder;
 use super::shares::{Topic, Work};
-use crate::config::MdnsOptions;
+use crate::config::MdnsConfig;
 use crate::dns::authority::{Peer, Subject, TransportProtocol};
 use crate::dns::wire::options::{COOKIE, Options};
 use crate::dns::wire::{Opcode, Refusal, Request, flag, head, opt_with_number};
@@ -20,10 +20,10 @@ const BADCOOKIE: u16 = 23;
 
 impl Responder {
     /// Enables cookies, NSID and rate limiting as configured.
-    pub(crate) fn with_options(mut self, options: &MdnsOptions) -> Self {
-        self.cookies = options.cookies.then(|| Cookies::new(&options.cookie_secrets));
-        self.nsid = options.nsid.as_ref().map(|nsid| nsid.as_bytes().into());
-        self.limiter = RateLimiter::new(&options.rate_limit);
+    pub(crate) fn configured(mut self, config: &MdnsConfig) -> Self {
+        self.cookies = config.cookies.then(|| Cookies::new(&config.cookie_secrets));
+        self.nsid = config.nsid.as_ref().map(|nsid| nsid.as_bytes().into());
+        self.limiter = RateLimiter::new(&config.rate_limit);
         self
     }
 

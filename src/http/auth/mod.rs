@@ -29,7 +29,7 @@ use super::Api;
 use super::error::ApiError;
 use crate::actors::central::api::Central;
 use crate::clock::Clock;
-use crate::config::{AuthConfig, AuthStrategy, KeystoneOptions};
+use crate::config::{AuthConfig, AuthStrategy};
 use crate::domain::auth::credentials::{Catalogue, Revocation, Verified};
 use crate::domain::auth::identity::Identity;
 use crate::domain::auth::static_token::SecretToken;
@@ -109,13 +109,8 @@ impl Authentication {
     ///
     /// # Errors
     /// If the CA file cannot be loaded.
-    pub(crate) fn keystone_with(
-        config: &AuthConfig,
-        options: &KeystoneOptions,
-        clock: Clock,
-        runtime: Handle,
-    ) -> Result<Self, TrustError> {
-        let keystone = Arc::new(Keystone::with_options(config.keystone.clone(), options.clone(), clock)?);
+    pub(crate) fn keystone(config: &AuthConfig, clock: Clock, runtime: Handle) -> Result<Self, TrustError> {
+        let keystone = Arc::new(Keystone::new(config.keystone.clone(), clock)?);
         let source: Arc<dyn TokenSource> = Arc::clone(&keystone) as _;
         let (max_in_flight, request_timeout) = (config.keystone.max_requests, config.keystone.timeout);
         Ok(Self(Kind::Tokens(TokenAuth {
@@ -128,7 +123,7 @@ impl Authentication {
             api_tokens: None,
             challenge: challenge(&config.keystone.challenge()),
             service_roles: config.keystone.service_token_roles.clone().into(),
-            service_role_required: options.service_token_roles_required,
+            service_role_required: config.keystone.service_token_roles_required,
             service: config.keystone.service_type.as_str().into(),
             keystone: Some(keystone),
             runtime,

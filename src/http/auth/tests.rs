@@ -78,7 +78,7 @@ fn fixture(valid: &[(&'static str, u64)]) -> Fixture {
 
 /// Uses the default limits of the tokens that central stores.
 fn own_tokens(valid: &[(&'static str, u64)]) -> Fixture {
-    fixture_with(valid, lookup_limits(&crate::config::Config::default().auth))
+    fixture_with(valid, lookup_limits(&crate::config::Settings::default().auth))
 }
 
 fn fixture_with(valid: &[(&'static str, u64)], limits: Limits) -> Fixture {

@@ -96,7 +96,7 @@ fn media_type(name: &str) -> &'static str {
 }
 
 pub(super) async fn serve(request: HttpRequest, api: web::Data<Api>) -> HttpResponse {
-    if !api.console.config.enabled {
+    if !api.console.is_enabled {
         return HttpResponse::NotFound().content_type(media_type("index.html")).body(SWITCHED_OFF);
     }
     if ![Method::GET, Method::HEAD].contains(request.method()) {

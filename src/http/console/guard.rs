@@ -57,7 +57,7 @@ pub(crate) fn check(
         return Err(Fault::forbidden("forbidden", NO_STRATEGY).into());
     }
     let is_own_name = |name: &str| {
-        api.console.config.browser_hosts.iter().any(|own| own.eq_ignore_ascii_case(name))
+        api.console.browser_hosts.iter().any(|own| own.eq_ignore_ascii_case(name))
             || host_of(api.base_uri()).is_some_and(|own| own == name)
     };
     let fault = match refusal(request, &api.settings.cors.allowed_origin, is_own_name) {

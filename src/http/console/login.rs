@@ -112,7 +112,7 @@ pub(super) fn respond(result: Result<HttpResponse, ApiError>) -> HttpResponse {
 }
 
 pub(super) fn require_console(api: &Api) -> Result<(), ApiError> {
-    match api.console.config.enabled {
+    match api.console.is_enabled {
         true => Ok(()),
         false => Err(Fault::not_found("console_not_found", "[api] console is off").into()),
     }

@@ -20,13 +20,15 @@ use actix_web::{HttpRequest, HttpResponse, web};
 
 use super::auth::noauth::header;
 use super::routes::Routes;
-use crate::config::{ConsoleConfig, Settings};
+use crate::config::Settings;
 use crate::remote::oidc::Provider;
 
 /// The console's settings and state.
 #[derive(Debug)]
 pub(crate) struct Console {
-    config: ConsoleConfig,
+    is_enabled: bool,
+    /// `[api] browser_hosts`
+    browser_hosts: Vec<String>,
     /// Where mdns accepts dynamic updates, as far as this process's configuration says.
     mdns: Option<SocketAddr>,
     /// Where this process's own mdns listens. It differs from `mdns` if the configured port is 0.
@@ -37,8 +39,14 @@ pub(crate) struct Console {
 
 impl Console {
     pub(crate) fn new(settings: &Settings, oidc: Option<Provider>) -> Self {
-        let (config, mdns) = (settings.console.clone(), settings.mdns.listen.first().copied());
-        Self { config, mdns, bound_mdns: OnceLock::new(), logins: login::Limits::default(), oidc }
+        Self {
+            is_enabled: settings.api.console,
+            browser_hosts: settings.api.browser_hosts.clone(),
+            mdns: settings.mdns.listen.first().copied(),
+            bound_mdns: OnceLock::new(),
+            logins: login::Limits::default(),
+            oidc,
+        }
     }
 
     /// The response to a browser that opens `/`. `Accept` alone does not show one, because Java's default prefers HTML.
@@ -46,7 +54,7 @@ impl Console {
         let has =
             |name, part: &str| header(request.headers(), name).is_some_and(|value| value.contains(part));
         // Relative, so that it also works below a proxy's path prefix.
-        (self.config.enabled && has("accept", "text/html") && has("user-agent", "Gecko"))
+        (self.is_enabled && has("accept", "text/html") && has("user-agent", "Gecko"))
             .then(|| HttpResponse::Found().insert_header((LOCATION, "console/")).finish())
     }
 }

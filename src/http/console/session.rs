@@ -91,7 +91,7 @@ pub(crate) fn routes(routes: &mut Routes) {
 
 async fn show(ctx: Ctx, request: HttpRequest) -> HandlerResult {
     let (caller, console) = (&ctx.cx.caller, &ctx.api.console);
-    let mdns = console.bound_mdns.get().copied().or(console.mdns).filter(|_| console.config.enabled);
+    let mdns = console.bound_mdns.get().copied().or(console.mdns).filter(|_| console.is_enabled);
     let zone = match zone_filter(ctx.query.get("zone_id"))? {
         Some(id) => Some(ctx.central(GetZone { id }).await?),
         None => None,

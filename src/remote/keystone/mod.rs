@@ -23,7 +23,7 @@ pub(crate) use self::user::UserLogin;
 use super::http::{HttpClient, HttpError, HttpRequest, HttpResponse, Token, TrustError, encoded};
 use super::tls::{ClientTls, Pem};
 use crate::clock::Clock;
-use crate::config::{KeystoneConfig, KeystoneOptions};
+use crate::config::KeystoneConfig;
 use crate::domain::auth::credentials::{Catalogue, Revocation, Verified};
 use crate::domain::ids::ProjectId;
 use crate::domain::time::Timestamp;
@@ -81,7 +81,6 @@ pub struct Keystone {
     http: HttpClient,
     clock: Clock,
     config: KeystoneConfig,
-    options: KeystoneOptions,
     base: String,
     session: Mutex<Session>,
 }
@@ -112,28 +111,19 @@ impl Keystone {
     ///
     /// # Errors
     /// If the CA file or the client certificate cannot be loaded.
-    pub fn with_options(
-        config: KeystoneConfig,
-        options: KeystoneOptions,
-        clock: Clock,
-    ) -> Result<Self, TrustError> {
-        let identity = options
+    pub fn new(config: KeystoneConfig, clock: Clock) -> Result<Self, TrustError> {
+        let identity = config
             .cert_file
             .as_deref()
-            .map(|cert| (Pem::file(cert), Pem::file(options.key_file.as_deref().unwrap_or(cert))));
+            .map(|cert| (Pem::file(cert), Pem::file(config.key_file.as_deref().unwrap_or(cert))));
         let tls =
             ClientTls { authorities: config.ca_file.as_deref().map(Pem::file), pinned: false, identity };
-        Ok(Self::over(HttpClient::with_tls(&tls, config.timeout)?, config, options, clock))
+        Ok(Self::over(HttpClient::with_tls(&tls, config.timeout)?, config, clock))
     }
 
     /// Creates a client that sends its requests with `http`.
-    pub(crate) fn over(
-        http: HttpClient,
-        config: KeystoneConfig,
-        options: KeystoneOptions,
-        clock: Clock,
-    ) -> Self {
-        Self { http, clock, base: config.base(), config, options, session: Mutex::default() }
+    pub(crate) fn over(http: HttpClient, config: KeystoneConfig, clock: Clock) -> Self {
+        Self { http, clock, base: config.base(), config, session: Mutex::default() }
     }
 
     /// Validates a token and returns `None` if it is invalid. With `allow_expired`, an expired token is accepted for as
@@ -272,7 +262,7 @@ impl Keystone {
 
     async fn log_in(&self) -> Result<ServiceToken, KeystoneError> {
         const OPERATION: &str = "service login";
-        let body = login_request(&self.config, &self.options);
+        let body = login_request(&self.config);
         let url = format!("{}/auth/tokens", self.base);
         let body = Some(body.to_string().into());
         let response =
@@ -298,7 +288,7 @@ impl Keystone {
 }
 
 /// The body of the service user's token request. An ID takes precedence over a name.
-fn login_request(config: &KeystoneConfig, options: &KeystoneOptions) -> Value {
+fn login_request(config: &KeystoneConfig) -> Value {
     let reference = |id: &Option<String>, name: &str, domain_id: &Option<String>, domain_name: &str| match (
         id, domain_id,
     ) {
@@ -307,16 +297,16 @@ fn login_request(config: &KeystoneConfig, options: &KeystoneOptions) -> Value {
         (None, None) => json!({ "name": name, "domain": { "name": domain_name } }),
     };
     let mut user =
-        reference(&options.user_id, &config.username, &options.user_domain_id, &config.user_domain_name);
-    let secret = options.application_credential_secret.secret();
-    let credential = match (&options.application_credential_id, &options.application_credential_name) {
+        reference(&config.user_id, &config.username, &config.user_domain_id, &config.user_domain_name);
+    let secret = config.application_credential_secret.secret();
+    let credential = match (&config.application_credential_id, &config.application_credential_name) {
         (Some(id), _) => json!({ "id": id, "secret": secret }),
         (None, Some(name)) => json!({ "name": name, "user": user, "secret": secret }),
         (None, None) => {
             if let Some(user) = user.as_object_mut() {
                 user.insert(String::from("password"), config.password.secret().into());
             }
-            let KeystoneOptions { project_id, project_domain_id, .. } = options;
+            let KeystoneConfig { project_id, project_domain_id, .. } = config;
             let project =
                 reference(project_id, &config.project_name, project_domain_id, &config.project_domain_name);
             return json!({ "auth": {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::schedule_rng::ScheduleRng;
-use crate::config::{Config, CoordinatorKind, Settings};
+use crate::config::{CoordinatorKind, Settings};
 use crate::deployment::ServiceName;
 use crate::testing::Failure;
 
@@ -46,14 +46,14 @@ pub(super) fn host_settings(common: &Settings, name: &str) -> Result<Settings, F
     let with_secret =
         Settings::from_tree(json!({"coordinator": {"raft": {"secret": "nothing is ever sent"}}}));
     let mut settings = common.clone();
-    settings.coordinator.raft = with_secret.map_err(|_| "invalid settings")?.config.coordinator.raft;
+    settings.coordinator.raft = with_secret.map_err(|_| "invalid settings")?.coordinator.raft;
     settings.coordinator.kind = CoordinatorKind::Raft;
     settings.node.host = name.to_owned();
     Ok(settings)
 }
 
 /// Shortens timeouts, so that a run exercises more expiries and retries.
-pub(super) fn shorten_timeouts(config: &mut Config) {
+pub(super) fn shorten_timeouts(config: &mut Settings) {
     let seconds = Duration::from_secs;
     config.coordinator.lease_ttl = seconds(2);
     config.worker.propagation_timeout = seconds(8);

@@ -130,7 +130,8 @@ impl Region {
         let (primary, standby, copy) = (database(1).await?, database(2).await?, database(1).await?);
         let spec = Spec::all_in_one().nameservers(SERVERS);
         let mut config = spec.settings.clone();
-        config.audit.interval = if without == Some(Repair::Audit) { Duration::ZERO } else { AUDIT_INTERVAL };
+        config.producer.audit.interval =
+            if without == Some(Repair::Audit) { Duration::ZERO } else { AUDIT_INTERVAL };
         config.database.url = DatabaseUrl::Postgres(PostgresUrl::new(database_server::URL.to_owned()));
         let consumers = if rng.percent(30) { SERVERS } else { 0 };
         config.central.quotas.zones = -1;

@@ -118,7 +118,7 @@ impl Node {
         settings.health.listen.clear();
         if instance.service != Mdns || instance.number != 1 {
             settings.mdns.listen.clear();
-            settings.mdns_tls = Settings::default().mdns_tls;
+            settings.mdns.tls = Settings::default().mdns.tls;
         }
         if spec.real_time {
             real_time::listen_on_loopback(&mut spec);

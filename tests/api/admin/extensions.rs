@@ -1,6 +1,6 @@
 //! The `/admin` extensions (reports, quotas, zone export), each enabled separately.
 
-use ordain::config::{AdminExtension, Config};
+use ordain::config::{AdminExtension, Settings};
 use ordain::testing::Wire;
 use serde_json::json;
 
@@ -16,7 +16,7 @@ on_every_wire!(
     admin_exports_zone_of_any_project,
 );
 
-fn on(config: &mut Config) {
+fn on(config: &mut Settings) {
     config.api.enable_api_admin = true;
     config.api.enabled_extensions_admin = AdminExtension::ALL.to_vec();
 }

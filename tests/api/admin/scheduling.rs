@@ -1,6 +1,6 @@
 //! Scheduling of new zones onto pools.
 
-use ordain::config::{Config, SchedulerFilter};
+use ordain::config::{SchedulerFilter, Settings};
 use ordain::domain::ids::PoolId;
 use ordain::testing::Wire;
 use serde_json::{Value, json};
@@ -18,7 +18,7 @@ on_every_wire!(
 
 async fn rig(wire: &Wire, filters: &[SchedulerFilter]) -> Rig {
     let filters = filters.to_vec();
-    Rig::configured(wire, |config: &mut Config| config.central.scheduler_filters = filters).await
+    Rig::configured(wire, |config: &mut Settings| config.central.scheduler_filters = filters).await
 }
 
 /// Creates a pool with the given `tier` attribute and returns its ID.

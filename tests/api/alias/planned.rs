@@ -22,7 +22,7 @@ impl AliasZone {
 #[test]
 fn every_kind_of_request_writes_the_alias_with_its_addresses() {
     run(async {
-        let site = AliasZone::with(|settings| settings.powerdns.enabled = true).await;
+        let site = AliasZone::with(|settings| settings.api.powerdns = true).await;
         let back = [delete(WWW, "ALIAS"), upsert(WWW, "CNAME", &[TARGET])];
         site.change(&back[1..]).await;
         let aliased = site.change(&[delete(WWW, "CNAME"), upsert(WWW, "ALIAS", &[TARGET])]).await;
@@ -51,7 +51,7 @@ fn every_kind_of_request_writes_the_alias_with_its_addresses() {
 #[test]
 fn undo_copy_and_powerdns_creation_write_the_alias_with_its_addresses() {
     run(async {
-        let mut site = AliasZone::with(|settings| settings.powerdns.enabled = true).await;
+        let mut site = AliasZone::with(|settings| settings.api.powerdns = true).await;
         let api = site.world.api().clone();
         let rrsets = [powerdns::replace("www.example.com.", "ALIAS", &[TARGET])];
         let zone = json!({"name": "example.com.", "kind": "Native", "rrsets": rrsets});

@@ -11,7 +11,7 @@ const ZONE: &str = "/api/v1/servers/localhost/zones/example.org.";
 
 impl AliasZone {
     async fn with_powerdns() -> Self {
-        Self::with(|settings| settings.powerdns.enabled = true).await
+        Self::with(|settings| settings.api.powerdns = true).await
     }
 
     /// Returns the serial once the zone is ACTIVE.

@@ -166,7 +166,7 @@ fn warnings_of_a_large_zone_are_a_search() {
     for searches in [0, 6] {
         run(async {
             let spec = Spec::all_in_one().with_settings(|settings| {
-                settings.searches.max_accepted_per_project = searches;
+                settings.central.searches.max_accepted_per_project = searches;
                 settings.transport.call_timeout = Duration::from_secs(10);
             });
             let zone = SharedZone::of_spec(spec, &[("old.", "DNAME"), ("www.old.", "A")], 0).await?;

@@ -64,7 +64,7 @@ impl SharedZone {
 
     async fn of_spec(spec: Spec, sets: &[Set], hosts: usize) -> Result<Self, Failure> {
         let spec = spec.with_settings(|settings| {
-            settings.powerdns.enabled = true;
+            settings.api.powerdns = true;
             if hosts > 0 {
                 (settings.central.quotas.zone_recordsets, settings.central.quotas.zone_records) = (-1, -1);
             }

@@ -22,7 +22,7 @@ async fn rig(wire: &Wire) -> Rig {
 
 async fn start(spec: Spec, change: impl FnOnce(&mut Settings)) -> Rig {
     let spec = spec.ns_records(&["ns1.example.net.", "ns2.example.net."]).with_settings(change);
-    let world = World::start(spec.with_settings(|settings| settings.powerdns.enabled = true)).await.unwrap();
+    let world = World::start(spec.with_settings(|settings| settings.api.powerdns = true)).await.unwrap();
     Rig { store: world.store().clone(), world }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::recordsets::{DeleteRecordset, GetRecordset};
 use ordain::actors::central::api::zones::{DeleteZone, GetQuotas, GetZone};
-use ordain::config::Config;
+use ordain::config::Settings;
 use ordain::domain::auth::identity::Identity;
 use ordain::domain::ids::{ProjectId, UpdateKeyId, ZoneId};
 use ordain::domain::zone::update::key::Grant;
@@ -57,7 +57,7 @@ fn other_messages_and_flags_are_refused() {
 fn central_that_a_program_mounts_has_the_gate_too() {
     run(async {
         let store = Store::open("sqlite::memory:").await.unwrap();
-        let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
+        let rig = rig(store, Arc::new(InProcess::through_codec()), Settings::default().central).await;
         rig.central.call(&member("p1"), GetQuotas { project: None }).await.unwrap();
         let cx = context(caller("a", &uuid::Uuid::nil().to_string(), "*"));
         let refused = rig.central.call(&cx, GetQuotas { project: None }).await.unwrap_err();
@@ -105,7 +105,7 @@ impl Message for CreateUpdateKeyBy {
 fn revoked_token_that_an_api_still_accepts_makes_no_key() {
     run(async {
         let store = Store::open("sqlite::memory:").await.unwrap();
-        let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
+        let rig = rig(store, Arc::new(InProcess::through_codec()), Settings::default().central).await;
         let zone_id = rig.central.call(&member("p1"), new_zone("example.org.")).await?.id;
         let roles = vec![String::from("admin"), format!("\u{1f}token {}", uuid::Uuid::new_v4())];
         let cx = context(Identity { project: Some(ProjectId::new("p1")), roles, ..Identity::default() });

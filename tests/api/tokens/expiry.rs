@@ -64,7 +64,7 @@ fn renewal_before_the_expiry_leaves_the_old_token_valid() {
 #[test]
 fn renewal_after_the_expiry_takes_the_place_of_the_old_token() {
     run(async {
-        let site = TokenWorld::with(|settings| settings.tokens.max_per_project = 1).await;
+        let site = TokenWorld::with(|settings| settings.auth.tokens.max_per_project = 1).await;
         let (_, old) = site.token_of(&site.admin, site.lasting("ci", 90)).await;
         site.age_tokens(91).await;
         site.member_of("p2").await.post("/v2/tokens", site.lasting("ci", 90)).await.is(201);

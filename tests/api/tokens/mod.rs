@@ -264,7 +264,8 @@ fn tokens_belong_to_a_project_and_admins_find_them_by_creator() {
 fn expiry_is_limited_and_leaves_no_lasting_key() {
     run(async {
         let site =
-            TokenWorld::with(|settings| settings.tokens.max_lifetime = Some(Duration::from_secs(3600))).await;
+            TokenWorld::with(|settings| settings.auth.tokens.max_lifetime = Some(Duration::from_secs(3600)))
+                .await;
         let keys = format!("/v2/zones/{}/update_keys", site.zone("example.org.").await);
         for end in ["2025-12-31T23:00:00", "2026-01-01T02:00:00Z"] {
             site.admin.post("/v2/tokens", json!({"name": "a", "expires_at": end})).await.is(400);
@@ -289,7 +290,7 @@ fn expiry_is_limited_and_leaves_no_lasting_key() {
 fn bad_fields_are_named_and_limits_apply() {
     run(async {
         let site = TokenWorld::with(|settings| {
-            (settings.tokens.max_per_project, settings.tokens.max_rules) = (1, 2);
+            (settings.auth.tokens.max_per_project, settings.auth.tokens.max_rules) = (1, 2);
         })
         .await;
         let zone = site.zone("example.org.").await;
@@ -324,7 +325,7 @@ fn bad_fields_are_named_and_limits_apply() {
 #[test]
 fn sign_in_tokens_make_tokens_take_no_place_and_are_purged() {
     run(async {
-        let site = TokenWorld::with(|settings| settings.tokens.max_per_project = 1).await;
+        let site = TokenWorld::with(|settings| settings.auth.tokens.max_per_project = 1).await;
         let (secret, now) = (format!("ordain_api_{}", "a".repeat(43)), site.world.clock().now());
         let insert = "INSERT INTO api_tokens (id, hash, is_sign_in, project_id, name, roles, created_at, expires_at) \
                       VALUES ($1, $2, 1, 'p1', 'ada', '[\"member\"]', $3, $4)";

@@ -19,7 +19,7 @@ fn fifty_requests_at_once_wait_for_each_other() {
             settings.auth.strategy = AuthStrategy::Token;
             settings.central.quotas.zones = -1;
             settings.dnssec.resolvers.clone_from(&settings.alias.resolvers);
-            settings.powerdns.enabled = true;
+            settings.api.powerdns = true;
         });
         let world = World::start(spec).await?;
         let admin = static_token(&world, "root", "p1", &["admin"]).await;

@@ -22,7 +22,7 @@ pub(crate) fn unchanged_targets_cause_no_serial(aliases: usize, hours: u32) {
             // Idle tasks would take most of the run's time.
             settings.producer.enabled_tasks = vec![ordain::config::TaskName::Recovery];
             settings.producer.recovery.interval = Duration::from_secs(30);
-            settings.audit.interval = Duration::ZERO;
+            settings.producer.audit.interval = Duration::ZERO;
         });
         let (world, targets) = (World::start(spec).await?, aliases / ALIASES_PER_TARGET);
         let addresses =

@@ -66,10 +66,10 @@ impl Family {
     pub(super) async fn start(names: &[&str]) -> Result<Self, Failure> {
         let spec = with_fewer_ticks().with_aliases().with_settings(|settings| {
             settings.alias.rewrite_interval = Duration::ZERO;
-            settings.powerdns.enabled = true;
+            settings.api.powerdns = true;
             settings.central.default_ttl = TTL;
             settings.central.soa.expire = 30;
-            let zones = &mut settings.zones;
+            let zones = &mut settings.central.zones;
             (zones.min_soa_refresh, zones.min_soa_retry, zones.min_soa_expire, zones.min_soa_minimum) =
                 (1, 1, 1, 0);
             settings.dnssec.margin = Duration::ZERO;

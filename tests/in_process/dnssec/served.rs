@@ -17,8 +17,9 @@ const ZONE: &str = "example.org.";
 const AUDIT_INTERVAL: Duration = Duration::from_secs(300);
 
 async fn start() -> Result<(World, String), Failure> {
-    let spec =
-        with_fewer_ticks().nameservers(2).with_settings(|settings| settings.audit.interval = AUDIT_INTERVAL);
+    let spec = with_fewer_ticks()
+        .nameservers(2)
+        .with_settings(|settings| settings.producer.audit.interval = AUDIT_INTERVAL);
     let world = World::start(spec).await?;
     let zone = world.api().create_zone(ZONE).await?.id;
     world.zone_becomes(&zone, "ACTIVE").await?;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use actix_web::http::Method;
-use ordain::config::{AdminExtension, Config};
+use ordain::config::{AdminExtension, Settings};
 use ordain::domain::ids::{PoolId, ProjectId, ZoneId};
 use ordain::store::Value as Argument;
 use ordain::store::repo::ownership::shares;
@@ -59,7 +59,7 @@ impl Props {
 impl PolicyWorld {
     pub(crate) async fn start(folder: &Path) -> Self {
         let neutron = Neutron::start(folder);
-        let roomy = |config: &mut Config| {
+        let roomy = |config: &mut Settings| {
             config.central.quotas.zones = -1;
             config.api.enable_api_admin = true;
             config.api.enabled_extensions_admin = AdminExtension::ALL.to_vec();

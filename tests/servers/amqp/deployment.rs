@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
-use ordain::config::{BrokerUrl, Config, DatabaseUrl, PostgresUrl, TransportKind};
+use ordain::config::{BrokerUrl, DatabaseUrl, PostgresUrl, Settings, TransportKind};
 use ordain::deployment::{Dependencies, Deployment, ServiceName, Services};
 use ordain::dns::client::{Arrived, ArrivedSet, TransferError, TransferLimits, Transfers};
 use ordain::dns::tsig::SignedBy;
@@ -27,18 +27,18 @@ use crate::support::wait::LIMIT;
 
 /// Starts `services` and waits until they are ready.
 pub(crate) async fn start(
-    config: Config,
+    config: Settings,
     services: &[ServiceName],
     dependencies: Dependencies,
 ) -> Deployment {
     let services = Services::of(services);
-    let mut deployment = Deployment::launch_with(config.into(), &services, dependencies).await.unwrap();
+    let mut deployment = Deployment::launch_with(config, &services, dependencies).await.unwrap();
     deployment.ready().await.unwrap();
     deployment
 }
 
-fn config(folder: &Path, broker: &Rabbit) -> Config {
-    let mut config = Config::default();
+fn config(folder: &Path, broker: &Rabbit) -> Settings {
+    let mut config = Settings::default();
     config.api.listen.clear();
     config.mdns.listen = vec![free_port()];
     config.database.url = DatabaseUrl::SqliteFile(folder.join("ordain.db"));

@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::support::proxy::Wire;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use crate::support::works::at;
-use ordain::config::{AmqpConfig, BrokerUrl, Config};
+use ordain::config::{AmqpConfig, BrokerUrl, Settings};
 use ordain::transport::suite::patient;
 use ordain::transport::suite::probe::{InLane, Nudge, PassGate, Probe, ProbeState, routes};
 use ordain::transport::{
@@ -33,7 +33,7 @@ async fn node(prefix: &str, quorum_queues: bool) -> Arc<Amqp> {
 pub(crate) async fn node_at(url: &str, prefix: &str, quorum_queues: bool) -> Arc<Amqp> {
     let urls = vec![BrokerUrl::parse(url).unwrap()];
     let exchange_prefix = prefix.to_owned();
-    let config = AmqpConfig { urls, exchange_prefix, quorum_queues, ..Config::default().transport.amqp };
+    let config = AmqpConfig { urls, exchange_prefix, quorum_queues, ..Settings::default().transport.amqp };
     let amqp = Amqp::start(config).await.unwrap();
     amqp.ready(LIMIT).await.unwrap();
     Arc::new(amqp)

@@ -1,7 +1,7 @@
 //! Requests and replies above the broker's limit of 16 MiB for one message.
 
 use bytes::Bytes;
-use ordain::config::{BrokerUrl, Config};
+use ordain::config::{BrokerUrl, Settings};
 use ordain::transport::{
     Amqp, Cx, Fake, Fault, FaultCode, RetryPolicy, Service, ServiceRef, Transport, codec, run_threaded,
 };
@@ -35,7 +35,7 @@ fn pattern(length: usize) -> Bytes {
 
 #[test]
 fn large_messages_travel_in_parts_among_several_instances() {
-    let mut config = Config::default().transport.amqp;
+    let mut config = Settings::default().transport.amqp;
     config.urls = vec![BrokerUrl::parse(&Rabbit::shared().url()).unwrap()];
     config.exchange_prefix = unique_prefix();
     run_threaded(async {

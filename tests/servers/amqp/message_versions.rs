@@ -10,7 +10,7 @@ use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use lapin::options::{BasicGetOptions, QueueDeclareOptions};
 use lapin::types::FieldTable;
 use lapin::{Connection, ConnectionProperties};
-use ordain::config::{AmqpConfig, BrokerUrl, Config};
+use ordain::config::{AmqpConfig, BrokerUrl, Settings};
 use ordain::health::Condition;
 use ordain::transport::{
     Amqp, Cx, Executor, FaultCode, Host, HostConfig, InProcess, Inbox, RetryPolicy, SchemaCeilings, Service,
@@ -224,7 +224,7 @@ impl Fleet {
         let config = AmqpConfig {
             urls: vec![BrokerUrl::parse(&broker.url()).unwrap()],
             exchange_prefix: prefix.to_owned(),
-            ..Config::default().transport.amqp
+            ..Settings::default().transport.amqp
         };
         let plain = Amqp::start(config.clone()).await.unwrap();
         let under_ceilings = Amqp::start_up_to(config, ceilings(), Condition::alone("broker")).await.unwrap();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::support::rabbitmq::Rabbit;
-use ordain::config::{AmqpConfig, BrokerUrl, Config};
+use ordain::config::{AmqpConfig, BrokerUrl, Settings};
 use ordain::transport::suite::probe::{self, Echo, Nudge, PassGate, Probe, ProbeState};
 use ordain::transport::{
     Amqp, Cx, Executor, Fault, Host, HostConfig, Mixed, QueueLimits, Service, ServiceRef, Serving, Transport,
@@ -27,7 +27,7 @@ struct Process {
 impl Process {
     async fn start(broker: &Rabbit) -> Self {
         let urls = vec![BrokerUrl::parse(&broker.url()).unwrap()];
-        let amqp = Amqp::start(AmqpConfig { urls, ..Config::default().transport.amqp }).await.unwrap();
+        let amqp = Amqp::start(AmqpConfig { urls, ..Settings::default().transport.amqp }).await.unwrap();
         amqp.ready(LIMIT).await.unwrap();
         Self { transport: Arc::new(Mixed::over(amqp.clone())), amqp }
     }

@@ -9,7 +9,7 @@ use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use lapin::options::{BasicGetOptions, QueueDeclareOptions, QueueDeleteOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties};
-use ordain::config::{BrokerUrl, Config, DatabaseUrl, NotificationDriver, PayloadFormat, Settings, TaskName};
+use ordain::config::{BrokerUrl, DatabaseUrl, NotificationDriver, PayloadFormat, Settings, TaskName};
 use ordain::deployment::{Dependencies, Deployment, ServiceName, Services};
 use ordain::http::LocalApi;
 use ordain::store::repo::outbox;
@@ -22,8 +22,8 @@ use tokio::time::timeout;
 use crate::support::client::{Client as _, Scope as _, Scoped};
 use crate::support::wait::LIMIT;
 
-fn config(folder: &Path, broker: &Rabbit) -> Config {
-    let mut config = Config::default();
+fn config(folder: &Path, broker: &Rabbit) -> Settings {
+    let mut config = Settings::default();
     config.node.host = "host1".to_owned();
     config.api.listen.clear();
     config.mdns.listen = vec![free_port()];
@@ -37,7 +37,7 @@ fn config(folder: &Path, broker: &Rabbit) -> Config {
     config
 }
 
-async fn start(config: &Config) -> (Deployment, Scoped<LocalApi>) {
+async fn start(config: &Settings) -> (Deployment, Scoped<LocalApi>) {
     let deployment =
         crate::amqp::deployment::start(config.clone(), ServiceName::WITHOUT_SINK, Dependencies::real()).await;
     let api = member(&deployment).await;
@@ -343,10 +343,10 @@ fn shared_queue_is_created_only_as_the_configured_kind() {
     for (configured, listener_arguments) in [(None, &quorum[..]), (Some(true), &quorum), (Some(false), &[])] {
         let (folder, topic) = (tempfile::tempdir().unwrap(), unique_prefix());
         run_threaded(async {
-            let mut settings = Settings::from(config(folder.path(), broker));
+            let mut settings = config(folder.path(), broker);
             settings.notifications.topics = vec![format!("{topic}-one"), format!("{topic}-two")];
             settings.notifications.exchange.clone_from(&topic);
-            settings.notification_quorum_queue = configured;
+            settings.notifications.quorum_queue = configured;
             let store = Store::open("sqlite::memory:").await.unwrap();
             let dependencies = Dependencies { store: Some(store.clone()), ..Dependencies::real() };
             let mut deployment =

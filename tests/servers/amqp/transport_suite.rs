@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
-use ordain::config::{AmqpConfig, BrokerUrl, Config};
+use ordain::config::{AmqpConfig, BrokerUrl, Settings};
 use ordain::transport::suite::Rig;
 use ordain::transport::{Amqp, Mixed, Transport};
 
 /// A configuration with a unique prefix for exchanges and queues.
 fn config() -> AmqpConfig {
     let urls = vec![BrokerUrl::parse(&Rabbit::shared().url()).unwrap()];
-    AmqpConfig { urls, exchange_prefix: unique_prefix(), ..Config::default().transport.amqp }
+    AmqpConfig { urls, exchange_prefix: unique_prefix(), ..Settings::default().transport.amqp }
 }
 
 /// Runs a test case of the suite on a broker.

@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use ordain::actors::central::api::recordsets::{DeleteRecordset, GetRecordset, UpdateRecordset};
 use ordain::actors::central::api::status::ReportZone;
 use ordain::actors::central::api::zones::{DeleteZone, GetZone, UpdateZone};
-use ordain::config::Config;
+use ordain::config::Settings;
 use ordain::domain::ids::{NameserverId, ProjectId, ZoneId};
 use ordain::domain::pool::threshold::Answer;
 use ordain::domain::time::Timestamp;
@@ -59,7 +59,7 @@ fn concurrent_changes_are_batched_with_separate_outcomes() {
         let driver = SqliteDriver::in_memory(Connections::default()).await.unwrap();
         let begun = Arc::new(AtomicUsize::new(0));
         let store = Store::new(Counting(driver, Arc::clone(&begun), Mode::Write));
-        let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
+        let rig = rig(store, Arc::new(InProcess::through_codec()), Settings::default().central).await;
         let (cx, central) = (&member("p1"), &rig.central);
         let zone = &central.call(cx, new_zone("example.org.")).await.unwrap();
         let old = central.call(cx, new_set(zone, "old", 1)).await.unwrap();
@@ -100,7 +100,7 @@ fn concurrent_zone_reads_are_batched_and_authorized() {
         let driver = SqliteDriver::in_memory(Connections::default()).await.unwrap();
         let begun = Arc::new(AtomicUsize::new(0));
         let store = Store::new(Counting(driver, Arc::clone(&begun), Mode::Read));
-        let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
+        let rig = rig(store, Arc::new(InProcess::through_codec()), Settings::default().central).await;
         let (own, other) = (&member("p1"), &member("p2"));
         let mut zones = Vec::new();
         for n in 0..5 {
@@ -138,7 +138,7 @@ fn concurrent_recordset_reads_are_batched() {
         let driver = SqliteDriver::in_memory(Connections::default()).await.unwrap();
         let begun = Arc::new(AtomicUsize::new(0));
         let store = Store::new(Counting(driver, Arc::clone(&begun), Mode::Read));
-        let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
+        let rig = rig(store, Arc::new(InProcess::through_codec()), Settings::default().central).await;
         let (own, other, central) = (&member("p1"), &member("p2"), &rig.central);
         let (mut sets, mut zones) = (Vec::new(), Vec::new());
         for n in 0..4 {
@@ -173,7 +173,7 @@ fn concurrent_reports_are_batched() {
         let driver = SqliteDriver::in_memory(Connections::default()).await.unwrap();
         let begun = Arc::new(AtomicUsize::new(0));
         let store = Store::new(Counting(driver, Arc::clone(&begun), Mode::Write));
-        let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
+        let rig = rig(store, Arc::new(InProcess::through_codec()), Settings::default().central).await;
         let (cx, worker) = (&member("p1"), &Cx::system(LIMIT));
         let mut zones = Vec::new();
         for n in 0..9 {
@@ -201,7 +201,7 @@ fn batched_zone_creations_are_serializable() {
         let driver = SqliteDriver::in_memory(Connections::default()).await.unwrap();
         let begun = Arc::new(AtomicUsize::new(0));
         let store = Store::new(Counting(driver, Arc::clone(&begun), Mode::Write));
-        let mut config = Config::default().central;
+        let mut config = Settings::default().central;
         config.quotas.zones = 10;
         let rig = rig(store, Arc::new(InProcess::through_codec()), config).await;
         let (cx, central) = (&member("p1"), &rig.central);
@@ -241,7 +241,7 @@ fn locked_zone_does_not_block_other_zones() {
     run_threaded(async {
         let url = postgres.database().await;
         let store = Store::open(&url).await.unwrap();
-        let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
+        let rig = rig(store, Arc::new(InProcess::through_codec()), Settings::default().central).await;
         let (cx, central) = (&member("p1"), &rig.central);
         let held = &central.call(cx, new_zone("held.example.")).await.unwrap();
         let free = &central.call(cx, new_zone("free.example.")).await.unwrap();
@@ -283,7 +283,7 @@ fn writes_that_wait_for_a_locked_zone_leave_connections_to_all_others() {
         let long = LIMIT * 100;
         let connections = Connections { lock: long, statement: long, ..Connections::default() };
         let store = Store::open_with(&url, connections).await.unwrap();
-        let mut config = Config::default().central;
+        let mut config = Settings::default().central;
         config.quotas.zones = 100;
         let rig = rig(store, Arc::new(InProcess::through_codec()), config).await;
         let (cx, central) = (&member("p1"), &rig.central);

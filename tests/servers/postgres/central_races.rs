@@ -8,7 +8,7 @@ use crate::support::postgres::Postgres;
 use ordain::actors::central::api::recordsets::{DeleteRecordset, UpdateRecordset};
 use ordain::actors::central::api::work::Reschedule;
 use ordain::actors::central::api::zones::{DeleteZone, UpdateZone};
-use ordain::config::{CentralConfig, Config};
+use ordain::config::{CentralConfig, Settings};
 use ordain::domain::ids::ProjectId;
 use ordain::domain::service::shard::Shard;
 use ordain::domain::service::shard_lease::ShardLease;
@@ -36,7 +36,7 @@ fn retry_after_lost_reply_is_applied_once() {
     run_paused(async {
         let inner: Arc<dyn Transport> = Arc::new(InProcess::through_codec());
         let chaos = Chaos::over(inner, 7, ChaosPlan { break_off: 0.5, ..ChaosPlan::CALM });
-        let mut config = Config::default().central;
+        let mut config = Settings::default().central;
         config.quotas.zones = 1000;
         let store = Store::open("sqlite::memory:").await.unwrap();
         let rig = rig(store, Arc::clone(&chaos) as Arc<dyn Transport>, config).await;
@@ -72,7 +72,7 @@ fn retry_after_lost_reply_is_applied_once() {
 fn outcomes_are_stored_per_idempotency_key() {
     run_paused(async {
         let store = Store::open("sqlite::memory:").await.unwrap();
-        let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
+        let rig = rig(store, Arc::new(InProcess::through_codec()), Settings::default().central).await;
         let cx = member("p1").with_once(OnceKey::random());
         let first = rig.central.call(&cx, new_zone("example.org.")).await.unwrap();
         assert_eq!(rig.central.call(&cx, new_zone("example.org.")).await, Ok(first.clone()));
@@ -87,7 +87,7 @@ fn outcomes_are_stored_per_idempotency_key() {
 fn concurrent_creates_never_exceed_quota() {
     let postgres = Postgres::shared();
     run_threaded(async {
-        let mut config = Config::default().central;
+        let mut config = Settings::default().central;
         config.quotas.zones = 5;
         config.quotas.zone_recordsets = 6;
         config.quotas.zone_records = 7;
@@ -117,7 +117,7 @@ fn concurrent_creates_never_exceed_quota() {
 fn concurrent_nested_zones_have_one_owner() {
     let postgres = Postgres::shared();
     run_threaded(async {
-        let mut config = Config::default().central;
+        let mut config = Settings::default().central;
         config.quotas.zones = 1000;
         let rig = on_postgres(postgres, config).await;
         for round in 0..20 {
@@ -143,7 +143,7 @@ fn concurrent_nested_zones_have_one_owner() {
 fn parent_deletion_and_subzone_creation_are_serialized() {
     let postgres = Postgres::shared();
     run_threaded(async {
-        let mut config = Config::default().central;
+        let mut config = Settings::default().central;
         config.quotas.zones = 1000;
         let rig = on_postgres(postgres, config).await;
         let mut outcomes = BTreeSet::new();
@@ -225,7 +225,7 @@ fn only_conflicting_zone_creations_block() {
 fn rescheduling_holds_no_free_zone_while_it_waits_for_a_locked_one() {
     let postgres = Postgres::shared();
     run_threaded(async {
-        let rig = on_postgres(postgres, Config::default().central).await;
+        let rig = on_postgres(postgres, Settings::default().central).await;
         let mut ids = Vec::new();
         for n in 0..3 {
             ids.push(rig.central.call(&member("p1"), new_zone(&format!("z{n}.example."))).await.unwrap().id);

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::net::TcpStream;
 use std::time::Duration;
 
-use ordain::config::{Config, DatabaseUrl};
+use ordain::config::{DatabaseUrl, Settings};
 use ordain::domain::dns::record_type::RecordType;
 use ordain::store::repo::{recordsets, zones};
 use ordain::store::suite::fixtures::{at, set, zone};
@@ -108,7 +108,7 @@ async fn copy_from_sqlite_derives_the_tables_once() {
     let source = Store::open(&format!("sqlite:{}", path.display())).await.unwrap();
     source.migrate().await.unwrap();
     Sample::write(&source).await;
-    let mut config = Config::default();
+    let mut config = Settings::default();
     config.database.url = DatabaseUrl::SqliteFile(path);
     ordain::migration::to_postgres(&config, &target.url, |_, _| ()).await.unwrap();
     assert_derived(&target.store, "the copy").await;

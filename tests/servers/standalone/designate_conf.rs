@@ -158,8 +158,7 @@ async fn keystone_gets_the_client_certificate() {
             "cert_file": cert_file, "key_file": key_file,
         });
         let settings = Settings::from_tree(json!({"auth": {"keystone": keystone}})).unwrap();
-        let client =
-            Keystone::with_options(settings.config.auth.keystone, settings.keystone, Clock::system());
+        let client = Keystone::new(settings.auth.keystone, Clock::system());
         client.unwrap().validate("token", false).await.unwrap_err()
     };
     let reached = login(Some(at("cert.pem")), Some(at("key.pem"))).await;

@@ -7,7 +7,7 @@ use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::floating_ips::{FindPtrs, Gone, SetPtr, UnsetPtr};
-use ordain::config::{Config, SchedulerFilter};
+use ordain::config::{SchedulerFilter, Settings};
 use ordain::domain::auth::identity::Identity;
 use ordain::domain::ids::{FloatingIpId, PoolId, ProjectId, ZoneId};
 use ordain::domain::zone::floating_ip::{FloatingIp, Ptr};
@@ -236,7 +236,7 @@ fn same_address_in_another_region_cannot_take_over_ptr() {
 #[test]
 fn ipv4_and_ipv6_reverse_zones_ignore_quotas() {
     run(async {
-        let small = |config: &mut Config| {
+        let small = |config: &mut Settings| {
             config.central.quotas.zones = 1;
             config.central.quotas.zone_recordsets = 2;
         };
@@ -435,7 +435,7 @@ fn ptr_is_refused_if_its_zone_would_hide_records_of_a_secondary_zone() {
 #[test]
 fn ptr_prefers_the_pool_of_new_zones() {
     run(async {
-        let by_id = |config: &mut Config| {
+        let by_id = |config: &mut Settings| {
             config.central.scheduler_filters =
                 vec![SchedulerFilter::PoolIdAttribute, SchedulerFilter::InDoubtDefaultPool];
         };

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use ordain::actors::central::api::recordsets::CreateRecordset;
-use ordain::config::Config;
+use ordain::config::Settings;
 use ordain::domain::dns::record_type::RecordType;
 use ordain::store::Store;
 use ordain::transport::{InProcess, OnceKey, run_paused};
@@ -100,7 +100,7 @@ async fn flood_of_large_changes_levels_off_and_spares_other_zones() {
 fn retry_whose_reply_was_displaced_is_not_executed_again() {
     run_paused(async {
         let store = Store::open("sqlite::memory:").await.unwrap();
-        let mut config = Config::default().central;
+        let mut config = Settings::default().central;
         config.quotas.zone_records = -1;
         let rig = rig(store, Arc::new(InProcess::through_codec()), config).await;
         let zone = rig.central.call(&member("p1"), new_zone("example.org.")).await.unwrap();

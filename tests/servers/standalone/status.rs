@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use ordain::config::{Config, DatabaseUrl};
+use ordain::config::{DatabaseUrl, Settings};
 use ordain::deployment::backups::record_backup;
 use serde_json::{Value, json};
 
@@ -175,7 +175,7 @@ async fn overdue_backup_is_a_warning_until_one_is_recorded() {
     let server = Server::serve_natively(folder.path(), &format!("{FAST}backup.max_age = \"10s\"\n"));
     until_status(folder.path(), 1, "no backup has been made");
     assert_logged_once(&server, "backup is overdue");
-    let mut config = Config::default();
+    let mut config = Settings::default();
     config.database.url = DatabaseUrl::SqliteFile(folder.path().join("ordain.db"));
     record_backup(&config, "/srv/backups/one.db").await.unwrap();
     assert_eq!(server.read("/v2/status/findings")["last_backup"]["place"], "/srv/backups/one.db");

@@ -143,7 +143,7 @@ mod tests {
     async fn name_that_gets_no_lookup_is_refused() {
         let (lookups, _silence) = HostLookups::fake();
         let mut settings = Settings::default();
-        settings.masters.allow_masters = Some(Vec::new());
+        settings.worker.xfr.allow_masters = Some(Vec::new());
         let rule = MasterGuard::new(&settings).rule(&[]).await;
         let of = |project: &str| {
             Cx::new(

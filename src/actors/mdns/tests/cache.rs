@@ -7,7 +7,7 @@ use super::*;
 impl Fixture {
     fn mdns_within(&self, max_memory: usize) -> MdnsService {
         let mut settings = Settings::default();
-        settings.mdns_options.max_memory = max_memory;
+        settings.mdns.max_memory = max_memory;
         self.mdns_with(&settings)
     }
 

@@ -107,7 +107,7 @@ impl Process {
 async fn start_without_the_database_answers_as_before() {
     for answer_queries in [true, false] {
         let mut site = Site::new().await;
-        site.settings.config.mdns.answer_queries = answer_queries;
+        site.settings.mdns.answer_queries = answer_queries;
         site.fx.create("example.org.", 1500).await;
         site.fx.create("Kid.example.org.", 2).await;
         let first = site.start().await;
@@ -178,7 +178,7 @@ async fn database_wins_when_it_returns() {
 #[tokio::test(start_paused = true)]
 async fn zones_beyond_the_cache_are_answered_without_a_wait() {
     let mut site = Site::new().await;
-    site.settings.mdns_options.max_memory = 1 << 16;
+    site.settings.mdns.max_memory = 1 << 16;
     for n in 0..30 {
         site.fx.create(&format!("z{n}.example."), 100).await;
     }
@@ -322,7 +322,7 @@ async fn file_of_another_deployment_is_not_served() {
 #[tokio::test(start_paused = true)]
 async fn transfer_is_never_older_than_the_announced_serial() {
     let mut site = Site::new().await;
-    site.settings.config.mdns.answer_queries = false;
+    site.settings.mdns.answer_queries = false;
     let id = site.fx.create("example.org.", 1).await;
     let process = site.start().await;
     site.fx.change(id, "w0.example.org.", Some("192.0.2.9")).await;

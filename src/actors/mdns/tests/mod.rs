@@ -10,7 +10,7 @@ use hickory_proto::rr::{Name as HickoryName, RData, RecordType as HickoryType};
 
 use super::*;
 use crate::clock::Clock;
-use crate::config::Config;
+use crate::config::Settings;
 use crate::dns::authority::TransportProtocol;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
@@ -49,12 +49,13 @@ impl Fixture {
     }
 
     fn mdns(&self, answer_queries: bool) -> MdnsService {
-        self.mdns_of_all_pools(MdnsConfig { answer_queries, ..Config::default().mdns })
+        self.mdns_of_all_pools(MdnsConfig { answer_queries, ..Settings::default().mdns })
     }
 
     fn mdns_of_all_pools(&self, config: MdnsConfig) -> MdnsService {
-        let mut settings = Settings::from(Config { mdns: config, ..Config::default() });
-        settings.mdns_options.pools = Some(vec![ALL_POOLS.to_owned()]);
+        let mut settings = Settings::default();
+        settings.mdns = config;
+        settings.mdns.pools = Some(vec![ALL_POOLS.to_owned()]);
         self.mdns_with(&settings)
     }
 
@@ -435,7 +436,7 @@ async fn journal_and_full_reads_agree() {
 #[tokio::test]
 async fn listens_on_configured_addresses() {
     let fx = Fixture::new().await;
-    let config = MdnsConfig { listen: vec![([127, 0, 0, 1], 0).into()], ..Config::default().mdns };
+    let config = MdnsConfig { listen: vec![([127, 0, 0, 1], 0).into()], ..Settings::default().mdns };
     let mdns = fx.mdns_of_all_pools(config);
     let server = mdns.listen().await.unwrap();
     assert_ne!(server.addresses()[0].port(), 0);

@@ -56,8 +56,8 @@ impl Fixture {
     async fn mdns_for(&self, default: PoolId, list: Option<&[&str]>) -> MdnsService {
         let pools = list.map(|list| list.iter().map(ToString::to_string).collect());
         let mut settings = Settings::default();
-        settings.mdns_options.pools = pools;
-        settings.config.central.default_pool_id = default;
+        settings.mdns.pools = pools;
+        settings.central.default_pool_id = default;
         let mdns = self.mdns_with(&settings);
         mdns.begin().await.unwrap();
         mdns

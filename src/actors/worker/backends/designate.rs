@@ -18,7 +18,7 @@ use super::options::{Options, same_set};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Call, Effect, ZoneSpec};
 use crate::clock::Clock;
-use crate::config::{Config, KeystoneConfig, KeystoneOptions};
+use crate::config::{KeystoneConfig, Settings};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::pool::Target;
@@ -43,7 +43,6 @@ enum Access {
 #[derive(Debug)]
 struct Login {
     config: KeystoneConfig,
-    options: KeystoneOptions,
     clock: Clock,
     /// Overrides the service catalog.
     endpoint: Option<String>,
@@ -81,14 +80,14 @@ impl Designate {
                 project_name: options.required("project_name")?.to_owned(),
                 user_domain_name: text("user_domain_name").unwrap_or_else(|| "Default".into()),
                 project_domain_name: text("project_domain_name").unwrap_or_else(|| "Default".into()),
+                user_domain_id: text("user_domain_id"),
+                project_domain_id: text("project_domain_id"),
                 service_type: text("service_type").unwrap_or_else(|| "dns".into()),
-                ..Config::default().auth.keystone
+                ..Settings::default().auth.keystone
             };
-            let mut ids = KeystoneOptions::default();
-            (ids.user_domain_id, ids.project_domain_id) = (text("user_domain_id"), text("project_domain_id"));
             let endpoint = options.get("endpoint").map(|_| url("endpoint")).transpose()?;
             let (region, keystone) = (text("region_name"), OnceCell::new());
-            Access::Password(Box::new(Login { config, options: ids, clock, endpoint, region, keystone }))
+            Access::Password(Box::new(Login { config, clock, endpoint, region, keystone }))
         };
         Ok(Self {
             client: RestClient::new(options)?,
@@ -105,8 +104,7 @@ impl Designate {
             Access::Password(login) => login,
         };
         let http = self.client.http().await?;
-        let connect =
-            async || Keystone::over(http.clone(), login.config.clone(), login.options.clone(), login.clock);
+        let connect = async || Keystone::over(http.clone(), login.config.clone(), login.clock);
         let session = login.keystone.get_or_init(connect).await.session(expired).await;
         let (token, catalog) = session.map_err(|error| match error {
             KeystoneError::Stranger { .. } => BackendError::misconfigured(error),

@@ -36,7 +36,7 @@ pub(super) async fn attempt(
     hint: Option<HostPort>,
 ) -> Result<(), Fault> {
     let Some(job) = core.ctx.central.call(BeginRefresh(id)).await? else { return Ok(()) };
-    let (mut held, mut incremental, config) = (job.held, true, core.ctx.config.xfr);
+    let (mut held, mut incremental, config) = (job.held, true, &core.ctx.config.xfr);
     let min_interval = config.min_interval;
     let mut is_newer = true;
     let outcome = loop {

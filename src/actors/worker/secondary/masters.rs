@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::pools::FindPools;
 use crate::actors::master_guard::{MasterGuard, MasterRule};
-use crate::config::{MastersConfig, Settings};
+use crate::config::{Settings, XfrConfig};
 use crate::dns::client::{TlsClient, Transfers};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::ProjectId;
@@ -30,7 +30,7 @@ const MAX_POOLS: u64 = 10_000;
 
 #[derive(Debug)]
 pub(crate) struct MasterAccess {
-    pub(crate) config: MastersConfig,
+    pub(crate) config: XfrConfig,
     tls: TlsClient,
     lookups: HostLookups,
     guard: MasterGuard,
@@ -40,7 +40,7 @@ pub(crate) struct MasterAccess {
 impl MasterAccess {
     /// Fails if `tls_ca_file` is unusable.
     pub(crate) fn new(settings: &Settings) -> io::Result<Self> {
-        let config = &settings.masters;
+        let config = &settings.worker.xfr;
         let trusting = |file: &std::path::Path| {
             let named =
                 |error| io::Error::other(format!("worker.xfr.tls_ca_file {}: {error}", file.display()));

@@ -169,7 +169,7 @@ impl Receiver<'_> {
                 }
             }
         }
-        let config = core.ctx.config.xfr;
+        let config = &core.ctx.config.xfr;
         let limits = &TransferLimits {
             wait: config.timeout,
             total: config.total_timeout,

@@ -17,7 +17,7 @@ use crate::actors::mdns::api::ZonePublished;
 use crate::actors::mdns::api::lists::ZonesPublished;
 use crate::actors::worker::api::{self, RecoverShards};
 use crate::actors::worker::*;
-use crate::config::{Config, WorkerConfig};
+use crate::config::{Settings, WorkerConfig};
 use crate::dns::client::SocketExchange;
 use crate::dns::fake_server::{FakeNet, FakeServer, TransferSource};
 use crate::domain::dns::host_port::HostPort;
@@ -178,11 +178,12 @@ impl Fixture {
     }
 
     pub(super) async fn worker(&self) -> Mounted {
-        self.worker_with(Config::default().worker).await
+        self.worker_with(Settings::default().worker).await
     }
 
     pub(super) async fn worker_with(&self, config: WorkerConfig) -> Mounted {
-        let settings = Settings::from(Config { worker: config, ..Config::default() });
+        let mut settings = Settings::default();
+        settings.worker = config;
         self.worker_on(&settings, self.work(&settings)).await
     }
 

@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout};
 use self::fixture::{Fixture, TIMEOUT, nameserver, pool, recover_all};
 use super::*;
 use crate::actors::central::api::status::ReportZone;
-use crate::config::{Config, WorkerConfig};
+use crate::config::{Settings, WorkerConfig};
 use crate::dns::fake_server::ServerBehaviour;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::PoolId;
@@ -79,7 +79,7 @@ fn first_change_is_immediate_and_later_ones_are_batched() {
     run_paused(async {
         let fx = Fixture::new().await;
         let window = Duration::from_secs(10);
-        let config = WorkerConfig { batch_window: window, ..Config::default().worker };
+        let config = WorkerConfig { batch_window: window, ..Settings::default().worker };
         let _worker = fx.worker_with(config).await;
         let zone = fx.settled("example.org.").await;
         let start = Instant::now();
@@ -248,7 +248,7 @@ fn another_worker_resumes_after_a_stop() {
 fn publishing_does_not_wait_for_propagation_permits() {
     run_paused(async {
         let fx = Fixture::new().await;
-        let config = WorkerConfig { max_propagations: 2, ..Config::default().worker };
+        let config = WorkerConfig { max_propagations: 2, ..Settings::default().worker };
         let _worker = fx.worker_with(config).await;
         let mut all = Vec::new();
         for number in 0..20 {
@@ -302,7 +302,7 @@ fn recovery_leaves_zones_to_the_throttle_for_the_longest_batch_window() {
 fn stalled_propagation_releases_its_permit() {
     run_paused(async {
         let fx = Fixture::new().await;
-        let config = WorkerConfig { max_propagations: 2, ..Config::default().worker };
+        let config = WorkerConfig { max_propagations: 2, ..Settings::default().worker };
         let _worker = fx.worker_with(config).await;
         let waiting = [fx.settled("one.example.").await, fx.settled("two.example.").await];
         let last = fx.settled("last.example.").await;
@@ -325,7 +325,7 @@ fn stalled_propagation_releases_its_permit() {
 fn failing_pool_does_not_block_other_pools() {
     run_paused(async {
         let mut fx = Fixture::new().await;
-        let config = WorkerConfig { max_propagations: 1, ..Config::default().worker };
+        let config = WorkerConfig { max_propagations: 1, ..Settings::default().worker };
         let _worker = fx.worker_with(config).await;
         let good = fx.create("good.example.").await;
         let (id, name, nameservers) = (PoolId::random(), "other".to_owned(), vec![nameserver(7)]);
@@ -371,7 +371,7 @@ fn recreated_pool_invalidates_the_cache() {
 fn work_finished_by_another_worker_is_dropped() {
     run_paused(async {
         let fx = Fixture::new().await;
-        let config = WorkerConfig { max_propagations: 1, ..Config::default().worker };
+        let config = WorkerConfig { max_propagations: 1, ..Settings::default().worker };
         let worker = fx.worker_with(config).await;
         let registry = &worker.service.core.registry;
         let (first, woken, forgotten) = (
@@ -417,7 +417,7 @@ async fn until(holds: impl Fn() -> bool) {
 fn zones_over_capacity_stay_due() {
     run_paused(async {
         let fx = Fixture::new().await;
-        let config = WorkerConfig { max_propagations: 1, ..Config::default().worker };
+        let config = WorkerConfig { max_propagations: 1, ..Settings::default().worker };
         let _worker = fx.worker_with(config).await;
         for number in 0..40 {
             fx.create(&format!("zone{number}.example.")).await;

@@ -27,7 +27,7 @@ pub(in crate::cli::client) fn of_local_tls_server() -> Option<(String, PathBuf)>
     let file = default_files::variable("ORDAIN_CONFIG").unwrap_or_else(default_files::of_init);
     let settings = Sources::of_process(Some(&file)).settings(Needs::PRINT.ignoring_database()).ok()?;
     let listener = from_here(*settings.api.listen.first()?);
-    Some((format!("https://{listener}"), settings.api_tls?.cert_file))
+    Some((format!("https://{listener}"), settings.api.tls?.cert_file))
 }
 
 /// Adds the address to a failed request's error, and what to set if the address may be the cause.

@@ -110,7 +110,7 @@ impl Check {
 
     fn files(&self, printer: &mut Printer<'_>) -> anyhow::Result<()> {
         let settings = self.from.settings(Needs::NOTHING)?;
-        let (central, mut rules) = (settings.config.central, Rules::default());
+        let (central, mut rules) = (settings.central, Rules::default());
         rules.supported = central.supported_record_type;
         (rules.min_ttl, rules.max_name_len) = (central.min_ttl, central.max_recordset_name_len);
         if self.quotas {
@@ -121,7 +121,9 @@ impl Check {
                 if subject.is_dir() { zone_files(subject, &self.reading)? } else { vec![subject.clone()] };
             for file in files {
                 let (verdict, remarks) = match LocalZone::read(&file, self.name.clone(), &self.reading) {
-                    Ok(local) => local.with_soa().check(rules.clone(), |name| settings.zones.lists(name)),
+                    Ok(local) => {
+                        local.with_soa().check(rules.clone(), |name| settings.central.zones.lists(name))
+                    }
                     Err(error) if !printer.names_subjects => return Err(error),
                     Err(error) => {
                         (None, Remarks { errors: vec![format_error_chain(&error)], warnings: Vec::new() })

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use ordain::actors::central::pools::recheck;
 use ordain::clock::Clock;
-use ordain::config::Config;
+use ordain::config::Settings;
 use ordain::deployment::Dependencies;
 use ordain::deployment::verify::Verifier;
 use ordain::dns::client::{PollAnswer, SocketExchange, poll_serial};
@@ -34,7 +34,7 @@ const NOT_APPLIED: &str = "the service has not applied the pool file";
 /// and does nothing, until the pool has the server: only then do the new serials pass those of its copies.
 pub(super) async fn renew_copies(
     store: &Store,
-    config: &Config,
+    config: &Settings,
     server: &NameServer,
     dns: &HostPort,
 ) -> anyhow::Result<bool> {
@@ -46,7 +46,7 @@ pub(super) async fn renew_copies(
 
 /// Prints the zones that the pool's servers have and the database lacks. Such a zone hides names of its parent. Returns
 /// the number of problems.
-pub(super) async fn report_unknown_zones(store: Store, config: &Config) -> anyhow::Result<u64> {
+pub(super) async fn report_unknown_zones(store: Store, config: &Settings) -> anyhow::Result<u64> {
     let pool = config.central.default_pool_id;
     let verifier = Verifier::new(store, config, Dependencies::real(), pool).await?;
     let verifier = verifier.with_context(|| format!("there is no pool {pool}"))?;
@@ -64,7 +64,7 @@ pub(super) async fn report_unknown_zones(store: Store, config: &Config) -> anyho
 /// only the token shows whether the service has applied the new pool file.
 pub(super) async fn await_zones(
     store: &Store,
-    config: &Config,
+    config: &Settings,
     server: &NameServer,
     dns: &HostPort,
     old_token: Option<&str>,
@@ -122,7 +122,7 @@ enum Awaited {
 /// The number of the default pool's zones if the server has each as of the first call, or else what is missing.
 async fn served_zones(
     store: &Store,
-    config: &Config,
+    config: &Settings,
     server: &HostPort,
     awaited: &mut BTreeMap<ZoneId, Awaited>,
 ) -> anyhow::Result<Result<usize, String>> {
@@ -155,7 +155,11 @@ async fn served_zones(
 }
 
 /// Returns the default pool if it has the server.
-async fn pool_with(tx: &mut dyn Tx, config: &Config, server: &HostPort) -> Result<Option<Pool>, StoreError> {
+async fn pool_with(
+    tx: &mut dyn Tx,
+    config: &Settings,
+    server: &HostPort,
+) -> Result<Option<Pool>, StoreError> {
     let pool = pools::get(tx, config.central.default_pool_id).await?;
     Ok(pool.filter(|pool| pool.targets.iter().any(|target| target.notify_at() == *server)))
 }
@@ -163,7 +167,7 @@ async fn pool_with(tx: &mut dyn Tx, config: &Config, server: &HostPort) -> Resul
 /// Returns `None` until the pool has the server, and its zones have the pool's NS set.
 async fn zones_of_pool(
     tx: &mut dyn Tx,
-    config: &Config,
+    config: &Settings,
     server: &HostPort,
 ) -> Result<Option<Vec<Zone>>, StoreError> {
     let Some(pool) = pool_with(tx, config, server).await? else { return Ok(None) };
@@ -195,7 +199,7 @@ mod tests {
     async fn pool_with_the_replaced_servers_token_is_not_applied_yet() {
         let store = Store::open("sqlite::memory:").await.unwrap();
         store.migrate().await.unwrap();
-        let config = Config::default();
+        let config = Settings::default();
         let id = config.central.default_pool_id;
         let now = Clock::system().now();
         let options = json!({"host": "127.0.0.1", "port": "53", "auth_token": "stored"});

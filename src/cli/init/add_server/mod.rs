@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
-use ordain::config::Config;
+use ordain::config::Settings;
 use ordain::config::files::pool_file::PoolSpec;
 use ordain::deployment::open_store;
 use ordain::domain::dns::host_port::HostPort;
@@ -48,7 +48,7 @@ impl AddServer {
     pub(in crate::cli) fn run(self) -> anyhow::Result<()> {
         let config_file = absolute(&self.config)?;
         let settings = cluster::settings_of_any_site(&config_file)?;
-        let config = &settings.config;
+        let config = &settings;
         let mut pool = PoolEditor::open(config)?;
         cluster::expect_one_pool(&config_file, &pool)?;
         let code = JoinCode::decode(&prompt("Join code of the new server: ")?)?;
@@ -140,7 +140,7 @@ impl AddServer {
 /// Ends the command if it does not control the service: says whether a restart is needed, or else renews the new
 /// server's copies. Returns the number of problems with those.
 fn advise_restart(
-    config: &Config,
+    config: &Settings,
     server: &NameServer,
     dns: &HostPort,
     has_copies: bool,

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 
 use anyhow::{Context as _, bail, ensure};
 use hyper::{Method, StatusCode};
-use ordain::config::Config;
+use ordain::config::Settings;
 use ordain::deployment::open_store;
 use ordain::dns::client::{PollAnswer, SocketExchange, poll_serial};
 use ordain::domain::dns::name::Name;
@@ -60,7 +60,7 @@ pub(super) async fn probe(server: &NameServer, code: &JoinCode) -> anyhow::Resul
 /// server that has only the parent denies the child's names, and resolvers cache that. A zone that awaits its transfer
 /// gives SERVFAIL, so they ask another server.
 pub(super) async fn create_children(
-    config: &Config,
+    config: &Settings,
     server: &NameServer,
     code: &JoinCode,
     masters: &[SocketAddr],

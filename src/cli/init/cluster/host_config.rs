@@ -175,8 +175,7 @@ impl ConfigFile {
             warn(format_args!("this host lacks {public}, so NAT must lead that address here"));
         }
         let polled = SocketAddr::new(own.raft.ip(), dns_port(&self.settings()?)?);
-        let mut dns =
-            if init.dns.is_empty() { self.settings()?.config.mdns.listen } else { init.dns.clone() };
+        let mut dns = if init.dns.is_empty() { self.settings()?.mdns.listen } else { init.dns.clone() };
         let port = polled.port();
         ensure!(
             dns.first().is_some_and(|at| at.port() == port),

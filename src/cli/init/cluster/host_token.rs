@@ -3,7 +3,7 @@
 //! Invariant: a host's token has an id that is derived from the host's name. The token's name does not show the host:
 //! the first host's is `admin`.
 
-use ordain::config::Config;
+use ordain::config::Settings;
 use ordain::domain::auth::made_key::KeyFate;
 use ordain::domain::auth::static_token::{SecretToken, StaticToken};
 use ordain::domain::ids::StaticTokenId;
@@ -30,7 +30,7 @@ pub(super) async fn put(store: &Store, name: &str, host: &Host, secret: &SecretT
 /// Revokes the tokens of `host`, which is one of `hosts`, and returns their names.
 pub(super) async fn revoke(
     store: &Store,
-    config: &Config,
+    config: &Settings,
     host: &Host,
     hosts: &Hosts,
     keys: KeyFate<'_>,

@@ -54,7 +54,7 @@ impl JoinFile {
         }
         let mut config = ConfigFile::read_with_environment(config_file)?;
         config.change_hosts(&present, &hosts)?;
-        if pool_editor::file_of(&config.settings()?.config)?.is_none() {
+        if pool_editor::file_of(&config.settings()?)?.is_none() {
             config.remove_pool_file();
         }
         let settings = config.settings()?;

@@ -160,7 +160,7 @@ fn check_listeners(settings: &Settings) -> anyhow::Result<()> {
     tcp.extend(settings.health.listen.iter().map(|at| ("--health", *at)));
     tcp.extend(settings.coordinator.raft.listen.map(|at| ("--peer", at)));
     listeners::check(&settings.mdns.listen, &tcp)?;
-    if settings.api_tls.is_none() && settings.api.listen.iter().any(|at| !at.ip().is_loopback()) {
+    if settings.api.tls.is_none() && settings.api.listen.iter().any(|at| !at.ip().is_loopback()) {
         warn(summary::UNENCRYPTED);
     }
     Ok(())

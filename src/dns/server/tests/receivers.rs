@@ -173,7 +173,7 @@ async fn threads_share_one_rate_limit() {
     let limit = json!({"mdns": {"rate_limit": {"responses_per_second": 5, "slip": 1}}});
     let responder = Responder::new(authority([small()]), Arc::new(InMemory), 2, 2048)
         .with_clock(Clock::by_hand(Clock::system().now()).0)
-        .with_options(&Settings::from_tree(limit).unwrap().mdns_options);
+        .configured(&Settings::from_tree(limit).unwrap().mdns);
     let server = Server::bind(&[([127, 0, 0, 1], 0).into()], Arc::new(responder), LIMITS).await.unwrap();
     let mut answers = 0;
     for _ in 0..CLIENTS {

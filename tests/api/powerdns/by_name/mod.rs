@@ -43,7 +43,7 @@ impl TwoPools {
     async fn with(change: impl FnOnce(&mut Settings)) -> Result<Self, Failure> {
         let spec = Spec::all_in_one().with_settings(|settings| {
             settings.auth.strategy = AuthStrategy::Token;
-            settings.powerdns.enabled = true;
+            settings.api.powerdns = true;
             settings.central.scheduler_filters =
                 vec![SchedulerFilter::PoolIdAttribute, SchedulerFilter::InDoubtDefaultPool];
             change(settings);

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use lapin::options::{ExchangeDeclareOptions, ExchangeDeleteOptions, QueueDeclareOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{Channel, Connection, ConnectionProperties, ExchangeKind};
-use ordain::config::{AmqpConfig, BrokerUrl, Config};
+use ordain::config::{AmqpConfig, BrokerUrl, Settings};
 use ordain::transport::amqp::{Destination, Notifier, Outgoing, QueueKind};
 use serde_json::json;
 
@@ -26,7 +26,7 @@ impl Publisher {
     async fn new(kind: Option<QueueKind>, durable: bool) -> Self {
         let (name, url) = (unique_prefix(), Rabbit::shared().url());
         let broker =
-            AmqpConfig { urls: vec![BrokerUrl::parse(&url).unwrap()], ..Config::default().transport.amqp };
+            AmqpConfig { urls: vec![BrokerUrl::parse(&url).unwrap()], ..Settings::default().transport.amqp };
         let to = Destination { exchange: name.clone(), topics: vec![name.clone()], durable };
         let connection = Connection::connect(&url, ConnectionProperties::default()).await.unwrap();
         let channel = connection.create_channel().await.unwrap();

@@ -3,7 +3,7 @@
 use lapin::options::QueueDeclareOptions;
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{Connection, ConnectionProperties};
-use ordain::config::Config;
+use ordain::config::Settings;
 use ordain::transport::run_threaded;
 use ordain::transport::suite::patient;
 use ordain::transport::suite::probe::PassGate;
@@ -14,7 +14,7 @@ use crate::support::wait::until;
 
 /// Declares a queue as 0.2.0 does without `quorum_queues`: with an expiry and no type.
 async fn declare_without_type(url: &str, queue: &str) {
-    let config = Config::default().transport.amqp;
+    let config = Settings::default().transport.amqp;
     let mut arguments = FieldTable::default();
     arguments.insert("x-max-length".into(), AMQPValue::LongLongInt(config.queue_length.into()));
     arguments.insert("x-max-length-bytes".into(), AMQPValue::LongLongInt(256 << 20));

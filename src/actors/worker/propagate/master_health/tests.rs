@@ -12,7 +12,7 @@ use super::*;
 use crate::actors::worker::central_client::CentralClient;
 use crate::actors::worker::propagate::tsig::SignerCache;
 use crate::clock::Clock;
-use crate::config::Config;
+use crate::config::Settings;
 use crate::dns::fake_server::{FakeNet, ServerBehaviour, TransferSource};
 use crate::domain::ids::TargetId;
 use crate::store::Store;
@@ -36,7 +36,7 @@ async fn master_is_unresponsive_until_it_answers_again() {
         accepted_keys: Default::default(),
         central: CentralClient::over(&store),
         exchange: Arc::new(net.clone()),
-        config: Config::default().worker,
+        config: Settings::default().worker,
         threshold_wait: Duration::ZERO,
         tasks: TaskTracker::new(),
         stop: CancellationToken::new(),

@@ -23,7 +23,7 @@ use crate::actors::worker::central_client::CentralClient;
 use crate::actors::worker::propagate::master_health::MasterHealth;
 use crate::actors::worker::propagate::tsig::SignerCache;
 use crate::clock::Clock;
-use crate::config::{Config, WorkerConfig};
+use crate::config::{Settings, WorkerConfig};
 use crate::dns::fake_server::{FakeNet, FakeServer, ServerBehaviour, TransferSource};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -67,7 +67,7 @@ impl Fixture {
     async fn new(servers: usize, change: impl FnOnce(&mut WorkerConfig)) -> Self {
         let primary = Arc::new(Primary::default());
         let net = FakeNet::new(Arc::clone(&primary) as Arc<dyn TransferSource>);
-        let mut config = Config::default().worker;
+        let mut config = Settings::default().worker;
         change(&mut config);
         let store = Store::open("sqlite::memory:").await.unwrap();
         store.migrate().await.unwrap();

@@ -2,17 +2,24 @@
 //!
 //! Invariants: an initial backoff does not exceed its maximum; `poll_timeout` does not exceed `propagation_timeout`.
 
-pub(super) mod masters;
-
+use std::net::IpAddr;
+use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::config::MastersConfig;
+use crate::config::parse::network::Network;
 use crate::config::parse::section::section;
+
+/// The port of DNS over TLS (RFC 7858).
+const TLS_PORT: u16 = 853;
 
 section! {
     /// `[worker]`
     #[derive(Debug, Clone, PartialEq, Eq)]
-    pub struct WorkerConfig using (masters: &mut MastersConfig) {
+    pub struct WorkerConfig {
+        /// How long a change waits for all name servers before threshold_percentage of them are enough. A server
+        /// that misses this time is reported until it has the change. With 0s, the threshold applies at once.
+        /// Otherwise a zone's deletion needs every target but those of `ordain pool add-server`.
+        pub threshold_wait: Duration = get(Duration::ZERO);
         /// Percentage of a pool's targets and name servers that must have a change before the zone becomes
         /// ACTIVE.
         pub threshold_percentage: u8 = within(100, 0..=100);
@@ -46,33 +53,19 @@ section! {
         /// Maximum backoff between retries of a command to a pool target.
         pub target_retry_max: Duration = get(Duration::from_secs(15));
         /// Inbound transfers of SECONDARY zones from their masters.
-        pub xfr: XfrConfig = subsection(|s| {
-            let xfr = XfrConfig::read(s);
-            *masters = MastersConfig::read(s);
-            xfr
-        });
+        pub xfr: XfrConfig = subsection(XfrConfig::read);
         check("batch_window_max", batch_window <= batch_window_max, "must be at least batch_window");
         check("poll_first_delay", poll_first_delay <= poll_backoff_max, "must not exceed poll_backoff_max");
         check("poll_timeout", poll_timeout <= propagation_timeout, "must not exceed propagation_timeout");
         check("target_retry_first", target_retry_first <= target_retry_max,
             "must not exceed target_retry_max");
-    }
-}
-
-section! {
-    /// `[worker] threshold_wait`
-    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-    pub(crate) struct ThresholdConfig {
-        /// How long a change waits for all name servers before threshold_percentage of them are enough. A server
-        /// that misses this time is reported until it has the change. With 0s, the threshold applies at once.
-        /// Otherwise a zone's deletion needs every target but those of `ordain pool add-server`.
-        pub(crate) threshold_wait: Duration = get(Duration::ZERO);
+        check("threshold_wait", threshold_wait <= propagation_timeout, "must not exceed propagation_timeout");
     }
 }
 
 section! {
     /// `[worker.xfr]`
-    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    #[derive(Debug, Clone, PartialEq, Eq)]
     pub struct XfrConfig {
         /// Timeout for connecting to a master and for each message of a transfer.
         pub timeout: Duration = get(Duration::from_secs(10));
@@ -91,5 +84,20 @@ section! {
         /// delay for a zone that has never been transferred. Must not be zero.
         pub min_interval: Duration = nonzero(Duration::from_secs(5));
         check("total_timeout", timeout <= total_timeout, "must be at least timeout");
+        /// CIDR blocks in which the masters of secondary zones must lie. Central refuses other masters, and
+        /// workers do not connect to them, so set it for both. Unset allows all but loopback, link-local and the
+        /// deployment's own addresses, which need a block of at most a /8, or a /32 in IPv6.
+        pub allow_masters: Option<Vec<Network>> = optional(Vec::from_iter("192.0.2.0/24".parse::<Network>()));
+        /// Masters on these ports are reached over TLS only (RFC 9103).
+        pub tls_ports: Vec<u16> = get(vec![TLS_PORT]);
+        /// PEM authorities for the certificates of those masters, instead of the system's.
+        pub tls_ca_file: Option<PathBuf> = optional("/etc/ordain/masters-ca.pem");
+    }
+}
+
+impl XfrConfig {
+    /// True if `allow_masters` is unset, or has a block with this address.
+    pub(crate) fn lists_master(&self, address: IpAddr) -> bool {
+        self.allow_masters.as_ref().is_none_or(|blocks| blocks.iter().any(|block| block.contains(address)))
     }
 }
