@@ -52,24 +52,7 @@ impl ApiClient {
     /// Finds a recordset of the zone with this id, by its full name and its type.
     ///
     /// # Errors
-    /// If the name is invalid, or the API returns an error.
-    pub async fn find_recordset(
-        &self,
-        zone: &str,
-        name: &str,
-        kind: &str,
-    ) -> Result<Option<RecordsetView>, Failure> {
-        let name = absolute(name)?;
-        let filter = format!("name={}&type={}", encoded(name.as_str()), encoded(kind));
-        let target = format!("/v2/zones/{zone}/recordsets?limit=max&{filter}");
-        let found: Vec<RecordsetView> = self.list(&target, "recordsets").await?;
-        Ok(found.into_iter().find(|set| set.name.eq_ignore_ascii_case(name.as_str())))
-    }
-
-    /// Like [`Self::find_recordset`], but a typing mistake is an error instead of `None`.
-    ///
-    /// # Errors
-    /// Also if the name is outside the zone, as `www` is, or if there is no such type.
+    /// If the name is outside the zone, as `www` is, if there is no such type, or if the API returns an error.
     pub async fn lookup_recordset(
         &self,
         zone: &str,
@@ -77,12 +60,16 @@ impl ApiClient {
         kind: &str,
     ) -> Result<Option<RecordsetView>, Failure> {
         let apex = self.zone(zone).await?.name;
-        if !absolute(name)?.is_within(&absolute(&apex)?) {
+        let owner = absolute(name)?;
+        if !owner.is_within(&absolute(&apex)?) {
             return Err(format!("{name} is not in the zone {apex}; give the full name").into());
         }
         let known: record_type::RecordType =
             kind.parse().map_err(|_| format!("{kind:?} is no record type"))?;
-        self.find_recordset(zone, name, &known.to_string()).await
+        let filter = format!("name={}&type={}", encoded(owner.as_str()), encoded(&known.to_string()));
+        let target = format!("/v2/zones/{zone}/recordsets?limit=max&{filter}");
+        let found: Vec<RecordsetView> = self.list(&target, "recordsets").await?;
+        Ok(found.into_iter().find(|set| set.name.eq_ignore_ascii_case(owner.as_str())))
     }
 
     /// Imports the text of a zone file, and returns the new zone.

@@ -16,20 +16,14 @@ pub struct Intercept {
 }
 
 impl Intercept {
-    #[track_caller]
-    pub(super) fn of_pattern(interceptor: &Interceptor, method: Method, pattern: &str) -> Self {
-        or_panic(path_pattern::check_syntax(pattern));
-        let selector = Selector { method, pattern: pattern.to_owned(), skip: 0, times: usize::MAX };
-        Self { interceptor: interceptor.clone(), selector }
-    }
-
     pub(super) fn of_route(
         interceptor: &Interceptor,
         method: Method,
         pattern: &str,
     ) -> Result<Self, WorldError> {
         path_pattern::check_route(&method, pattern).map_err(WorldError::new)?;
-        Ok(Self::of_pattern(interceptor, method, pattern))
+        let selector = Selector { method, pattern: pattern.to_owned(), skip: 0, times: usize::MAX };
+        Ok(Self { interceptor: interceptor.clone(), selector })
     }
 
     /// Limits the fault to the next `count` matching requests. Otherwise it applies to all of them.
@@ -102,15 +96,6 @@ impl World {
         Ok(Intercept::of_route(self.interceptor(), method, path)?)
     }
 
-    /// Like [`Self::intercept_route`], but it also takes a path that the API does not have.
-    ///
-    /// # Panics
-    /// If `path` is no such pattern, or the world is not in [real time](super::Spec::real_time).
-    #[track_caller]
-    pub fn intercept(&self, method: Method, path: &str) -> Intercept {
-        Intercept::of_pattern(self.interceptor(), method, path)
-    }
-
     /// Checks that a request has met each fault.
     ///
     /// # Errors
@@ -119,7 +104,7 @@ impl World {
         Ok(check_faults_used(&self.net.controls.interceptor)?)
     }
 
-    /// Removes all faults of [`Self::intercept`].
+    /// Removes all faults of [`Self::intercept_route`].
     pub fn clear_faults(&self) {
         self.net.controls.interceptor.clear_faults();
     }
@@ -142,7 +127,7 @@ impl World {
 
     #[track_caller]
     fn interceptor(&self) -> &Interceptor {
-        assert!(self.spec.real_time, "intercept and requests need a world with Spec::real_time");
+        assert!(self.spec.real_time, "intercept_route and requests need a world with Spec::real_time");
         &self.net.controls.interceptor
     }
 }

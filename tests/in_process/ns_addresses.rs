@@ -53,7 +53,7 @@ fn addresses_follow_the_pool_and_are_handed_over_when_the_name_leaves() {
         let zone = &zone.id;
         assert_eq!(served(&world, zone, NS1).await?, ["192.0.2.1", "2001:db8::1"]);
         assert_eq!((warnings(&world, zone).await.as_str(), api.recordsets(&other.id).await?.len()), ("", 2));
-        let set = api.find_recordset(zone, NS1, "A").await?.unwrap();
+        let set = api.lookup_recordset(zone, NS1, "A").await?.unwrap();
         assert!(api.delete_recordset(zone, &set.id).await.is_err(), "it is managed");
 
         let body = json!({"enabled": true});
@@ -95,7 +95,7 @@ fn name_that_returns_gets_its_new_addresses() {
         assert_eq!(served(&world, zone, NS1).await?, ["192.0.2.11"]);
 
         set_pool(&world, &[ns2]).await?;
-        let set = world.api().find_recordset(zone, NS1, "A").await?.unwrap();
+        let set = world.api().lookup_recordset(zone, NS1, "A").await?.unwrap();
         let path = format!("/v2/zones/{zone}/recordsets/{}", set.id);
         world.api().put(&path, json!({"records": ["192.0.2.99"]})).await.succeeds();
         set_pool(&world, &["ns1.example.org. 192.0.2.11", ns2]).await?;
@@ -168,7 +168,7 @@ fn moved_zone_gets_the_new_pools_addresses_and_keeps_the_old_ones_as_its_own() {
         assert_eq!(world.resolve(NS1, RecordType::A).await?, ["192.0.2.1"]);
         assert_eq!(warnings(&world, zone).await, "");
 
-        api.delete_recordset(zone, &api.find_recordset(zone, NS1, "A").await?.unwrap().id).await?;
+        api.delete_recordset(zone, &api.lookup_recordset(zone, NS1, "A").await?.unwrap().id).await?;
         world.zone_reaches(zone, Status::Active).await?;
         api.post(&moves, json!({"pool_id": PoolId::DEFAULT.to_string()})).await.succeeds();
         assert_eq!(served(&world, zone, NS1).await?, ["192.0.2.11"]);
@@ -190,7 +190,7 @@ fn addresses_follow_the_pool_under_a_new_owner() {
         assert_eq!(world.nameserver(1).resolve(NS1, RecordType::A)?, ["192.0.2.11"]);
         assert_eq!(world.nameserver(1).resolve(NS1, RecordType::AAAA)?, ["2001:db8::11"]);
         for kind in ["A", "AAAA"] {
-            let set = buyer.find_recordset(zone, NS1, kind).await?.unwrap();
+            let set = buyer.lookup_recordset(zone, NS1, kind).await?.unwrap();
             assert_eq!(set.rest["project_id"], "p2");
             let refusal = buyer.delete_recordset(zone, &set.id).await.unwrap_err().to_string();
             assert!(refusal.contains("Managed records"), "{refusal}");
@@ -370,7 +370,7 @@ fn only_the_closest_zone_gets_the_address() {
         let child = world.api().create_zone("dns.example.org.").await?.id;
         let parent = world.api().create_zone("example.org.").await?.id;
         assert_eq!(served(&world, &child, "ns1.dns.example.org.").await?, ["192.0.2.1"]);
-        assert!(world.api().find_recordset(&parent, "ns1.dns.example.org.", "A").await?.is_none());
+        assert!(world.api().lookup_recordset(&parent, "ns1.dns.example.org.", "A").await?.is_none());
         assert_eq!(warnings(&world, &parent).await, "");
         Ok(())
     });

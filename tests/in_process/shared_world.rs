@@ -44,8 +44,8 @@ async fn client_finds_zones_and_recordsets_by_name() -> anyhow::Result<()> {
     let set = api.create_recordset(&zone.id, "www.example.org.", "A", &["192.0.2.1"]).await?;
     assert_eq!(api.find_zone("example.org").await?.unwrap().id, zone.id);
     assert!(world.member_of("other").find_zone("example.org").await?.is_none());
-    assert_eq!(api.find_recordset(&zone.id, "www.example.org", "A").await?.unwrap().id, set.id);
-    assert!(api.find_recordset(&zone.id, "www.example.org", "TXT").await?.is_none());
+    assert_eq!(api.lookup_recordset(&zone.id, "www.example.org", "A").await?.unwrap().id, set.id);
+    assert!(api.lookup_recordset(&zone.id, "www.example.org", "TXT").await?.is_none());
     Ok(())
 }
 
@@ -90,8 +90,12 @@ async fn faults_apply_in_order_outlast_a_crash_and_spare_the_own_client() -> any
     let world = SharedWorld::start(Spec::held()).await?;
     let api = api_address(&world);
     let zone = json!({"name": "example.org.", "email": "admin@example.org"});
-    world.intercept(Method::POST, "/v2/zones").times(1).respond_with(429, &[("Retry-After", "7")], "{}");
-    world.intercept(Method::POST, "/**").respond(500);
+    world.intercept_route(Method::POST, "/v2/zones")?.times(1).respond_with(
+        429,
+        &[("Retry-After", "7")],
+        "{}",
+    );
+    world.intercept_route(Method::POST, "/**")?.respond(500);
     assert_eq!(api.post("/v2/zones", &zone).is(429).header("retry-after"), Some("7"));
     api.post("/v2/zones", &zone).refused(500, "injected_fault");
     world.crash_for(Duration::ZERO).await?;
@@ -101,7 +105,7 @@ async fn faults_apply_in_order_outlast_a_crash_and_spare_the_own_client() -> any
 
     world.clear_faults();
     let delay = Duration::from_millis(500);
-    world.intercept(Method::POST, "/v2/zones").delay(delay);
+    world.intercept_route(Method::POST, "/v2/zones")?.delay(delay);
     let begun = Instant::now();
     api.post("/v2/zones", &zone).is(202);
     assert!(begun.elapsed() >= delay);
@@ -236,7 +240,7 @@ async fn injected_errors_have_the_form_of_real_ones() -> anyhow::Result<()> {
         ("/v2/zones", "python-designateclient", 429, 503),
         ("/api/v1/servers", "lego", 503, 503),
     ] {
-        world.intercept(Method::GET, path).times(1).respond(status);
+        world.intercept_route(Method::GET, path)?.times(1).respond(status);
         let reply = api.with_headers(&[("User-Agent", agent)]).get(path).refused(expected, "injected_fault");
         assert_eq!(reply.header("x-openstack-request-id"), reply["request_id"].as_str());
         if path.starts_with("/api/") {

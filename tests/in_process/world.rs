@@ -168,8 +168,11 @@ fn helpers_import_list_and_find() {
         assert_eq!((api.zones().await?.len(), api.recordsets(&zone.id).await?.len()), (3, 5));
         assert_eq!(api.find_zone("Example.org").await?.unwrap().id, zone.id);
         assert!(world.member_of("p2").find_zone("example.org").await?.is_none());
-        assert_eq!(api.find_recordset(&zone.id, "*.example.org", "A").await?.unwrap().records, ["192.0.2.2"]);
-        assert!(api.find_recordset(&zone.id, "www.example.org", "TXT").await?.is_none());
+        assert_eq!(
+            api.lookup_recordset(&zone.id, "*.example.org", "A").await?.unwrap().records,
+            ["192.0.2.2"]
+        );
+        assert!(api.lookup_recordset(&zone.id, "www.example.org", "TXT").await?.is_none());
 
         world.until("the zone", async || Ok(api.zone(&zone.id).await?.is(Status::Active))).await?;
         let server = world.nameserver(1);

@@ -88,14 +88,7 @@ impl SharedClient {
         self.call(async move |api| api.recordsets(&zone).await)
     }
 
-    /// Finds a recordset of the zone with this id, by its full name and its type. See [`ApiClient::find_recordset`].
-    #[track_caller]
-    pub fn find_recordset(&self, zone: &str, name: &str, kind: &str) -> Call<Option<RecordsetView>> {
-        let [zone, name, kind] = [zone, name, kind].map(str::to_owned);
-        self.call(async move |api| api.find_recordset(&zone, &name, &kind).await)
-    }
-
-    /// Like [`Self::find_recordset`], but a typing mistake is an error. See [`ApiClient::lookup_recordset`].
+    /// Finds a recordset of the zone with this id, by its full name and its type. See [`ApiClient::lookup_recordset`].
     #[track_caller]
     pub fn lookup_recordset(&self, zone: &str, name: &str, kind: &str) -> Call<Option<RecordsetView>> {
         let [zone, name, kind] = [zone, name, kind].map(str::to_owned);

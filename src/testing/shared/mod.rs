@@ -150,13 +150,7 @@ impl SharedWorld {
         requests::check_faults_used(&self.endpoints.interceptor).map_err(|error| error.at(caller))
     }
 
-    /// Like [`Self::intercept_route`], for any path. See [`World::intercept`].
-    #[track_caller]
-    pub fn intercept(&self, method: Method, path: &str) -> Intercept {
-        Intercept::of_pattern(&self.endpoints.interceptor, method, path)
-    }
-
-    /// Removes all faults of [`Self::intercept`].
+    /// Removes all faults of [`Self::intercept_route`].
     pub fn clear_faults(&self) {
         self.endpoints.interceptor.clear_faults();
     }

@@ -80,7 +80,7 @@ impl TwoPools {
 
     /// The A records of [`WWW`] in the zone with this id.
     async fn stored(&self, zone: &str) -> Vec<String> {
-        self.admin.find_recordset(zone, WWW, "A").await.unwrap().map(|set| set.records).unwrap_or_default()
+        self.admin.lookup_recordset(zone, WWW, "A").await.unwrap().map(|set| set.records).unwrap_or_default()
     }
 
     async fn serves(&self, name: &str, kind: RecordType, data: &str) -> Result<(), Failure> {
@@ -172,7 +172,7 @@ fn shared_zone_does_not_take_the_place_of_the_callers_own() {
 
         patch(&buyer, &[replace(WWW, "A", &["10.0.0.5"])]).await.is(204);
         assert!(site.stored(&site.zone).await.is_empty());
-        assert_eq!(buyer.find_recordset(&inner, WWW, "A").await?.unwrap().records, ["10.0.0.5"]);
+        assert_eq!(buyer.lookup_recordset(&inner, WWW, "A").await?.unwrap().records, ["10.0.0.5"]);
         Ok(())
     });
 }
