@@ -13,7 +13,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::domain::service::own_host::{CopyState, DnsState};
+use crate::domain::service::problems::own_host::{CopyState, DnsState};
 
 /// The reason of a condition that has not been checked yet.
 pub(crate) const STARTING: &str = "starting";

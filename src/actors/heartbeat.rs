@@ -20,9 +20,9 @@ use super::central::api::Central;
 use super::central::api::services::Heartbeat as Beat;
 use super::reconcile::{Cadence, Reconcile, Reconciler};
 use crate::domain::ids::InstanceId;
-use crate::domain::service::capabilities::Capabilities;
-use crate::domain::service::conditions::DEPLOYMENT;
-use crate::domain::service::status::Health;
+use crate::domain::service::instances::capabilities::Capabilities;
+use crate::domain::service::instances::conditions::DEPLOYMENT;
+use crate::domain::service::instances::status::Health;
 use crate::health::Condition;
 use crate::transport::{Cx, Fault, RetryPolicy, ServiceRef};
 

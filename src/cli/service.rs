@@ -11,7 +11,7 @@ use ordain::config::TransportKind;
 use ordain::config::designate::Needs;
 use ordain::domain::ids::InstanceId;
 use ordain::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
-use ordain::domain::service::status::ServiceStatus;
+use ordain::domain::service::instances::status::ServiceStatus;
 use ordain::store::repo::admin::statuses;
 use ordain::transport::{Amqp, Cx, Message, ServiceRef};
 

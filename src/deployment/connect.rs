@@ -18,7 +18,7 @@ use super::cluster::Cluster;
 use super::peers::Peers;
 use crate::clock::Clock;
 use crate::config::{CoordinatorKind, DatabaseUrl, Settings, TransportKind};
-use crate::domain::service::conditions;
+use crate::domain::service::instances::conditions;
 use crate::health::Health;
 use crate::store::driver::postgres_url;
 use crate::store::{Connections, Store, Vault};

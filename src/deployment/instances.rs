@@ -3,7 +3,7 @@
 use crate::actors::central::api::Central;
 use crate::actors::central::api::services::FindServiceStatuses;
 use crate::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::status::ServiceStatus;
+use crate::domain::service::instances::status::ServiceStatus;
 use crate::transport::{Cx, Fault, ServiceRef};
 
 const MAX_INSTANCES: u64 = 1000;

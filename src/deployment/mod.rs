@@ -51,10 +51,8 @@ pub mod verify;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-
 use std::time::Duration;
 
-use self::peers::Peers;
 use coordinator::Coordinator;
 use futures::future::BoxFuture;
 use tokio::task::JoinError;
@@ -62,6 +60,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 pub use self::connect::open_store;
 pub use self::error::StartError;
+use self::peers::Peers;
 #[doc(hidden)]
 pub use self::pool_history::record_pool_file;
 pub use self::pools::{read as read_pools, read_with as read_pools_with};
@@ -77,8 +76,8 @@ use crate::config::files::pool_file::PoolSpec;
 use crate::config::{AuthStrategy, DatabaseUrl, Settings};
 use crate::dns::client::{Exchange, SocketExchange, Transfers};
 use crate::dns::server::Responder;
-use crate::domain::service::check::Check;
-use crate::domain::service::finding::Finding;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 use crate::health::Health;
 use crate::http::Api;
 use crate::store::Store;

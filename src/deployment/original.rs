@@ -19,7 +19,7 @@ use crate::actors::worker::backends::{Backends, ZoneSpec};
 use crate::dns::client::sight;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::Pool;
-use crate::domain::service::beacon::{self, Beacon, Own};
+use crate::domain::service::guards::beacon::{self, Beacon, Own};
 use crate::store::repo::admin::deployment;
 use crate::store::repo::{catalogs, identity, pools, zones};
 use crate::store::{Store, StoreError};

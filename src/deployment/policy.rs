@@ -9,7 +9,7 @@ use super::StartError;
 use crate::config::Settings;
 use crate::config::files::policy_file::{self, RuleLine};
 use crate::domain::auth::policy::{Defaults, Policy, PolicyWarning};
-use crate::domain::service::setup;
+use crate::domain::service::problems::setup;
 
 /// The location at which a rule is defined.
 #[derive(Debug, Clone, PartialEq, Eq)]

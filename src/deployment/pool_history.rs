@@ -10,7 +10,7 @@ use crate::config::Settings;
 use crate::config::files::pool_file::PoolSpec;
 use crate::config::files::pool_text::is_secret_option;
 use crate::domain::pool::definition::Definition;
-use crate::domain::service::setup;
+use crate::domain::service::problems::setup;
 use crate::domain::time::Timestamp;
 use crate::store::repo::admin::deployment;
 use crate::store::repo::pools;

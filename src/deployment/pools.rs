@@ -18,9 +18,9 @@ use crate::config::files::pool_file::{self, PoolFileError, PoolSpec};
 use crate::config::{SchedulerFilter, Settings, ValidationError};
 use crate::domain::ids::PoolId;
 use crate::domain::pool;
-use crate::domain::service::check::Check;
-use crate::domain::service::finding::Finding;
-use crate::domain::service::setup;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
+use crate::domain::service::problems::setup;
 use crate::store::repo::pools;
 use crate::store::{Store, StoreError};
 

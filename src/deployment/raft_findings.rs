@@ -5,8 +5,8 @@
 use coordinator::cluster::{Identity, Peer};
 
 use super::operator::{MemberStatus, Overview};
-use crate::domain::service::check::Check;
-use crate::domain::service::finding::Finding;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 use crate::domain::suggestion::suggest;
 
 const LEAVE_OTHER_CLUSTER: &str =

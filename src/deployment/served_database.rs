@@ -11,8 +11,8 @@ use tempfile::NamedTempFile;
 use super::comparison::own_user;
 use crate::actors::mdns::local_copy::Place;
 use crate::config::{DatabaseUrl, Settings};
-use crate::domain::service::finding::Finding;
-use crate::domain::service::identity::{self, DatabaseIdentity};
+use crate::domain::service::guards::identity::{self, DatabaseIdentity};
+use crate::domain::service::problems::finding::Finding;
 use crate::store::repo::admin::deployment;
 use crate::store::{Store, StoreError};
 

@@ -21,7 +21,7 @@ use crate::actors::central::api::Central;
 use crate::actors::central::api::leases::FindGreatestToken;
 use crate::actors::producer::api::Producer;
 use crate::actors::reconcile::{Cadence, Next, Periodic, TaskWatch};
-use crate::domain::service::{fault_kinds, setup};
+use crate::domain::service::problems::{fault_kinds, setup};
 use crate::store::repo::fences;
 use crate::store::{Store, StoreError};
 use crate::transport::{Cx, Service as _, ServiceRef};

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use super::error_text;
 use crate::domain::ids::RequestId;
-use crate::domain::service::fault_kinds;
+use crate::domain::service::problems::fault_kinds;
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::remote::policy::NoAnswer;
 use crate::transport::{Fault, FaultCode};

@@ -23,7 +23,7 @@ use super::extract::accept::{JSON, TEXT, accepts};
 use super::openapi::Operation;
 use super::root::not_allowed;
 use super::routes::Routes;
-use crate::domain::service::own_host::DnsState;
+use crate::domain::service::problems::own_host::DnsState;
 use crate::health::{Health, Report};
 
 /// State and options of the `/healthcheck` endpoints.

@@ -7,8 +7,8 @@ pub(crate) use super::repo::admin::secret_keys::{Disagreement, Role};
 use super::repo::admin::secrets::describe;
 use super::repo::admin::stored_secrets::{self, Filter};
 use super::{Store, StoreError, Tx};
-use crate::domain::service::check::Check;
-use crate::domain::service::finding::Finding;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 
 /// The schema version that added the check values.
 const CHECK_VALUES_SINCE: u32 = 23;

@@ -62,7 +62,7 @@ pub use self::value::Value;
 pub use self::vault::Vault;
 use crate::clock::Clock;
 use crate::domain::rng;
-use crate::domain::service::fitness::{Activity, Permissions};
+use crate::domain::service::guards::fitness::{Activity, Permissions};
 use crate::domain::time::Timestamp;
 use crate::sync::backoff::Backoff;
 use crate::telemetry::metrics::Samples;

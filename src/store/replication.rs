@@ -1,7 +1,7 @@
 //! Reads the replication settings and the standbys of a PostgreSQL server. It needs no privilege.
 
 use super::{Store, StoreError};
-use crate::domain::service::replication::{Replication, Standby};
+use crate::domain::service::problems::replication::{Replication, Standby};
 
 const SETTINGS: &str = "SELECT pg_is_in_recovery() AS is_standby, \
     current_setting('synchronous_standby_names') AS names, current_setting('synchronous_commit') AS level";

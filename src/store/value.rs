@@ -14,7 +14,7 @@ use crate::domain::ids::{
     RecordsetId, ServiceStatusId, ShareId, StaticTokenId, TargetId, TaskId, TldId, TransferAcceptId,
     TransferRequestId, TsigKeyId, UpdateKeyId, ZoneId,
 };
-use crate::domain::service::shard::Shard;
+use crate::domain::service::periodic::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
 

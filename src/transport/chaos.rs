@@ -24,7 +24,7 @@ use super::fault::Fault;
 use super::inbox::Inbox;
 use super::payload::{Parcel, Payload, Want};
 use super::serving::Serving;
-use crate::domain::service::fault_kinds;
+use crate::domain::service::problems::fault_kinds;
 
 /// Fault probabilities, from 0 to 1.
 #[derive(Debug, Clone, Copy, PartialEq)]

@@ -6,8 +6,8 @@ use futures::future::BoxFuture;
 use tokio::sync::watch;
 
 use super::{Address, Endpoint, Fault, Inbox, Parcel, Payload, Serving, Transport};
-use crate::domain::service::fault_kinds;
-use crate::domain::service::fitness::{Activity, Permissions};
+use crate::domain::service::guards::fitness::{Activity, Permissions};
+use crate::domain::service::problems::fault_kinds;
 
 #[derive(Debug)]
 pub(crate) struct Gate {

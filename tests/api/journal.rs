@@ -6,7 +6,7 @@ use ordain::actors::central::api::Central;
 use ordain::actors::central::api::work::{PublishZones, Selection};
 use ordain::actors::central::api::zones::TrimJournals;
 use ordain::domain::ids::InstanceId;
-use ordain::domain::service::tick::Tick;
+use ordain::domain::service::periodic::tick::Tick;
 use ordain::testing::Wire;
 use ordain::transport::Cx;
 use serde_json::json;

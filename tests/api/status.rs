@@ -7,7 +7,7 @@ use hickory_proto::rr::RecordType;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::services::Heartbeat;
 use ordain::domain::ids::InstanceId;
-use ordain::domain::service::status::Health;
+use ordain::domain::service::instances::status::Health;
 use ordain::testing::{ServerBehaviour, Spec, World, run};
 use ordain::transport::Cx;
 use serde_json::json;

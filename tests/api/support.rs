@@ -11,7 +11,7 @@ use ordain::actors::central::api::services::Heartbeat;
 use ordain::config::{NotificationDriver, Settings};
 use ordain::domain::ids::{InstanceId, NameserverId};
 use ordain::domain::pool::threshold::Answer;
-use ordain::domain::service::status::Health;
+use ordain::domain::service::instances::status::Health;
 use ordain::domain::time::Timestamp;
 use ordain::domain::zone::status::Outcome;
 use ordain::store::repo::outbox;

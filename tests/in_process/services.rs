@@ -8,7 +8,7 @@ use ordain::actors::api::api::{Api, Describe, Readmit, Traffic, Withdraw};
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::services::Heartbeat as Beat;
 use ordain::actors::heartbeat::Heartbeat;
-use ordain::domain::service::status::Health;
+use ordain::domain::service::instances::status::Health;
 use ordain::testing::{Failure, Spec, World, run};
 use ordain::transport::{Cx, Executor, Fake, InProcess, TransportExt as _, run_paused};
 use tokio_util::sync::CancellationToken;

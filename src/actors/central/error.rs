@@ -3,7 +3,7 @@
 use thiserror::Error;
 
 use super::refusals;
-use crate::domain::service::fault_kinds;
+use crate::domain::service::problems::fault_kinds;
 use crate::store::repo::zones;
 use crate::store::{StoreError, is_disk_full};
 use crate::transport::Fault;

@@ -8,7 +8,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dns::tsig_key::TsigScope;
 use crate::domain::ids::PoolId;
-use crate::domain::service::fault_kinds;
+use crate::domain::service::problems::fault_kinds;
 use crate::domain::tenancy::quota::{HOW_TO_RAISE, Quotas, Resource};
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::domain::zone::Zone;

@@ -34,9 +34,23 @@ mod updates;
 
 use std::sync::Arc;
 
+use api::ZonePublished;
+use api::lists::ZonesPublished;
+use catch_up::CatchUp;
+pub use change_feed::Follower;
+use expiry::ExpiryReader;
+use freshness::Freshness;
 use futures::future::join_all;
+use ixfr::IxfrReader;
+use keys::Keys;
+use load::Loader;
+use local_copy::{LocalCopy, Place};
+use notify_in::NotifyHandler;
+use on_demand::OnDemand;
 use parking_lot::Mutex;
 use tokio::time::Instant;
+pub(crate) use update_limiter::UpdateLimiter;
+use updates::UpdateForwarder;
 
 pub(crate) use self::pools::PoolRule;
 use crate::actors::central::api::Central;
@@ -48,25 +62,9 @@ use crate::dns::authority::{Authority, Peer};
 use crate::dns::server::beacon::BeaconState;
 use crate::dns::server::{BindError, Limits, Responder, Server};
 use crate::domain::pool::visibility::Visibility;
-use crate::domain::service::query_history::QueryHistory;
+use crate::domain::service::statistics::query_history::QueryHistory;
 use crate::store::{Store, StoreError};
 use crate::transport::{Cx, Fault, Handle, ServiceRef};
-
-pub use change_feed::Follower;
-pub(crate) use update_limiter::UpdateLimiter;
-
-use api::ZonePublished;
-use api::lists::ZonesPublished;
-use catch_up::CatchUp;
-use expiry::ExpiryReader;
-use freshness::Freshness;
-use ixfr::IxfrReader;
-use keys::Keys;
-use load::Loader;
-use local_copy::{LocalCopy, Place};
-use notify_in::NotifyHandler;
-use on_demand::OnDemand;
-use updates::UpdateForwarder;
 
 /// Limit on concurrent transfers when records are not held in memory.
 const MAX_DATABASE_TRANSFERS: usize = 8;

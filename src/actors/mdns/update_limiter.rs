@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use crate::dns::update::Failure;
 use crate::domain::ids::ProjectId;
-use crate::domain::service::update_limits::{Rate, UpdateLimits};
+use crate::domain::service::instances::update_limits::{Rate, UpdateLimits};
 use crate::sync::fair_limit::{FairLimit, Limits, Permit};
 use crate::sync::token_buckets::TokenBuckets;
 

@@ -12,8 +12,8 @@ use crate::actors::worker::api::Worker;
 use crate::actors::worker::api::audit::AuditZones;
 use crate::clock::Clock;
 use crate::config::AuditConfig;
-use crate::domain::service::audit_cursor::{AuditCursor, has_other_shards};
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::audit_cursor::{AuditCursor, has_other_shards};
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
 use crate::transport::{Cx, Fault, ServiceRef};
 

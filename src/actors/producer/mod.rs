@@ -32,7 +32,7 @@ use crate::actors::reconcile::{Nudge, Reconciler};
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
 use crate::config::Settings;
-use crate::domain::service::fitness::Permissions;
+use crate::domain::service::guards::fitness::Permissions;
 use crate::health::Condition;
 use crate::telemetry::metrics::Samples;
 use crate::transport::{Cx, Fault, Handle, ServiceRef};

@@ -21,10 +21,10 @@ use tokio_util::sync::CancellationToken;
 
 use crate::actors::reconcile::Nudge;
 use crate::domain::rng;
-use crate::domain::service::fitness::{Activity, Permissions};
-use crate::domain::service::shard::Shard;
-use crate::domain::service::shard_lease::ShardLease;
-use crate::domain::service::tick::Tick;
+use crate::domain::service::guards::fitness::{Activity, Permissions};
+use crate::domain::service::periodic::shard::Shard;
+use crate::domain::service::periodic::shard_lease::ShardLease;
+use crate::domain::service::periodic::tick::Tick;
 use crate::health::Condition;
 use crate::sync::spawn::SpawnBoxed as _;
 

@@ -11,8 +11,8 @@ use super::tasks::{self, Task};
 use super::{Peers, aliases, audit, jobs, notifier};
 use crate::actors::reconcile::{Cadence, Pass, Periodic};
 use crate::config::{AuditConfig, ProducerConfig, Settings, TaskName};
-use crate::domain::service::check::Check;
-use crate::domain::service::finding::Finding;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 use crate::transport::Cx;
 
 pub(crate) const ALIASES: &str = "aliases";

@@ -23,8 +23,8 @@ use crate::actors::worker::api::{RecoverShards, Worker};
 use crate::clock::Clock;
 use crate::config::{ExistsConfig, ProducerConfig};
 use crate::domain::ids::ZoneId;
-use crate::domain::service::shard::Shard;
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::shard::Shard;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::transport::{Cx, Fault, ServiceRef};
 
 /// Interval between comparisons of service statuses with leases while the membership is unchanged.

@@ -16,8 +16,8 @@ use crate::actors::central::api::outbox::{ForgetNotifications, Notification, Pri
 use crate::actors::central::api::services::SweepServiceStatuses;
 use crate::actors::central::api::zones::PurgeZones;
 use crate::actors::worker::api::{RecoverShards, Recovered};
-use crate::domain::service::fitness::Reason;
-use crate::domain::service::shard::Shard;
+use crate::domain::service::guards::fitness::Reason;
+use crate::domain::service::periodic::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::health::Condition;
 use crate::transport::fake::{Fake, Faked};

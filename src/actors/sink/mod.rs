@@ -35,7 +35,7 @@ use crate::clock::Clock;
 use crate::config::Settings;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::ZoneId;
-use crate::domain::service::fault_kinds;
+use crate::domain::service::problems::fault_kinds;
 use crate::domain::sink::ResourceState;
 use crate::telemetry::metrics::Samples;
 use crate::transport::amqp::listener::Receiver;

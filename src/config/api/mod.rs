@@ -14,7 +14,7 @@ use crate::config::parse::network::Network;
 use crate::config::parse::reader::Section;
 use crate::config::parse::section::section;
 use crate::config::parse::setting::choices;
-use crate::domain::service::update_limits::UpdateLimits;
+use crate::domain::service::instances::update_limits::UpdateLimits;
 
 choices! {
     /// An extension of the `/admin` API.

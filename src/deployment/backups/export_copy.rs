@@ -6,7 +6,7 @@ use super::{BackupError, Print};
 use crate::actors::mdns::local_copy::{FILE_NAME, export};
 use crate::config::Settings;
 use crate::deployment::served_database::state_folder;
-use crate::domain::service::local_copy::Caveat;
+use crate::domain::service::problems::local_copy::Caveat;
 
 /// Writes a file for each zone into `target`, without the database.
 ///

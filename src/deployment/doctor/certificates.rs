@@ -10,8 +10,8 @@ use crate::clock::Clock;
 use crate::config::{AuthStrategy, CoordinatorKind, Settings};
 use crate::deployment::ServiceName;
 use crate::dns::server::certificate::Certificate;
-use crate::domain::service::check::Check;
-use crate::domain::service::finding::Finding;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 use crate::tls;
 
 const CHECK: Check = Check::Certificates;

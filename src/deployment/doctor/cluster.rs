@@ -10,9 +10,9 @@ use crate::clock::Clock;
 use crate::deployment::comparison::{Comparison, own_user};
 use crate::deployment::{ServiceName, policy, pool_history, pools, stored_pools};
 use crate::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::check::Check;
-use crate::domain::service::differences;
-use crate::domain::service::setup;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::differences;
+use crate::domain::service::problems::setup;
 use crate::store::repo::admin::statuses;
 use crate::transport::{Cx, ServiceRef, TransportExt};
 

@@ -10,8 +10,8 @@ use crate::deployment::{
     ServiceName, SinkOptions, StartError, file_warnings, former_defaults, open_api_finding, open_api_warning,
     pools,
 };
-use crate::domain::service::check::Check;
-use crate::domain::service::setup::on_host;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::setup::on_host;
 
 const FILES: Check = Check::Files;
 const AUTHENTICATION: Check = Check::Authentication;

@@ -10,7 +10,7 @@ use super::{PROBE_TIMEOUT, Report, with_causes};
 use crate::config::{CoordinatorKind, Settings};
 use crate::deployment::operator::Operator;
 use crate::deployment::{cluster, raft_findings};
-use crate::domain::service::check::Check;
+use crate::domain::service::problems::check::Check;
 
 const CHECK: Check = Check::Coordinator;
 

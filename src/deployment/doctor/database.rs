@@ -7,7 +7,7 @@ use super::{Process, Report, fail_over, limited, with_causes};
 use crate::config::{DatabaseUrl, PostgresUrl, Settings};
 use crate::deployment::served_database::{self, ServedDatabase};
 use crate::deployment::{ServiceName, connect};
-use crate::domain::service::check::Check;
+use crate::domain::service::problems::check::Check;
 use crate::store::driver::SqliteDriver;
 use crate::store::rights::{Rights, ServerVersion};
 use crate::store::{Store, Vault, key_check};

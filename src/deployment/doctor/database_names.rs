@@ -10,7 +10,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::PoolId;
 use crate::domain::pool::survey::PoolSurvey;
-use crate::domain::service::check::Check;
+use crate::domain::service::problems::check::Check;
 use crate::store::driver::PostgresDriver;
 use crate::store::repo::{recordsets, zones};
 use crate::store::{StoreError, Tx};

@@ -8,10 +8,10 @@ use crate::actors::central::api::services::FindServiceStatuses;
 use crate::clock::Clock;
 use crate::deployment::status::{Listed, LocalHealth, within_time_limit};
 use crate::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::causes;
-use crate::domain::service::check::Check;
-use crate::domain::service::finding::Finding;
-use crate::domain::service::status::{Health, ServiceStatus};
+use crate::domain::service::instances::status::{Health, ServiceStatus};
+use crate::domain::service::problems::causes;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 use crate::store::repo::admin::statuses;
 use crate::transport::{Cx, TransportExt as _};
 

@@ -1,8 +1,8 @@
 //! Checks whether a fail-over of PostgreSQL can lose acknowledged changes, and how far the standbys lag.
 
 use super::{Report, limited};
-use crate::domain::service::check::Check;
-use crate::domain::service::replication::{Protection, Replication};
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::replication::{Protection, Replication};
 use crate::store::{Store, replication};
 
 const CHECK: Check = Check::FailOver;

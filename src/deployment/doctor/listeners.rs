@@ -11,8 +11,8 @@ use std::os::unix::fs::MetadataExt as _;
 use super::{Report, user};
 use crate::config::Settings;
 use crate::deployment::ServiceName;
-use crate::domain::service::check::Check;
-use crate::domain::service::finding::Finding;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 use crate::domain::suggestion::suggest;
 use crate::sync::listen::is_missing;
 

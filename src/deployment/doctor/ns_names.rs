@@ -15,7 +15,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::pool::survey::PoolSurvey;
 use crate::domain::pool::{Pool, ns_addresses};
-use crate::domain::service::check::Check;
+use crate::domain::service::problems::check::Check;
 
 const CHECK: Check = Check::NsNames;
 

@@ -7,8 +7,8 @@ use super::{Process, Report, all, ns_names, pools, public_addresses, servers, tr
 use crate::config::Settings;
 use crate::deployment::ServiceName;
 use crate::domain::pool::survey::PoolSurvey;
-use crate::domain::service::check::Check;
-use crate::domain::service::finding::Finding;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 use crate::store::Store;
 use crate::transport::Transport;
 

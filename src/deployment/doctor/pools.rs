@@ -14,7 +14,7 @@ use crate::clock::Clock;
 use crate::deployment::{ServiceName, pools, stored_pools};
 use crate::domain::ids::PoolId;
 use crate::domain::pool::survey::PoolSurvey;
-use crate::domain::service::check::Check;
+use crate::domain::service::problems::check::Check;
 use crate::store::repo::survey;
 use crate::transport::{Cx, ServiceRef};
 

@@ -9,7 +9,7 @@ use super::{Process, Report, all, servers, transfers};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::survey::PoolSurvey;
 use crate::domain::pool::{Nameserver, ns_addresses};
-use crate::domain::service::check::Check;
+use crate::domain::service::problems::check::Check;
 
 const CHECK: Check = Check::NsNames;
 

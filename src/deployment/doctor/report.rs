@@ -4,8 +4,8 @@ use std::fmt;
 
 use serde::{Serialize, Serializer};
 
-use crate::domain::service::check::Check;
-use crate::domain::service::finding::{Finding, ShownFinding};
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::{Finding, ShownFinding};
 
 /// What is wrong, what is right, and what could not be checked.
 #[derive(Debug, Default, Serialize)]

@@ -15,8 +15,8 @@ use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{TsigKeyId, ZoneId};
 use crate::domain::pool::survey::{PoolSurvey, SampleZone};
 use crate::domain::pool::{Nameserver, Pool, Target, joining, ns_addresses};
-use crate::domain::service::check::Check;
-use crate::domain::service::servers::{KEY_FIX, ProbeFailure, advice_if_joined};
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::servers::{KEY_FIX, ProbeFailure, advice_if_joined};
 use crate::store::vault;
 
 const CONTROL: Check = Check::ControlChannel;

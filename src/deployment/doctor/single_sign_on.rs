@@ -4,7 +4,7 @@ use super::Report;
 use crate::clock::Clock;
 use crate::config::Settings;
 use crate::deployment::ServiceName;
-use crate::domain::service::check::Check;
+use crate::domain::service::problems::check::Check;
 use crate::remote::oidc::Provider;
 
 const CHECK: Check = Check::SingleSignOn;

@@ -13,7 +13,7 @@ use crate::domain::pool::options::CA_PEM;
 use crate::domain::pool::survey::PoolSurvey;
 use crate::domain::pool::visibility::Visibility;
 use crate::domain::pool::{Pool, Target};
-use crate::domain::service::check::Check;
+use crate::domain::service::problems::check::Check;
 
 const CHECK: Check = Check::Transfers;
 

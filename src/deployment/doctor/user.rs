@@ -12,7 +12,7 @@ use nix::unistd::{self, Gid, Uid, User};
 use super::Report;
 use crate::config::{DatabaseUrl, Settings};
 use crate::deployment::ServiceName;
-use crate::domain::service::check::Check;
+use crate::domain::service::problems::check::Check;
 
 const CHECK: Check = Check::User;
 

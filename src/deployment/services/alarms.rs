@@ -18,11 +18,11 @@ use crate::deployment::operator::Operator;
 use crate::deployment::{ServiceName, StartError, cluster, raft_findings};
 use crate::domain::error_chain::format_chain;
 use crate::domain::ids::ZoneId;
-use crate::domain::service::alarm::{self, GRACE_HEARTBEATS};
-use crate::domain::service::check::Check;
-use crate::domain::service::finding::{Finding, Streaks};
-use crate::domain::service::fitness::{Reason, Unfit};
-use crate::domain::service::setup::on_host;
+use crate::domain::service::guards::fitness::{Reason, Unfit};
+use crate::domain::service::problems::alarm::{self, GRACE_HEARTBEATS};
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::{Finding, Streaks};
+use crate::domain::service::problems::setup::on_host;
 use crate::store::Store;
 
 const HEARTBEATS_PER_CHECK: u32 = 6;

@@ -13,9 +13,9 @@ use crate::actors::api::api::Api;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::config::{AuthStrategy, DatabaseUrl, Settings};
 use crate::deployment::instances;
-use crate::domain::service::fault_kinds;
-use crate::domain::service::fitness::{Activity, Reason, Unfit};
-use crate::domain::service::open_apis::{self, Access};
+use crate::domain::service::guards::fitness::{Activity, Reason, Unfit};
+use crate::domain::service::guards::open_apis::{self, Access};
+use crate::domain::service::problems::fault_kinds;
 use crate::transport::{
     Address, Cx, Endpoint, Fault, Inbox, Parcel, Payload, RetryPolicy, Service as _, Serving, Transport,
     TransportExt as _,

@@ -17,7 +17,7 @@ use crate::deployment::comparison::own_user;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::deployment::{StartError, open_store, policy};
 use crate::domain::auth::policy::PolicyInForce;
-use crate::domain::service::database::{ProcessDatabase, Timeline};
+use crate::domain::service::guards::database::{ProcessDatabase, Timeline};
 use crate::health::Condition;
 use crate::remote::policy::PolicyEnforcer;
 use crate::store::repo::admin::{deployment, statuses};

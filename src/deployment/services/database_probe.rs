@@ -15,9 +15,9 @@ use crate::config::Settings;
 use crate::deployment::StartError;
 use crate::deployment::served_database::{self, ServedDatabase};
 use crate::deployment::startup_retry::retry_with_backoff;
-use crate::domain::service::clock;
-use crate::domain::service::fitness::{Activity, Reason, Unfit};
-use crate::domain::service::identity::DatabaseIdentity;
+use crate::domain::service::guards::clock;
+use crate::domain::service::guards::fitness::{Activity, Reason, Unfit};
+use crate::domain::service::guards::identity::DatabaseIdentity;
 use crate::health::Condition;
 use crate::store::{Store, StoreError};
 

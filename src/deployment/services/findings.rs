@@ -17,9 +17,9 @@ use crate::actors::central::FindingsReader;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::clock::Clock;
 use crate::deployment::status::within_time_limit;
-use crate::domain::service::causes;
-use crate::domain::service::check::{Check, Level};
-use crate::domain::service::finding::{Finding, Streaks};
+use crate::domain::service::problems::causes;
+use crate::domain::service::problems::check::{Check, Level};
+use crate::domain::service::problems::finding::{Finding, Streaks};
 use crate::health::Health;
 use crate::store::Store;
 

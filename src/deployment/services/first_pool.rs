@@ -12,7 +12,7 @@ use super::Assembly;
 use super::fitness::Guard;
 use crate::deployment::StartError;
 use crate::deployment::startup_retry::retry_with_backoff;
-use crate::domain::service::fitness::{Reason, Unfit};
+use crate::domain::service::guards::fitness::{Reason, Unfit};
 use crate::health::Condition;
 use crate::store::Store;
 use crate::store::repo::pools;

@@ -11,8 +11,8 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::dns::server::Responder;
-use crate::domain::service::conditions::DATABASE;
-use crate::domain::service::fitness::{Activity, Permissions, Unfit};
+use crate::domain::service::guards::fitness::{Activity, Permissions, Unfit};
+use crate::domain::service::instances::conditions::DATABASE;
 use crate::health::Health;
 
 /// A check that can find a process unfit. If several fail one health condition, that shows the message of the first.
@@ -117,8 +117,8 @@ impl Fitness {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::service::conditions::DEPLOYMENT;
-    use crate::domain::service::fitness::Reason;
+    use crate::domain::service::guards::fitness::Reason;
+    use crate::domain::service::instances::conditions::DEPLOYMENT;
 
     #[test]
     fn reason_lasts_until_every_guard_has_withdrawn_it() {

@@ -15,8 +15,8 @@ use super::fitness::{Fitness, Guard};
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::dns::client::{Exchange, challenge};
 use crate::dns::server::beacon::BeaconState;
-use crate::domain::service::fitness::{Activity, Reason, Unfit};
-use crate::domain::service::freshness;
+use crate::domain::service::guards::fitness::{Activity, Reason, Unfit};
+use crate::domain::service::guards::freshness;
 use crate::store::Store;
 use crate::store::repo::pools;
 

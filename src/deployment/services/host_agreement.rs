@@ -18,11 +18,11 @@ use super::fitness::Guard;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::deployment::StartError;
 use crate::deployment::comparison::own_user;
-use crate::domain::service::database::Timeline;
-use crate::domain::service::fitness::Unfit;
-use crate::domain::service::host_database::{Announcement, HostDatabase, HostStanding};
-use crate::domain::service::identity::is_shared_url;
-use crate::domain::service::setup::digest;
+use crate::domain::service::guards::database::Timeline;
+use crate::domain::service::guards::fitness::Unfit;
+use crate::domain::service::guards::host_database::{Announcement, HostDatabase, HostStanding};
+use crate::domain::service::guards::identity::is_shared_url;
+use crate::domain::service::problems::setup::digest;
 use crate::store::repo::admin::deployment;
 use crate::store::{Store, StoreError};
 

@@ -13,9 +13,9 @@ use crate::actors::lifecycle::Tier;
 use crate::actors::mdns::local_copy::{LocalCopy, Writer};
 use crate::actors::reconcile::{Cadence, Periodic};
 use crate::deployment::StartError;
-use crate::domain::service::conditions::DATABASE;
-use crate::domain::service::fitness::{Activity, Reason, Unfit};
-use crate::domain::service::setup::on_host;
+use crate::domain::service::guards::fitness::{Activity, Reason, Unfit};
+use crate::domain::service::instances::conditions::DATABASE;
+use crate::domain::service::problems::setup::on_host;
 
 /// How long a start waits for a database that it cannot use.
 const SHORT_WAIT: Duration = Duration::from_millis(1500);

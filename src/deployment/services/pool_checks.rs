@@ -15,9 +15,9 @@ use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::actors::worker::WorkerService;
 use crate::deployment::ServiceName;
 use crate::deployment::doctor::periodic;
-use crate::domain::service::alarm::GRACE_HEARTBEATS;
-use crate::domain::service::finding::Finding;
-use crate::domain::service::setup::on_host;
+use crate::domain::service::problems::alarm::GRACE_HEARTBEATS;
+use crate::domain::service::problems::finding::Finding;
+use crate::domain::service::problems::setup::on_host;
 use crate::domain::time::Timestamp;
 use crate::store::Store;
 

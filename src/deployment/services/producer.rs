@@ -12,7 +12,7 @@ use crate::actors::producer::{self, Peers, ProducerService};
 use crate::actors::reconcile::Reconciler;
 use crate::deployment::operator::{Operator, OperatorError};
 use crate::deployment::{StartError, notifications, token_floor};
-use crate::domain::service::conditions;
+use crate::domain::service::instances::conditions;
 use crate::health::Condition;
 use crate::transport::{Service, TransportExt};
 

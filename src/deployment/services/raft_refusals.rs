@@ -13,7 +13,7 @@ use super::Assembly;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::config::CoordinatorKind;
 use crate::deployment::{StartError, cluster};
-use crate::domain::service::conditions;
+use crate::domain::service::instances::conditions;
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);

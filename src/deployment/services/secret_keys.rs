@@ -19,8 +19,8 @@ use crate::actors::lifecycle::Tier;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::deployment::StartError;
 use crate::deployment::startup_retry::retry_with_backoff;
-use crate::domain::service::conditions;
-use crate::domain::service::fitness::{Reason, Unfit};
+use crate::domain::service::guards::fitness::{Reason, Unfit};
+use crate::domain::service::instances::conditions;
 use crate::store::Store;
 use crate::store::key_check::{self, Disagreement, Role};
 

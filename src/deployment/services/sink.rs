@@ -12,7 +12,7 @@ use crate::actors::sink::api::Sink;
 use crate::actors::sink::{self, Handlers, Planner, SinkService};
 use crate::config::Settings;
 use crate::deployment::StartError;
-use crate::domain::service::fitness::{Activity, Permissions};
+use crate::domain::service::guards::fitness::{Activity, Permissions};
 use crate::health::Condition;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::amqp::listener::Listener;

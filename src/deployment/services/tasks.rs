@@ -6,9 +6,9 @@ use tokio_util::sync::CancellationToken;
 use super::Assembly;
 use crate::actors::lifecycle::Tier;
 use crate::actors::reconcile::{Periodic, Reconciler, TaskWatch};
-use crate::domain::service::alarm::GRACE_HEARTBEATS;
-use crate::domain::service::check::Check;
-use crate::domain::service::finding::{Finding, Streaks};
+use crate::domain::service::problems::alarm::GRACE_HEARTBEATS;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::{Finding, Streaks};
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::FaultCode;
 

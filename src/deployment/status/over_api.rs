@@ -7,9 +7,9 @@ use serde_json::Value;
 
 use super::report::{Backup, Details, Server, Status, Zone};
 use crate::domain::dns::host_port::HostPort;
-use crate::domain::service::causes;
-use crate::domain::service::check::Level;
-use crate::domain::service::finding::ShownFinding;
+use crate::domain::service::problems::causes;
+use crate::domain::service::problems::check::Level;
+use crate::domain::service::problems::finding::ShownFinding;
 
 #[derive(Deserialize)]
 struct Findings {

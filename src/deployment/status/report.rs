@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::actors::central::api::propagation::PropagationOverview;
 use crate::domain::dns::host_port::HostPort;
-use crate::domain::service::alarm::LastBackup;
-use crate::domain::service::check::{Check, Level};
-use crate::domain::service::finding::{Finding, ShownFinding};
-use crate::domain::service::own_host::DnsState;
-use crate::domain::service::status::Health;
-use crate::domain::service::verdict::HostService;
+use crate::domain::service::instances::status::Health;
+use crate::domain::service::instances::verdict::HostService;
+use crate::domain::service::problems::alarm::LastBackup;
+use crate::domain::service::problems::check::{Check, Level};
+use crate::domain::service::problems::finding::{Finding, ShownFinding};
+use crate::domain::service::problems::own_host::DnsState;
 
 /// The zones in ERROR that the text names.
 const MAX_ZONES: usize = 5;

@@ -10,8 +10,8 @@ use super::wire_name;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::rng;
-use crate::domain::service::beacon::Beacon;
-use crate::domain::service::freshness;
+use crate::domain::service::guards::beacon::Beacon;
+use crate::domain::service::guards::freshness;
 use crate::domain::time::Timestamp;
 
 /// Asks `server` for the beacon `name`, until it responds or the attempts are used up.

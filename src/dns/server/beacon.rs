@@ -12,8 +12,8 @@ use tokio::time::Instant;
 use crate::dns::wire::{Names, Rcode, Request, Section, Writer, class};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
-use crate::domain::service::beacon::{self, Beacon};
-use crate::domain::service::freshness;
+use crate::domain::service::guards::beacon::{self, Beacon};
+use crate::domain::service::guards::freshness;
 use crate::domain::time::Timestamp;
 
 const TXT: u16 = 16;

@@ -11,8 +11,8 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::pool::threshold::Answer;
-use crate::domain::service::check::Check;
-use crate::domain::service::finding::Finding;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::serial_check::{SerialCheck, ahead_of};
 

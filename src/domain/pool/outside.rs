@@ -9,8 +9,8 @@ use super::{Pool, ns_addresses};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
-use crate::domain::service::check::Check;
-use crate::domain::service::finding::Finding;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 
 /// True if a name in the pool's NS records belongs to a server that gets NOTIFY, but not the pool's new zones.
 pub(crate) fn has_name_server(pool: &Pool) -> bool {

@@ -34,7 +34,7 @@ use crate::domain::auth::credentials::{Catalogue, Revocation, Verified};
 use crate::domain::auth::identity::Identity;
 use crate::domain::auth::static_token::SecretToken;
 use crate::domain::ids::{ProjectId, StaticTokenId};
-use crate::domain::service::fault_kinds;
+use crate::domain::service::problems::fault_kinds;
 use crate::remote::http::{Token, TrustError};
 use crate::remote::keystone::Keystone;
 use crate::sync::spawn::SpawnBoxed as _;

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::cache::TokenCache;
 use crate::clock::Clock;
-use crate::domain::service::fault_kinds;
+use crate::domain::service::problems::fault_kinds;
 use crate::domain::time::Timestamp;
 use crate::remote::keystone::{Keystone, KeystoneError};
 use crate::transport::Fault;

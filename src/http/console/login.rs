@@ -18,7 +18,7 @@ use super::single_sign_on;
 use crate::domain::auth::identity::Identity;
 use crate::domain::auth::static_token::SecretToken;
 use crate::domain::ids::RequestId;
-use crate::domain::service::fault_kinds;
+use crate::domain::service::problems::fault_kinds;
 use crate::http::Api;
 use crate::http::auth::noauth::header;
 use crate::http::error::{ApiError, json};

@@ -22,7 +22,7 @@ use crate::domain::auth::oidc::groups;
 use crate::domain::auth::roles;
 use crate::domain::auth::static_token::{SecretToken, TokenHash};
 use crate::domain::ids::ProjectId;
-use crate::domain::service::fault_kinds;
+use crate::domain::service::problems::fault_kinds;
 use crate::http::auth::AUTH_TOKEN;
 use crate::http::auth::noauth::header;
 use crate::http::error::{ApiError, json};

@@ -11,7 +11,7 @@ use crate::domain::ids::{
     BlacklistId, PoolId, ProjectId, RecordsetId, ServiceStatusId, ShareId, StaticTokenId, TaskId, TldId,
     TransferAcceptId, TransferRequestId, TsigKeyId, UpdateKeyId, ZoneId,
 };
-use crate::domain::service::status::Health;
+use crate::domain::service::instances::status::Health;
 use crate::domain::tenancy::ownership_transfer::TransferStatus;
 use crate::domain::zone::ZoneKind;
 use crate::domain::zone::changeset::{Effect, Step};

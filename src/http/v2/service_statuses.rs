@@ -2,13 +2,10 @@
 //!
 //! Responses have exactly Designate's fields, so the internal instance id is not exposed.
 
-use crate::http::link::{Link, Links};
-use crate::http::openapi::{self, HealthSchema, Operation};
-use crate::http::routes::Routes;
-use schemars::JsonSchema;
 use std::collections::BTreeMap;
 
 use actix_web::HttpResponse;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::collection::{Collection, filter, page_request};
@@ -16,10 +13,13 @@ use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::services::{FindServiceStatuses, GetServiceStatus};
 use crate::domain::ids::ServiceStatusId;
 use crate::domain::page::{ServiceFilter, ServiceSortKey};
-use crate::domain::service::status::ServiceStatus;
+use crate::domain::service::instances::status::ServiceStatus;
 use crate::http::context::Ctx;
 use crate::http::error::json;
 use crate::http::extract::path_id::ServicePath;
+use crate::http::link::{Link, Links};
+use crate::http::openapi::{self, HealthSchema, Operation};
+use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 
 const PATH: &str = "/v2/service_statuses";

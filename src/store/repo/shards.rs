@@ -4,7 +4,7 @@
 
 use std::ops::RangeInclusive;
 
-use crate::domain::service::shard::Shard;
+use crate::domain::service::periodic::shard::Shard;
 use crate::store::sql::Query;
 
 /// Appends a condition that `column` is in one of the ranges.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Bench;
 use super::fixtures::{at, zone};
-use crate::domain::service::alarm::{BACKUP, Failure, LastBackup};
+use crate::domain::service::problems::alarm::{BACKUP, Failure, LastBackup};
 use crate::domain::zone::parent::{LastVerdict, Problem};
 use crate::store::repo::admin::{alarms, backups};
 use crate::store::repo::zones::{self, parent_verdicts};

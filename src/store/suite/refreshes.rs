@@ -4,7 +4,7 @@ use super::Bench;
 use super::fixtures::{at, set, zone};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
-use crate::domain::service::shard::Shard;
+use crate::domain::service::periodic::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::refreshes::{self, Refresh};

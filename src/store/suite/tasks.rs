@@ -5,7 +5,7 @@ use super::fixtures::{at, first, of, pool, project, set, zone};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{TaskId, ZoneId};
 use crate::domain::page::{NamedSortKey, PlainSortKey, Scope, TaskFilter};
-use crate::domain::service::shard::Shard;
+use crate::domain::service::periodic::shard::Shard;
 use crate::domain::zone::task::{Task, TaskKind, TaskOutcome, TaskStatus};
 use crate::store::StoreError;
 use crate::store::repo::{pools, recordsets, tasks, zones};

@@ -15,7 +15,7 @@ use crate::domain::ids::{
     BlacklistId, InstanceId, PoolId, ProjectId, RecordsetId, ServiceStatusId, ShareId, StaticTokenId, TaskId,
     TldId, TransferAcceptId, TransferRequestId, TsigKeyId, UpdateKeyId, ZoneId,
 };
-use crate::domain::service::status::Health;
+use crate::domain::service::instances::status::Health;
 use crate::domain::tenancy::ownership_transfer::{TransferKey, TransferStatus};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::ZoneKind;

@@ -39,7 +39,7 @@ use crate::deployment::{Dependencies, Deployment, ServiceName, Services};
 use crate::dns::fake_server::{FakeNet, FakeServer};
 use crate::dns::server::Responder;
 use crate::domain::dns::name::Name;
-use crate::domain::service::conditions::DEPLOYMENT;
+use crate::domain::service::instances::conditions::DEPLOYMENT;
 use crate::domain::time::Timestamp;
 use crate::http::LocalApi;
 use crate::store::{Store, backup_sqlite};

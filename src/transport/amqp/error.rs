@@ -5,7 +5,7 @@
 
 use std::io;
 
-use crate::domain::service::fault_kinds;
+use crate::domain::service::problems::fault_kinds;
 use crate::transport::fault::Fault;
 
 /// The transport could not be set up.

@@ -38,29 +38,28 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use age::{AgeEstimator, Stamper};
+use connection::{Link, Session};
+use consumer::Mount;
+pub use error::AmqpError;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+pub use notification_queue::QueueKind;
+pub use notifier::{Destination, Notifier, Outgoing};
+use publisher::{Request, Route, Unanswered};
+use replies::RequestInfo;
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
+use topology::{Topology, name};
 
 use super::address::{Address, Endpoint};
 use super::fault::Fault;
 use super::payload::{Parcel, Payload};
 use super::{Inbox, SchemaCeilings, Serving, Transport, frame, schemas};
 use crate::config::AmqpConfig;
-use crate::domain::service::conditions;
+use crate::domain::service::instances::conditions;
 use crate::health::Condition;
 use crate::sync::spawn::spawn_boxed;
-use age::{AgeEstimator, Stamper};
-use connection::{Link, Session};
-use consumer::Mount;
-use publisher::{Request, Route, Unanswered};
-use replies::RequestInfo;
-use topology::{Topology, name};
-
-pub use error::AmqpError;
-pub use notification_queue::QueueKind;
-pub use notifier::{Destination, Notifier, Outgoing};
 
 /// How long `serve` waits for the actor to start, and then again for its queues.
 const START_TIMEOUT: Duration = Duration::from_secs(30);

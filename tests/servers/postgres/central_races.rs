@@ -3,16 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::support::central::{Rig, member, name, new_set, new_zone, refused_as, rig, stored};
-use crate::support::postgres::Postgres;
 use ordain::actors::central::api::recordsets::{DeleteRecordset, UpdateRecordset};
 use ordain::actors::central::api::work::Reschedule;
 use ordain::actors::central::api::zones::{DeleteZone, UpdateZone};
 use ordain::config::{CentralConfig, Settings};
 use ordain::domain::ids::ProjectId;
-use ordain::domain::service::shard::Shard;
-use ordain::domain::service::shard_lease::ShardLease;
-use ordain::domain::service::tick::Tick;
+use ordain::domain::service::periodic::shard::Shard;
+use ordain::domain::service::periodic::shard_lease::ShardLease;
+use ordain::domain::service::periodic::tick::Tick;
 use ordain::domain::tenancy::quota::{QuotaRules, Quotas};
 use ordain::domain::time::Timestamp;
 use ordain::domain::zone::recordset::RecordsetChanges;
@@ -24,6 +22,8 @@ use ordain::transport::{
     Chaos, ChaosPlan, Cx, InProcess, OnceKey, RetryPolicy, Transport, run_paused, run_threaded,
 };
 
+use crate::support::central::{Rig, member, name, new_set, new_zone, refused_as, rig, stored};
+use crate::support::postgres::Postgres;
 use crate::support::wait::{LIMIT, until_async};
 
 async fn on_postgres(postgres: &Postgres, config: CentralConfig) -> Rig {

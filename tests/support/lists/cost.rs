@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use ordain::domain::page::{
     Direction, PageRequest, RecordsetFilter, RecordsetSortKey, Scope, ZoneFilter, ZoneSortKey,
 };
-use ordain::domain::service::shard::Shard;
+use ordain::domain::service::periodic::shard::Shard;
 use ordain::store::repo::recordsets::{self, Within};
 use ordain::store::repo::zones;
 use ordain::store::suite::fixtures::{at, of};

@@ -17,7 +17,7 @@ use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::Target;
 use crate::domain::ids::{NameserverId, TsigKeyId};
 use crate::domain::pool::joining;
-use crate::domain::service::alarm::{self, BACKUP, Failure, LastBackup};
+use crate::domain::service::problems::alarm::{self, BACKUP, Failure, LastBackup};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::Source;
 use crate::store::repo::admin::{alarms, backups, statuses, tsig_keys};

@@ -10,9 +10,9 @@ use crate::actors::central::api::deployment::{DescribeDatabase, GetFindings, Get
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::Target;
-use crate::domain::service::causes;
-use crate::domain::service::database::{DatabaseState, ProcessDatabase, Timeline};
-use crate::domain::service::finding::Finding;
+use crate::domain::service::guards::database::{DatabaseState, ProcessDatabase, Timeline};
+use crate::domain::service::problems::causes;
+use crate::domain::service::problems::finding::Finding;
 use crate::health::Health;
 use crate::store::repo::admin::deployment;
 use crate::store::repo::identity;

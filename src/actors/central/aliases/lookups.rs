@@ -15,7 +15,7 @@ use crate::actors::central::writer::ZoneWriter;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{RecordsetId, ZoneId};
 use crate::domain::rng;
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::domain::zone::alias::refresh::{Alias, Lookup};
 use crate::store::repo::aliases::Stored;
 use crate::store::repo::{aliases, recordsets, zones};

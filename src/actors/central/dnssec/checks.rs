@@ -10,7 +10,7 @@ use crate::domain::dnssec::lifecycle::Wait;
 use crate::domain::dnssec::served::Expected;
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::Nameserver;
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::generation::Generation;

@@ -30,6 +30,9 @@ mod steps;
 pub(super) mod undelete;
 mod warnings;
 
+use super::delegations;
+use super::error::CentralError;
+use super::writer::record_author;
 use crate::domain::dnssec::canonical::fits_nsec3;
 use crate::domain::dnssec::key::SigningError;
 use crate::domain::dnssec::lifecycle::{Event, Lifecycle, Moment, Policy};
@@ -38,7 +41,7 @@ use crate::domain::dnssec::start::Start;
 use crate::domain::dnssec::{Denial, POOL_ATTRIBUTE};
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::Pool;
-use crate::domain::service::fitness::Activity;
+use crate::domain::service::guards::fitness::Activity;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::history::Author;
 use crate::domain::zone::{Zone, ZoneKind};
@@ -46,10 +49,6 @@ use crate::store::repo::dnssec::{self, State, sources};
 use crate::store::repo::zones;
 use crate::store::{Store, StoreError, Tx};
 use crate::transport::Fault;
-
-use super::delegations;
-use super::error::CentralError;
-use super::writer::record_author;
 
 impl From<SigningError> for CentralError {
     fn from(error: SigningError) -> Self {

@@ -12,8 +12,8 @@ use crate::actors::central::api::outbox::{
 };
 use crate::actors::central::error::CentralError;
 use crate::domain::ids::ZoneId;
-use crate::domain::service::shard::Shard;
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::shard::Shard;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::store::repo::{fences, outbox, zones};

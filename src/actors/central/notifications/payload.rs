@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::ProjectId;
-use crate::domain::service::shard::Shard;
+use crate::domain::service::periodic::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::recordset::Recordset;

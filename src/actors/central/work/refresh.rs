@@ -18,8 +18,8 @@ use crate::actors::central::api::work::{
 };
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::ids::{InstanceId, ZoneId};
-use crate::domain::service::shard::Shard;
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::shard::Shard;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::{Problem, Source};
 use crate::store::StoreError;

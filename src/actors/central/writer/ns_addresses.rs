@@ -9,7 +9,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::pool::Pool;
 use crate::domain::pool::ns_addresses::{Host, KINDS, in_deleted_zone, lacks_address, listed, listed_in};
-use crate::domain::service::finding::Finding;
+use crate::domain::service::problems::finding::Finding;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::lookup::{self, Cut, Located};
 use crate::domain::zone::managed::Write;

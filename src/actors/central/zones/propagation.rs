@@ -15,7 +15,7 @@ use crate::domain::auth::policy::Rule;
 use crate::domain::auth::policy::Target;
 use crate::domain::dnssec::newer_copy::KeyHold;
 use crate::domain::pool::{Nameserver, Pool, designate};
-use crate::domain::service::servers::sources;
+use crate::domain::service::problems::servers::sources;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::{Problem, Source};
 use crate::domain::zone::status::Status;

@@ -5,10 +5,13 @@
 
 use std::time::Duration;
 
+use crate::actors::central::api::zones::PurgeZones;
+use crate::actors::central::error::CentralError;
+use crate::actors::central::refusals;
 use crate::domain::auth::identity::CallerFlags;
 use crate::domain::dnssec::lowered_ttl;
-use crate::domain::service::shard::Shard;
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::shard::Shard;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::activity::ChangeKind;
 use crate::domain::zone::history::Author;
@@ -17,10 +20,6 @@ use crate::store::Tx;
 use crate::store::repo::ownership::shares;
 use crate::store::repo::zones::lowered_ttls;
 use crate::store::repo::{activity, fences, idempotency, zones};
-
-use crate::actors::central::api::zones::PurgeZones;
-use crate::actors::central::error::CentralError;
-use crate::actors::central::refusals;
 
 /// Recordsets and journal entries deleted per purge transaction.
 const PURGE_BATCH: u64 = 5000;

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Mdns;
-use crate::domain::service::query_history::Counts;
+use crate::domain::service::statistics::query_history::Counts;
 use crate::rpcs;
 use crate::transport::Open;
 

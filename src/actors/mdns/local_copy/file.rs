@@ -21,7 +21,7 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::visibility::PoolSummary;
-use crate::domain::service::local_copy::Unserved;
+use crate::domain::service::problems::local_copy::Unserved;
 use crate::domain::time::Timestamp;
 
 pub(crate) const FILE_NAME: &str = "zones.db";

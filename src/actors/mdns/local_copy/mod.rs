@@ -35,7 +35,7 @@ use super::load::Loader;
 use crate::clock::Clock;
 use crate::dns::server::beacon::BeaconState;
 use crate::domain::ids::ZoneId;
-use crate::domain::service::own_host::CopyState;
+use crate::domain::service::problems::own_host::CopyState;
 use crate::domain::time::Timestamp;
 
 /// The associated data of the sealed TSIG keys.

@@ -19,8 +19,8 @@ use crate::actors::reconcile::Next;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::tsig_key::TsigKey;
 use crate::domain::ids::ZoneId;
-use crate::domain::service::finding::Finding;
-use crate::domain::service::local_copy::{self, Caveat};
+use crate::domain::service::problems::finding::Finding;
+use crate::domain::service::problems::local_copy::{self, Caveat};
 use crate::domain::zone::refresh_due;
 use crate::store::repo::refreshes;
 

@@ -19,7 +19,7 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::dns::zonefile::{write_header, write_record};
 use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::service::local_copy::Caveat;
+use crate::domain::service::problems::local_copy::Caveat;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::alias::PLACEHOLDER;
 

@@ -1,13 +1,13 @@
 //! The messages for ALIAS records.
 
-use serde::{Deserialize, Serialize};
-
 use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
 
 use super::Worker;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::domain::zone::alias::refresh::Lookup;
 use crate::rpcs;
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Worker;
 use crate::domain::ids::ZoneId;
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
 use crate::rpcs;
 

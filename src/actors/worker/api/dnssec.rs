@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Recovered, Worker};
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::rpcs;
 
 rpcs! { Worker;

@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 use crate::actors::tables::tables;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::ZoneId;
-use crate::domain::service::shard_lease::ShardLease;
-use crate::domain::service::tick::Tick;
+use crate::domain::service::periodic::shard_lease::ShardLease;
+use crate::domain::service::periodic::tick::Tick;
 use crate::rpcs;
 use crate::transport::Service;
 

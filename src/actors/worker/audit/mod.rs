@@ -37,7 +37,7 @@ use crate::domain::dnssec::served::Expected;
 use crate::domain::ids::{PoolId, TsigKeyId, ZoneId};
 use crate::domain::pool::threshold::Answer;
 use crate::domain::pool::{Nameserver, Pool};
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::domain::zone::serial_check::Difference;
 use crate::transport::{Cx, Fault, Handle};
 

@@ -23,7 +23,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::outside::{Notified, Shown, Trouble};
-use crate::domain::service::finding::Finding;
+use crate::domain::service::problems::finding::Finding;
 use crate::transport::{Fault, Open};
 
 /// The zones of one server that wait for a check. The next audit finds the others again.

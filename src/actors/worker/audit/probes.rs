@@ -16,8 +16,8 @@ use crate::actors::reconcile::{Cadence, Next, Periodic, TaskWatch};
 use crate::actors::worker::WorkerService;
 use crate::actors::worker::context::WorkerContext;
 use crate::dns::client::{ExchangeError, PollAnswer};
-use crate::domain::service::alarm::Failure;
-use crate::domain::service::servers::ProbeFailure;
+use crate::domain::service::problems::alarm::Failure;
+use crate::domain::service::problems::servers::ProbeFailure;
 use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Fault, Open};
 

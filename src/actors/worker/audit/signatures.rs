@@ -12,7 +12,7 @@ use crate::actors::worker::WorkerService;
 use crate::domain::dnssec::served::Expected;
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::Nameserver;
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::transport::{Cx, Fault};
 
 /// The outcome under which a fault is counted, besides that of the serial.

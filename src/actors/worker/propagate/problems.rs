@@ -8,7 +8,7 @@ use crate::actors::worker::backends::BackendError;
 use crate::dns::client::PollAnswer;
 use crate::domain::ids::{NameserverId, TargetId};
 use crate::domain::pool::{Nameserver, Pool};
-use crate::domain::service::servers::ProbeFailure;
+use crate::domain::service::problems::servers::ProbeFailure;
 use crate::domain::zone::problem::{NAME_CONFLICT, Problem, Source};
 
 pub(super) fn of_target(id: TargetId, error: &BackendError) -> Problem {

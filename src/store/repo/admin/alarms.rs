@@ -7,7 +7,7 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{NameserverId, PoolId};
 use crate::domain::pool::Nameserver;
-use crate::domain::service::alarm::{Alarm, Failure};
+use crate::domain::service::problems::alarm::{Alarm, Failure};
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;

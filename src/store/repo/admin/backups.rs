@@ -1,7 +1,7 @@
 //! The last backup, and since when backups are expected.
 
 use super::alarms;
-use crate::domain::service::alarm::{BACKUP, LastBackup};
+use crate::domain::service::problems::alarm::{BACKUP, LastBackup};
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::domain::ids::InstanceId;
 use crate::domain::pool::definition::Definition;
-use crate::domain::service::database::DatabaseState;
-use crate::domain::service::identity::DatabaseIdentity;
+use crate::domain::service::guards::database::DatabaseState;
+use crate::domain::service::guards::identity::DatabaseIdentity;
 use crate::domain::time::Timestamp;
 use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;

@@ -4,7 +4,7 @@
 
 use crate::domain::dns::tsig_key::TsigKey;
 use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::service::shard::Shard;
+use crate::domain::service::periodic::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::generation::Generation;

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use crate::domain::ids::{NameserverId, ZoneId};
-use crate::domain::service::activity::STEP_MICROS;
-use crate::domain::service::servers::Failing;
+use crate::domain::service::problems::servers::Failing;
+use crate::domain::service::statistics::activity::STEP_MICROS;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::{NAME_CONFLICT, Problem, Source};
 use crate::store::driver::Tx;

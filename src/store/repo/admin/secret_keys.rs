@@ -13,8 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 
 use super::stored_secrets::{self, Filter, Kind, Stored};
-use crate::domain::service::check::Check;
-use crate::domain::service::finding::Finding;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 use crate::domain::suggestion::suggest;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;

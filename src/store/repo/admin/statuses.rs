@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use crate::domain::ids::{InstanceId, ServiceStatusId};
 use crate::domain::page::{Page, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::open_apis;
-use crate::domain::service::status::{Health, ServiceStatus};
+use crate::domain::service::guards::open_apis;
+use crate::domain::service::instances::status::{Health, ServiceStatus};
 use crate::domain::time::Timestamp;
 use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;

@@ -11,7 +11,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
 use crate::domain::page::Scope;
-use crate::domain::service::shard::Shard;
+use crate::domain::service::periodic::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::alias::refresh::{Alias, Phase, State};
 use crate::domain::zone::alias::{self, ADDRESS_TYPES};

@@ -22,7 +22,7 @@ use crate::domain::dnssec::lifecycle::Lifecycle;
 use crate::domain::dnssec::schedule::{CLOCK_TOLERANCE, URGENT};
 use crate::domain::dnssec::served::Obstacle;
 use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::service::shard::Shard;
+use crate::domain::service::periodic::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
 use crate::store::driver::Tx;

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::domain::service::shard::Shard;
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::shard::Shard;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::sql::insert_many;

@@ -3,7 +3,7 @@
 //! PostgreSQL computes its identity (`current_database_identity` in V0018). SQLite's is a constant, which a backup
 //! replaces in its copy.
 
-use crate::domain::service::database::Timeline;
+use crate::domain::service::guards::database::Timeline;
 use crate::domain::time::Timestamp;
 use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::service::local_copy::Unserved;
+use crate::domain::service::problems::local_copy::Unserved;
 use crate::domain::zone::delta::RrSet;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;

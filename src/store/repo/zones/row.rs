@@ -1,6 +1,6 @@
 //! The columns of a zone.
 
-use crate::domain::service::shard::Shard;
+use crate::domain::service::periodic::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::status::Progress;
 use crate::domain::zone::{SoaTimers, Zone};

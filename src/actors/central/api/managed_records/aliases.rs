@@ -6,7 +6,7 @@ use super::Central;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::RecordsetId;
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::domain::zone::alias::refresh::{Lookup, Status};
 use crate::rpcs;
 

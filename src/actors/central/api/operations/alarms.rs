@@ -8,7 +8,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{TsigKeyId, ZoneId};
 use crate::domain::pool::Nameserver;
-use crate::domain::service::alarm::{Failure, LastBackup};
+use crate::domain::service::problems::alarm::{Failure, LastBackup};
 use crate::rpcs;
 use crate::transport::Open;
 

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::service::database::{ProcessDatabase, Timeline};
-use crate::domain::service::finding::Finding;
+use crate::domain::service::guards::database::{ProcessDatabase, Timeline};
+use crate::domain::service::problems::finding::Finding;
 use crate::rpcs;
 use crate::transport::Open;
 

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Central;
 use crate::domain::ids::ZoneId;
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::rpcs;
 
 rpcs! { Central;

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::Central;
 use crate::domain::ids::{InstanceId, ServiceStatusId};
 use crate::domain::page::{Page, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::status::{Health, ServiceStatus};
-use crate::domain::service::tick::Tick;
+use crate::domain::service::instances::status::{Health, ServiceStatus};
+use crate::domain::service::periodic::tick::Tick;
 use crate::rpcs;
 
 rpcs! { Central;

@@ -15,7 +15,7 @@ use crate::domain::dnssec::move_in::Choices;
 use crate::domain::dnssec::served::{Discrepancy, Expected};
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::Nameserver;
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::domain::zone::task::Task;
 use crate::rpcs;
 use crate::transport::Open;

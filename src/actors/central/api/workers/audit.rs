@@ -10,7 +10,7 @@ use crate::domain::dnssec::served::Expected;
 use crate::domain::ids::{NameserverId, PoolId, ZoneId};
 use crate::domain::pool::Pool;
 use crate::domain::pool::threshold::Answer;
-use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
 use crate::rpcs;
 use crate::transport::Open;

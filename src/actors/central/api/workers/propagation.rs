@@ -8,7 +8,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{NameserverId, PoolId, ProjectId, ZoneId};
 use crate::domain::pool::threshold::Answer;
-use crate::domain::service::activity::ActivityStep;
+use crate::domain::service::statistics::activity::ActivityStep;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::problem::Problem;

@@ -3,11 +3,14 @@
 //! The database has most problems. But a process that lacks the database or the broker, or refuses to serve, cannot
 //! store that. It only looks stopped there, and so does every process whose heartbeats take the same way.
 
-use super::check::Check;
-use super::conditions::{AUTHENTICATION, BROKER, CLOCK, DATABASE, DEPLOYMENT, DNS, MEMBERSHIP, SECRETS};
-use super::finding::Finding;
-use super::replication::{Protection, Replication};
-use super::{fault_kinds, open_apis};
+use crate::domain::service::guards::open_apis;
+use crate::domain::service::instances::conditions::{
+    AUTHENTICATION, BROKER, CLOCK, DATABASE, DEPLOYMENT, DNS, MEMBERSHIP, SECRETS,
+};
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::fault_kinds;
+use crate::domain::service::problems::finding::Finding;
+use crate::domain::service::problems::replication::{Protection, Replication};
 
 const DATABASE_FIX: &str = "start or repair the database, or free space on its disk, and Ordain resumes by itself; \
     if it runs, check that its name resolves, and that `max_connections`, or a pooler's `default_pool_size`, is above \

@@ -1,12 +1,12 @@
 //! Reports the loss of a host as one problem, in place of its many effects.
 
-use super::check::Check;
-use super::finding::Finding;
-use super::servers;
-use super::status::Health;
-use super::verdict::{HostService, REPLACE_VOTER};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::Pool;
+use crate::domain::service::instances::status::Health;
+use crate::domain::service::instances::verdict::{HostService, REPLACE_VOTER};
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
+use crate::domain::service::problems::servers;
 
 /// Adds a problem for each lost host, and removes those of its services, its Raft member and its name server.
 pub(crate) fn summarize(found: &mut Vec<Finding>, services: &[HostService], pools: &[Pool]) {
@@ -92,7 +92,7 @@ mod tests {
     use super::Health::{Down, Stopped, Up};
     use super::*;
     use crate::domain::pool::ns_addresses::tests::pool;
-    use crate::domain::service::capabilities::Capabilities;
+    use crate::domain::service::instances::capabilities::Capabilities;
 
     #[test]
     fn only_a_wholly_missing_host_replaces_its_effects() {

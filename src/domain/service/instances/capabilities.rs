@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use super::finding::Finding;
-use super::open_apis::Access;
-use super::status::LEASE;
+use crate::domain::service::guards::open_apis::Access;
+use crate::domain::service::instances::status::LEASE;
+use crate::domain::service::problems::finding::Finding;
 
 type Map = BTreeMap<String, String>;
 
@@ -59,7 +59,7 @@ capabilities! {
     findings: BTreeMap<String, Finding> = "finding.";
     /// A digest of the policy files of an api or a central.
     policy: Option<String> = "policy";
-    /// The digest of each pool in a central's pool file, or [`super::setup::OUTDATED`].
+    /// The digest of each pool in a central's pool file, or [`crate::domain::service::problems::setup::OUTDATED`].
     pools: Map = "pool.";
     /// Whom an api lets in.
     access: Option<Access> = "access";
@@ -77,7 +77,7 @@ capabilities! {
     reads_lists: bool = "reads_lists";
     /// The addresses on which an mdns listens.
     dns_addresses: Option<Vec<SocketAddr>> = "dns_addresses";
-    /// A producer's coordinator: [`super::setup::SOLO`], or the id of its Raft cluster.
+    /// A producer's coordinator: [`crate::domain::service::problems::setup::SOLO`], or the id of its Raft cluster.
     coordinator: Option<String> = "coordinator";
     /// The address of a producer's Raft node.
     raft_address: Option<String> = "raft_address";
@@ -165,7 +165,7 @@ values! {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::service::check::Check;
+    use crate::domain::service::problems::check::Check;
 
     fn map(entries: &[(&str, &str)]) -> Map {
         entries.iter().map(|(key, text)| ((*key).to_owned(), (*text).to_owned())).collect()

@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-use super::capabilities::Capabilities;
-use super::status::{Health, ServiceStatus};
+use crate::domain::service::instances::capabilities::Capabilities;
+use crate::domain::service::instances::status::{Health, ServiceStatus};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct UpdateLimits {

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 
-use super::shard::Shard;
+use crate::domain::service::periodic::shard::Shard;
 
 /// A contiguous range of shards held under one fencing token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::capabilities::Capabilities;
-use super::check::Check;
-use super::finding::Finding;
-use super::places;
-use super::status::{Health, ServiceStatus};
+use crate::domain::service::instances::capabilities::Capabilities;
+use crate::domain::service::instances::places;
+use crate::domain::service::instances::status::{Health, ServiceStatus};
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 use crate::domain::time::Timestamp;
 
 /// An instance is DOWN once it has missed this many heartbeats.
@@ -124,7 +124,7 @@ pub(crate) fn service_findings(services: &[HostService], has_broker: bool) -> Ve
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::service::check::Level;
+    use crate::domain::service::problems::check::Level;
 
     fn instance(service: &str, host: &str, health: Health, at: i64) -> ServiceStatus {
         ServiceStatus::example(service, host, health, (0, at))

@@ -9,12 +9,12 @@
 
 use std::time::Duration;
 
-use super::check::Check;
-use super::finding::Finding;
-use super::setup::digest;
-use super::verdict::MAX_MISSED_HEARTBEATS;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
+use crate::domain::service::instances::verdict::MAX_MISSED_HEARTBEATS;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
+use crate::domain::service::problems::setup::digest;
 use crate::domain::time::Timestamp;
 
 /// The least silence after which a deployment no longer runs. An mdns reads heartbeats only once a second.

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::capabilities::Capabilities;
 use crate::domain::ids::{InstanceId, ServiceStatusId};
+use crate::domain::service::instances::capabilities::Capabilities;
 use crate::domain::time::Timestamp;
 
 /// The capability of an instance that holds a coordinator lease. It is considered gone once the lease is lost.

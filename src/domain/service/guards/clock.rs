@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use super::fitness::{Reason, Unfit};
 use crate::domain::dnssec::schedule::CLOCK_TOLERANCE;
+use crate::domain::service::guards::fitness::{Reason, Unfit};
 use crate::domain::time::Timestamp;
 
 /// Half of what a stored time may lie in the future, so that no fit host takes another's signatures for premature.

@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use super::check::Check;
-use super::finding::Finding;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::{ALIAS_COMMENT, PROJECT_COMMENT, to_zone_file};
 use crate::domain::ids::ProjectId;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 use crate::domain::zone::delta::RrSet;
 
 const MAX_NAMED_ZONES: usize = 10;

@@ -8,9 +8,9 @@
 
 use std::time::Duration;
 
-use super::shard::Shard;
-use super::shard_lease::ShardLease;
 use crate::domain::ids::ZoneId;
+use crate::domain::service::periodic::shard::Shard;
+use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
 
 const SHARDS: u128 = Shard::COUNT as u128;

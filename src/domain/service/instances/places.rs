@@ -8,10 +8,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::alarm::GRACE_HEARTBEATS;
-use super::capabilities::Capabilities;
-use super::status::{Health, ServiceStatus};
 use crate::domain::ids::ServiceStatusId;
+use crate::domain::service::instances::capabilities::Capabilities;
+use crate::domain::service::instances::status::{Health, ServiceStatus};
+use crate::domain::service::problems::alarm::GRACE_HEARTBEATS;
 use crate::domain::time::Timestamp;
 
 /// The heartbeat intervals for which a successor may run before its predecessor is stopped, as in a rolling update.

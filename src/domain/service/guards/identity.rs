@@ -5,17 +5,17 @@
 //! - Otherwise an empty database never outranks one with zones.
 //!
 //! Between other databases, the layouts break the tie differently. Through Raft every host is known, so the majority
-//! wins ([`super::host_database`]). The broker hands a call to any central, so centrals cannot be counted, and the one
-//! that has served longer wins ([`super::database`]).
+//! wins ([`crate::domain::service::guards::host_database`]). The broker hands a call to any central, so centrals cannot be counted, and the one
+//! that has served longer wins ([`crate::domain::service::guards::database`]).
 //!
 //! A later PostgreSQL timeline is a fail-over if it began while the process ran, or if both have the same remote
 //! URL. A database with the same id that lacks the other's latest heartbeat or timeline is a separate copy.
 
 use std::cmp::Ordering;
 
-use super::check::Check;
-use super::database::Timeline;
-use super::finding::Finding;
+use crate::domain::service::guards::database::Timeline;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 
 /// What a process knows of a database.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -6,7 +6,9 @@
 //!
 //! `docs/internals/architecture.md` shows the table, and a test keeps that page current.
 
-use super::conditions::{AUTHENTICATION, CLOCK, DATABASE, DEPLOYMENT, DNS, MEMBERSHIP, SECRETS};
+use crate::domain::service::instances::conditions::{
+    AUTHENTICATION, CLOCK, DATABASE, DEPLOYMENT, DNS, MEMBERSHIP, SECRETS,
+};
 
 /// Something that a fit process does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,7 +32,7 @@ pub(crate) enum Activity {
     /// mdns reads the database. Otherwise it answers from memory and from its local copy, and waits for nothing.
     DnsReads,
     /// The services send heartbeats. Without a broker, those go into the process's own database, where they would
-    /// make old data look current to [`super::freshness`].
+    /// make old data look current to [`crate::domain::service::guards::freshness`].
     Heartbeats,
 }
 

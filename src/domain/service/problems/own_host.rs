@@ -9,10 +9,10 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::check::Check;
-use super::finding::Finding;
-use super::local_copy;
-use super::setup::on_host;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
+use crate::domain::service::problems::local_copy;
+use crate::domain::service::problems::setup::on_host;
 use crate::domain::time::Timestamp;
 
 /// The state of a process's name server.

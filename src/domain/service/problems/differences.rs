@@ -7,10 +7,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::capabilities::Capabilities;
-use super::check::Check;
-use super::finding::Finding;
-use super::status::ServiceStatus;
+use crate::domain::service::instances::capabilities::Capabilities;
+use crate::domain::service::instances::status::ServiceStatus;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 
 pub(crate) const POLICY_FIX: &str =
     "give every api and central the same [policy] section and files, and reload them";
@@ -85,7 +85,7 @@ pub(super) fn conflict(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::service::status::Health;
+    use crate::domain::service::instances::status::Health;
 
     #[test]
     fn key_differs_only_within_a_group_that_has_settled() {

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::check::Check;
-use super::conditions::AUTHENTICATION;
-use super::finding::Finding;
-use super::status::{Health, ServiceStatus};
 use crate::domain::ids::ServiceStatusId;
+use crate::domain::service::instances::conditions::AUTHENTICATION;
+use crate::domain::service::instances::status::{Health, ServiceStatus};
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 
 pub(super) const FIX: &str = "write the deployment's [auth] strategy into that api's configuration and restart it, or stop it if it was started by mistake";
 

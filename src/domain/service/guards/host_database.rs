@@ -1,9 +1,9 @@
 //! Decides whether a host may serve, from what all hosts of a Raft cluster have announced about their databases.
 //!
-//! Without a broker, no message reaches another host's central, so [`super::standing`] has nothing to compare.
+//! Without a broker, no message reaches another host's central, so [`crate::domain::service::guards::standing`] has nothing to compare.
 //!
 //! Invariants:
-//! - Among the databases that no other outranks by [`super::identity`], the majority wins.
+//! - Among the databases that no other outranks by [`crate::domain::service::guards::identity`], the majority wins.
 //! - A host that holds back does not resume merely because the others have stopped.
 
 use std::cmp::Reverse;
@@ -11,11 +11,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::check::Check;
-use super::database::Timeline;
-use super::finding::Finding;
-use super::identity::{DatabaseIdentity, Relation};
-use super::standing::HeldBack;
+use crate::domain::service::guards::database::Timeline;
+use crate::domain::service::guards::identity::{DatabaseIdentity, Relation};
+use crate::domain::service::guards::standing::HeldBack;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 
 /// What a host announces. As JSON it is the id of a Raft group's member, so it must stay within 255 bytes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -211,7 +211,7 @@ mod tests {
 
     #[test]
     fn longest_announcement_is_a_valid_member_id() {
-        let digest = crate::domain::service::setup::digest("");
+        let digest = crate::domain::service::problems::setup::digest("");
         let longest = HostDatabase {
             node: digest.clone(),
             deployment: Some(uuid::Uuid::nil().to_string()),

@@ -1,10 +1,10 @@
 //! The problems of a pool's name servers and targets.
 
-use super::alarm::{Alarm, GRACE_HEARTBEATS};
-use super::check::Check;
-use super::finding::Finding;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::{Nameserver, Pool, ns_addresses};
+use crate::domain::service::problems::alarm::{Alarm, GRACE_HEARTBEATS};
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 use crate::domain::suggestion::suggest;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::{Problem, Source};

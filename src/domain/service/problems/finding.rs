@@ -7,7 +7,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::check::{Check, Level};
+use crate::domain::service::problems::check::{Check, Level};
 
 /// A problem, with its cause and its remedy. It contains no secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

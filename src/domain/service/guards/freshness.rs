@@ -17,11 +17,11 @@ use data_encoding::HEXLOWER;
 use hmac::{Hmac, Mac as _};
 use sha2::Sha256;
 
-use super::beacon::{self, Beacon};
-use super::fitness::{Reason, Unfit};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::pool::{Pool, ns_addresses};
+use crate::domain::service::guards::beacon::{self, Beacon};
+use crate::domain::service::guards::fitness::{Reason, Unfit};
 use crate::domain::time::Timestamp;
 
 /// The name of a query whose answer must be signed: a random label below the beacon's name.

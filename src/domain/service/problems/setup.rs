@@ -6,12 +6,13 @@ use std::time::Duration;
 use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
-use super::capabilities::{CLOCK, CLOCK_OFFSET};
-use super::check::Check;
-use super::finding::Finding;
-use super::status::{Health, ServiceStatus};
-use super::verdict::MAX_MISSED_HEARTBEATS;
-use super::{causes, differences, open_apis};
+use crate::domain::service::guards::open_apis;
+use crate::domain::service::instances::capabilities::{CLOCK, CLOCK_OFFSET};
+use crate::domain::service::instances::status::{Health, ServiceStatus};
+use crate::domain::service::instances::verdict::MAX_MISSED_HEARTBEATS;
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
+use crate::domain::service::problems::{causes, differences};
 use crate::domain::time::Timestamp;
 
 /// The name of a coordinator that serves only its own process.
@@ -154,7 +155,7 @@ fn are_separate(coordinator: &str, other: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::service::capabilities::Capabilities;
+    use crate::domain::service::instances::capabilities::Capabilities;
 
     const COORDINATOR: &str = "coordinator";
     const POLICY: &str = "policy";

@@ -1,5 +1,5 @@
 //! What a process learns through the broker about the database of a running central, and which of the two stops
-//! serving if they differ. [`super::identity`] has the rule.
+//! serving if they differ. [`crate::domain::service::guards::identity`] has the rule.
 //!
 //! An id tells deployments apart. A copy has the same id, but lacks the latest heartbeat of the original.
 
@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::check::Check;
-use super::finding::Finding;
-use super::identity::{DatabaseIdentity, Relation, is_shared_url};
 use crate::domain::ids::{InstanceId, ServiceStatusId};
+use crate::domain::service::guards::identity::{DatabaseIdentity, Relation, is_shared_url};
+use crate::domain::service::problems::check::Check;
+use crate::domain::service::problems::finding::Finding;
 use crate::domain::time::Timestamp;
 
 /// Centrals that began to serve within this time of each other count as equally old.

@@ -4,9 +4,9 @@
 //! - A process that holds back resumes once a central agrees with it, or it is sure that the reason is gone.
 //! - A name server whose database has been the deployment's goes on answering. Old data is better than none.
 
-use super::database::{Mismatch, Timeline};
-use super::fitness::{Reason, Unfit};
-use super::identity::Relation;
+use crate::domain::service::guards::database::{Mismatch, Timeline};
+use crate::domain::service::guards::fitness::{Reason, Unfit};
+use crate::domain::service::guards::identity::Relation;
 
 /// What the running centrals answered.
 #[derive(Debug, Default)]
@@ -149,7 +149,7 @@ mod tests {
 
     use super::*;
     use crate::domain::ids::{InstanceId, ServiceStatusId};
-    use crate::domain::service::database::{DatabaseState, ProcessDatabase};
+    use crate::domain::service::guards::database::{DatabaseState, ProcessDatabase};
     use crate::domain::time::Timestamp;
 
     const SHARED: &str = "postgresql://ordain@db1,db2/ordain";
