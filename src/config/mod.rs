@@ -20,10 +20,6 @@ mod settings;
 mod storage;
 mod worker;
 
-pub use self::files::{policy_file, pool_file, pool_text};
-#[doc(hidden)]
-pub use self::parse::setting::listen_address;
-
 pub use api::cors::CorsConfig;
 pub use api::proxies::ProxyHeader;
 pub use api::{AdminExtension, ApiConfig, ApiTls};
@@ -48,6 +44,7 @@ pub use messaging::sink::{DeclareExchanges, HandlerConfig, SinkConfig};
 pub use parse::network::{Network, NotANetwork};
 pub use parse::reader::ValidationError;
 pub use process::health::HealthConfig;
+pub use process::log_filter::{InvalidLogFilter, log_filter};
 pub use process::telemetry::{MetricsConfig, TracesConfig};
 pub use process::{LogConfig, LogFormat, NodeConfig, TransportConfig, TransportKind};
 pub use producer::audit::AuditConfig;
@@ -61,6 +58,10 @@ pub use storage::backup::BackupConfig;
 pub use storage::database::{DatabaseConfig, DatabaseUrl, PostgresUrl};
 pub use storage::secrets::{SecretKey, SecretsConfig};
 pub use worker::{WorkerConfig, XfrConfig};
+
+pub use self::files::{policy_file, pool_file, pool_text};
+#[doc(hidden)]
+pub use self::parse::setting::listen_address;
 
 /// Formats validation errors, one per line.
 pub(crate) fn format_errors(errors: &[ValidationError]) -> String {

@@ -20,11 +20,11 @@ use tracing_subscriber::filter::{FilterExt as _, filter_fn};
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::fmt::format::FmtSpan;
 use tracing_subscriber::layer::SubscriberExt;
-use tracing_subscriber::{EnvFilter, Layer, Registry, fmt};
+use tracing_subscriber::{Layer, Registry, fmt};
 
 use self::buffer::LogBuffer;
 pub use self::buffer::Logging;
-use crate::config::{LogConfig, LogFormat};
+use crate::config::{InvalidLogFilter, LogConfig, LogFormat, log_filter};
 
 /// The AMQP client logs whole messages and, at trace level, credentials, so it is always filtered out.
 const SUPPRESSED_TARGET: &str = "lapin";
@@ -42,8 +42,8 @@ pub(crate) struct Telemetry {
 #[derive(Debug, thiserror::Error)]
 pub enum TelemetryError {
     /// `log.level` or `RUST_LOG` is not a valid filter.
-    #[error("\"{directives}\" is not a log level or a list of per-module levels: {reason}")]
-    Level { directives: String, reason: String },
+    #[error(transparent)]
+    Level(#[from] InvalidLogFilter),
     #[error("failed to start the log writer thread")]
     Thread(#[source] io::Error),
     #[error("logging is already set up")]
@@ -101,24 +101,6 @@ fn directives(log: &LogConfig) -> String {
     rust_log.unwrap_or_else(|| log.level.clone())
 }
 
-/// Validates a log filter.
-///
-/// # Errors
-/// If `directives` cannot be parsed.
-pub fn check(directives: &str) -> Result<(), TelemetryError> {
-    filter(directives).map(drop)
-}
-
-fn filter(directives: &str) -> Result<EnvFilter, TelemetryError> {
-    // openraft logs every step, and lapin whole returned messages; their callers log what matters. Later directives take
-    // precedence.
-    let quiet = "openraft=off,lapin::returned_messages=off";
-    EnvFilter::builder().parse(format!("{quiet},{directives}")).map_err(|error| TelemetryError::Level {
-        directives: directives.to_owned(),
-        reason: error.to_string(),
-    })
-}
-
 fn subscriber<W>(
     pretty: bool,
     colours: bool,
@@ -128,7 +110,7 @@ fn subscriber<W>(
 where
     W: for<'w> MakeWriter<'w> + Send + Sync + 'static,
 {
-    let filter = filter(directives)?.and(filter_fn(|line| !line.target().starts_with(SUPPRESSED_TARGET)));
+    let filter = log_filter(directives)?.and(filter_fn(|line| !line.target().starts_with(SUPPRESSED_TARGET)));
     let lines = fmt::layer().with_writer(writer).with_ansi(colours).with_span_events(FmtSpan::NONE);
     let lines: Box<dyn Layer<Registry> + Send + Sync> = if pretty {
         lines.with_filter(filter).boxed()

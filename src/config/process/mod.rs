@@ -3,6 +3,7 @@
 //! Invariants: every message queue has a length limit and a timeout.
 
 pub(super) mod health;
+pub(super) mod log_filter;
 pub(super) mod telemetry;
 
 use std::path::PathBuf;
@@ -106,7 +107,7 @@ impl LogConfig {
 
 fn read_level(s: &mut Section<'_>, key: &'static str, about: &'static str) -> String {
     let level = s.get(key, String::from("info"), about);
-    if let Err(error) = crate::telemetry::check(&level) {
+    if let Err(error) = log_filter::log_filter(&level) {
         s.check(key, false, || error.to_string());
     }
     level
