@@ -77,6 +77,7 @@ mod foreign_zones;
 mod held;
 mod host;
 mod idle;
+pub(crate) mod liveness;
 mod lookups;
 mod masters;
 mod nameserver_socket;

@@ -20,10 +20,10 @@ use tokio::time::sleep;
 
 use super::commit_oracle::{CommitOracle, Writer};
 use super::database_server::{DatabaseServer, Route};
-use super::liveness::Liveness;
 use super::mutants::Mutant;
 use super::schedule_rng::ScheduleRng;
 use crate::store::{Dialect, Driver, Mode, Row, StoreError, Tx, Value, Vault};
+use crate::testing::liveness::Liveness;
 
 /// Database fault rates. Probabilities are in percent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -18,7 +18,6 @@ use parking_lot::Mutex;
 use tokio::time::sleep;
 
 use super::commit_oracle::{CommitOracle, Writer};
-use super::liveness::Liveness;
 use super::mutants::{Mutant, Repair};
 use super::trace::{Event, Trace};
 use crate::actors::central::api::audit::{RenewSerial, ReportNewerCopies};
@@ -26,12 +25,10 @@ use crate::actors::central::api::deployment::GetTimeline;
 use crate::actors::central::api::lists::ReportZones;
 use crate::actors::central::api::status::ReportZone;
 use crate::domain::ids::InstanceId;
+use crate::testing::liveness::Liveness;
 use crate::transport::{
     Address, Endpoint, Fault, InProcess, Inbox, Message as _, Open, Parcel, Payload, Serving, Transport,
 };
-
-/// How often a partitioned process checks whether the partition has healed.
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The transport shared by all processes.
 #[derive(Debug)]
@@ -135,52 +132,5 @@ impl Transport for TransportLink {
             return std::future::ready(Err(Fault::unreachable(at.service))).boxed();
         }
         self.inner.serve(at, inbox)
-    }
-}
-
-pub(in crate::testing) struct CoordinatorLink {
-    pub(in crate::testing) inner: Arc<dyn Replica>,
-    pub(in crate::testing) life: Liveness,
-    /// True while the process is partitioned from the coordinator.
-    pub(in crate::testing) cut: Arc<AtomicBool>,
-}
-
-impl fmt::Debug for CoordinatorLink {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("CoordinatorLink").finish_non_exhaustive()
-    }
-}
-
-impl CoordinatorLink {
-    async fn wait_connected(&self) {
-        self.life.hang_if_dead().await;
-        while self.cut.load(Ordering::Relaxed) {
-            sleep(POLL_INTERVAL).await;
-        }
-        self.life.hang_if_dead().await;
-    }
-}
-
-#[async_trait]
-impl Replica for CoordinatorLink {
-    async fn submit(&self, command: Command) -> Result<Applied, CoordError> {
-        self.wait_connected().await;
-        let done = self.inner.submit(command).await;
-        self.wait_connected().await;
-        done
-    }
-
-    async fn catch_up(&self) -> Result<(), CoordError> {
-        self.wait_connected().await;
-        self.inner.catch_up().await
-    }
-
-    async fn inspect(&self, lock: &LockName) -> Result<LockStatus, CoordError> {
-        self.wait_connected().await;
-        self.inner.inspect(lock).await
-    }
-
-    fn ledger(&self) -> &Ledger {
-        self.inner.ledger()
     }
 }

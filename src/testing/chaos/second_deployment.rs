@@ -9,7 +9,6 @@ use hickory_proto::op::{Message, OpCode};
 use hickory_proto::rr::RecordType;
 use tokio::task::JoinHandle;
 
-use super::liveness::Liveness;
 use super::mutants::Repair;
 use super::region::Region;
 use super::trace::Trace;
@@ -19,6 +18,7 @@ use crate::dns::client::{DnsRequest, Exchange, ExchangeError};
 use crate::domain::dns::host_port::HostPort;
 use crate::store::backup_sqlite;
 use crate::testing::Failure;
+use crate::testing::liveness::Liveness;
 use crate::testing::net::WorldNet;
 
 /// Its way to the servers. Every command and every NOTIFY is a violation.

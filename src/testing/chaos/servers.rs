@@ -13,7 +13,6 @@ use hickory_proto::rr::{RData, Record};
 use parking_lot::Mutex;
 
 use super::foreign_zone::ForeignZone;
-use super::liveness::Liveness;
 use super::mutants::Mutant;
 use super::trace::Trace;
 use crate::actors::worker::backends::guard::Guard;
@@ -22,6 +21,7 @@ use crate::dns::client::{DnsRequest, Exchange, ExchangeError};
 use crate::dns::fake_server::{FakeServer, TransferSource};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
+use crate::testing::liveness::Liveness;
 use crate::testing::net::{MdnsHandle, WorldNet};
 
 /// Zone contents by name, contact and serial. The contact tells apart a zone that a restore has lost from a later one of
@@ -114,20 +114,6 @@ pub(super) fn content(records: &[Record]) -> Vec<String> {
     let mut all: Vec<String> = records.iter().map(text).collect();
     all.sort();
     all
-}
-
-/// One process's DNS client.
-#[derive(Debug)]
-pub(in crate::testing) struct ProcessExchange {
-    pub(in crate::testing) net: WorldNet,
-    pub(in crate::testing) life: Liveness,
-}
-
-#[async_trait]
-impl Exchange for ProcessExchange {
-    async fn exchange(&self, server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError> {
-        self.life.while_alive(self.net.exchange(server, request)).await
-    }
 }
 
 /// One process's backend for a name server.

@@ -12,7 +12,6 @@ use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::database_server::DatabaseServer;
-use super::liveness::Liveness;
 use super::power_cut::transfers;
 use super::region::{Region, SERVERS};
 use super::schedule_rng::ScheduleRng;
@@ -20,6 +19,7 @@ use crate::deployment::ServiceName;
 use crate::domain::dns::name::Name;
 use crate::store::repo::admin::deployment;
 use crate::testing::Failure;
+use crate::testing::liveness::Liveness;
 
 pub(super) const ZONE: &str = "clock.test.";
 const CHANGES: usize = 4;
