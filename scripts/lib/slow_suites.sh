@@ -4,7 +4,7 @@
 : "${work:?source scripts/lib/private.sh first}" "${slow_tests:?only scripts/test sources this}"
 # In the order in which they run.
 # shellcheck disable=SC2034 # scripts/test reads it.
-all_suites=(rust rabbitmq4 console api released build package start-pages https api-clients tools status openstack
+all_suites=(rust rabbitmq4 console released build package start-pages https api-clients tools status openstack
     tempest power-cut faults patroni operations hosts seeds)
 debug_build=$(realpath -m "${CARGO_TARGET_DIR:-target}")/debug
 ordain=$(realpath -m "${ORDAIN_BIN:-$debug_build/ordain}")
@@ -17,13 +17,6 @@ step_with_rabbitmq4() {
 install_update_clients() {
     scripts/lib/install.sh certbot lego kea && scripts/lib/octodns_venv.sh || return
     switched_off OPENTOFU || scripts/lib/opentofu.sh
-}
-
-build_releases() {
-    local release
-    for release in $(scripts/lib/previous.sh versions); do
-        ORDAIN_RELEASE=$release scripts/lib/previous.sh || return
-    done
 }
 
 # Runs the broker tests again with a shared RabbitMQ 4.2, except the modules of slow fault tests.
@@ -39,7 +32,7 @@ rabbitmq4_tests() {
 }
 
 suite_rust() {
-    step "build the releases" build_releases
+    step "build the previous release" scripts/lib/previous.sh
     step "install Prometheus" scripts/lib/install.sh prometheus
     step_with BIND "install the clients of dynamic updates and the PowerDNS API" install_update_clients
     step "slow tests" rust_tests "$slow_tests"
@@ -50,12 +43,10 @@ suite_rabbitmq4() { step_with_rabbitmq4 RABBITMQ "tests on RabbitMQ 4.2" rabbitm
 
 suite_console() { step_with NODE "console flows" env ORDAIN_BIN="$ordain" scripts/console flows; }
 
-suite_api() {
-    step "public Rust API" scripts/check-api
+suite_released() {
+    step "the previous release's examples, Rust blocks and commands" scripts/check-released
     step "the testing examples as crates of their own" tests/release/example_crate.sh --unlocked
 }
-
-suite_released() { step "the tests and documented commands of each release" scripts/check-released; }
 
 suite_build() {
     step "the server is compiled once" scripts/check-compiled-once

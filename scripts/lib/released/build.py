@@ -21,15 +21,14 @@ class Build:
     def environment(self) -> dict[str, str]:
         """The environment of tests and commands, without the settings of an Ordain or OpenStack on this machine."""
         inherited = {name: value for name, value in os.environ.items() if not name.startswith(("ORDAIN_", "OS_"))}
-        return inherited | {
-            "CARGO_BIN_EXE_ordain": str(self.binary),
-            "ORDAIN_INIT_CONFIG": "/nonexistent/ordain.toml",
-        }
+        return inherited | {"ORDAIN_INIT_CONFIG": "/nonexistent/ordain.toml"}
 
 
 def build_today() -> Build:
     """Builds the binary and the library, unless they are fresh."""
-    messages = cargo("build", "--bin", "ordain", "--message-format", "json-render-diagnostics")
+    # With a test among the targets, cargo takes the features of a test build, and also lists the dev-dependencies.
+    targets = ("--workspace", "--bin", "ordain", "--test", "repo")
+    messages = cargo("build", *targets, "--message-format", "json-render-diagnostics")
     metadata = cargo("metadata", "--format-version", "1", "--filter-platform", "host-tuple")
     return from_cargo_output([json.loads(line) for line in messages.splitlines()], json.loads(metadata))
 
@@ -41,13 +40,14 @@ def cargo(*arguments: str) -> str:
 
 def from_cargo_output(messages: list[Json], metadata: Json) -> Build:
     artifacts = [message for message in messages if message["reason"] == "compiler-artifact"]
+    artifacts = [artifact for artifact in artifacts if not artifact["profile"]["test"]]
+    built = {artifact["package_id"] for artifact in artifacts}
     package = metadata["resolve"]["root"]
     node = next(node for node in metadata["resolve"]["nodes"] if node["id"] == package)
 
     libraries = {"ordain": library_of(package, artifacts)}
     for dependency in node["deps"]:
-        is_normal = any(kind["kind"] is None for kind in dependency["dep_kinds"])
-        if is_normal:
+        if dependency["pkg"] in built:
             libraries[dependency["name"]] = library_of(dependency["pkg"], artifacts)
 
     arguments = []

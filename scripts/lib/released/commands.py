@@ -16,7 +16,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from .build import Build
-from .outcome import Outcome
 
 FENCED_BLOCK = re.compile(r"^ *```(\w*)[^\n]*\n(.*?)^ *```", re.MULTILINE | re.DOTALL)
 INDENTED_LINE = re.compile(r"^ {4,}(\S.*)", re.MULTILINE)
@@ -51,11 +50,16 @@ class Command:
     is_in_prose: bool
 
 
+def manual_pages(source: Path) -> list[str]:
+    """The text of the README and of each page below docs/."""
+    return [page.read_text() for page in [source / "README.md", *sorted((source / "docs").rglob("*.md"))]]
+
+
 def documented_commands(source: Path) -> list[Command]:
     """The distinct commands in the README and the manual."""
     commands = set()
-    for page in [source / "README.md", *(source / "docs").rglob("*.md")]:
-        for line, is_in_prose in code_lines(page.read_text()):
+    for page in manual_pages(source):
+        for line, is_in_prose in code_lines(page):
             for program in PROGRAM.finditer(line):
                 for arguments in alternatives(arguments_of(line[program.end() :])):
                     commands.add(Command(arguments, is_in_prose))
@@ -95,7 +99,8 @@ def alternatives(arguments: list[str]) -> Iterator[tuple[str, ...]]:
     return itertools.product(*choices)
 
 
-def check_command(command: Command, build: Build) -> Outcome:
+def refusal_of(command: Command, build: Build) -> str | None:
+    """The command line and the parser's error, unless the command is accepted."""
     with tempfile.TemporaryDirectory() as folder:
         # The guides assume that `ordain dev` has made this folder, and the parser checks that it exists.
         Path(folder, "ordain-data").mkdir()
@@ -109,8 +114,9 @@ def check_command(command: Command, build: Build) -> Outcome:
             timeout=60,
             check=False,
         )
-    is_accepted = result.returncode == 0 or is_only_incomplete(command, result.stderr)
-    return Outcome(shlex.join(["ordain", *command.arguments]), is_accepted, result.stderr)
+    if result.returncode == 0 or is_only_incomplete(command, result.stderr):
+        return None
+    return f"{shlex.join(['ordain', *command.arguments])}\n{result.stderr}"
 
 
 def is_only_incomplete(command: Command, error: str) -> bool:

@@ -1,4 +1,4 @@
-"""The releases of tests/releases.txt, and their source."""
+"""The previous release, and its source."""
 
 import shutil
 import subprocess
@@ -26,7 +26,6 @@ class Release:
         subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
 
 
-def all_releases() -> list[Release]:
-    """The releases, oldest first."""
-    lines = (ROOT / "tests/releases.txt").read_text().splitlines()
-    return [Release(*line.split()) for line in lines]
+def previous_release() -> Release:
+    last_line = (ROOT / "tests/releases.txt").read_text().splitlines()[-1]
+    return Release(*last_line.split())

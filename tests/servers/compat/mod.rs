@@ -1,7 +1,7 @@
-//! Compatibility with the releases: their stored data opens whole, and their commands, keys and routes still exist.
+//! The stored data of every release opens whole, and the previous release's commands, keys and routes still exist.
 //!
 //! The expected values are in `tests/fixtures`, recorded from each released binary by `tests/fixtures/generate.py`.
-//! `scripts/check-api` covers the signatures of the Rust API, and [`constructors`] the behaviour of its wrappers.
+//! `scripts/check-released` covers the Rust names.
 
 mod fixture;
 mod former_defaults;
