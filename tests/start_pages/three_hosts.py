@@ -8,7 +8,7 @@ FILE is the package, or a binary to make one from. Each scenario has its own clu
 PID namespaces. Its output and its hosts' logs are in target/hosts/SCENARIO.
 
   ORDAIN_HOSTS_JOBS       how many scenarios run together; the default is 2
-  ORDAIN_HOSTS_PREVIOUS   the package or binary of release 0.6.0, instead of one from scripts/lib/previous.sh
+  ORDAIN_TEST_PREVIOUS    the binary of the previous release, which `upgrade` otherwise builds
 
 - `set_up`, `open_api`: The guide, its commands a second time, and the API with TLS.
 - `routine`: An import, a drill, a database whose name the cluster serves, and a change of the pool on one host.
@@ -22,8 +22,8 @@ PID namespaces. Its output and its hosts' logs are in target/hosts/SCENARIO.
   promotion.
 - `no_database`: PostgreSQL crashes, and one host restarts without it. All must answer every query.
 - `five_and_back`, `transport`, `from_sqlite`, `upgrade`: The procedures; hosts in service must take every write.
-  `from_sqlite` then edits its pool files. `upgrade` starts from 0.6.0, edits nothing, and then switches the pool to
-  the database.
+  `from_sqlite` then edits its pool files. `upgrade` starts from the previous release, and edits nothing.
+- `pool_to_database`: A cluster with pool files switches its pool to the database, and then applies no file.
 - `restore`: Two dumps are restored under the running hosts, and one restore is undone. `ordain status` must report
   the zone that a dump lacks, until the guide's command has imported it.
 - `standby`: The guide's standby is added, lost and copied again, and promoted a minute after the primary's loss.
@@ -46,7 +46,7 @@ clients, a validating Unbound that knows only the hosts' public addresses must r
 - `bad_setting`: A host fails to start, starts with a wrong DNS address or Raft secret, and is stopped.
 - `removed_member`: A host that was replaced at another address boots again. It must change nothing, and its token
   must be revoked.
-- `removed_member_with_files`: The same in a cluster that 0.6.0 has set up, where each host has a pool file.
+- `removed_member_with_files`: The same in a cluster that began on SQLite, where each host has a pool file.
 
 The scenarios for the local copy compare each host's responses and TSIG-signed transfers with those from before the
 fault. They have signed zones, a secondary zone and a private pool, and use the same Unbound.
@@ -98,7 +98,6 @@ LOGS = ROOT / "target/hosts"
 SCENARIOS = edges.SCENARIOS | faults.SCENARIOS | procedures.SCENARIOS | unfit.SCENARIOS | routine.SCENARIOS
 SCENARIOS |= local_copy.SCENARIOS | damaged_copy.SCENARIOS | database_recipes.SCENARIOS
 SCENARIOS |= balancer.SCENARIOS | pooler.SCENARIOS
-FROM_PREVIOUS_RELEASE = {"upgrade", "removed_member_with_files"}
 
 
 def put_package(file: str, folder: Path) -> None:
@@ -108,11 +107,6 @@ def put_package(file: str, folder: Path) -> None:
     else:
         variables = (f"ORDAIN_BIN={file}", "ORDAIN_DEB_COMPRESSION=gzip", "DPKG_DEB_COMPRESSOR_LEVEL=1")
         output_of("env", *variables, ROOT / "scripts/package", folder)
-
-
-def previous_release() -> str:
-    given = os.environ.get("ORDAIN_HOSTS_PREVIOUS")
-    return given or output_of("env", "ORDAIN_RELEASE=0.6.0", ROOT / "scripts/lib/previous.sh").strip()
 
 
 def passes(name: str, packages: str) -> bool:
@@ -134,8 +128,8 @@ def run(file: str, names: list[str]) -> None:
         output_of(ROOT / "scripts/lib/install.sh", "patroni")
     with tempfile.TemporaryDirectory() as packages:
         put_package(file, Path(packages, "current"))
-        if FROM_PREVIOUS_RELEASE & set(names):
-            put_package(previous_release(), Path(packages, "previous"))
+        if "upgrade" in names:
+            put_package(output_of(ROOT / "scripts/lib/previous.sh").strip(), Path(packages, "previous"))
         with ThreadPoolExecutor(int(os.environ.get("ORDAIN_HOSTS_JOBS", "2"))) as pool:
             results = {name: pool.submit(passes, name, packages) for name in names}
     failed = [name for name, passed in results.items() if not passed.result()]

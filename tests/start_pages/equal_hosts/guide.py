@@ -4,12 +4,13 @@ import re
 
 import pages
 from kit import require, until
-from pages import CLUSTER
+from pages import CLUSTER, FIRST_SERVER, HOSTS
 
 from equal_hosts.clients import ADDRESS, ZONE, require_served
-from equal_hosts.site import ADDRESSES, THREE, Site
+from equal_hosts.site import ADDRESSES, CONFIG, THREE, Site
 
 UPGRADE, UPGRADE_HEADING = "docs/rolling-upgrade.md", "Upgrade equal hosts"
+FROM_SQLITE = "Turn a server on SQLite into a cluster"
 
 
 def with_options(command: str, options: str) -> str:
@@ -41,6 +42,37 @@ def set_up(site: Site, database: str, broker: str = "", options: str = "", relea
     join_other_hosts(site, options)
     create_first_zone(site)
     check(site)
+
+
+def start_on_sqlite(site: Site) -> None:
+    """Installs all three hosts, and starts the first as a single server with one zone."""
+    site.install(*THREE)
+    site.enter("ns1", site.text(FIRST_SERVER, "Start the first server").replace("192.0.2.53", ADDRESSES["ns1"]))
+    site.enter("ns1", site.text(CLUSTER, "Create the first zone").replace(ADDRESSES["ns3"], ADDRESSES["ns1"]))
+
+
+def set_up_with_pool_files(site: Site, database: str) -> None:
+    """A cluster that began on SQLite has a pool file on each host."""
+    start_on_sqlite(site)
+    for number in (1, 2):
+        site.follow("ns1", HOSTS, FROM_SQLITE, number, ORDAIN_COPY_TO=database)
+    join_other_hosts(site)
+    for host in THREE:
+        site.follow(host, HOSTS, FROM_SQLITE, 3)
+    await_name_servers(THREE)
+    check(site)
+
+
+def check_with_new_release(site: Site, host: str) -> None:
+    """The first step of the upgrade notes. The files that `ordain init` wrote must need no further line."""
+    site.download(host, "current")
+    script = f"""
+        cd
+        dpkg-deb --extract ordain_*.deb ordain-new
+        ordain-new/usr/bin/ordain config check --config {CONFIG}
+        rm -r ordain-new ordain_*.deb
+    """
+    site.run(host, script, "is valid")
 
 
 def upgrade_host(site: Site, host: str) -> None:

@@ -1,4 +1,4 @@
-"""Changes of a cluster's pool: in the database, or in the pool files that a site from an earlier release has."""
+"""Changes of a cluster's pool: in the database, or in the pool files of a site that began on SQLite."""
 
 import json
 

@@ -5,12 +5,12 @@ import time
 import pages
 from cluster.example import PASSWORD
 from kit import require, until
-from pages import CLUSTER, FIRST_SERVER, HOSTS
+from pages import CLUSTER, HOSTS
 
 from equal_hosts import guide, pool, servers
 from equal_hosts.clients import ADDRESS, SIGNED_ZONE, ZONE, Clients, dig, require_served
 from equal_hosts.faults import add_secondary_zones, await_refresh
-from equal_hosts.site import ADDRESSES, CONFIG, FIVE, HOME, SERVICE_PID, THREE, Site
+from equal_hosts.site import CONFIG, FIVE, HOME, SERVICE_PID, THREE, Site
 
 THRESHOLD_WAIT = 3
 # A section of the configuration, up to the next one.
@@ -128,11 +128,9 @@ def transport(site: Site) -> None:
 
 
 def from_sqlite(site: Site) -> None:
-    heading = "Turn a server on SQLite into a cluster"
+    heading = guide.FROM_SQLITE
     database = servers.start_database(site)
-    site.install(*THREE)
-    site.enter("ns1", site.text(FIRST_SERVER, "Start the first server").replace("192.0.2.53", ADDRESSES["ns1"]))
-    site.enter("ns1", site.text(CLUSTER, "Create the first zone").replace(ADDRESSES["ns3"], ADDRESSES["ns1"]))
+    guide.start_on_sqlite(site)
     timers = "find /etc/systemd/system -name ordain-db-backup.timer"
     site.run("ns1", timers, "timer")
     clients = Clients(site)
@@ -171,6 +169,8 @@ def upgrade(site: Site) -> None:
         return [site.run(host, "sha256sum /etc/ordain/*") for host in THREE]
 
     before = files(), pool.stored(site, "ns1")
+    for host in THREE:
+        guide.check_with_new_release(site, host)
     with clients.running():
         for host in THREE:
             previous = site.run(host, checksum)
@@ -185,10 +185,16 @@ def upgrade(site: Site) -> None:
     clients.compare()
     guide.check(site)
     require((files(), pool.stored(site, "ns1")) == before, "the upgrade has changed a file, or the pool")
+
+
+def pool_to_database(site: Site) -> None:
+    guide.set_up_with_pool_files(site, servers.start_database(site))
+    servers.Master(site)
     pool.switch_to_database(site)
     guide.check(site)
 
 
 SCENARIOS = {
-    scenario.__name__: scenario for scenario in (five_and_back, transport, upgrade, from_sqlite, set_up, open_api)
+    scenario.__name__: scenario
+    for scenario in (five_and_back, transport, upgrade, from_sqlite, pool_to_database, set_up, open_api)
 }

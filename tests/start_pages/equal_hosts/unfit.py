@@ -431,11 +431,8 @@ def removed_member(site: Site) -> None:
 
 
 def removed_member_with_files(site: Site) -> None:
-    guide.set_up(site, servers.start_database(site), release="previous")
-    for host in THREE:
-        guide.upgrade_host(site, host)
-        guide.await_upgraded(site, host)
-    # Release 0.6.0 has not recorded that the token `admin` is the first host's, so no command can revoke that one.
+    guide.set_up_with_pool_files(site, servers.start_database(site))
+    # A server on SQLite does not record that the token `admin` is its host's, so no command can revoke that of ns1.
     boot_replaced_host(Zones(site), "ns2", has_pool_files=True)
 
 
