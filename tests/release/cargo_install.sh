@@ -25,10 +25,11 @@ at_end() {
 expect() { [ "$2" = "$1" ] || fail "expected $1, got $2"; }
 
 install_from_git() {
-    local package options=()
+    local members package options=()
+    members=$(cargo tree --locked --workspace --depth 0 --prefix none | cut -d' ' -f1)
     [ ! -e "$built" ] || mv "$built" "$kept"
     # As in scripts/lib/previous.sh: without a distinct profile, each tree would take the other's artifacts as fresh.
-    for package in ordain ordain-coordinator; do
+    for package in $members; do
         options+=(--config "profile.dev.package.$package.codegen-units=60")
         options+=(--config "profile.dev.package.$package.incremental=false")
     done

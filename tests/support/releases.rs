@@ -1,4 +1,4 @@
-//! The releases of `tests/releases.txt`: their versions, their binaries, and a test for each.
+//! The releases of `tests/releases.txt`: their versions, a test for each, and the last one's binary.
 #![allow(unused_macros, unused_imports, reason = "only some test binaries have a test for each release")]
 
 use std::process::{Command, Stdio};
@@ -14,7 +14,7 @@ pub(crate) fn versions() -> impl Iterator<Item = &'static str> {
 /// A macro cannot take the names of tests from a file, so a further test compares them with `tests/releases.txt`.
 macro_rules! for_each_release {
     ($test:ident) => {
-        for_each_release!($test: from_0_1_0 from_0_2_0 from_0_3_0 from_0_4_0 from_0_5_0 from_0_6_0);
+        for_each_release!($test: from_0_1_0 from_0_2_0 from_0_3_0 from_0_4_0 from_0_5_0 from_0_6_0 from_0_7_0);
     };
     ($test:ident: $($name:ident)+) => {
         mod $test {
@@ -45,10 +45,10 @@ pub(crate) fn version_for(test: &str) -> &'static str {
     versions().find(|version| test_name(version) == test).unwrap()
 }
 
-/// The path of a release's binary, which is built on first use.
-pub(crate) fn binary(release: &str) -> String {
+/// The path of the previous release's binary, which is built on first use.
+pub(crate) fn previous_binary() -> String {
     let mut script = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/lib/previous.sh"));
-    let output = script.env("ORDAIN_RELEASE", release).stderr(Stdio::inherit()).output().unwrap();
-    assert!(output.status.success(), "cannot get the binary of release {release}");
+    let output = script.stderr(Stdio::inherit()).output().unwrap();
+    assert!(output.status.success(), "cannot get the binary of the previous release");
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }

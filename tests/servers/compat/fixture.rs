@@ -1,6 +1,5 @@
 //! Reads the fixtures and compares current answers with recorded ones.
 
-use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -20,6 +19,7 @@ pub(crate) const V0_2: Release = Release("0.2.0");
 pub(crate) const V0_3: Release = Release("0.3.0");
 pub(crate) const V0_4: Release = Release("0.4.0");
 pub(crate) const V0_5: Release = Release("0.5.0");
+pub(crate) const V0_6: Release = Release("0.6.0");
 
 /// The lines that the fixtures need today: their masters are on loopback, and their pools name another port.
 pub(crate) const FORMER_DEFAULTS: &str = "worker.xfr.allow_masters = ['127.0.0.1']\nmdns.pools = ['*']\n";
@@ -27,6 +27,11 @@ pub(crate) const FORMER_DEFAULTS: &str = "worker.xfr.allow_masters = ['127.0.0.1
 /// Every release, oldest first.
 pub(crate) fn releases() -> impl Iterator<Item = Release> {
     crate::support::releases::versions().map(Release)
+}
+
+/// The latest release.
+pub(crate) fn previous() -> Release {
+    releases().last().unwrap()
 }
 
 impl Release {
@@ -44,6 +49,10 @@ impl Release {
 
     pub(crate) fn is_since_0_6(self) -> bool {
         self.is_since_0_5() && self != V0_5
+    }
+
+    pub(crate) fn is_since_0_7(self) -> bool {
+        self.is_since_0_6() && self != V0_6
     }
 
     fn path(self, name: &str) -> PathBuf {
@@ -68,12 +77,6 @@ impl Release {
         output(Command::new("tar").arg("-xmzf").arg(self.path(name)).arg("-C").arg(folder.path()));
         folder
     }
-}
-
-/// The distinct lines of a text fixture in all releases.
-pub(crate) fn released_lines(name: &str) -> BTreeSet<String> {
-    let texts: Vec<String> = releases().map(|release| release.text(name)).collect();
-    texts.iter().flat_map(|text| text.lines()).map(str::to_owned).collect()
 }
 
 /// Standard output of a command that must succeed.

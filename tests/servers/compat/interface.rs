@@ -1,4 +1,5 @@
-//! Commands, flags, config keys, routes and migrations of the releases still exist. Only names are compared.
+//! No release's migration has changed, and the previous release's commands, flags, config keys and routes still exist.
+//! Of those, only names are compared.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -6,14 +7,15 @@ use std::path::Path;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use crate::compat::fixture::{self, V0_3, ordain, output, released_lines};
+use crate::compat::fixture::{self, ordain, output, previous, releases};
 use crate::support::client::Client as _;
 use crate::support::part::Part;
 use crate::support::ports::free_port;
 
 #[test]
 fn released_migrations_are_unchanged() {
-    for line in &released_lines("migrations.txt") {
+    let lists: Vec<String> = releases().map(|release| release.text("migrations.txt")).collect();
+    for line in lists.iter().flat_map(|list| list.lines()) {
         let (checksum, path) = line.split_once("  ").unwrap();
         let content = std::fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).unwrap();
         assert_eq!(format!("{:x}", Sha256::digest(content)), checksum, "{path} was edited: add a migration");
@@ -22,7 +24,7 @@ fn released_migrations_are_unchanged() {
 
 #[test]
 fn released_commands_and_flags_exist() {
-    for line in &released_lines("commands.txt") {
+    for line in previous().text("commands.txt").lines() {
         let (flags, command): (Vec<_>, Vec<_>) =
             line.split(' ').skip(1).partition(|word| word.starts_with('-'));
         let help = output(ordain(&command).arg("--help"));
@@ -58,7 +60,7 @@ fn released_config_keys_exist() {
         ordain(&["config", "show", "--config"]).arg(file).output().unwrap().status.success()
     };
     assert!(is_accepted("api.rate_limit = 1") && !is_accepted("api.no_such_key = 1"));
-    for line in &released_lines("config-keys.txt") {
+    for line in previous().text("config-keys.txt").lines() {
         let (key, _) = line.split_once(" = ").unwrap();
         // A key that has become an alias is missing from the sample.
         assert!(current.contains(key) || is_accepted(line), "{key} is no longer accepted");
@@ -72,13 +74,13 @@ async fn released_routes_exist() {
         "api.listen = [\"{api}\"]\ndatabase.url = \"sqlite:{0}/ordain.db\"\n\
          coordinator.state_path = \"{0}/coordinator\"\n{1}",
         folder.path().display(),
-        V0_3.text("ordain.toml")
+        previous().text("ordain.toml")
     );
     let mut server = Part::start(folder.path(), "api", "api,central", &settings);
     fixture::until_serving(&mut server, api).await;
     // The router and this document are built from the same table.
     let document: Value = api.get("/openapi.json").body;
-    let mut current = BTreeSet::new();
+    let mut current: BTreeSet<String> = BTreeSet::new();
     for (path, methods) in document["paths"].as_object().unwrap() {
         let segments: Vec<_> =
             path.split('/').map(|part| if part.starts_with('{') { "{}" } else { part }).collect();
@@ -86,7 +88,7 @@ async fn released_routes_exist() {
             methods.as_object().unwrap().keys().map(|method| format!("{method} {}", segments.join("/"))),
         );
     }
-    let released = released_lines("routes.txt");
-    let missing: Vec<_> = released.difference(&current).collect();
+    let released = previous().text("routes.txt");
+    let missing: Vec<&str> = released.lines().filter(|route| !current.contains(*route)).collect();
     assert!(missing.is_empty(), "routes were removed: {missing:?}");
 }

@@ -19,9 +19,10 @@ use crate::support::wait::eventually;
 /// As in the pool files since 0.2.0.
 const CATALOG_KEY: &str = "hmac-sha256:catalog.example.net:Y2F0YWxvZy1zZWNyZXQtb2YtdGhlLWZpeHR1cmU=";
 /// Differences that come from the time since a fixture was recorded.
-const EFFECTS_OF_AGE: [&str; 3] = [
+const EFFECTS_OF_AGE: [&str; 4] = [
     "dnssec.error was null, is \"Signatures have expired",
     "alias.error was null, is \"The lookup is overdue",
+    "alias.error was \"The target has no addresses\", is \"The lookup is overdue",
     "alias.state was \"resolved\", is \"failing\"",
 ];
 /// The one sentence for people that has changed since the releases.
@@ -200,6 +201,10 @@ impl Upgraded {
             self.assert_stored_verdicts_are_findings();
             self.assert_stored_edit_is_undone().await;
         }
+        if self.release.is_since_0_7() {
+            self.assert_deleted_recordset_returns_with_its_id();
+            self.assert_managed_recordsets_keep_their_sources();
+        }
         if self.release != V0_1 {
             self.assert_signing_and_updates_continue().await;
             self.assert_catalog_gets_new_member().await;
@@ -283,6 +288,35 @@ impl Upgraded {
             let name = format!("www.{}", change["zone_name"].as_str().unwrap());
             self.until_address_is(&name, Ipv4Addr::new(192, 0, 2, 50)).await;
         }
+    }
+
+    fn assert_deleted_recordset_returns_with_its_id(&self) {
+        let fact = |name: &str| self.facts[name].as_str().unwrap();
+        let zone = fact("journaled_zone");
+        let plan = self.request("red", "POST", &format!("{zone}/plans"), r#"{"undo": {}}"#).is(200).body;
+        self.write("red", &format!("{zone}/changesets"), &plan["changeset"]);
+        let recordset = self.request("red", "GET", fact("deleted_recordset"), "").is(200).body;
+        assert_eq!(recordset["description"], "The blog");
+    }
+
+    /// What a zone's owner may do with a managed recordset depends on its source.
+    fn assert_managed_recordsets_keep_their_sources(&self) {
+        let address = r#"{"records": ["192.0.2.70"]}"#;
+        for (caller, method, recordset, body, status) in [
+            ("red", "PUT", "alias_addresses", address, 400),
+            ("red", "DELETE", "bare_alias", "", 202),
+            ("admin", "DELETE", "name_server_address", "", 400),
+            ("admin", "PUT", "name_server_address", address, 202),
+            ("red", "DELETE", "delegation", "", 400),
+            ("red", "PUT", "delegation", r#"{"records": ["ns1.example.net."]}"#, 202),
+            ("red", "DELETE", "lookalike", "", 202),
+        ] {
+            let reply = self.request(caller, method, self.facts[recordset].as_str().unwrap(), body);
+            assert_eq!(reply.status, status, "{method} {recordset}: {}", reply.text);
+        }
+        // The placeholder goes with its ALIAS.
+        let placeholder = self.request("red", "GET", self.facts["alias_placeholder"].as_str().unwrap(), "");
+        assert!(placeholder.status == 404 || placeholder.body["action"] == "DELETE", "{}", placeholder.text);
     }
 
     /// Sends a dynamic update, signed with the key in the fact `key`.

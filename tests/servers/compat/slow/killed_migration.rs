@@ -61,3 +61,8 @@ fn database_of_schema_32_starts_after_every_kill() {
 fn database_of_schema_33_starts_after_every_kill() {
     assert_starts_after_kills(33);
 }
+
+#[test]
+fn database_of_schema_35_starts_after_every_kill() {
+    assert_starts_after_kills(35);
+}

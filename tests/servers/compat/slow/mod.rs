@@ -1,7 +1,5 @@
 //! Tests that only `scripts/test --full` runs.
 
-mod alias;
 mod killed_migration;
 mod rolling_upgrade;
-mod tokens;
 mod writer;

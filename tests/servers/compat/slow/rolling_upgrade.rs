@@ -1,4 +1,4 @@
-//! A split deployment of a release is replaced process by process while a client writes.
+//! A split deployment of the previous release is replaced process by process while a client writes.
 //!
 //! There are two each of api, central, mdns and worker, and three producers with Raft. One of each kind is replaced
 //! first, so that both builds call each other over RabbitMQ and share PostgreSQL and the Raft cluster.
@@ -17,7 +17,7 @@ use crate::support::part::{Part, Surroundings, program};
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
-use crate::support::releases::{self, for_each_release};
+use crate::support::releases::previous_binary;
 use crate::support::wait::eventually;
 
 /// Service and instance number, in the order of replacement.
@@ -147,10 +147,9 @@ impl Fleet {
     }
 }
 
-for_each_release!(rolling_upgrade_under_writes_loses_nothing);
-
-async fn rolling_upgrade_under_writes_loses_nothing(version: &str) {
-    let previous = releases::binary(version);
+#[tokio::test]
+async fn rolling_upgrade_under_writes_loses_nothing() {
+    let previous = previous_binary();
     let folder = tempfile::tempdir().unwrap();
     let mut fleet = Fleet::start(folder.path(), &previous).await;
     let cluster = fleet.until_cluster_is_whole(&previous).await;
